@@ -124,7 +124,8 @@ def test_the_windows_of_many_keys_begin_with_one_entry_of_the_log_and_not_one_fo
 
         keys = list(many.map(lambda _: own_cluster.admin.key(budgets=budgets), range(KEYS)))
         last = own_cluster.admin.budget_of(keys[-1])
-        eventually(lambda: time.time() % 60 < 5, 70, "a minute that has just begun")
+        # A budget that nobody has used for a minute gives its grants back: the two requests of a key must be well within one.
+        eventually(lambda: 20 < time.time() % 60 < 30, 70, "the middle of a minute")
         assert set(many.map(served, keys)) == {200}
         this = own_cluster.admin.explain(last)["window_end"]
 
@@ -134,5 +135,6 @@ def test_the_windows_of_many_keys_begin_with_one_entry_of_the_log_and_not_one_fo
         eventually(lambda: own_cluster.admin.explain(last)["window_end"] != this, 20, "the next minute")
         assert set(many.map(served, keys)) == {200}
         entries, took = applied() - before, time.monotonic() - since
-    # Reports and ticks take a dozen a second, and more on some machines, nobody knows yet why: far fewer than one for each key.
+    print(f"{entries} entries in {took:.1f} s")
+    # Reports and ticks take a dozen a second: far fewer than one for each key.
     assert entries < KEYS / 2, f"{entries} entries in {took:.1f} s"
