@@ -35,9 +35,9 @@ def pair(cluster, providers):
     return name, *both
 
 
-def limit(cluster, subject, unit, limit):
+def limit(cluster, subject, unit, limit, **kind):
     """A budget that every node knows of."""
-    cluster.admin.call("POST", "/budgets", {"subject": subject, "unit": unit, "limit": limit})
+    cluster.admin.call("POST", "/budgets", {"subject": subject, "unit": unit, "limit": limit, **kind})
     for node in cluster.nodes:
         node.admin.get("/budgets")
 
@@ -195,10 +195,18 @@ def test_what_a_provider_has_no_word_for_takes_neither_its_capacity_nor_an_attem
     assert told(ask(cluster.nodes[0], key, "wordless")) == ("wordless-0", "1")
 
 
-@pytest.mark.parametrize("subject, unit", [("provider:{}", "requests"), ("credential:{}/1", "tokens")])
-def test_nothing_is_passed_through_beside_a_budget_of_its_provider(cluster, accounts, subject, unit):
+@pytest.mark.parametrize(
+    "subject, unit, kind",
+    [
+        ("provider:{}", "requests", {}),
+        ("credential:{}/1", "tokens", {}),
+        ("provider:{}", "permits", {}),
+        ("model:{}", "requests", {"bucket": "minute"}),
+    ],
+)
+def test_nothing_is_passed_through_beside_a_budget_of_its_provider(cluster, accounts, subject, unit, kind):
     name, provider = accounts
-    limit(cluster, subject.format(name), unit, 100)
+    limit(cluster, subject.format(name), unit, 100, **kind)
     headers = {"authorization": f"Bearer {cluster.admin.key(passthrough=[name])['secret']}"}
     refused = HTTP.post(f"{cluster.nodes[0].client_url}/passthrough/{name}/chat/completions", json={}, headers=headers)
     assert (refused.json()["error"]["code"], provider.stats()["requests"]) == ("unbounded_cost", 0)

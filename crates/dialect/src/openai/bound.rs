@@ -71,9 +71,9 @@ pub enum Unbounded {
     /// It is billed by pictures, seconds or searches.
     #[error("the request is not billed by tokens, so that its cost is not bounded")]
     NotByTokens,
-    /// It is billed when it has ended, which may be tomorrow.
-    #[error("what this costs is known only when it has ended")]
-    BilledLater,
+    /// Nobody here reads the request or its answer.
+    #[error("a pass-through request cannot be counted against the budgets of its key or its provider")]
+    PassedThrough,
     /// It asks for an answer other than text.
     #[error("the request asks for an answer other than text, whose cost is not bounded")]
     AudioOutput,

@@ -82,8 +82,7 @@ impl Proxy {
         let taken = match prompt {
             // It would pass a budget that is spent, as nobody can say that it needs any of it.
             Err(unbounded)
-                if lacks_only_a_limit(&unbounded, &path)
-                    || self.limits_spending_at(&model.provider, &NEED_A_BOUND) =>
+                if lacks_only_a_limit(&unbounded, &path) || self.limits_spending_at(&model.provider) =>
             {
                 Err(failed(Cause::Unsuited.into(), unbounded, Charged::NOTHING))
             }
@@ -148,11 +147,17 @@ impl Proxy {
         ])
     }
 
-    /// Whether a budget in one of these units limits what is spent at a provider, of one of its models or by one of its credentials, once and for all and not by the minute.
-    pub(super) fn limits_spending_at(&self, provider: &Name, units: &[Unit]) -> bool {
+    /// Whether a provider, one of its models or one of its credentials has any budget.
+    pub(super) fn has_budgets_at(&self, provider: &Name) -> bool {
+        let subjects = self.parts.replica.catalog().read().subjects_at(provider);
+        !self.budgets_of(&subjects).is_empty()
+    }
+
+    /// Whether a budget of tokens or money limits what is spent at a provider, of one of its models or by one of its credentials, once and for all and not by the minute.
+    fn limits_spending_at(&self, provider: &Name) -> bool {
         let subjects = self.parts.replica.catalog().read().subjects_at(provider);
         let path = self.path_without_rates(&subjects);
-        path.iter().any(|charge| units.contains(&charge.unit))
+        path.iter().any(|charge| NEED_A_BOUND.contains(&charge.unit))
     }
 
     /// The budgets of providers, models and credentials that are no rates.

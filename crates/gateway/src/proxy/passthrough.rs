@@ -2,15 +2,17 @@
 //! and nothing else is done.
 //!
 //! That reaches everything in the provider's account, also what others keep there. So a key has to be allowed to, by name; and as nobody knows
-//! what it costs, it may have no budget of amounts.
+//! what it costs, the key may have no budget of amounts, and the provider none at all.
 
-use super::Proxy;
 use super::deposits::{Call, Named, Visit};
+use super::pass::Cover;
+use super::{Proxy, claim};
 use crate::error::RequestError;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::Method;
 use quorate_catalog::Needs;
+use quorate_dialect::openai::Unbounded;
 use quorate_domain::Name;
 use std::sync::Arc;
 
@@ -30,7 +32,9 @@ async fn passed(visit: &Visit, method: Method, provider: &str) -> Result<Respons
     if !visit.key.spec.passthrough.contains(&provider) || !Needs::of_key(&visit.key.spec).are_none() {
         return Err(not_allowed());
     }
-    visit.refuse_budgets(&provider).await?;
+    if visit.proxy.has_budgets_at(&provider) || is_key_limited(visit, &provider).await? {
+        return Err(Unbounded::PassedThrough.into());
+    }
     let path = below(visit.uri.path()).ok_or(RequestError::UnknownUrl)?;
     let body = vec![visit.body.clone()];
     let call = Call {
@@ -40,6 +44,24 @@ async fn passed(visit: &Visit, method: Method, provider: &str) -> Result<Respons
         ..Call::new(method, format!("{path}{}", visit.query()))
     };
     visit.ask(&provider, call).await?.unchanged().await
+}
+
+/// Whether the key is under a budget of tokens, money or requests, whichever of its models that is for.
+async fn is_key_limited(visit: &Visit, provider: &Name) -> Result<bool, RequestError> {
+    let routes: Vec<_> = {
+        let catalog = visit.proxy.parts.replica.catalog().read();
+        let routes = catalog.routes().keys();
+        let routes = routes.filter(|route| visit.key.spec.allowed_models.contains(route.as_str()));
+        // Also once for no route at all: a key without any has budgets, too.
+        routes.chain([provider]).cloned().collect()
+    };
+    for route in routes {
+        let claim = claim::read(visit.head.expose(), None, route)?;
+        if Cover::of(&visit.proxy.covered_path(&visit.key, &claim).await?) == Cover::Grants {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The path after the provider's name, as one that cannot lead to another place than below the provider's address.

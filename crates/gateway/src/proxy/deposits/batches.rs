@@ -5,15 +5,12 @@ use super::advance::Advance;
 use super::tally::Tally;
 use super::visit::{Call, Named, Visit, in_address};
 use crate::error::RequestError;
-use crate::proxy::pass::Cover;
-use crate::proxy::{Proxy, claim};
+use crate::proxy::Proxy;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::Method;
 use quorate_catalog::DepositKind;
-use quorate_dialect::openai::Unbounded;
 use quorate_dialect::{Batch, Surface, marked, opened};
-use quorate_domain::{Name, Unit};
 use std::sync::Arc;
 
 /// Under this name a batch says whose it is.
@@ -67,29 +64,4 @@ async fn begun(visit: &Visit) -> Result<Response, RequestError> {
     let seal = Some(Arc::new(visit.sealer(&file.provider)) as _);
     let call = Call { body, seal, ..Call::new(Method::POST, "batches".to_owned()) };
     Advance::reserve(visit, &tally).await?.spend(&file.provider, call).await
-}
-
-impl Visit {
-    /// Refuses what nobody knows the cost of to a key with a budget of tokens, money or requests, whichever of its models that is for, and where the
-    /// provider has a budget itself that is no rate.
-    pub(in crate::proxy) async fn refuse_budgets(&self, provider: &Name) -> Result<(), RequestError> {
-        if self.proxy.limits_spending_at(provider, &[Unit::Tokens, Unit::NanoUsd, Unit::Requests]) {
-            return Err(Unbounded::BilledLater.into());
-        }
-        let routes: Vec<_> = {
-            let catalog = self.proxy.parts.replica.catalog().read();
-            let routes = catalog.routes().keys();
-            let routes = routes.filter(|route| self.key.spec.allowed_models.contains(route.as_str()));
-            // Also once for no route at all: a key without any has budgets, too.
-            routes.chain([provider]).cloned().collect()
-        };
-        for route in routes {
-            let claim = claim::read(self.head.expose(), None, route)?;
-            let path = self.proxy.covered_path(&self.key, &claim).await?;
-            if Cover::of(&path) == Cover::Grants {
-                return Err(Unbounded::BilledLater.into());
-            }
-        }
-        Ok(())
-    }
 }
