@@ -26,6 +26,7 @@ FUNCTION = re.compile(r"^(?:async )?def (test_\w+)", re.MULTILINE)
 MISSING = 'quorate_usage_missing_total{{reason="{}"}}'
 
 CHOICE = {"index": 0, "message": {"role": "assistant", "content": "hi"}, "finish_reason": "stop"}
+BROKEN_OFF = {"id": "c", "choices": [{**CHOICE, "finish_reason": "error"}]}
 ERROR = {"error": {"message": "no", "type": "server_error", "code": None}}
 CONTENT = event({"id": "c", "choices": [{"index": 0, "delta": {"content": "hi"}}]})
 COUNTING = event({"id": "c", "choices": [{"index": 0, "delta": {"content": "hi"}}], "usage": USAGE})
@@ -50,6 +51,8 @@ WHOLE = {
     "impossible": ([answer({**USAGE, "completion_tokens": 2**33})], IN_FULL, "Impossible"),
     "impossible-prompt": ([answer({**USAGE, "prompt_tokens": 2**33})], IN_FULL, "Impossible"),
     "impossible-total": ([answer({**USAGE, "total_tokens": 2**33})], IN_FULL, "Impossible"),
+    "broken-off": ([whole(200, BROKEN_OFF)], IN_FULL, "Absent"),
+    "broken-off-usage": ([whole(200, {**BROKEN_OFF, "usage": USAGE})], BY_USAGE, None),
     "inside": ([whole(200, ERROR)], NOTHING, None),
     "inside-usage": ([whole(200, {**ERROR, "usage": USAGE})], BY_USAGE, None),
     **{f"status-{status}": ([whole(status, ERROR)], NOTHING, None) for status in (400, 404, 409, 422, 429, 500, 502, 503)},
@@ -327,3 +330,12 @@ def test_every_row_of_the_document_names_its_tests_and_every_case_has_a_row():
     named = {pattern: fnmatch.filter(known, pattern) for pattern in chain(*rows)}
     assert all(named.values()), named
     assert set(CASES) <= set(chain(*named.values())), "a case without a row"
+
+
+def test_half_an_answer_is_paid_for_and_the_next_target_is_asked(cluster, canned):
+    canned.answer("half", whole(200, {**BROKEN_OFF, "usage": USAGE}))
+    serve(cluster, "half", canned.url)
+    cluster.admin.route("half-or-whole", "half", "follow")
+    node, key = cluster.nodes[0], cluster.admin.key(budgets=[{"unit": "tokens", "limit": LIMIT}])
+    assert ask(node, key, "half-or-whole")[0].json()["choices"] == [CHOICE]
+    check_charged(cluster, node, key, SAID + FOLLOWED)

@@ -384,7 +384,9 @@ impl Metrics {
             | AttemptCause::OverBudget => AttemptFault::Unusable,
             AttemptCause::Connect => AttemptFault::Connect,
             AttemptCause::Timeout => AttemptFault::Timeout,
-            AttemptCause::Broken | AttemptCause::AfterContent => AttemptFault::Broken,
+            AttemptCause::Broken | AttemptCause::BrokenOff | AttemptCause::AfterContent => {
+                AttemptFault::Broken
+            }
             AttemptCause::Status(429) => AttemptFault::RateLimited,
             AttemptCause::Status(500..) => AttemptFault::ServerError,
             AttemptCause::Status(_)

@@ -46,6 +46,8 @@ pub enum Cause {
     NotPermitted,
     /// The answer was an error inside a good status, before any content; its code, where it is a status.
     ErrorInside(Option<u16>),
+    /// The model gave up in the middle of an answer that came whole. A prompt can bring that about.
+    BrokenOff,
     /// The answer had begun: what the client has cannot be taken back.
     AfterContent,
     /// The time for the whole request is over, whoever is asked.
@@ -107,6 +109,7 @@ impl Cause {
             | Self::Connect
             | Self::Timeout
             | Self::Broken
+            | Self::BrokenOff
             | Self::TooLong
             | Self::Forbidden
             | Self::OverBudget
@@ -134,6 +137,7 @@ impl AttemptFailure {
             | Cause::Unsuited
             | Cause::Timeout
             | Cause::Broken
+            | Cause::BrokenOff
             | Cause::Unproven
             | Cause::CredentialsRefused
             | Cause::NotPermitted => Remedy::OtherTarget,
@@ -179,7 +183,9 @@ impl AttemptFailure {
             Cause::Status(_) | Cause::ErrorInside(_) if self.remedy() != Remedy::None => Blame::Provider,
             Cause::Status(_) | Cause::ErrorInside(_) => Blame::Nobody,
             // It is the request that does not fit, nothing was sent, or it was the client who waited no longer.
-            Cause::Ruled(RetryRule::Never) | Cause::TooLong | Cause::Forbidden => Blame::Nobody,
+            Cause::Ruled(RetryRule::Never) | Cause::TooLong | Cause::Forbidden | Cause::BrokenOff => {
+                Blame::Nobody
+            }
             Cause::OverBudget | Cause::Unusable | Cause::Unsuited | Cause::OutOfTime => Blame::Nobody,
         }
     }

@@ -11,6 +11,8 @@ pub struct Answer {
     pub usage: ReportedUsage,
     /// The error it carries, which some providers send under a good status.
     pub error: Option<ProviderError>,
+    /// Whether a choice gives `error` as its reason to finish: the model had begun, and what it said is not whole.
+    pub is_broken_off: bool,
 }
 
 /// An error in a provider's words.
@@ -41,7 +43,8 @@ pub(super) struct Envelope<'a> {
 #[must_use]
 pub fn read_answer(body: &[u8]) -> Answer {
     let envelope = Envelope::read(body).unwrap_or_default();
-    Answer { usage: envelope.usage(), error: envelope.error() }
+    let is_broken_off = envelope.endings().any(|ending| ending.is_broken_off());
+    Answer { usage: envelope.usage(), error: envelope.error(), is_broken_off }
 }
 
 impl<'a> Envelope<'a> {
@@ -65,7 +68,14 @@ impl<'a> Envelope<'a> {
 
     /// The error as its provider wrote it.
     pub(super) fn written_error(&self) -> Option<&'a RawValue> {
-        self.error.or_else(|| self.choices.and_then(error_of_a_choice))
+        self.error.or_else(|| self.endings().find_map(|ending| ending.error))
+    }
+
+    /// How the choices end. They are not parsed unless one of them may have failed.
+    fn endings(&self) -> impl Iterator<Item = ChoiceEnding<'a>> {
+        let choices = self.choices.map(RawValue::get);
+        let choices = choices.filter(|text| memchr::memmem::find(text.as_bytes(), br#""error""#).is_some());
+        choices.and_then(|text| serde_json::from_str::<Vec<_>>(text).ok()).into_iter().flatten()
     }
 
     /// Whether there is no choice in it, so that it tells the client nothing but the usage.
@@ -76,16 +86,20 @@ impl<'a> Envelope<'a> {
     }
 }
 
-/// Where OpenRouter says that whoever it asked had begun to answer and failed.
-fn error_of_a_choice(choices: &RawValue) -> Option<&RawValue> {
-    #[derive(Deserialize)]
-    struct Choice<'a> {
-        #[serde(borrow, default)]
-        error: Option<&'a RawValue>,
+/// Where a choice says that the model had begun to answer and failed.
+#[derive(Deserialize)]
+struct ChoiceEnding<'a> {
+    /// OpenRouter says why.
+    #[serde(borrow, default)]
+    error: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    finish_reason: Option<&'a RawValue>,
+}
+
+impl ChoiceEnding<'_> {
+    fn is_broken_off(&self) -> bool {
+        self.finish_reason.is_some_and(|reason| reason.get() == r#""error""#)
     }
-    memchr::memmem::find(choices.get().as_bytes(), br#""error""#)?;
-    let choices: Vec<Choice<'_>> = serde_json::from_str(choices.get()).ok()?;
-    choices.into_iter().find_map(|choice| choice.error)
 }
 
 impl ProviderError {
@@ -203,6 +217,12 @@ mod tests {
         assert_eq!(read_answer(br#"{"error":null}"#).error, None);
         let of_choice = br#"{"choices":[{"error":{"code":502,"message":"cut"},"finish_reason":"error"}]}"#;
         assert_eq!(read_answer(of_choice).error.unwrap().status(), Some(502));
-        assert_eq!(read_answer(br#"{"choices":[{"error":null,"finish_reason":"error"}]}"#).error, None);
+    }
+
+    #[test]
+    fn an_answer_is_broken_off_by_its_reason_to_finish_and_not_by_its_words() {
+        let broken = read_answer(br#"{"choices":[{},{"error":null,"finish_reason":"error"}]}"#);
+        assert_eq!(broken, Answer { is_broken_off: true, ..Answer::default() });
+        assert!(!read_answer(br#"{"choices":[{"text":"error","finish_reason":"stop"}]}"#).is_broken_off);
     }
 }

@@ -383,6 +383,11 @@ impl Proxy {
             return self.refused_inside(target, error, (headers, body), charged);
         }
         let charged = self.settle(stake, answer.usage, target, Assume::AllOfIt).await;
+        if answer.is_broken_off {
+            let provider = target.provider.name().to_string();
+            let told = RequestError::ProviderUnreachable { provider, may_have_been_charged: true };
+            return failed(Cause::BrokenOff.into(), told, charged);
+        }
         self.tell_cache(answer.usage, &mut headers);
         let response = with_headers(status, headers, body.into());
         Tried::Answered(Answered::Whole { response, charged, read_at })
@@ -418,7 +423,7 @@ impl Proxy {
             return self.credentials_refused(target, stake, status);
         }
         crate::error::mark_as_providers(&mut headers, retry_after);
-        let Answer { usage, error } = read_answer(&body);
+        let Answer { usage, error, .. } = read_answer(&body);
         let objection =
             error.and_then(|error| error.objection()).filter(|_| matches!(status.as_u16(), 400 | 413 | 422));
         let ruled = || target.rules.spec.retry.of(status.as_u16()).map(Cause::Ruled);

@@ -41,6 +41,7 @@ fn a_provider_that_fails_is_left_with_all_its_models_and_one_that_limits_a_model
     assert_eq!(after(Cause::CredentialsRefused.into(), 2), [Healthy; 3], "it is the only one");
     assert_eq!(after(Cause::CredentialsRefused.into(), 3), [CoolingDown, CoolingDown, Healthy]);
     assert_eq!(after(Cause::NotPermitted.into(), 3), [CoolingDown, Healthy, Healthy]);
+    assert_eq!(after(Cause::BrokenOff.into(), 3), [Healthy; 3]);
     assert_eq!(after(Cause::Unproven.into(), 9), [Healthy; 3]);
 }
 
