@@ -6,6 +6,7 @@ import httpx
 import openai
 import pytest
 from support.admin import Refused
+from support.canned import Canned, whole
 from support.command import done, quorate
 
 MESSAGES = [{"role": "user", "content": "hello there"}]
@@ -54,6 +55,20 @@ def test_a_credential_goes_into_the_vendors_own_header_and_the_body_stays(cluste
     headers = cluster.provider.last_headers()
     assert headers["api-key"] == "sk-secret" and "authorization" not in headers
     assert cluster.provider.last_request().decode() == body
+
+
+def test_a_form_goes_to_the_deployment_that_it_names(cluster):
+    canned = Canned()
+    try:
+        canned.answer("whisper", whole(200, {"text": "hello"}))
+        cluster.admin.provider("deployments", canned.url, vendor="azure-deployments")
+        cluster.admin.model("whisper", "deployments")
+        cluster.admin.route("ears", "whisper")
+        sdk = cluster.nodes[0].sdk(cluster.admin.key())
+        assert sdk.audio.transcriptions.create(model="ears", file=("a.mp3", b"123")).text == "hello"
+        assert canned.last_path().endswith("/deployments/whisper/audio/transcriptions?api-version=2024-10-21")
+    finally:
+        canned.stop()
 
 
 def test_what_is_not_said_is_as_the_vendor_has_it(cluster):

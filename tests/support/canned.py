@@ -12,6 +12,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers["content-length"]))
+        self.server.last_path = self.path
         in_form = re.search(rb'name="model"\r\n\r\n(.*)\r\n', body)
         self.answer(in_form[1].decode() if in_form else json.loads(body)["model"])
 
@@ -63,6 +64,10 @@ class Canned:
     def order(self):
         """The models that were asked for, in the order of the requests."""
         return list(self.server.order)
+
+    def last_path(self):
+        """Where the last POST went, with its query."""
+        return self.server.last_path
 
     def let_go(self):
         """Goes on after every `HANG`."""

@@ -66,6 +66,8 @@ pub struct Wording {
     pub is_unread: bool,
     /// What follows the body, if it is in pieces because it is too long to be copied.
     pub rest: Vec<Bytes>,
+    /// The model that the body names, if that is a form: some vendors want it in the path.
+    pub form_model: Option<String>,
 }
 
 /// Whose words a client and its provider have in common.
@@ -83,13 +85,27 @@ impl Wording {
     /// In the words that everything here speaks.
     #[must_use]
     pub const fn ours(body: Bytes) -> Self {
-        Self { body, own_path: None, ignored: Vec::new(), is_unread: false, rest: Vec::new() }
+        Self {
+            body,
+            own_path: None,
+            ignored: Vec::new(),
+            is_unread: false,
+            rest: Vec::new(),
+            form_model: None,
+        }
     }
 
     /// In the provider's own words, for this path.
     #[must_use]
     pub const fn own(body: Bytes, path: Cow<'static, str>) -> Self {
-        Self { body, own_path: Some(path), ignored: Vec::new(), is_unread: false, rest: Vec::new() }
+        Self {
+            body,
+            own_path: Some(path),
+            ignored: Vec::new(),
+            is_unread: false,
+            rest: Vec::new(),
+            form_model: None,
+        }
     }
 
     /// The same in pieces.

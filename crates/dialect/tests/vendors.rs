@@ -31,7 +31,7 @@ const ASKS: [&str; 11] = [
 
 fn told(vendor: &Vendor, body: &str) -> Result<Translated, Untranslatable> {
     let told = vendor.dialect.request(Operation::Chat, &Bytes::copy_from_slice(body.as_bytes()))?;
-    Ok(told.but_for(vendor.differences)?.at(vendor))
+    Ok(told.but_for(vendor.differences)?.at(vendor, None))
 }
 
 fn refused(vendor: &Vendor) -> Vec<&'static str> {

@@ -101,7 +101,7 @@ impl Provider {
 
     /// What the provider is told, in its own words.
     fn told(&self, attempt: &Attempt) -> Result<Translated, AttemptError> {
-        let Wording { body, own_path, ignored, .. } = attempt.wording.clone();
+        let Wording { body, own_path, ignored, form_model, .. } = attempt.wording.clone();
         let told = match own_path {
             Some(path) => Translated { path, body, ignored },
             None => {
@@ -113,7 +113,7 @@ impl Provider {
             }
         };
         Ok(match self.vendor {
-            Some(vendor) => told.at(vendor),
+            Some(vendor) => told.at(vendor, form_model),
             None => told,
         })
     }

@@ -55,7 +55,7 @@ impl Embedder {
     }
 
     pub(crate) fn told(&self, request: &Bytes) -> Result<Translated, Untranslatable> {
-        Ok(self.row().dialect.request(Operation::Embeddings, request)?.at(self.row()))
+        Ok(self.row().dialect.request(Operation::Embeddings, request)?.at(self.row(), None))
     }
 
     pub(crate) fn got(&self, request: &Bytes, answer: Bytes) -> Bytes {

@@ -345,7 +345,8 @@ impl Inference {
             Self::Turn(turn) => return Ok(Wording::ours(turn.body.clone())),
             Self::Form(request) if dialect.is_openai() => {
                 let path = request.operation().path();
-                return Ok(Wording::in_pieces(request.with_model(upstream_model), path.into()));
+                let form = Wording::in_pieces(request.with_model(upstream_model), path.into());
+                return Ok(Wording { form_model: Some(upstream_model.to_owned()), ..form });
             }
             Self::Form(request) => {
                 return Err(Untranslatable::Unsupported { field: request.operation().path() });
