@@ -63,7 +63,7 @@ pub(crate) fn heard(body: &Bytes, address: &Address, reader: Reader) -> Result<H
         refuse_if(manner.n.is_some_and(|n| n.get() != "1"), "candidateCount")?;
     }
     written.say_alike("n", manner.n);
-    written.say_alike("logprobs", manner.wants_logprobs.then(yes));
+    written.logprobs = manner.wants_logprobs;
     written.plugins = ignored.extras(&rest, &WITHOUT_A_PRICE)?;
     written.plugins.extend(ignored.extras(&manner.rest, &OF_MANNER)?);
     let others = manner.modalities.into_iter().filter(|modality| !modality.eq_ignore_ascii_case("text"));
@@ -74,10 +74,6 @@ pub(crate) fn heard(body: &Bytes, address: &Address, reader: Reader) -> Result<H
 
 const fn refuse_if(is_asked: bool, field: &'static str) -> Result<(), Untranslatable> {
     if is_asked { Err(Untranslatable::Unsupported { field }) } else { Ok(()) }
-}
-
-fn yes() -> &'static RawValue {
-    serde_json::from_str("true").expect("it is JSON")
 }
 
 impl<'a> Manner<'a> {

@@ -165,6 +165,12 @@ impl<'a> Chunk<'a> {
 }
 
 impl Grown {
+    /// Whether its tokens are those of the text. They may be too few for a character, and say nothing yet.
+    pub(crate) fn is_of_text(&self) -> bool {
+        let says_nothing = self.word_bytes() == 0 && self.tool_calls.as_ref().is_none_or(Vec::is_empty);
+        says_nothing || self.content.text.as_ref().is_some_and(|text| !text.is_empty())
+    }
+
     /// The memory that all but its calls takes.
     pub(super) fn word_bytes(&self) -> usize {
         let thoughts = self.thinking_blocks.as_deref().unwrap_or_default();

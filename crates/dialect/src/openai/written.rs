@@ -27,6 +27,8 @@ pub(crate) struct Written<'a> {
     pub(crate) response_format: Option<Format<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) user: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) logprobs: bool,
     /// What some providers call their paid extras: so is named here whatever has no bound.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) plugins: Vec<String>,

@@ -23,8 +23,11 @@ const ALIKE: [&str; 8] = [
     "metadata",
 ];
 
-/// Fields that cost nothing and change no answer that can be given: what is kept, what is included of that which no provider here has.
-const WITHOUT_A_PRICE: [&str; 5] = ["include", "max_tool_calls", "store", "stream_options", "truncation"];
+/// Fields that cost nothing and change no answer that can be given.
+const WITHOUT_A_PRICE: [&str; 4] = ["max_tool_calls", "store", "stream_options", "truncation"];
+
+/// Of all that `include` can name, chat completions have only this.
+const LOGPROBS: &str = "message.output_text.logprobs";
 
 /// The request for this reader.
 ///
@@ -63,6 +66,11 @@ pub(crate) fn heard(body: &Bytes, reader: Reader) -> Result<Heard, Untranslatabl
     for field in ALIKE {
         written.say_alike(field, rest.take(field)?);
     }
+    let included = rest.take::<Vec<String>>("include")?.unwrap_or_default();
+    let top_logprobs = rest.take::<&RawValue>("top_logprobs")?.filter(|n| n.get() != "0");
+    written.logprobs = top_logprobs.is_some() || included.iter().any(|name| name == LOGPROBS);
+    written.say_alike("top_logprobs", top_logprobs);
+    ignored.add_if(included.iter().any(|name| name != LOGPROBS), "include");
     // Nobody hears of these but a provider that has this API itself, see `Kept`.
     rest.take::<bool>("background")?;
     rest.take::<String>("previous_response_id")?;

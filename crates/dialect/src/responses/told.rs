@@ -1,6 +1,6 @@
 //! A whole answer of chat completions, told to a client that speaks OpenAI's Responses API. Its refusals are those of all OpenAI's APIs.
 
-use super::words::{Item, NO_ARGUMENTS, Part, Response, Spent, Standing};
+use super::words::{Item, Logprob, NO_ARGUMENTS, Part, Response, Spent, Standing};
 use crate::openai::completion::{Completion, Said, says, thought};
 use bytes::Bytes;
 
@@ -10,7 +10,7 @@ pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
     let choice = completion.choices.into_iter().next().unwrap_or_default();
     let standing = Standing::of(choice.finish_reason.as_deref().unwrap_or_default());
     let id = completion.id.unwrap_or_default();
-    let output = items(choice.message, &id, standing.status());
+    let output = items(choice.message, Logprob::all_of(choice.logprobs), &id, standing.status());
     let model = completion.model.unwrap_or_default();
     let response = Response {
         output: &output,
@@ -20,7 +20,7 @@ pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
     serde_json::to_vec(&response).ok().map(Bytes::from)
 }
 
-fn items(said: Said<'_>, id: &str, status: &'static str) -> Vec<Item> {
+fn items(said: Said<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str) -> Vec<Item> {
     let thought = thought([said.reasoning_content, said.reasoning, said.content.thought]);
     let thought = thought.map(|text| Item::Reasoning {
         id: format!("rs_{id}"),
@@ -28,7 +28,7 @@ fn items(said: Said<'_>, id: &str, status: &'static str) -> Vec<Item> {
         status,
     });
     let content: Vec<_> = [
-        says(said.content.text).map(Part::output),
+        says(said.content.text).map(|text| Part::output(text, logprobs)),
         says(said.refusal).map(|refusal| Part::Refusal { refusal }),
     ]
     .into_iter()

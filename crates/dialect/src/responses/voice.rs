@@ -2,13 +2,18 @@
 //!
 //! A response consists of items, one of which grows at a time. At its end all of it is told once more, so that it is kept until then.
 
-use super::words::{Failure, Item, NO_ARGUMENTS, Part, Response, Spent, Standing};
+use super::words::{Failure, Item, Logprob, NO_ARGUMENTS, Part, Response, Spent, Standing};
 use crate::openai::ProviderError;
 use crate::openai::completion::{Chunk, Grown, says, thought};
 use crate::openai::sequence::{Piece, Sequence};
 use crate::original;
 use crate::sse::{self, Event};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::mem;
+
+/// Those of some ten thousand tokens with twenty alternatives each. They are kept, and told four times at the end.
+const LOGPROBS_BYTES_MAX: usize = 16 << 20;
 
 /// How far a response is told.
 #[derive(Debug)]
@@ -22,6 +27,9 @@ pub(crate) struct Voice {
     output: Vec<Item>,
     open: Option<Open>,
     sequence: Sequence,
+    /// Those that go with the next piece of text.
+    logprobs: Vec<Logprob>,
+    logprobs_bytes: usize,
     n_events: u64,
 }
 
@@ -38,6 +46,7 @@ struct Open {
     kind: Kind,
     id: String,
     text: String,
+    logprobs: Vec<Logprob>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,6 +81,8 @@ struct Told<'a> {
     delta: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<&'a str>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    logprobs: &'a [Logprob],
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -100,6 +111,8 @@ impl Default for Voice {
             output: Vec::new(),
             open: None,
             sequence: Sequence::default(),
+            logprobs: Vec::new(),
+            logprobs_bytes: 0,
             n_events: 0,
         }
     }
@@ -145,7 +158,7 @@ impl Open {
         let text = self.text.clone();
         match self.kind {
             Kind::Thought => Some(Part::SummaryText { text }),
-            Kind::Text => Some(Part::output(text)),
+            Kind::Text => Some(Part::output(text, self.logprobs.clone())),
             Kind::Refusal => Some(Part::Refusal { refusal: text }),
             Kind::Call { .. } => None,
         }
@@ -219,11 +232,23 @@ impl Voice {
             self.begin(into);
         }
         for choice in chunk.choices {
+            if choice.delta.is_of_text() {
+                self.keep(choice.logprobs.as_deref())?;
+            }
             for piece in self.sequence.feed(choice.delta)? {
                 self.tell_piece(piece, into);
             }
             self.standing = choice.finish_reason.as_deref().map_or(self.standing, Standing::of);
         }
+        Ok(())
+    }
+
+    fn keep(&mut self, logprobs: Option<&RawValue>) -> Result<(), ProviderError> {
+        self.logprobs_bytes += logprobs.map_or(0, |logprobs| logprobs.get().len());
+        if self.logprobs_bytes > LOGPROBS_BYTES_MAX {
+            return Err(ProviderError::of_stream("too many log probabilities: ask for fewer top_logprobs"));
+        }
+        self.logprobs.extend(Logprob::all_of(logprobs));
         Ok(())
     }
 
@@ -266,8 +291,10 @@ impl Voice {
         let Some(mut open) = self.open.take() else { return };
         if !more.is_empty() {
             open.text.push_str(more);
+            let logprobs = if open.kind == Kind::Text { mem::take(&mut self.logprobs) } else { Vec::new() };
             let told = open.event(self.output.len(), open.kind.events().1, "delta");
-            self.say(Told { delta: Some(more), ..told }, into);
+            self.say(Told { delta: Some(more), logprobs: &logprobs, ..told }, into);
+            open.logprobs.extend(logprobs);
         }
         self.open = Some(open);
     }
@@ -275,7 +302,8 @@ impl Voice {
     fn open(&mut self, kind: Kind, into: &mut Vec<u8>) {
         self.close(into);
         let index = self.output.len();
-        let open = Open { id: format!("{}_{}_{index}", kind.prefix(), self.id), kind, text: String::new() };
+        let id = format!("{}_{}_{index}", kind.prefix(), self.id);
+        let open = Open { id, kind, text: String::new(), logprobs: Vec::new() };
         self.say_item("response.output_item.added", &open.item(Vec::new(), Standing::Growing), into);
         if let Some(part) = open.kind.events().0 {
             self.say(Told { part: open.part(), ..open.event(index, part, "added") }, into);
@@ -294,7 +322,7 @@ impl Voice {
         let said = Some(open.text.as_str());
         self.say(
             match &open.kind {
-                Kind::Thought | Kind::Text => Told { text: said, ..done },
+                Kind::Thought | Kind::Text => Told { text: said, logprobs: &open.logprobs, ..done },
                 Kind::Refusal => Told { refusal: said, ..done },
                 Kind::Call { name, .. } => Told { arguments: said, name: Some(name), ..done },
             },
@@ -367,4 +395,18 @@ fn write(told: &Told<'_>, into: &mut Vec<u8>) {
     into.extend_from_slice(format!("event: {}\n", told.kind).as_bytes());
     sse::write_data(told, into);
     into.extend_from_slice(b"\n\n");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_log_probabilities_that_are_kept_are_bounded() {
+        let logprobs = serde_json::json!({"content": [{"token": "a".repeat(LOGPROBS_BYTES_MAX / 2)}]});
+        let chunk = serde_json::json!({"choices": [{"logprobs": logprobs}]}).to_string();
+        let mut voice = Voice::default();
+        voice.tell_chunk(chunk.as_bytes(), &mut Vec::new()).unwrap();
+        voice.tell_chunk(chunk.as_bytes(), &mut Vec::new()).unwrap_err();
+    }
 }

@@ -1,7 +1,7 @@
 //! What a client that speaks OpenAI's Responses API is told: responses and the items in them.
 
 use crate::openai::{ProviderError, ReportedUsage};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 /// What a call says that says nothing: clients read its arguments as JSON.
@@ -60,9 +60,34 @@ pub(super) enum Item {
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Part {
-    SummaryText { text: String },
-    OutputText { text: String, annotations: [u8; 0] },
-    Refusal { refusal: String },
+    SummaryText {
+        text: String,
+    },
+    OutputText {
+        text: String,
+        annotations: [u8; 0],
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        logprobs: Vec<Logprob>,
+    },
+    Refusal {
+        refusal: String,
+    },
+}
+
+/// How likely one token was, and its alternatives. Both APIs write it alike.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(super) struct Logprob(Box<RawValue>);
+
+impl Logprob {
+    /// Those of the text in the `logprobs` of a choice.
+    pub(super) fn all_of(logprobs: Option<&RawValue>) -> Vec<Self> {
+        #[derive(Deserialize)]
+        struct Said {
+            content: Vec<Logprob>,
+        }
+        let said = logprobs.and_then(|logprobs| serde_json::from_str::<Said>(logprobs.get()).ok());
+        said.map(|said| said.content).unwrap_or_default()
+    }
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -157,7 +182,7 @@ impl Spent {
 }
 
 impl Part {
-    pub(super) const fn output(text: String) -> Self {
-        Self::OutputText { text, annotations: [] }
+    pub(super) const fn output(text: String, logprobs: Vec<Logprob>) -> Self {
+        Self::OutputText { text, annotations: [], logprobs }
     }
 }
