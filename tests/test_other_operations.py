@@ -159,3 +159,15 @@ def test_what_is_not_billed_by_tokens_is_refused_on_a_hard_budget(cluster, provi
     with pytest.raises(openai.BadRequestError) as refused:
         cluster.nodes[0].sdk(key).images.generate(model="pictures", prompt="a cat")
     assert refused.value.code == "unbounded_cost" and provider.asked("pictures") == asked
+
+
+def test_a_text_is_continued_up_to_max_tokens_and_no_other_limit_is_believed(cluster, provider):
+    provider.answer("newer", *ANSWERS["texts"])
+    cluster.admin.provider("newer", provider.url)
+    cluster.admin.model("newer", "newer", output_limit_parameter="max_completion_tokens")
+    cluster.admin.route("newer", "newer")
+    create = cluster.nodes[0].sdk(cluster.admin.key(budgets=[{"unit": "tokens", "limit": 1_000}])).completions.create
+    with pytest.raises(openai.BadRequestError, match="must be max_tokens"):
+        create(model="newer", prompt="zero", extra_body={"max_completion_tokens": 1})
+    create(model="newer", prompt="zero")
+    assert b'"max_tokens":' in provider.last_request(), "the answer is cut to the budget"

@@ -13,6 +13,7 @@ class _Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers["content-length"]))
         self.server.last_path = self.path
+        self.server.last_body = body
         in_form = re.search(rb'name="model"\r\n\r\n(.*)\r\n', body)
         self.answer(in_form[1].decode() if in_form else json.loads(body)["model"])
 
@@ -68,6 +69,10 @@ class Canned:
     def last_path(self):
         """Where the last POST went, with its query."""
         return self.server.last_path
+
+    def last_request(self):
+        """The body of the last POST."""
+        return self.server.last_body
 
     def let_go(self):
         """Goes on after every `HANG`."""

@@ -58,19 +58,17 @@ impl Batch {
     ) -> impl Iterator<Item = Result<Bytes, InvalidRequest>> + Send {
         lines(file).map(move |line| {
             let body = self.body_in(line)?;
-            self.check_names(body, vendor).map(|()| file.slice_ref(body))
+            Self::check_names(body, vendor).map(|()| file.slice_ref(body))
         })
     }
 
     /// Nothing is renamed in a file, and a limit that is not heeded is no bound.
-    fn check_names(&self, body: &[u8], vendor: Option<&Vendor>) -> Result<(), InvalidRequest> {
-        let of_endpoint = (self.operation == Operation::Completions)
-            .then_some(&Difference::Calls("max_completion_tokens", "max_tokens"));
+    fn check_names(body: &[u8], vendor: Option<&Vendor>) -> Result<(), InvalidRequest> {
         let has = |name| {
             body.starts_with(b"{")
                 && json::fields(body).iter().any(|field| json::text(&body[field.name.clone()]) == name)
         };
-        for difference in vendor.into_iter().flat_map(|vendor| vendor.differences).chain(of_endpoint) {
+        for difference in vendor.into_iter().flat_map(|vendor| vendor.differences) {
             if let Difference::Calls(field, expected) = *difference
                 && has(field)
             {

@@ -112,12 +112,16 @@ impl ChatRequest {
     /// Reads a request to continue texts, each of which is answered for itself.
     ///
     /// # Errors
-    /// As [`ChatRequest::parse`], with `prompt` in place of messages.
+    /// As [`ChatRequest::parse`], with `prompt` in place of messages. Also when `max_completion_tokens` is its only limit.
     pub fn parse_completion(body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = text_of(body)?;
         let fields = fields::read(text)?;
         if let Some((rest, preferences)) = preferences::cut_out(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse_completion(&rest)? });
+        }
+        // This API has no such field, and a limit that is not heeded is no bound.
+        if said(fields.max_completion_tokens).is_some() && said(fields.max_tokens).is_none() {
+            return Err(InvalidRequest::WrongType { field: "max_completion_tokens", expected: "max_tokens" });
         }
         let n_prompts = n_prompts(fields.prompt)?;
         // Whoever wants the best of several pays for all of them.

@@ -80,6 +80,8 @@ impl ChatRequest {
 
     /// A client that set no limit gets it in the field the provider knows; a `null` there is filled in.
     fn added_limit(&self, field: OutputLimitField, limit: u64) -> Edit<'static> {
+        let is_legacy = self.operation() == crate::Operation::Completions;
+        let field = if is_legacy { OutputLimitField::MaxTokens } else { field };
         let [old, new] = &self.stated_limits;
         let stated = match field {
             OutputLimitField::MaxTokens => old,
