@@ -449,10 +449,11 @@ def test_a_model_whose_answers_have_no_known_end_or_that_searches_passes_no_hard
     assert ask(node, admin.key(), "endless/m:online").status_code == 200
     done(cluster, "budget", "create", "provider:endless", "10k tpm")
     assert ask(node, admin.key(), "endless/m").json()["error"]["code"] == "unbounded_cost", "nor a rate of its provider"
-    admin.model("endless-ears", "endless", output_tokens_max=0, media_tokens_max={"audio": 100}, price={"input": "1", "output": "2", "audio_input": "3"})
+    admin.model("endless-ears", "endless", output_tokens_max=0, media_tokens_max={"audio": 100}, price={"input": "1", "output": "0", "audio_input": "3"})
     admin.route("endless-ears", "endless-ears")
     with pytest.raises(openai.BadRequestError, match="no output_tokens_max"):
         node.sdk(key).audio.transcriptions.create(model="endless-ears", file=("a.wav", b"sound"))
+    assert node.sdk(admin.key()).images.edit(model="endless/m", image=("a.png", b"PNG"), prompt="a hat").data, "pictures pass a rate"
 
 
 def test_no_cheaper_model_answers_for_a_hedge_or_for_want_of_a_permit(cluster, pair):

@@ -203,8 +203,9 @@ impl Inference {
         }
         let goes_by_model = match self {
             Self::Chat(request) => request.output_limit().is_none(),
-            // Where seconds are billed, what is written down costs nothing.
-            Self::Form(_) => model.price.dearest_output() > PicoUsdPerToken::default(),
+            Self::Form(request) => {
+                matches!(request.operation(), Operation::Transcriptions | Operation::Translations)
+            }
             Self::Plain(_) | Self::Turn(_) => false,
         };
         if goes_by_model && model.output_tokens_max == Tokens::ZERO {
