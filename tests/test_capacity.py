@@ -142,6 +142,14 @@ def test_what_has_no_bound_does_not_pass_what_may_be_spent_at_a_provider(cluster
     assert refused.value.code == "unbounded_cost" and provider.stats()["requests"] == 0
 
 
+def test_the_budget_of_another_model_refuses_no_picture(cluster, key, accounts):
+    name, _ = accounts
+    cluster.admin.model(f"{name}-chat", name)
+    limit(cluster, f"model:{name}-chat", "usd", "5")
+    limit(cluster, f"provider:{name}", "requests", 600, bucket="minute")
+    assert cluster.nodes[0].sdk(key).images.edit(model=name, image=("a.png", b"PNG"), prompt="a hat").data
+
+
 def test_a_pause_that_one_node_is_asked_for_is_kept_by_all(cluster, key, pair):
     name, first, second = pair
     heard = [metric(node, "quorate_notices_heard_total") for node in cluster.nodes]

@@ -81,9 +81,7 @@ impl Proxy {
         let need = self.need_there(admitted, &path, (&target.model, &prompt), stake.bound);
         let taken = match prompt {
             // It would pass a budget that is spent, as nobody can say that it needs any of it.
-            Err(unbounded)
-                if lacks_only_a_limit(&unbounded, &path) || self.limits_spending_at(&model.provider) =>
-            {
+            Err(unbounded) if lacks_only_a_limit(&unbounded, &path) || self.limits_spending_at(target) => {
                 Err(failed(Cause::Unsuited.into(), unbounded, Charged::NOTHING))
             }
             Ok(_) | Err(_) => match self.parts.funds.try_reserve(&path, &need) {
@@ -139,12 +137,7 @@ impl Proxy {
 
     /// The budgets that an attempt at the target is charged to, whoever it is for.
     pub(super) fn capacity_of(&self, target: &Target) -> Vec<Charge> {
-        let ModelSpec { provider, name, .. } = &target.model.spec;
-        self.budgets_of(&[
-            Subject::Provider(provider.clone()),
-            Subject::Model(name.clone()),
-            credential_of(target),
-        ])
+        self.budgets_of(&subjects_of(target))
     }
 
     /// Whether a provider, one of its models or one of its credentials has any budget.
@@ -153,10 +146,9 @@ impl Proxy {
         !self.budgets_of(&subjects).is_empty()
     }
 
-    /// Whether a budget of tokens or money limits what is spent at a provider, of one of its models or by one of its credentials, once and for all and not by the minute.
-    fn limits_spending_at(&self, provider: &Name) -> bool {
-        let subjects = self.parts.replica.catalog().read().subjects_at(provider);
-        let path = self.path_without_rates(&subjects);
+    /// Whether a budget of tokens or money limits what is spent at the target, once and for all and not by the minute.
+    fn limits_spending_at(&self, target: &Target) -> bool {
+        let path = self.path_without_rates(&subjects_of(target));
         path.iter().any(|charge| NEED_A_BOUND.contains(&charge.unit))
     }
 
@@ -223,6 +215,11 @@ impl Proxy {
         };
         CoolDown { cause: BUSY, left }
     }
+}
+
+fn subjects_of(target: &Target) -> [Subject; 3] {
+    let ModelSpec { provider, name, .. } = &target.model.spec;
+    [Subject::Provider(provider.clone()), Subject::Model(name.clone()), credential_of(target)]
 }
 
 fn credential_of(target: &Target) -> Subject {
