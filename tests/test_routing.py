@@ -505,3 +505,15 @@ def test_a_provider_that_wants_a_limit_is_not_told_one_of_nothing(cluster, key):
     cluster.admin.route("limitless", "limitless")
     refused = ask(cluster.nodes[0], key, "limitless")
     assert refused.status_code == 400 and "wants 'max_tokens'" in refused.text
+
+
+def test_a_hedge_pays_by_the_budgets_that_its_key_has_when_it_is_sent(cluster, pair):
+    route, slow, fast = pair
+    name, key, node = route(hedge_ms=3_000), cluster.admin.key(), cluster.nodes[0]
+    slow.behave(hang=True)
+    with ThreadPoolExecutor() as pool:
+        hedged = pool.submit(ask, node, key, name)
+        eventually(lambda: asked(slow) == 1, what="the first attempt")
+        node.admin.call("POST", "/budgets", {"subject": f"key:{key['id']}", "unit": "requests", "limit": 1})
+        assert hedged.result().status_code == 200
+    assert (ask(node, key, name).status_code, asked(fast)) == (429, 1)

@@ -50,6 +50,8 @@ impl Proxy {
         // The first one holds its budget: what that leaves may be too little for a whole answer, and neither a short one nor that of a cheaper model must win.
         second.0.wishes.output_tokens_min = Tokens::new(u64::MAX);
         second.0.was_too_dear = true;
+        // By the time it is sent its key may have other budgets.
+        second.0.was_sent = true;
         second.0.preferences.iter_mut().for_each(|preferences| preferences.stay());
         let mut first = self.start(admitted, ticket, plan);
         let answer = tokio::select! {
