@@ -81,19 +81,18 @@ impl Proxy {
     }
 }
 
-/// The first answer that is none of a failure; if both are, the first.
-async fn winner(mut one: Answer, mut other: Answer) -> Option<Response> {
-    let (first, second) = tokio::select! {
-        answer = &mut one => (answer, other),
-        answer = &mut other => (answer, one),
-    };
+/// The first answer that is no failure. If both are, that of the first runner: the second may have been refused what the first one held.
+async fn winner(mut first: Answer, mut second: Answer) -> Option<Response> {
     let is_good = |answer: &Result<Response, RecvError>| {
         answer.as_ref().is_ok_and(|answer| answer.status().is_success())
+    };
+    let (first, second) = tokio::select! {
+        first = &mut first => if is_good(&first) { return first.ok() } else { (first, second.await) },
+        second = &mut second => if is_good(&second) { return second.ok() } else { (first.await, second) },
     };
     if is_good(&first) {
         return first.ok();
     }
-    let second = second.await;
     if is_good(&second) {
         return second.ok();
     }
@@ -143,9 +142,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn of_two_failures_one_is_told_and_of_two_that_say_nothing_none() {
-        let (busy, bad) = (answered(StatusCode::TOO_MANY_REQUESTS), answered(StatusCode::BAD_GATEWAY));
-        assert!(!winner(busy, bad).await.unwrap().status().is_success());
+    async fn of_two_failures_that_of_the_first_runner_is_told_and_of_two_that_say_nothing_none() {
+        let (sender, late) = oneshot::channel();
+        let (told, ()) = tokio::join!(winner(late, answered(StatusCode::TOO_MANY_REQUESTS)), async {
+            tokio::task::yield_now().await;
+            sender.send(answered(StatusCode::BAD_GATEWAY).await.unwrap()).unwrap();
+        });
+        assert_eq!(told.unwrap().status(), StatusCode::BAD_GATEWAY);
         let silent = || oneshot::channel().1;
         assert!(winner(silent(), silent()).await.is_none());
     }
