@@ -517,3 +517,13 @@ def test_a_hedge_pays_by_the_budgets_that_its_key_has_when_it_is_sent(cluster, p
         node.admin.call("POST", "/budgets", {"subject": f"key:{key['id']}", "unit": "requests", "limit": 1})
         assert hedged.result().status_code == 200
     assert (ask(node, key, name).status_code, asked(fast)) == (429, 1)
+
+
+def test_a_hedge_passes_over_the_target_that_the_request_has_gone_on_to(cluster, key, pair):
+    route, broken, slow = pair
+    name = route()
+    cluster.admin.route("three", f"{name}-0", f"{name}-1", cluster.serve("third"), hedge_ms=500)
+    broken.behave(error_rate=1, error_status=500)
+    slow.behave(hang=True)
+    assert ask(cluster.nodes[0], key, "three").headers["x-quorate-model"] == "third-0"
+    eventually(lambda: asked(slow) == 1, what="one request at the second target")

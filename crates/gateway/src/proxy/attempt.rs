@@ -9,8 +9,9 @@ use super::auth::auth;
 use super::charge::{Assume, Charged, Stake};
 use super::inference::Inference;
 use super::pass::{Cover, Pass};
+use super::race::Lane;
 use super::reply::{Caller, is_event_stream, with_headers};
-use super::request::{Label, Ticket, X_REQUEST_ID};
+use super::request::{Counts, Label, Ticket, X_REQUEST_ID};
 use super::reserve::Unreserved;
 use super::sound::{Sound, is_sound};
 use super::stay::Stay;
@@ -88,6 +89,8 @@ pub(super) struct Target {
     pub(super) underway: Underway,
     /// By which credential it is asked.
     pub(super) by: By,
+    /// Of a request that is hedged.
+    lane: Option<Lane>,
 }
 
 /// An attempt whose provider was asked.
@@ -190,6 +193,9 @@ impl Proxy {
         }
         let unusable = || failed(Cause::Unusable.into(), RequestError::NoUsableProvider, Charged::NOTHING);
         let mut target = self.target(admitted, place, ticket).ok_or_else(unusable)?;
+        if let Counts::OnceFor(runners) = &ticket.counts {
+            target.lane = Some(runners.occupy(&target.model.spec.name).map_err(Tried::HeldBack)?);
+        }
         if let Some(foreign) = &mut admitted.foreign {
             foreign.meet(target.provider.has_responses());
         }
@@ -272,6 +278,7 @@ impl Proxy {
                 label: ticket.label.clone(),
                 underway: self.underway(name),
                 by: By::default(),
+                lane: None,
             }),
             Err(unusable) => {
                 let label = &ticket.label;

@@ -5,33 +5,69 @@
 
 use super::Proxy;
 use super::admit::Admitted;
+use super::capacity::BUSY;
 use super::reply::Caller;
 use super::request::{Counts, Ticket};
 use axum::response::Response;
-use quorate_domain::Tokens;
-use quorate_routing::Plan;
+use parking_lot::Mutex;
+use quorate_domain::{Name, Tokens};
+use quorate_routing::{CoolDown, Plan};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::oneshot::{self, error::RecvError};
 
+/// Longer than any plan waits: a runner does not come back to the model of the other one.
+const OCCUPIED_FOR: Duration = Duration::from_secs(60);
+
 type Answer = oneshot::Receiver<Response>;
 
-/// How many still run for a request that metrics have not counted yet.
-pub(super) struct Runners(AtomicU8);
+/// What the two runners of a request share.
+pub(super) struct Runners {
+    /// How many still run; none once metrics have counted the request.
+    uncounted: AtomicU8,
+    /// The models that they are asking.
+    occupied: Mutex<Vec<Name>>,
+}
+
+/// Keeps the other runner from a model, until it is dropped.
+pub(super) struct Lane {
+    runners: Arc<Runners>,
+    model: Name,
+}
+
+impl Drop for Lane {
+    fn drop(&mut self) {
+        self.runners.occupied.lock().retain(|model| *model != self.model);
+    }
+}
 
 impl Runners {
+    const fn one() -> Self {
+        Self { uncounted: AtomicU8::new(1), occupied: Mutex::new(Vec::new()) }
+    }
+
+    /// Takes a model for one runner: asked by both it would bill twice, and answer no sooner.
+    pub(super) fn occupy(self: &Arc<Self>, model: &Name) -> Result<Lane, CoolDown> {
+        let mut occupied = self.occupied.lock();
+        if occupied.contains(model) {
+            return Err(CoolDown { cause: BUSY, left: OCCUPIED_FOR });
+        }
+        occupied.push(model.clone());
+        Ok(Lane { runners: Arc::clone(self), model: model.clone() })
+    }
+
     fn add_one(&self) {
         let _unless_counted =
-            self.0.fetch_update(Relaxed, Relaxed, |running| (running > 0).then(|| running + 1));
+            self.uncounted.fetch_update(Relaxed, Relaxed, |running| (running > 0).then(|| running + 1));
     }
 
     /// Whether the request is counted by this end of a runner: the first answer, or else the last failure.
     pub(super) fn end_with(&self, status: u16) -> bool {
         if (200..300).contains(&status) {
-            return self.0.swap(0, Relaxed) > 0;
+            return self.uncounted.swap(0, Relaxed) > 0;
         }
-        self.0.fetch_update(Relaxed, Relaxed, |running| running.checked_sub(1)) == Ok(1)
+        self.uncounted.fetch_update(Relaxed, Relaxed, |running| running.checked_sub(1)) == Ok(1)
     }
 }
 
@@ -44,7 +80,7 @@ impl Proxy {
         after: Duration,
         mut caller: Caller,
     ) {
-        let runners = Arc::new(Runners(AtomicU8::new(1)));
+        let runners = Arc::new(Runners::one());
         ticket.counts = Counts::OnceFor(Arc::clone(&runners));
         let mut second = (admitted.copied(), ticket.copied(&self));
         // The first one holds its budget: what that leaves may be too little for a whole answer, and neither a short one nor that of a cheaper model must win.
@@ -120,7 +156,7 @@ mod tests {
     #[test]
     fn a_hedged_request_is_counted_once_and_by_its_answer_if_there_is_one() {
         let counted = |ends: [u16; 2]| {
-            let runners = Runners(AtomicU8::new(1));
+            let runners = Runners::one();
             runners.add_one();
             ends.into_iter().filter(|status| runners.end_with(*status)).collect::<Vec<_>>()
         };
