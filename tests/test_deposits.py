@@ -174,3 +174,15 @@ def test_whatever_a_provider_offers_is_reached_by_keys_that_may(cluster, model):
     assert ask(hard).json()["error"]["code"] == "unbounded_cost"
     without_models = cluster.admin.key(passthrough=["keeper"], allowed_models=[], budgets=[{"unit": "tokens", "limit": 1_000}])
     assert ask(without_models).json()["error"]["code"] == "unbounded_cost"
+
+
+def test_a_credential_that_is_refused_is_read_again_from_its_file(cluster, providers, tmp_path):
+    provider, file = providers(), tmp_path / "credential"
+    provider.behave(accepts_key="new")
+    cluster.admin.provider("rotated", provider.url, credential=f"${{file:{file}}}")
+    headers = {"authorization": f"Bearer {cluster.admin.key(passthrough=['rotated'])['secret']}"}
+    body = {"model": "m", "messages": [{"role": "user", "content": "hello"}]}
+    for credential, status in [("old", 502), ("new", 200)]:
+        file.write_text(credential)
+        answer = httpx.post(f"{cluster.nodes[0].client_url}/passthrough/rotated/chat/completions", json=body, headers=headers)
+        assert answer.status_code == status, answer.text

@@ -174,7 +174,12 @@ impl Visit {
         };
         let response = prepared.send(attempt).await;
         let response = response.map_err(|error| pass.refusal().unwrap_or_else(|| told(&error).1))?;
-        Answer::of(response, provider).await
+        let answer = Answer::of(response, provider).await;
+        if matches!(answer, Err(RequestError::CredentialsExhausted)) {
+            // Perhaps the credential was replaced in its file: read it again next time.
+            proxy.parts.upstream.forget(provider);
+        }
+        answer
     }
 
     /// Asks, and gives the caller ids of his own for what the answer names.
