@@ -31,6 +31,7 @@ pub(crate) struct Sequence {
     /// The call that the client hears of now.
     open: Option<usize>,
     waiting: VecDeque<Waiting>,
+    /// Of the words that wait, and of all calls: whoever tells a call may have to keep it until it is whole.
     held_bytes: usize,
 }
 
@@ -44,8 +45,8 @@ enum Waiting {
 struct Call {
     index: Option<u64>,
     id: String,
-    /// Empty once it is told, as are the arguments.
     name: String,
+    /// Empty once it is told.
     arguments: String,
     nesting: Nesting,
     is_told: bool,
@@ -55,7 +56,8 @@ impl Call {
     /// Some providers do not number their calls, and some give all of them one number.
     fn goes_on_with(&self, index: Option<u64>, id: &str, name: &str) -> bool {
         let is_same = if id.is_empty() || self.id.is_empty() {
-            index.is_some() || name.is_empty()
+            let is_next = self.nesting.is_closed && !self.name.is_empty() && name != self.name;
+            name.is_empty() || (index.is_some() && !is_next)
         } else {
             id == self.id
         };
@@ -67,7 +69,7 @@ impl Sequence {
     /// Takes what an answer grows by, and gives what can be told now.
     ///
     /// # Errors
-    /// Too much is held, or a call goes on after the client was told that it is whole.
+    /// Too much is held, or a call goes on after it was whole.
     pub(crate) fn feed(&mut self, mut grown: Grown) -> Result<Vec<Piece>, ProviderError> {
         let (calls, mut pieces) = (grown.tool_calls.take().unwrap_or_default(), Vec::new());
         if grown.word_bytes() > 0 {
@@ -111,7 +113,11 @@ impl Sequence {
         let known = self.calls.iter().rposition(|call| call.goes_on_with(grown.index, &id, &name));
         let number = known.unwrap_or_else(|| self.begin(grown.index, id));
         let call = &mut self.calls[number];
+        if call.nesting.is_closed && !arguments.trim().is_empty() {
+            return Err(ProviderError::of_stream("the provider continued a tool call that was complete"));
+        }
         call.nesting.follow(&arguments);
+        self.held_bytes += arguments.len();
         if self.open == Some(number) {
             return Ok(says(Some(arguments)).map(Piece::Arguments));
         }
@@ -120,10 +126,7 @@ impl Sequence {
                 self.held_bytes += name.len();
                 call.name = name;
             }
-            self.held_bytes += arguments.len();
             call.arguments.push_str(&arguments);
-        } else if !arguments.trim().is_empty() {
-            return Err(ProviderError::of_stream("the provider continued a tool call that was complete"));
         }
         Ok(None)
     }
@@ -150,8 +153,7 @@ impl Sequence {
             Waiting::Call(number) => {
                 let call = &mut self.calls[number];
                 (self.open, call.is_told) = (Some(number), true);
-                let (name, arguments) = (mem::take(&mut call.name), mem::take(&mut call.arguments));
-                self.held_bytes -= name.len() + arguments.len();
+                let (name, arguments) = (call.name.clone(), mem::take(&mut call.arguments));
                 Piece::Call { id: call.id.clone(), name, arguments }
             }
         })
@@ -199,15 +201,24 @@ mod tests {
         let pieces = [(0, r#"{"a":[{}],"b":"\"#), (1, "{"), (0, r#""}"#), (0, r#""}"#), (1, "}"), (2, "")];
         let told = pieces.map(|(index, arguments)| sequence.feed(call(index, arguments)).unwrap().len());
         assert_eq!(told, [1, 0, 1, 2, 1, 1]);
-        assert_eq!(sequence.held_bytes, 0);
+    }
+
+    #[test]
+    fn after_a_whole_call_comes_one_of_another_name_or_an_error() {
+        let mut sequence = Sequence::default();
+        sequence.feed(call(0, "{}")).unwrap();
+        let next = r#"{"tool_calls":[{"index":0,"function":{"name":"g","arguments":"{}"}}]}"#;
+        let told = sequence.feed(serde_json::from_str(next).unwrap()).unwrap();
+        assert!(matches!(&told[..], [Piece::Call { name, .. }] if name == "g"), "{told:?}");
+        sequence.feed(serde_json::from_str(next).unwrap()).unwrap_err();
     }
 
     #[test]
     fn what_is_held_is_bounded() {
         let mut sequence = Sequence::default();
         sequence.feed(call(0, "{")).unwrap();
-        sequence.feed(call(1, &" ".repeat(HELD_BYTES_MAX - 1))).unwrap();
-        sequence.feed(call(1, " ")).unwrap_err();
+        sequence.feed(call(1, &" ".repeat(HELD_BYTES_MAX - "f{f".len()))).unwrap();
+        sequence.feed(call(0, " ")).unwrap_err();
 
         let mut sequence = Sequence::default();
         assert_eq!((0..=CALLS_MAX).find(|index| sequence.feed(call(*index, "{}")).is_err()), Some(CALLS_MAX));
