@@ -4,7 +4,8 @@ import contextlib
 import http.client
 import itertools
 import json
-from concurrent.futures import ThreadPoolExecutor
+import signal
+from concurrent.futures import ThreadPoolExecutor, as_completed
 
 import httpx
 import pytest
@@ -266,3 +267,15 @@ def test_a_budget_that_is_made_during_the_wait_is_not_passed(cluster, tenant):
         cluster.admin.call("PUT", f"/budgets/{held['id']}", {"limit": 2})
         assert code(waiting.result()) == "quota_unavailable"
     assert cluster.provider.entries() == []
+
+
+def test_eight_files_are_read_at_once_and_a_ninth_batch_does_not_wait_for_ever(cluster, tenant):
+    file, provider = tenant.file(tenant.line()), cluster.provider.process.popen
+    with ThreadPoolExecutor(9) as pool:
+        provider.send_signal(signal.SIGSTOP)
+        try:
+            answers = as_completed([pool.submit(tenant.create, file) for _ in range(9)])
+            assert next(answers).result().json()["error"]["code"] == "not_ready"
+        finally:
+            provider.send_signal(signal.SIGCONT)
+        assert [answer.result().status_code for answer in answers] == [200] * 8

@@ -169,7 +169,7 @@ pub enum RequestError {
     #[error("provider {0} gave an answer that is not understood")]
     ProviderBadAnswer(String),
     /// The node is starting or stopping.
-    #[error("this node is starting or stopping; another one will answer")]
+    #[error("this node is starting, stopping or too busy; another one will answer")]
     NotReady,
     /// The node was to stop, and its deadline came first.
     #[error("this node is stopping, and the request had not ended in time; another one will answer")]

@@ -12,9 +12,13 @@ use http::Method;
 use quorate_catalog::DepositKind;
 use quorate_dialect::{Batch, Surface, marked, opened};
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::SemaphorePermit;
 
 /// Under this name a batch says whose it is.
 const MARK: &str = "quorate_owner";
+/// After waiting so long for the files of others, a client does better at another node.
+const ROOM_WAIT: Duration = Duration::from_secs(10);
 
 pub(super) async fn create(State(proxy): State<Arc<Proxy>>, request: Request) -> Response {
     proxy.visit(request, begun).await
@@ -55,7 +59,7 @@ async fn begun(visit: &Visit) -> Result<Response, RequestError> {
     let body = opened(Surface::OpenAi, &visit.body, open).map_err(super::unopened)?;
     let body = vec![marked(&body, MARK, &visit.mark()?)];
     let content = Call { is_unread: true, ..Call::get(format!("files/{}/content", in_address(&file.id))) };
-    let reading = visit.proxy.batch_files.acquire().await.map_err(|_| RequestError::NotReady)?;
+    let reading = room_for_a_file(&visit.proxy).await.ok_or(RequestError::NotReady)?;
     let tally = match visit.ask(&file.provider, content).await?.read().await {
         Ok((lines, ..)) => Tally::of(visit, &file.provider, &batch, &lines).await?,
         Err(not_read) => return not_read.told(),
@@ -64,4 +68,15 @@ async fn begun(visit: &Visit) -> Result<Response, RequestError> {
     let seal = Some(Arc::new(visit.sealer(&file.provider)) as _);
     let call = Call { body, seal, ..Call::new(Method::POST, "batches".to_owned()) };
     Advance::reserve(visit, &tally).await?.spend(&file.provider, call).await
+}
+
+/// Waits until one more file may be held in memory; `None` if that takes too long, or the node is to stop.
+async fn room_for_a_file(proxy: &Proxy) -> Option<SemaphorePermit<'_>> {
+    let closing = proxy.closing();
+    tokio::select! {
+        biased;
+        room = proxy.batch_files.acquire() => room.ok(),
+        () = closing.cancelled() => None,
+        () = tokio::time::sleep(ROOM_WAIT) => None,
+    }
 }
