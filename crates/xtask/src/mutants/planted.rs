@@ -49,7 +49,7 @@ const PLANTED: [Planted; 4] = [
     },
     Planted {
         what: Mistake::Program("no-barrier"),
-        run: "--workload quota --nemesis pause --seconds 30 --seed 1",
+        run: "--workload quota --nemesis partition --seconds 30 --seed 3",
         finds: "no-false-denial",
     },
     Planted {
