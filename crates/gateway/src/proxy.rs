@@ -7,7 +7,6 @@
 mod admit;
 mod alive;
 mod attempt;
-mod auth;
 mod capacity;
 mod charge;
 mod claim;
@@ -36,6 +35,7 @@ mod realtime;
 mod reply;
 mod request;
 mod reserve;
+mod settings;
 mod shadow;
 mod sound;
 mod stay;

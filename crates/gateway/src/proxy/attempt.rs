@@ -5,7 +5,6 @@
 
 use super::Proxy;
 use super::admit::Admitted;
-use super::auth::auth;
 use super::charge::{Assume, Charged, Stake};
 use super::inference::Inference;
 use super::pass::{Cover, Pass};
@@ -22,14 +21,12 @@ use crate::metrics::Phase;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, Method, StatusCode};
-use quorate_catalog::{CredentialPool, Model, Provider as CatalogProvider, WhenClientLeaves};
+use quorate_catalog::{Model, Provider as CatalogProvider, WhenClientLeaves};
 use quorate_dialect::Wording;
 use quorate_dialect::openai::{Answer, Objection, ProviderError, read_answer};
-use quorate_domain::{MonoTime, Name, Secret, Unit};
+use quorate_domain::{MonoTime, Name, Unit};
 use quorate_routing::{AttemptFailure, Cause, CoolDown};
-use quorate_upstream::{
-    Attempt, AttemptError, Naming, Provider, ProviderSettings, Refusal, Reply, Timeouts, UpstreamResponse,
-};
+use quorate_upstream::{Attempt, AttemptError, Provider, Refusal, Reply, UpstreamResponse};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -559,39 +556,4 @@ fn cause_inside(error: &ProviderError) -> Cause {
 
 fn status_inside(error: &ProviderError) -> StatusCode {
     error.status().and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(StatusCode::BAD_GATEWAY)
-}
-
-impl Proxy {
-    /// What is needed to send anything to a provider.
-    pub(super) fn provider_settings(&self, provider: &CatalogProvider) -> ProviderSettings {
-        let replica = &self.parts.replica;
-        let key = replica.catalog().read().credential_key().unwrap_or(Secret::new([0; 16]));
-        provider_settings(provider, Naming { key, node: replica.boot().get() })
-    }
-}
-
-fn provider_settings(provider: &CatalogProvider, naming: Naming) -> ProviderSettings {
-    let spec = &provider.spec;
-    let secret = |credential: &quorate_catalog::Credential| Secret::new(String::from(credential.clone()));
-    ProviderSettings {
-        vendor: spec.vendor.clone(),
-        dialect: match spec.dialect {
-            quorate_catalog::Dialect::OpenAi => quorate_dialect::Dialect::OpenAi,
-            quorate_catalog::Dialect::Anthropic => quorate_dialect::Dialect::Anthropic,
-            quorate_catalog::Dialect::Gemini => quorate_dialect::Dialect::Gemini,
-            quorate_catalog::Dialect::Bedrock => quorate_dialect::Dialect::Bedrock,
-            quorate_catalog::Dialect::Cohere => quorate_dialect::Dialect::Cohere,
-        },
-        base_url: spec.base_url.as_str().to_owned(),
-        credentials: spec.credential.iter().flat_map(CredentialPool::iter).map(secret).collect(),
-        naming,
-        auth: spec.auth.as_ref().map(auth),
-        headers: spec.headers.iter().map(|(name, value)| (name.as_str().to_owned(), secret(value))).collect(),
-        timeouts: Timeouts {
-            connect: spec.timeouts.connect.into(),
-            first_byte: spec.timeouts.first_byte.into(),
-            idle: spec.timeouts.idle.into(),
-            total: spec.timeouts.total.into(),
-        },
-    }
 }
