@@ -3,10 +3,13 @@
 import contextlib
 import os
 import queue
+import re
 import socket
 import threading
 import time
 from pathlib import Path
+
+READINGS = 3
 
 
 class Network:
@@ -27,7 +30,9 @@ class Network:
 
     def runs(self, name, pid):
         """Tells which process the node of this name is."""
-        self._pids[name] = pid
+        with self._changed:
+            self._pids[name] = pid
+            self._changed.notify_all()
 
     def cut_off(self, name):
         self._cut.add(name)
@@ -46,7 +51,7 @@ class Network:
             except OSError:
                 caller.close()
                 continue
-            ends = Ends(name, caller_port, self._pids)
+            ends = Ends(name, (caller_port, listener.getsockname()[1]), self._pids)
             for source, sink in ((caller, node), (node, caller)):
                 threading.Thread(target=self._pass_on, args=(self._on_the_way(source), sink, ends), daemon=True).start()
 
@@ -69,7 +74,7 @@ class Network:
         try:
             for data in pieces:
                 with self._changed:
-                    self._changed.wait_for(lambda: not self._cut & ends.known())
+                    self._changed.wait_for(lambda: not ends.may_be_among(self._cut))
                 sink.sendall(data)
             sink.shutdown(socket.SHUT_WR)
         except OSError:
@@ -91,18 +96,29 @@ class Ends:
     test knows its process.
     """
 
-    def __init__(self, dialled, port, pids):
-        self._names, self._inode, self._pids = {dialled}, f"socket:[{_inode_of(port)}]", pids
+    def __init__(self, dialled, ports, pids):
+        self._dialled, self._caller, self._pids = dialled, None, pids
+        self._socket = _socket_between(*ports)
 
-    def known(self):
-        if len(self._names) < 2:
-            self._names |= {name for name, pid in list(self._pids.items()) if self._inode in _open_by(pid)}
-        return self._names
+    def may_be_among(self, names):
+        """Whether one of the two has such a name. A caller that is not known may have any."""
+        if not names:
+            return False
+        if self._caller is None:
+            self._caller = next((name for name, pid in self._pids.items() if self._socket in _open_by(pid)), None)
+        return self._caller is None or self._caller in names or self._dialled in names
 
 
-def _inode_of(port):
-    rows = (row.split() for row in Path("/proc/net/tcp").read_text().splitlines()[1:])
-    return next((row[9] for row in rows if int(row[1].split(":")[1], 16) == port), None)
+def _socket_between(port, remote_port):
+    """What the calling socket is called among the files of its process. One port does not say which it is: the system gives the same to
+    connections that go elsewhere, and lists closed ones for another minute.
+    """
+    row = re.compile(rf":{port:04X} \w+:{remote_port:04X} .*")
+    # The table is read in pieces, and a row is passed over when one before it goes meanwhile.
+    for _ in range(READINGS):
+        if found := row.search(Path("/proc/net/tcp").read_text()):
+            return f"socket:[{found[0].split()[8]}]"
+    return None
 
 
 def _open_by(pid):
