@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+import certifi
 import pytest
 
 from support import isolation
@@ -19,6 +20,18 @@ def pytest_configure(config):
     """Workers that run beside each other (`-n 2`) do not meet on a port."""
     if hasattr(config, "workerinput"):
         isolation.own_loopback()
+
+
+@pytest.fixture(scope="session", autouse=True)
+def one_authority(tmp_path_factory):
+    """No test leaves the machine, yet each new HTTP client reads all public authorities, for 30 ms. With none at all it would not start."""
+    first, end, _ = certifi.contents().partition("-----END CERTIFICATE-----")
+    file = tmp_path_factory.mktemp("trust") / "authority.pem"
+    file.write_text(f"{first}{end}\n")
+    with pytest.MonkeyPatch.context() as environment:
+        environment.setenv("SSL_CERT_FILE", str(file))
+        environment.delenv("SSL_CERT_DIR", raising=False)
+        yield
 
 
 @pytest.fixture(scope="module")

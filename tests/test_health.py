@@ -96,8 +96,8 @@ def test_without_a_quorum_a_node_is_unready_whatever_keys_there_are_and_says_why
         survivor.kill()
         survivor.start_again()
         eventually(lambda: answers_at_all(survivor.admin_url), what="a node that answers")
+        eventually(lambda: "[-] caught_up applied " in ask(survivor.admin_url, "/startupz").text, what="a node that has read its disk")
         assert codes(survivor.admin_url) == {**dict.fromkeys(PROBES, 503), "/livez": 200}
-        assert "[-] caught_up applied " in ask(survivor.admin_url, "/startupz").text
         others[0].start_again()
         eventually(answers(survivor.admin_url, "/startupz", 200), 30, "a node that has caught up")
         # The lease is confirmed again, and one more failure would end the quorum.
