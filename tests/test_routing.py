@@ -8,6 +8,7 @@ import openai
 import pytest
 
 from support.admin import Refused
+from support.canned import HANG, Canned, whole
 from support.command import done
 from support.wait import eventually
 
@@ -527,3 +528,30 @@ def test_a_hedge_passes_over_the_target_that_the_request_has_gone_on_to(cluster,
     slow.behave(hang=True)
     assert ask(cluster.nodes[0], key, "three").headers["x-quorate-model"] == "third-0"
     eventually(lambda: asked(slow) == 1, what="one request at the second target")
+
+
+@pytest.mark.parametrize(("of_hedge", "end"), [(500, (200, 2)), (200, (200, 1)), (504, (500, 1))], ids=["fails", "answers", "is-charged"])
+def test_a_request_comes_back_to_the_target_that_it_left_to_its_hedge_if_that_fails(cluster, key, of_hedge, end):
+    def answer(status):
+        return whole(status, {"choices": []} if status == 200 else {"error": {"message": "no"}})
+
+    name = f"left-to-hedge-{of_hedge}"
+    models, canned = [f"{name}-{number}" for number in range(3)], [Canned() for _ in range(3)]
+    for model, provider, parts in zip(models, canned, [(HANG, answer(500)), (HANG, answer(of_hedge)), (answer(500),)], strict=True):
+        provider.answer(model, *parts)
+        cluster.admin.provider(model, provider.url)
+        cluster.admin.model(model, model)
+    cluster.admin.route(name, *models, hedge_ms=100)
+    first, second, third = canned
+    try:
+        with ThreadPoolExecutor() as pool:
+            hedged = pool.submit(ask, cluster.nodes[0], key, name)
+            eventually(second.order, what="the hedge")
+            first.let_go()
+            eventually(third.order, what="a request that has passed over the second target")
+            second.answer(models[1], answer(200))
+            second.let_go()
+            assert (hedged.result().status_code, len(second.order())) == end
+    finally:
+        for provider in canned:
+            provider.stop()

@@ -77,6 +77,8 @@ pub struct Plan {
     stays: bool,
     /// The target that may be tried once more when all have failed.
     again: Option<Again>,
+    /// The target that was passed over because the request's hedge was asking it.
+    put_off: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,6 +139,7 @@ impl Plan {
             end: GiveUp::NoTarget,
             stays: false,
             again: None,
+            put_off: None,
         }
     }
 
@@ -228,6 +231,19 @@ impl Plan {
         self.come_back(cool_down.left.max(PAUSE_MIN), After::CoolDown);
     }
 
+    /// Tells that the target that [`Plan::next_step`] asked for is being asked the same already: nothing was sent.
+    pub const fn put_off(&mut self) {
+        self.n_attempts -= 1;
+        self.had &= !(1 << self.current);
+        self.put_off = Some(self.current);
+    }
+
+    /// After [`Step::GiveUp`]: makes the target that was put off the next one, and says whether there is such a one.
+    pub fn take_up(&mut self) -> bool {
+        self.again = self.put_off.take().map(|target| Again { target, after: After::Now });
+        self.again.is_some()
+    }
+
     /// Keeps the target for later, if no other can be tried again sooner.
     fn come_back(&mut self, pause: Duration, after: impl Fn(Duration) -> After) {
         if pause > self.policy.patience || self.again.is_some_and(|other| other.after.pause() <= pause) {
@@ -241,7 +257,7 @@ impl Plan {
     /// Goes on with these models alone: what is left would refuse as well.
     fn turn_to(&mut self, fallbacks: Order) {
         self.order = fallbacks.without(|place| self.had >> place & 1 == 1);
-        (self.n_tried, self.again) = (0, None);
+        (self.n_tried, self.again, self.put_off) = (0, None, None);
     }
 
     /// Tries cheaper models first. If none of them answers, this one is to give what the budget covers.

@@ -47,6 +47,8 @@ pub(super) enum Tried {
     Failed { failure: AttemptFailure, response: Response, charged: Charged },
     /// Nothing was sent: the target is left in peace for now.
     HeldBack(CoolDown),
+    /// Nothing was sent: the other runner of a hedged request is asking this model.
+    Occupied,
     /// A failure that no target could change.
     Refused(RequestError),
     /// It was left: the client hung up and nobody waits for the answer any more, or this node is to stop.
@@ -190,8 +192,8 @@ impl Proxy {
         }
         let unusable = || failed(Cause::Unusable.into(), RequestError::NoUsableProvider, Charged::NOTHING);
         let mut target = self.target(admitted, place, ticket).ok_or_else(unusable)?;
-        if let Counts::OnceFor(runners) = &ticket.counts {
-            target.lane = Some(runners.occupy(&target.model.spec.name).map_err(Tried::HeldBack)?);
+        if let Counts::OnceFor(runner) = &ticket.counts {
+            target.lane = Some(runner.occupy(&target.model.spec.name).ok_or(Tried::Occupied)?);
         }
         if let Some(foreign) = &mut admitted.foreign {
             foreign.meet(target.provider.has_responses());

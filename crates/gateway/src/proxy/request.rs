@@ -5,7 +5,7 @@ use super::admit::Admitted;
 use super::attempt::{Answered, Tried};
 use super::charge::Charged;
 use super::idempotency::{Early, Execution};
-use super::race::Runners;
+use super::race::Runner;
 use super::reply::Caller;
 use crate::error::RequestError;
 use crate::metrics::{Phase, Result as Counted};
@@ -82,7 +82,7 @@ impl Label {
 pub(super) enum Counts {
     Itself,
     /// It is hedged.
-    OnceFor(Arc<Runners>),
+    OnceFor(Runner),
     /// A copy that no client sent.
     Not,
 }
@@ -237,12 +237,12 @@ impl Ticket {
     }
 
     fn count(&self, proxy: &Proxy, status: u16) {
-        let counts = match &self.counts {
-            Counts::Itself => true,
-            Counts::OnceFor(runners) => runners.end_with(status),
-            Counts::Not => false,
+        let counted = match &self.counts {
+            Counts::Itself => Some(status),
+            Counts::OnceFor(runner) => runner.end_with(status, self.charged),
+            Counts::Not => None,
         };
-        if counts {
+        if let Some(status) = counted {
             proxy.parts.metrics.request_ended(Counted::of(status), self.took(proxy));
         }
     }
@@ -316,6 +316,7 @@ impl Proxy {
                             plan.waited(self.parts.clock.mono().since(begun));
                             plan.held_back(cool_down);
                         }
+                        Tried::Occupied => plan.put_off(),
                         Tried::Refused(error) => {
                             drop(admitted);
                             return self.refuse(ticket, caller, error).await;
@@ -335,29 +336,55 @@ impl Proxy {
                     }
                 }
                 Step::GiveUp(why) => {
-                    if let Some(next) = self.next_route(&mut admitted, &mut ticket, why) {
-                        plan = next;
-                        continue;
+                    if !self.goes_on(&mut admitted, &mut ticket, (&mut plan, why), &mut caller).await {
+                        let last = last.unwrap_or_else(|| self.given_up(&admitted, why).into_response());
+                        drop(admitted);
+                        return self.fail(ticket, caller, last).await;
                     }
-                    let last = last.unwrap_or_else(|| self.given_up(&admitted, why).into_response());
-                    drop(admitted);
-                    let last = ticket.conclude(&self, last).await;
-                    ticket.ended(&self, last.status().as_u16());
-                    return caller.give(ticket.seal(last));
                 }
             }
         }
     }
 
-    /// Tells the plan of a failure. After a slow one another attempt would make the client wait as long again.
+    /// Whether there is more to try for a plan that has given up: the next route that the client names, or else what it left to its hedge.
+    async fn goes_on(
+        &self,
+        admitted: &mut Admitted,
+        ticket: &mut Ticket,
+        (plan, why): (&mut Plan, GiveUp),
+        caller: &mut Caller,
+    ) -> bool {
+        if let Some(next) = self.next_route(admitted, ticket, why) {
+            *plan = next;
+            return true;
+        }
+        let Counts::OnceFor(runner) = &ticket.counts else { return false };
+        let takes_up = runner.takes_up(plan, caller).await;
+        ticket.others_worked(self);
+        takes_up && !self.is_too_late(ticket)
+    }
+
+    async fn fail(&self, mut ticket: Ticket, caller: Caller, last: Response) {
+        if caller.has_other() && caller.is_gone() {
+            return self.left(ticket, caller).await;
+        }
+        let last = ticket.conclude(self, last).await;
+        ticket.ended(self, last.status().as_u16());
+        caller.give(ticket.seal(last));
+    }
+
+    /// Tells the plan of a failure.
     pub(super) fn note_failure(&self, failure: AttemptFailure, plan: &mut Plan, ticket: &Ticket) {
         self.parts.metrics.attempt_failed(failure.cause);
         plan.failed(failure);
-        if ticket.n_sent > 0
-            && self.parts.limits.retry_within.is_some_and(|within| ticket.took(self) > within)
-        {
+        if ticket.n_sent > 0 && self.is_too_late(ticket) {
             plan.too_late();
         }
+    }
+
+    /// After a slow failure another attempt would make the client wait as long again.
+    fn is_too_late(&self, ticket: &Ticket) -> bool {
+        self.parts.limits.retry_within.is_some_and(|within| ticket.took(self) > within)
     }
 
     async fn refuse(&self, mut ticket: Ticket, caller: Caller, error: RequestError) {

@@ -262,7 +262,7 @@ impl Proxy {
                 sent.load.latency(sent.is_stream).lock().observe(now.since(sent.at), now);
                 self.targets.health(|health| health.succeeded(whom, by, sent.at, now));
             }
-            Tried::HeldBack(_) | Tried::Refused(_) | Tried::Left { .. } => {}
+            Tried::HeldBack(_) | Tried::Occupied | Tried::Refused(_) | Tried::Left { .. } => {}
         }
     }
 

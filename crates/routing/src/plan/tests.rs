@@ -434,3 +434,20 @@ fn a_prompt_that_is_too_long_for_a_target_goes_to_another_or_to_its_fallback_or_
     too_small.fallbacks.context_window = vec![Name::parse("m2").unwrap()];
     assert_eq!(steps(&too_small), [Step::Send(2), gave_up]);
 }
+
+#[test]
+fn a_target_that_was_put_off_is_still_a_fallback_and_is_taken_up_once() {
+    let mut route = route(Strategy::Ordered, &[1, 1]);
+    route.fallbacks.context_window = vec![Name::parse("m0").unwrap()];
+    let (mut plan, repeats) = (plan(&route, POLICY, healthy), Repeats::default());
+    assert_eq!(plan.next_step(&repeats), Step::Send(0));
+    plan.put_off();
+    assert_eq!(plan.next_step(&repeats), Step::Send(1));
+    plan.failed(Cause::TooLong.into());
+    assert_eq!(plan.next_step(&repeats), Step::Send(0));
+    plan.put_off();
+    assert!(matches!(plan.next_step(&repeats), Step::GiveUp(_)));
+    assert!(plan.take_up());
+    assert_eq!((plan.next_step(&repeats), plan.n_attempts()), (Step::Send(0), 2));
+    assert!(!plan.take_up());
+}

@@ -102,6 +102,7 @@ impl Proxy {
                             plan.waited(self.parts.clock.mono().since(begun));
                             plan.held_back(cool_down);
                         }
+                        Err(Tried::Occupied) => plan.put_off(),
                         Err(Tried::Refused(error)) => return Err(Alone::Refused(error)),
                         Err(Tried::Left { .. } | Tried::Answered(_)) => return Err(Alone::ClientGone),
                     }

@@ -296,7 +296,7 @@ impl Proxy {
             Ok(stake) => stake,
             Err(Tried::Refused(error)) => return Err(error),
             Err(Tried::HeldBack(cool_down)) => return Err(RequestError::CoolingDown(cool_down.left)),
-            Err(Tried::Left { .. } | Tried::Failed { .. } | Tried::Answered(_)) => {
+            Err(Tried::Left { .. } | Tried::Occupied | Tried::Failed { .. } | Tried::Answered(_)) => {
                 return Err(RequestError::CutOff);
             }
         };
