@@ -31,6 +31,9 @@ ERROR = {"error": {"message": "no", "type": "server_error", "code": None}}
 CONTENT = event({"id": "c", "choices": [{"index": 0, "delta": {"content": "hi"}}]})
 COUNTING = event({"id": "c", "choices": [{"index": 0, "delta": {"content": "hi"}}], "usage": USAGE})
 LAST = event({"id": "c", "choices": [], "usage": USAGE})
+GIVES_UP = {"id": "c", "choices": [{"index": 0, "delta": {}, "finish_reason": "error"}]}
+THINKING = {"id": "c", "choices": [{"index": 0, "delta": {"role": "assistant"}}], "usage": USAGE}
+DONE = b"data: [DONE]\n\n"
 STREAM = head(200, "text/event-stream")
 
 
@@ -52,6 +55,7 @@ WHOLE = {
     "impossible-prompt": ([answer({**USAGE, "prompt_tokens": 2**33})], IN_FULL, "Impossible"),
     "impossible-total": ([answer({**USAGE, "total_tokens": 2**33})], IN_FULL, "Impossible"),
     "broken-off": ([whole(200, BROKEN_OFF)], IN_FULL, "Absent"),
+    "broken-off-explained": ([whole(200, {**BROKEN_OFF, **ERROR})], IN_FULL, "Absent"),
     "broken-off-usage": ([whole(200, {**BROKEN_OFF, "usage": USAGE})], BY_USAGE, None),
     "inside": ([whole(200, ERROR)], NOTHING, None),
     "inside-usage": ([whole(200, {**ERROR, "usage": USAGE})], BY_USAGE, None),
@@ -68,12 +72,16 @@ WHOLE = {
     "cut": ([head(200, length=1_000), b'{"id":'], IN_FULL, None),
 }
 STREAMED = {
-    "stream": ([STREAM, CONTENT, LAST, b"data: [DONE]\n\n"], BY_USAGE, None),
-    "stream-none": ([STREAM, CONTENT, b"data: [DONE]\n\n"], IN_FULL, "Absent"),
+    "stream": ([STREAM, CONTENT, LAST, DONE], BY_USAGE, None),
+    "stream-none": ([STREAM, CONTENT, DONE], IN_FULL, "Absent"),
     "stream-empty": ([STREAM], IN_FULL, None),
     "stream-silent": ([STREAM, HANG], IN_FULL, None),
     "stream-inside": ([STREAM, event(ERROR)], NOTHING, None),
     "stream-inside-usage": ([STREAM, event({**ERROR, "usage": USAGE})], BY_USAGE, None),
+    "stream-broken-off": ([STREAM, event(GIVES_UP), DONE], IN_FULL, "Absent"),
+    "stream-broken-off-explained": ([STREAM, event({**GIVES_UP, **ERROR})], IN_FULL, "Absent"),
+    "stream-broken-off-usage": ([STREAM, event(GIVES_UP), LAST, DONE], BY_USAGE, None),
+    "stream-broken-off-while-it-counts": ([STREAM, event(THINKING), event(GIVES_UP), DONE], IN_FULL, "Absent"),
     "stream-cut": ([STREAM, CONTENT], IN_FULL, "Absent"),
     "stream-cut-after-usage": ([STREAM, CONTENT, LAST], BY_USAGE, None),
     "stream-cut-while-it-counts": ([STREAM, COUNTING], IN_FULL, "Absent"),
@@ -339,3 +347,16 @@ def test_half_an_answer_is_paid_for_and_the_next_target_is_asked(cluster, canned
     node, key = cluster.nodes[0], cluster.admin.key(budgets=[{"unit": "tokens", "limit": LIMIT}])
     assert ask(node, key, "half-or-whole")[0].json()["choices"] == [CHOICE]
     check_charged(cluster, node, key, SAID + FOLLOWED)
+
+
+def test_a_stream_whose_model_gives_up_is_never_whole(cluster, canned):
+    for name, parts in {"at-once": [event(GIVES_UP)], "midway": [CONTENT, event(GIVES_UP)]}.items():
+        canned.answer(name, STREAM, *parts, LAST, DONE)
+        serve(cluster, name, canned.url)
+    cluster.admin.route("giving-up", "at-once", "midway")
+    key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": LIMIT}])
+    response, _ = ask(cluster.nodes[0], key, "giving-up", stream=True)
+    assert response.headers["x-quorate-model"] == "midway", "before any content the next target is asked"
+    *_, last = response.content.partition(DONE)[0].split(b"data: ")
+    assert json.loads(last)["error"]["code"] == "provider_unreachable"
+    check_charged(cluster, cluster.nodes[0], key, 2 * SAID)

@@ -46,7 +46,7 @@ pub enum Cause {
     NotPermitted,
     /// The answer was an error inside a good status, before any content; its code, where it is a status.
     ErrorInside(Option<u16>),
-    /// The model gave up in the middle of an answer that came whole. A prompt can bring that about.
+    /// The model gave up before the client had anything of its answer. A prompt can bring that about.
     BrokenOff,
     /// The answer had begun: what the client has cannot be taken back.
     AfterContent,

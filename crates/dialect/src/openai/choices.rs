@@ -62,6 +62,12 @@ impl<'a> Choices<'a> {
         self.choices.iter().flatten().filter(|choice| choice.has_ended()).map(Choice::number)
     }
 
+    /// Whether the model gave up on any of them.
+    pub(super) fn are_broken_off(&self) -> bool {
+        let mut reasons = self.choices.iter().flatten().filter_map(|choice| choice.finish_reason);
+        reasons.any(|reason| reason.get() == r#""error""#)
+    }
+
     /// Whether any of them grows. What has no choices at all is another kind of answer, of which nothing is known.
     pub(super) fn growth(&self) -> Growth {
         let is_bare = self.choices.as_ref().is_some_and(|choices| choices.iter().all(Choice::is_bare));

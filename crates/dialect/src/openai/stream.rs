@@ -1,7 +1,7 @@
 //! A streaming answer on its way to the client: passed through as it came, watched for usage, errors and its end.
 //!
-//! Only whole events are passed on, so that a stream that breaks never leaves half an event at the client. The one
-//! event that may be left out is the chunk that carries nothing but usage, when the client did not ask for it.
+//! Only whole events are passed on, so that a stream that breaks never leaves half an event at the client. Left out
+//! are the chunk that carries nothing but usage, when the client did not ask for it, and `[DONE]` after half an answer.
 //! `"usage":null` in other chunks stays: SDKs read it as they read a missing field.
 
 use super::answer::{Envelope, ProviderError};
@@ -54,6 +54,8 @@ pub struct Seen {
     pub is_usage_final: bool,
     /// Whether every choice that was asked for gave its `finish_reason`.
     pub finished: bool,
+    /// Whether one of those reasons is `error`: however the stream ends, the answer is not whole.
+    pub is_broken_off: bool,
     /// Whether `[DONE]` came.
     pub done: bool,
     /// The error the provider sent inside the stream.
@@ -70,7 +72,7 @@ impl Seen {
     /// Whether there is anything of an answer yet: a part of it, or its end. Before that another provider can be asked in its place.
     #[must_use]
     pub const fn has_content(&self) -> bool {
-        self.n_chunks > self.n_chunks_without_tokens || self.finished || self.done
+        self.n_chunks > self.n_chunks_without_tokens || ((self.finished || self.done) && !self.is_broken_off)
     }
 }
 
@@ -184,6 +186,7 @@ impl StreamReader {
     pub const fn end(&self) -> StreamEnd {
         match &self.seen {
             Seen { error: Some(_), .. } => StreamEnd::Failed,
+            Seen { is_broken_off: true, .. } => StreamEnd::Cut,
             Seen { done: true, .. } => StreamEnd::Done,
             Seen { finished: true, .. } => StreamEnd::Finished,
             Seen { .. } => StreamEnd::Cut,
@@ -229,7 +232,7 @@ impl StreamReader {
         let Some(data) = &event.data else { return Fate::Pass };
         if is_done(data) {
             self.seen.done = true;
-            return Fate::Last;
+            return if self.seen.is_broken_off { Fate::Hide } else { Fate::Last };
         }
         let growth = self.read_choices(data);
         let fate = self.read_chunk(data, event.is_error);
@@ -276,6 +279,7 @@ impl StreamReader {
         let Some(choices) = Choices::read(data) else { return Growth::Possible };
         self.ended.extend(choices.ended());
         self.seen.finished = self.ended.len() as u64 >= self.n_choices;
+        self.seen.is_broken_off |= choices.are_broken_off();
         choices.growth()
     }
 }

@@ -385,14 +385,13 @@ impl Proxy {
         let read_at = self.parts.clock.mono();
         let answer = read_answer(&body);
         if let Some(error) = &answer.error {
-            let charged = self.settle(stake, answer.usage, target, Assume::Nothing).await;
+            let assume = if answer.is_broken_off { Assume::AllOfIt } else { Assume::Nothing };
+            let charged = self.settle(stake, answer.usage, target, assume).await;
             return self.refused_inside(target, error, (headers, body), charged);
         }
         let charged = self.settle(stake, answer.usage, target, Assume::AllOfIt).await;
         if answer.is_broken_off {
-            let provider = target.provider.name().to_string();
-            let told = RequestError::ProviderUnreachable { provider, may_have_been_charged: true };
-            return failed(Cause::BrokenOff.into(), told, charged);
+            return broken_off(target, charged);
         }
         self.tell_cache(answer.usage, &mut headers);
         let response = with_headers(status, headers, body.into());
@@ -487,6 +486,13 @@ fn stay(target: &Target, inference: &Inference, cut: CancellationToken, caller: 
 
 pub(super) fn failed(failure: AttemptFailure, told: RequestError, charged: Charged) -> Tried {
     Tried::Failed { failure, response: told.into_response(), charged }
+}
+
+/// The model gave up before its client had anything of the answer.
+pub(super) fn broken_off(target: &Target, charged: Charged) -> Tried {
+    let provider = target.provider.name().to_string();
+    let told = RequestError::ProviderUnreachable { provider, may_have_been_charged: true };
+    failed(Cause::BrokenOff.into(), told, charged)
 }
 
 /// Of requests and permits a cheaper model takes as many.

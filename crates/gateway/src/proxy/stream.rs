@@ -8,7 +8,7 @@
 mod ending;
 
 use super::Proxy;
-use super::attempt::{Asked, Target, Tried, told};
+use super::attempt::{Asked, Target, Tried, broken_off, told};
 use super::charge::{Assume, Charged, Stake};
 use super::idempotency::Execution;
 use super::pass::Pass;
@@ -94,6 +94,8 @@ pub(super) enum Broken {
     Attempt(AttemptError),
     /// The provider sent an error instead.
     ErrorInside,
+    /// The model gave up, and the provider says no more of it.
+    Off,
     /// It ended, or was no stream of events.
     Empty,
     /// Its client has hung up and it is not worth reading on, or this node is to stop.
@@ -179,6 +181,7 @@ impl Stream {
             match (seen.has_content(), &seen.error) {
                 (true, _) => return Ok(()),
                 (false, Some(_)) => return Err(Broken::ErrorInside),
+                (false, None) if seen.is_broken_off && (is_end || seen.done) => return Err(Broken::Off),
                 (false, None) if is_end => return Err(Broken::Empty),
                 (false, None) if self.held.len() > HELD_BYTES_MAX => return Ok(()),
                 (false, None) => {}
@@ -188,6 +191,12 @@ impl Stream {
 
     /// Gives up a stream without content: the client knows nothing of it yet.
     pub(super) async fn abandon(self, proxy: &Proxy, broken: Broken) -> Tried {
+        // A model that gave up had begun, and may have thought for long without a word.
+        let (usage, assume) = if self.reader.seen().is_broken_off {
+            (self.usage(true), Assume::AtLeast(self.least_cost()))
+        } else {
+            (self.reader.seen().usage, Assume::Nothing)
+        };
         let Self { body, reader, stake, target, mut headers, last, .. } = self;
         // The provider is left before its place goes to somebody else (I11).
         drop(body);
@@ -198,11 +207,11 @@ impl Stream {
                 let told = RequestError::ProviderBadAnswer(target.provider.name().to_string());
                 Tried::Failed { failure: Cause::Broken.into(), response: told.into_response(), charged }
             }
+            Broken::Off => broken_off(&target, proxy.settle(stake, usage, &target, assume).await),
             Broken::Left => Tried::Left { charged: proxy.charge_in_full(stake).await },
             Broken::ErrorInside => {
-                let seen = reader.seen();
-                let charged = proxy.settle(stake, seen.usage, &target, Assume::Nothing).await;
-                let error = seen.error.clone().unwrap_or_default();
+                let charged = proxy.settle(stake, usage, &target, assume).await;
+                let error = reader.seen().error.clone().unwrap_or_default();
                 headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
                 proxy.refused_inside(&target, &error, (headers, refusal_of(&last)), charged)
             }

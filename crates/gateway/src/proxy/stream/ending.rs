@@ -25,6 +25,7 @@ const RESIDUE_BYTES_MAX: usize = 16 << 20;
 impl Stream {
     /// Ends a stream that is longer than was asked for as its provider should have: the limit was met.
     pub(super) async fn cut(mut self, proxy: &Proxy, mut client: Listener, ticket: &mut Ticket) -> Charged {
+        let failure = self.reader.seen().is_broken_off.then(|| self.why_cut());
         self.read_residue(&*proxy.parts.clock).await;
         proxy.parts.metrics.limit_ignored();
         tracing::warn!(
@@ -36,7 +37,7 @@ impl Stream {
             "the provider ignores the limit of its answers: the stream is cut"
         );
         let head = self.reader.chunk_head().unwrap_or_default();
-        let last = [length_event(&head, self.extent.n_choices), Bytes::new()];
+        let last = [failure.unwrap_or_else(|| length_event(&head, self.extent.n_choices)), Bytes::new()];
         let (charged, execution) = self.settle(proxy, ticket, Stopped::AtLimit).await;
         say_last(proxy, execution, &mut client, last).await;
         charged
@@ -95,19 +96,28 @@ impl Stream {
 
     /// The usage, if it is known to be that of the whole answer: what it has come to so far is not what the provider bills
     /// in the end.
-    fn usage(&self, is_cut: bool) -> ReportedUsage {
+    pub(super) fn usage(&self, is_cut: bool) -> ReportedUsage {
         let seen = self.reader.seen();
-        let is_told = !is_cut || seen.is_usage_final || seen.done;
+        let is_told = seen.is_usage_final || ((!is_cut || seen.done) && !seen.is_broken_off);
         if is_told { seen.usage } else { ReportedUsage::Absent }
     }
 
     /// What it cost at the least, when no usage tells: all that was reserved, what it is longer than was asked for, and
     /// no less than what its provider said that it had come to so far.
-    fn least_cost(&self) -> Cost {
+    pub(super) fn least_cost(&self) -> Cost {
         let (seen, model) = (self.reader.seen(), &self.target.model.spec);
         let by = self.extent.exceeded_by(seen.least_tokens());
         let so_far = seen.usage.found().map_or(Cost::NOTHING, |usage| cost(&usage, model));
         larger(beyond(self.stake.bound, by, model.price.dearest_output()), so_far)
+    }
+
+    /// The event that tells a client that its provider has not given all of the answer.
+    fn why_cut(&self) -> Bytes {
+        let unreachable = || RequestError::ProviderUnreachable {
+            provider: self.target.provider.name().to_string(),
+            may_have_been_charged: true,
+        };
+        failure_of(&self.reader, &self.broken.clone().unwrap_or_else(unreachable))
     }
 
     /// Whether it was we who waited no longer.
@@ -124,18 +134,11 @@ impl Stream {
         ticket: &mut Ticket,
     ) -> Charged {
         // What the client is told is decided by what it has, not by what is read of the rest.
-        let is_cut = matches!(self.reader.end(), StreamEnd::Cut);
+        let is_cut = matches!(self.reader.end(), StreamEnd::Cut) && !self.reader.seen().done;
         let last = match self.reader.end() {
             StreamEnd::Done => [last, Bytes::new()],
             StreamEnd::Failed | StreamEnd::Finished => [last, Bytes::from_static(DONE)],
-            StreamEnd::Cut => {
-                let unreachable = || RequestError::ProviderUnreachable {
-                    provider: self.target.provider.name().to_string(),
-                    may_have_been_charged: true,
-                };
-                let error = self.broken.clone().unwrap_or_else(unreachable);
-                [failure_of(&self.reader, &error), Bytes::new()]
-            }
+            StreamEnd::Cut => [self.why_cut(), Bytes::new()],
         };
         let stopped = if self.is_out_of_time() { Stopped::Left } else { Stopped::ByProvider };
         if stopped == Stopped::Left {
