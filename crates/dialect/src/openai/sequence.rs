@@ -110,8 +110,7 @@ impl Sequence {
             return Ok(None);
         }
         let [id, name, arguments] = said;
-        let known = self.calls.iter().rposition(|call| call.goes_on_with(grown.index, &id, &name));
-        let number = known.unwrap_or_else(|| self.begin(grown.index, id));
+        let number = self.continued(grown.index, &id, &name).unwrap_or_else(|| self.begin(grown.index, id));
         let call = &mut self.calls[number];
         if call.nesting.is_closed && !arguments.trim().is_empty() {
             return Err(ProviderError::of_stream("the provider continued a tool call that was complete"));
@@ -129,6 +128,13 @@ impl Sequence {
             call.arguments.push_str(&arguments);
         }
         Ok(None)
+    }
+
+    /// The call that goes on. Without an id it can only be the latest of its index.
+    fn continued(&self, index: Option<u64>, id: &str, name: &str) -> Option<usize> {
+        let found = self.calls.iter().rposition(|call| call.goes_on_with(index, id, name))?;
+        let is_latest = self.calls[found + 1..].iter().all(|later| later.index != index);
+        (is_latest || !id.is_empty()).then_some(found)
     }
 
     fn begin(&mut self, index: Option<u64>, id: String) -> usize {
@@ -210,7 +216,10 @@ mod tests {
         let next = r#"{"tool_calls":[{"index":0,"function":{"name":"g","arguments":"{}"}}]}"#;
         let told = sequence.feed(serde_json::from_str(next).unwrap()).unwrap();
         assert!(matches!(&told[..], [Piece::Call { name, .. }] if name == "g"), "{told:?}");
-        sequence.feed(serde_json::from_str(next).unwrap()).unwrap_err();
+        let told = sequence.feed(call(0, "{}")).unwrap();
+        assert!(matches!(&told[..], [Piece::Call { name, .. }] if name == "f"), "{told:?}");
+        // It may be the same call said again, which must not be made twice.
+        sequence.feed(call(0, "{}")).unwrap_err();
     }
 
     #[test]
