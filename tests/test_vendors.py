@@ -71,6 +71,20 @@ def test_a_form_goes_to_the_deployment_that_it_names(cluster):
         canned.stop()
 
 
+def test_what_is_passed_through_goes_where_its_caller_says_though_it_names_a_model(cluster):
+    canned = Canned()
+    try:
+        canned.answer("gpt", whole(200, {}))
+        cluster.admin.provider("passed", canned.url, vendor="azure-deployments")
+        headers = {"authorization": f"Bearer {cluster.admin.key(passthrough=['passed'])['secret']}"}
+        for said, sent in [("", "?api-version=2024-10-21"), ("?api-version=preview",) * 2]:
+            url = f"{cluster.nodes[0].client_url}/passthrough/passed/assistants{said}"
+            httpx.post(url, json={"model": "gpt"}, headers=headers).raise_for_status()
+            assert canned.last_path() == f"/v1/assistants{sent}"
+    finally:
+        canned.stop()
+
+
 def test_what_is_not_said_is_as_the_vendor_has_it(cluster):
     done(cluster, "provider", "create", "mine", "--vendor", "deepseek", "--credential", "${env:NO_KEY}")
     mine = cluster.admin.get("/providers/mine")

@@ -101,7 +101,7 @@ impl Provider {
 
     /// What the provider is told, in its own words.
     fn told(&self, attempt: &Attempt) -> Result<Translated, AttemptError> {
-        let Wording { body, own_path, ignored, form_model, .. } = attempt.wording.clone();
+        let Wording { body, own_path, ignored, form_model, is_unread, .. } = attempt.wording.clone();
         let told = match own_path {
             Some(path) => Translated { path, body, ignored },
             None => {
@@ -113,6 +113,8 @@ impl Provider {
             }
         };
         Ok(match self.vendor {
+            // Whoever asks what nobody here reads has said where it goes.
+            Some(vendor) if is_unread => told.with_version(vendor),
             Some(vendor) => told.at(vendor, form_model),
             None => told,
         })
