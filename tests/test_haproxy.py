@@ -117,7 +117,7 @@ def has_the_streams(balancer, name):
 
 def seen_down(balancer, name, left):
     """How many requests the node still has when HAProxy first calls it down; nothing if it has left before."""
-    while not left.is_set():
+    while not left.wait(0.02):
         with contextlib.suppress(httpx.HTTPError):
             row = balancer.servers()[name]
             if row["status"].startswith("DOWN"):
@@ -140,10 +140,12 @@ def test_a_node_that_leaves_breaks_no_request_behind_haproxy(balanced, which):
         left = threading.Event()
         watch = threading.Thread(target=lambda: open_when_down.append(seen_down(balancer, name, left)))
         watch.start()
-        if balanced.way is DRAINED:
-            done(cluster, "node", "drain", name, "--yes", "-m", "kernel patch")
-        node.terminate()
-        left.set()
+        try:
+            if balanced.way is DRAINED:
+                done(cluster, "node", "drain", name, "--yes", "-m", "kernel patch")
+            node.terminate()
+        finally:
+            left.set()
         watch.join()
 
     ends, short = asyncio.run(traffic(balanced, name, leave))

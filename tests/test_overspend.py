@@ -266,8 +266,11 @@ def test_what_was_overspent_under_a_session_that_was_declared_dead_meanwhile_is_
     budget = first.budget_of(key)
 
     def third():
-        sdk = openai.AsyncOpenAI(base_url=f"{partitioned.urls[2]}/v1", api_key=key["secret"], max_retries=0, timeout=60)
-        return asyncio.run(one(sdk, "chat", max_tokens=1))
+        async def story():
+            async with openai.AsyncOpenAI(base_url=f"{partitioned.urls[2]}/v1", api_key=key["secret"], max_retries=0, timeout=60) as sdk:
+                return await one(sdk, "chat", max_tokens=1)
+
+        return asyncio.run(story())
 
     eventually(lambda: third() == "ok", what="a node that knows the key")
     (held,) = first.explain(budget)["holdings"]

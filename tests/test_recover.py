@@ -114,18 +114,20 @@ def test_the_lost_come_back_together_and_are_stopped_and_nothing_is_overspent(tr
     over = threading.Event()
 
     def try_all(file):
-        while not over.is_set():
+        while not over.wait(0.01):
             ask(file, key)
 
     askers = [threading.Thread(target=try_all, args=(file,), daemon=True) for file in trio.files]
     for asker in askers:
         asker.start()
-    for file in lost:
-        trio.running[file] = file.start()
-    ends = [trio.end_of(file) for file in lost]
+    try:
+        for file in lost:
+            trio.running[file] = file.start()
+        ends = [trio.end_of(file) for file in lost]
+    finally:
+        over.set()
     for code, said in ends:
         assert code == 73 and "the cluster was recovered without this node" in said, said
-    over.set()
     for asker in askers:
         asker.join(30)
     spend_all(keeper, key)

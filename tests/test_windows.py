@@ -48,8 +48,9 @@ def test_a_window_budget_tells_its_limit_what_remains_and_when_it_resets(cluster
 
 
 def test_a_lifetime_budget_has_no_window_to_tell_of(cluster):
+    cluster.serve("lasting")
     key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": 100_000}])
-    answer = ask(cluster.nodes[0], key)
+    answer = ask(cluster.nodes[0], key, "lasting")
     assert answer.status_code == 200
     assert not [name for name in answer.headers if name.startswith("x-ratelimit")]
 
