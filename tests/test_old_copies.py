@@ -52,7 +52,10 @@ def test_what_a_node_spent_after_it_was_copied_is_not_spent_again(trio, tmp_path
     key = admin.key(budgets=[{"unit": "requests", "limit": LIMIT}])
     assert [ask(node, key) for _ in range(20)] == [200] * 20
     copy = NodeFile(tmp_path / "copy")
+    # As of one instant, like the snapshot of a volume.
+    os.kill(trio.running[node].pid, signal.SIGSTOP)
     subprocess.run(["cp", "-a", node.data, copy.data], check=True)
+    os.kill(trio.running[node].pid, signal.SIGCONT)
     for file in (one, two):
         os.kill(trio.running[file].pid, signal.SIGSTOP)
     since = 0

@@ -212,7 +212,7 @@ def test_permits_of_a_node_that_was_killed_come_back_when_it_is_there_again(worl
 
 @pytest.mark.timeout(120)
 def test_who_waits_for_a_permit_is_told_so_or_has_it_when_a_request_ends(world):
-    _, (key, _) = world.team(limit=1)
+    budget, (key, _) = world.team(limit=1)
     canned = Canned()
     route = f"chat-{next(NUMBERS)}"
     usage = {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2}
@@ -242,6 +242,7 @@ def test_who_waits_for_a_permit_is_told_so_or_has_it_when_a_request_ends(world):
     assert "the request needs 1 of 1 permits" in refused.json()["error"]["message"]
     second = threading.Thread(target=lambda: ends.append(post(there).status_code))
     second.start()
+    eventually(lambda: world.admin.explain(budget)["waiting"] == 1, 30, "a request in line")
     canned.let_go()
     first.join(60)
     second.join(60)
