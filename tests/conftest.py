@@ -1,5 +1,7 @@
 """Fixtures: clusters and providers as real processes. Their folders stay when a test fails."""
 
+import gc
+import shutil
 from types import SimpleNamespace
 
 import certifi
@@ -22,6 +24,11 @@ def pytest_configure(config):
         isolation.own_loopback()
 
 
+def pytest_collection_finish():
+    """To look through all that the SDKs have loaded stops every thread for a fifth of a second, those of relays too."""
+    gc.freeze()
+
+
 @pytest.fixture(scope="session", autouse=True)
 def one_authority(tmp_path_factory):
     """No test leaves the machine, yet each new HTTP client reads all public authorities, for 30 ms. With none at all it would not start."""
@@ -34,13 +41,24 @@ def one_authority(tmp_path_factory):
         yield
 
 
+@pytest.fixture(scope="module", autouse=True)
+def room_on_disk(tmp_path_factory, request):
+    """What the tests of a file shared goes when they have passed: a node that was killed keeps 200 MB that RocksDB had set aside."""
+    base = tmp_path_factory.getbasetemp()
+    before, n_failed = set(base.iterdir()), request.session.testsfailed
+    yield
+    if request.session.testsfailed == n_failed:
+        for folder in set(base.iterdir()) - before:
+            shutil.rmtree(folder, ignore_errors=True)
+
+
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory, request):
     """Three nodes that the tests of a file share. They must leave it healthy."""
     folder = tmp_path_factory.mktemp(request.module.__name__)
     cluster = Cluster(folder)
     yield cluster
-    cluster.stop()
+    cluster.discard()
 
 
 @pytest.fixture
@@ -48,7 +66,7 @@ def own_cluster(tmp_path):
     """Three nodes for one test, which may kill them."""
     cluster = Cluster(tmp_path)
     yield cluster
-    cluster.stop()
+    cluster.discard()
 
 
 @pytest.fixture

@@ -53,7 +53,7 @@ class Canned:
         self.server.answers, self.server.asked, self.server.order = {}, Counter(), []
         self.server.released = threading.Event()
         self.url = "http://127.0.0.1:{}".format(self.server.server_address[1])
-        self._thread = threading.Thread(target=self.server.serve_forever, daemon=True)
+        self._thread = threading.Thread(target=self.server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True)
         self._thread.start()
 
     def answer(self, model, *parts):

@@ -1,5 +1,6 @@
 """A cluster of real processes, started by `quorate dev`."""
 
+import contextlib
 import json
 import os
 import signal
@@ -140,6 +141,15 @@ class Cluster:
             node.start_again()
         for node in self.nodes:
             node.wait_until_ready()
+
+    def discard(self):
+        """Stops it without the seconds that a drain takes."""
+        for node in self.nodes:
+            if is_alive(node.pid):
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(node.pid, signal.SIGKILL)
+        eventually(lambda: not any(is_alive(node.pid) for node in self.nodes), START_S, "the end of all nodes")
+        self.stop()
 
     def stop(self):
         """Stops everything that belongs to this cluster, by process id."""
