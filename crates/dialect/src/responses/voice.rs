@@ -234,6 +234,9 @@ impl Voice {
         for choice in chunk.choices {
             if choice.delta.is_of_text() {
                 self.keep(choice.logprobs.as_deref())?;
+            } else if self.open.as_ref().is_some_and(|open| open.kind == Kind::Thought) {
+                // What said nothing by itself was half a character of this thought.
+                self.logprobs.clear();
             }
             for piece in self.sequence.feed(choice.delta)? {
                 self.tell_piece(piece, into);
@@ -317,6 +320,10 @@ impl Voice {
         if open.text.is_empty() && matches!(open.kind, Kind::Call { .. }) {
             open.text.push_str(NO_ARGUMENTS);
             self.say(Told { delta: Some(NO_ARGUMENTS), ..open.event(index, text, "delta") }, into);
+        }
+        if open.kind == Kind::Text {
+            // Of its last tokens, which said nothing.
+            open.logprobs.append(&mut self.logprobs);
         }
         let done = open.event(index, text, "done");
         let said = Some(open.text.as_str());
