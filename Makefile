@@ -12,7 +12,7 @@ CARGO_DENY_VERSION := 0.20.2
 CARGO_DENY := $(CACHE)/cargo-deny-$(CARGO_DENY_VERSION)/bin/cargo-deny
 PYTEST_ARGS ?=
 # Tests against real processes wait more than they work. Workers have networks of their own, which root alone can make.
-WORKERS ?= $(if $(filter 0,$(shell id -u)),2,0)
+WORKERS ?= $(if $(filter 0,$(shell id -u)),3,0)
 
 # Installs the Debian packages of a list that are missing; starts no service that comes with one.
 define install_missing

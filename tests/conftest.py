@@ -19,7 +19,7 @@ from support.wait import eventually
 
 
 def pytest_configure(config):
-    """Workers that run beside each other (`-n 2`) do not meet on a port."""
+    """Workers that run beside each other (`-n 3`) do not meet on a port."""
     if hasattr(config, "workerinput"):
         isolation.own_loopback()
 
