@@ -80,8 +80,8 @@ impl Node {
     /// # Errors
     /// No memory is left for a link.
     pub(crate) fn install(&self, program: &Path) -> Result<()> {
-        let (installed, fresh) =
-            (format!("{FOLDER}/{}.quorate", self.name), format!("{FOLDER}/{}.new", self.name));
+        let installed = format!("{FOLDER}/{}.quorate", self.name);
+        let fresh = format!("{installed}.new");
         symlink(program, &fresh)?;
         Ok(fs::rename(fresh, installed)?)
     }
