@@ -555,3 +555,22 @@ def test_a_request_comes_back_to_the_target_that_it_left_to_its_hedge_if_that_fa
     finally:
         for provider in canned:
             provider.stop()
+
+
+def test_a_hedge_that_hangs_keeps_no_request_from_the_next_route_of_its_client(cluster, key, providers):
+    failing, hanging = Canned(), providers()
+    try:
+        failing.answer("hung-0", HANG, whole(500, {"error": {"message": "no"}}))
+        hanging.behave(hang=True)
+        for model, provider in (("hung-0", failing), ("hung-1", hanging)):
+            cluster.admin.provider(model, provider.url)
+            cluster.admin.model(model, model)
+        cluster.admin.route("hung", "hung-0", "hung-1", hedge_ms=100)
+        further = cluster.serve("after-hung")
+        with ThreadPoolExecutor() as pool:
+            hedged = pool.submit(ask, cluster.nodes[0], key, "hung", models=["after-hung"])
+            eventually(lambda: asked(hanging) == 1, what="the hedge")
+            failing.let_go()
+            assert hedged.result().headers["x-quorate-model"] == further
+    finally:
+        failing.stop()
