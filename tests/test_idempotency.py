@@ -470,9 +470,12 @@ def test_a_node_that_lives_although_it_was_declared_dead_ends_what_it_began(own_
     assert refused(ask(other, key, name, text)) == UNKNOWN
     answer = first.wait()
     assert answer.status_code == 200
+    # It learns that its session is over when it reports this answer, and takes no request until it has another one.
+    eventually(lambda: metric(other, "quorate_sessions_live") == 3, what="a new session of the owner")
+    owner.wait_until_ready()
     for node in own_cluster.nodes:
         again = ask(node, key, name, text)
-        assert (again.content, again.headers[REPLAY]) == (answer.content, "true")
+        assert (again.status_code, again.content, again.headers.get(REPLAY)) == (200, answer.content, "true")
     assert len(own_cluster.provider.entries(model)) == 1, "I14: one bill"
 
 
