@@ -69,6 +69,13 @@ endef
 .venv-cluster/ready: cluster/checks/requirements.txt
 	@$(make_venv)
 
+# Helm and Docker Compose, which Debian 12 lacks or has too old. Without micromamba those on the PATH are taken; without
+# them their tests are skipped, but fail on the build machine.
+.conda-cluster/ready: cluster/checks/conda.txt
+	@if command -v micromamba >/dev/null; then rm -rf $(@D); \
+	  micromamba create --quiet --yes --prefix $(CURDIR)/$(@D) --override-channels --channel conda-forge --file $< && touch $@; \
+	else echo "##### setup: no micromamba: HELM AND DOCKER COMPOSE ARE NOT INSTALLED #####"; fi
+
 # The SDKs for JavaScript. Without Node.js their tests are skipped, but fail on the build machine.
 tests/js/node_modules/ready: tests/js/package-lock.json
 	@if command -v npm >/dev/null; then cd tests/js && npm ci --no-audit --no-fund --ignore-scripts --loglevel=error && touch node_modules/ready; \
@@ -173,9 +180,9 @@ deny: $(CARGO_DENY)
 	$(CARGO_DENY) --log-level error check --hide-inclusion-graph $$checks
 
 .PHONY: cluster-checks
-cluster-checks: .venv-cluster/ready ## hold the files of cluster/ against systemd, Docker, Helm, Kubernetes and Prometheus
+cluster-checks: .venv-cluster/ready .conda-cluster/ready ## hold the files of cluster/ against systemd, Docker, Helm, Kubernetes and Prometheus
 	@$(call install_missing,systemd shellcheck prometheus)
-	.venv-cluster/bin/python -m pytest --quiet cluster/checks
+	PATH="$(CURDIR)/.conda-cluster/bin:$$PATH" .venv-cluster/bin/python -m pytest --quiet cluster/checks
 
 .PHONY: cooling
 cooling: binaries .venv/ready ## ask one node for a pause again and again; fails if p99 until the others keep it, too, is over 100 ms

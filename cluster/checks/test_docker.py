@@ -1,4 +1,4 @@
-"""The image and the compose file: Hadolint has nothing to say of the one, the other is what the Compose specification allows."""
+"""The image and the compose file: Hadolint has nothing to say of the one, nor Docker Compose of the other."""
 
 import subprocess
 import sys
@@ -6,25 +6,21 @@ from pathlib import Path
 
 import yaml
 
-from support import CLUSTER
+from support import CLUSTER, program
 
 DOCKERFILE = CLUSTER / "docker/Dockerfile"
 COMPOSE = CLUSTER / "docker/compose.yaml"
 
 
-def tool(name, *arguments):
-    """Runs a program of the virtual environment that runs this test."""
-    return subprocess.run([str(Path(sys.executable).parent / name), *map(str, arguments)], capture_output=True, text=True)
-
-
 def test_hadolint_finds_nothing():
-    checked = tool("hadolint", "--failure-threshold", "style", DOCKERFILE)
+    hadolint = Path(sys.executable).parent / "hadolint"
+    checked = subprocess.run([hadolint, "--failure-threshold", "style", DOCKERFILE], capture_output=True, text=True)
     assert (checked.returncode, checked.stdout) == (0, ""), checked.stderr
 
 
-def test_the_compose_file_keeps_to_the_specification():
-    checked = tool("check-jsonschema", "--builtin-schema", "vendor.compose-spec", COMPOSE)
-    assert checked.returncode == 0, checked.stdout
+def test_docker_compose_has_no_complaint():
+    checked = program("docker-compose", "--file", COMPOSE, "config", "--quiet")
+    assert (checked.returncode, checked.stderr) == (0, "")
 
 
 def test_every_node_of_the_compose_file_is_started_alike_and_has_data_of_its_own():

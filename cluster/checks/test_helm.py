@@ -39,14 +39,14 @@ def containers(pod):
 
 
 def test_helm_has_no_complaint():
-    messages = [message for message in chart.lint()["messages"] if "icon is recommended" not in message["error"]]
-    assert messages == []
+    linted = chart.lint()
+    assert linted.returncode == 0, linted.stdout + linted.stderr
 
 
 @pytest.mark.parametrize("which", VALUES)
 def test_the_chart_is_rendered_as_the_golden_file_says(which):
     golden = HERE / f"golden/{which}.yaml"
-    text = "".join(f"# {name}\n---\n{text}\n" for name, text in chart.rendered(VALUES[which]).items() if name != "NOTES.txt")
+    text = chart.rendered(VALUES[which])
     if os.environ.get("UPDATE_GOLDEN"):
         golden.write_text(text)
     assert text == golden.read_text()

@@ -1,198 +1,5 @@
-# configmap.yaml
 ---
-# The file of a node, in which its pod writes its own name and zone.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: prod-quorate
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-data:
-  node.toml: |
-    [node]
-    name = "@NAME@"
-    zone = "@ZONE@"
-    data_dir = "/var/lib/quorate/node"
-    client_listen = "0.0.0.0:8080"
-    admin_listen = "0.0.0.0:8081"
-    admin_address = "@NAME@.prod-quorate-peers.gateway.svc:8081"
-    unready_ms = 5000
-    drain_ms = 60000
-
-    [cluster]
-    peer_listen = "0.0.0.0:7000"
-    peer_address = "@NAME@.prod-quorate-peers.gateway.svc:7000"
-    join_token_file = "/run/quorate/join/join-token"
-
-    [limits]
-    budget_wait_ms = 500
-# disruption.yaml
----
-# A machine that is drained takes one node at a time: of three, two are enough.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: prod-quorate
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: quorate
-      app.kubernetes.io/instance: prod
-      app.kubernetes.io/component: node
-# found.yaml
----
-# Founds the cluster on the first pod, once, and makes a join token at each install and upgrade; keeps both in Secrets. No hook:
-# `helm install --wait` would wait for pods that wait for it.
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: prod-quorate-found-1
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-spec:
-  backoffLimit: 10
-  ttlSecondsAfterFinished: 600
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/name: quorate
-        app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.1.0
-        app.kubernetes.io/component: found
-    spec:
-      restartPolicy: OnFailure
-      serviceAccountName: prod-quorate-found
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      imagePullSecrets:
-        - name: registry
-      nodeSelector:
-        disk: ssd
-      tolerations:
-        - key: gateway
-          operator: Exists
-      initContainers:
-        - name: found
-          image: registry.example/quorate:1.2.3
-          imagePullPolicy: Always
-          command:
-            - /bin/sh
-            - -ec
-            - |
-              umask 077
-              cd /work
-              # Kept from before: the cluster is not founded a second time, whatever has become of the first pod.
-              [ ! -s /run/quorate/admin/admin-token ] || cp /run/quorate/admin/admin-token .
-              /usr/share/quorate/found.sh admin-token join-token \
-                http://prod-quorate-0.prod-quorate-peers.gateway.svc:8081 \
-                5 2h
-              secret() {
-                printf '{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s"}, "stringData": {"%s": "%s"}}\n' \
-                  "$1" "$2" "$(cat "$2")" > "$2.json"
-              }
-              secret prod-quorate-admin admin-token
-              secret prod-quorate-join join-token
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: work, mountPath: /work}
-            - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
-      containers:
-        - name: keep
-          image: registry.example/kubectl:1
-          # The admin key first: without the token the job is just run again.
-          command: [kubectl, apply, --server-side, --force-conflicts, --namespace, "gateway", --filename, /work/admin-token.json, --filename, /work/join-token.json]
-          env:
-            - {name: HOME, value: /work}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: work, mountPath: /work}
-      volumes:
-        - name: work
-          emptyDir: {medium: Memory}
-        - name: admin
-          secret:
-            secretName: prod-quorate-admin
-            optional: true
-            defaultMode: 0440
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: prod-quorate-found
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
----
-# Two Secrets, and no more than that; Kubernetes cannot say of which name a new one may be.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: prod-quorate-found
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-rules:
-  - apiGroups: [""]
-    resources: [secrets]
-    verbs: [create]
-  - apiGroups: [""]
-    resources: [secrets]
-    resourceNames: [prod-quorate-admin, prod-quorate-join]
-    verbs: [get, patch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: prod-quorate-found
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: prod-quorate-found
-subjects:
-  - {kind: ServiceAccount, name: prod-quorate-found, namespace: "gateway"}
-# networkpolicy.yaml
----
+# Source: quorate/templates/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -232,10 +39,12 @@ spec:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
-# servicemonitor.yaml
+
 ---
-apiVersion: monitoring.coreos.com/v1
-kind: ServiceMonitor
+# Source: quorate/templates/disruption.yaml
+# A machine that is drained takes one node at a time: of three, two are enough.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
 metadata:
   name: prod-quorate
   labels:
@@ -244,19 +53,102 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: quorate-0.1.0
-    release: prometheus
 spec:
+  maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: quorate
       app.kubernetes.io/instance: prod
-      quorate/service: admin
-  endpoints:
-    - port: admin
-      path: /metrics
-      interval: 30s
-# services.yaml
+      app.kubernetes.io/component: node
+
 ---
+# Source: quorate/templates/found.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: prod-quorate-found
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+---
+# Source: quorate/templates/configmap.yaml
+# The file of a node, in which its pod writes its own name and zone.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: prod-quorate
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+data:
+  node.toml: |
+    [node]
+    name = "@NAME@"
+    zone = "@ZONE@"
+    data_dir = "/var/lib/quorate/node"
+    client_listen = "0.0.0.0:8080"
+    admin_listen = "0.0.0.0:8081"
+    admin_address = "@NAME@.prod-quorate-peers.gateway.svc:8081"
+    unready_ms = 5000
+    drain_ms = 60000
+
+    [cluster]
+    peer_listen = "0.0.0.0:7000"
+    peer_address = "@NAME@.prod-quorate-peers.gateway.svc:7000"
+    join_token_file = "/run/quorate/join/join-token"
+
+    [limits]
+    budget_wait_ms = 500
+    
+
+---
+# Source: quorate/templates/found.yaml
+# Two Secrets, and no more than that; Kubernetes cannot say of which name a new one may be.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: prod-quorate-found
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [prod-quorate-admin, prod-quorate-join]
+    verbs: [get, patch]
+---
+# Source: quorate/templates/found.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: prod-quorate-found
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: prod-quorate-found
+subjects:
+  - {kind: ServiceAccount, name: prod-quorate-found, namespace: "gateway"}
+
+---
+# Source: quorate/templates/services.yaml
 # Each pod by its name, ready or not: nodes must find each other before they can be ready.
 apiVersion: v1
 kind: Service
@@ -279,6 +171,7 @@ spec:
     - {name: peers, port: 7000, targetPort: peers}
     - {name: admin, port: 8081, targetPort: admin}
 ---
+# Source: quorate/templates/services.yaml
 # What clients use.
 apiVersion: v1
 kind: Service
@@ -301,6 +194,7 @@ spec:
   ports:
     - {name: clients, port: 8080, targetPort: clients}
 ---
+# Source: quorate/templates/services.yaml
 # What operators use: any node, ready or not, for that is when one looks.
 apiVersion: v1
 kind: Service
@@ -321,8 +215,9 @@ spec:
     app.kubernetes.io/component: node
   ports:
     - {name: admin, port: 8081, targetPort: admin}
-# statefulset.yaml
+
 ---
+# Source: quorate/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -505,3 +400,120 @@ spec:
         accessModes: [ReadWriteOnce]
         storageClassName: fast
         resources: {requests: {storage: 100Gi}}
+
+---
+# Source: quorate/templates/found.yaml
+# Founds the cluster on the first pod, once, and makes a join token at each install and upgrade; keeps both in Secrets. No hook:
+# `helm install --wait` would wait for pods that wait for it.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: prod-quorate-found-1
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+spec:
+  backoffLimit: 10
+  ttlSecondsAfterFinished: 600
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: quorate
+        app.kubernetes.io/instance: prod
+        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/managed-by: Helm
+        helm.sh/chart: quorate-0.1.0
+        app.kubernetes.io/component: found
+    spec:
+      restartPolicy: OnFailure
+      serviceAccountName: prod-quorate-found
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      imagePullSecrets:
+        - name: registry
+      nodeSelector:
+        disk: ssd
+      tolerations:
+        - key: gateway
+          operator: Exists
+      initContainers:
+        - name: found
+          image: registry.example/quorate:1.2.3
+          imagePullPolicy: Always
+          command:
+            - /bin/sh
+            - -ec
+            - |
+              umask 077
+              cd /work
+              # Kept from before: the cluster is not founded a second time, whatever has become of the first pod.
+              [ ! -s /run/quorate/admin/admin-token ] || cp /run/quorate/admin/admin-token .
+              /usr/share/quorate/found.sh admin-token join-token \
+                http://prod-quorate-0.prod-quorate-peers.gateway.svc:8081 \
+                5 2h
+              secret() {
+                printf '{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s"}, "stringData": {"%s": "%s"}}\n' \
+                  "$1" "$2" "$(cat "$2")" > "$2.json"
+              }
+              secret prod-quorate-admin admin-token
+              secret prod-quorate-join join-token
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: work, mountPath: /work}
+            - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+      containers:
+        - name: keep
+          image: registry.example/kubectl:1
+          # The admin key first: without the token the job is just run again.
+          command: [kubectl, apply, --server-side, --force-conflicts, --namespace, "gateway", --filename, /work/admin-token.json, --filename, /work/join-token.json]
+          env:
+            - {name: HOME, value: /work}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: work, mountPath: /work}
+      volumes:
+        - name: work
+          emptyDir: {medium: Memory}
+        - name: admin
+          secret:
+            secretName: prod-quorate-admin
+            optional: true
+            defaultMode: 0440
+---
+# Source: quorate/templates/servicemonitor.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: prod-quorate
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+    release: prometheus
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: quorate
+      app.kubernetes.io/instance: prod
+      quorate/service: admin
+  endpoints:
+    - port: admin
+      path: /metrics
+      interval: 30s

@@ -1,5 +1,70 @@
-# configmap.yaml
 ---
+# Source: quorate/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: prod-quorate
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: quorate
+      app.kubernetes.io/instance: prod
+      app.kubernetes.io/component: node
+  policyTypes: [Ingress]
+  ingress:
+    # Nodes, and the job that founds the cluster. Whoever may reach the admin address of a node without a cluster can found one.
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: quorate
+              app.kubernetes.io/instance: prod
+      ports:
+        - {port: peers}
+        - {port: admin}
+    - ports:
+        - {port: clients}
+
+---
+# Source: quorate/templates/disruption.yaml
+# A machine that is drained takes one node at a time: of three, two are enough.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: prod-quorate
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: quorate
+      app.kubernetes.io/instance: prod
+      app.kubernetes.io/component: node
+
+---
+# Source: quorate/templates/found.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: prod-quorate-found
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+---
+# Source: quorate/templates/configmap.yaml
 # The file of a node, in which its pod writes its own name and zone.
 apiVersion: v1
 kind: ConfigMap
@@ -30,124 +95,10 @@ data:
 
     [log]
     level = "info"
-# disruption.yaml
+    
+
 ---
-# A machine that is drained takes one node at a time: of three, two are enough.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: prod-quorate
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: quorate
-      app.kubernetes.io/instance: prod
-      app.kubernetes.io/component: node
-# found.yaml
----
-# Founds the cluster on the first pod, once, and makes a join token at each install and upgrade; keeps both in Secrets. No hook:
-# `helm install --wait` would wait for pods that wait for it.
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: prod-quorate-found-1
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-spec:
-  backoffLimit: 10
-  ttlSecondsAfterFinished: 600
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/name: quorate
-        app.kubernetes.io/instance: prod
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.1.0
-        app.kubernetes.io/component: found
-    spec:
-      restartPolicy: OnFailure
-      serviceAccountName: prod-quorate-found
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      initContainers:
-        - name: found
-          image: quorate:0.1.0
-          imagePullPolicy: IfNotPresent
-          command:
-            - /bin/sh
-            - -ec
-            - |
-              umask 077
-              cd /work
-              # Kept from before: the cluster is not founded a second time, whatever has become of the first pod.
-              [ ! -s /run/quorate/admin/admin-token ] || cp /run/quorate/admin/admin-token .
-              /usr/share/quorate/found.sh admin-token join-token \
-                http://prod-quorate-0.prod-quorate-peers.gateway.svc:8081 \
-                3 1h
-              secret() {
-                printf '{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s"}, "stringData": {"%s": "%s"}}\n' \
-                  "$1" "$2" "$(cat "$2")" > "$2.json"
-              }
-              secret prod-quorate-admin admin-token
-              secret prod-quorate-join join-token
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: work, mountPath: /work}
-            - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
-      containers:
-        - name: keep
-          image: registry.k8s.io/kubectl:v1.34.1
-          # The admin key first: without the token the job is just run again.
-          command: [kubectl, apply, --server-side, --force-conflicts, --namespace, "gateway", --filename, /work/admin-token.json, --filename, /work/join-token.json]
-          env:
-            - {name: HOME, value: /work}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: work, mountPath: /work}
-      volumes:
-        - name: work
-          emptyDir: {medium: Memory}
-        - name: admin
-          secret:
-            secretName: prod-quorate-admin
-            optional: true
-            defaultMode: 0440
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: prod-quorate-found
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
----
+# Source: quorate/templates/found.yaml
 # Two Secrets, and no more than that; Kubernetes cannot say of which name a new one may be.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -168,6 +119,7 @@ rules:
     resourceNames: [prod-quorate-admin, prod-quorate-join]
     verbs: [get, patch]
 ---
+# Source: quorate/templates/found.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
@@ -184,39 +136,9 @@ roleRef:
   name: prod-quorate-found
 subjects:
   - {kind: ServiceAccount, name: prod-quorate-found, namespace: "gateway"}
-# networkpolicy.yaml
+
 ---
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: prod-quorate
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: prod
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.1.0
-spec:
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: quorate
-      app.kubernetes.io/instance: prod
-      app.kubernetes.io/component: node
-  policyTypes: [Ingress]
-  ingress:
-    # Nodes, and the job that founds the cluster. Whoever may reach the admin address of a node without a cluster can found one.
-    - from:
-        - podSelector:
-            matchLabels:
-              app.kubernetes.io/name: quorate
-              app.kubernetes.io/instance: prod
-      ports:
-        - {port: peers}
-        - {port: admin}
-    - ports:
-        - {port: clients}
-# services.yaml
----
+# Source: quorate/templates/services.yaml
 # Each pod by its name, ready or not: nodes must find each other before they can be ready.
 apiVersion: v1
 kind: Service
@@ -239,6 +161,7 @@ spec:
     - {name: peers, port: 7000, targetPort: peers}
     - {name: admin, port: 8081, targetPort: admin}
 ---
+# Source: quorate/templates/services.yaml
 # What clients use.
 apiVersion: v1
 kind: Service
@@ -259,6 +182,7 @@ spec:
   ports:
     - {name: clients, port: 80, targetPort: clients}
 ---
+# Source: quorate/templates/services.yaml
 # What operators use: any node, ready or not, for that is when one looks.
 apiVersion: v1
 kind: Service
@@ -279,8 +203,9 @@ spec:
     app.kubernetes.io/component: node
   ports:
     - {name: admin, port: 8081, targetPort: admin}
-# statefulset.yaml
+
 ---
+# Source: quorate/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -444,3 +369,90 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 20Gi}}
+
+---
+# Source: quorate/templates/found.yaml
+# Founds the cluster on the first pod, once, and makes a join token at each install and upgrade; keeps both in Secrets. No hook:
+# `helm install --wait` would wait for pods that wait for it.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: prod-quorate-found-1
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+spec:
+  backoffLimit: 10
+  ttlSecondsAfterFinished: 600
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: quorate
+        app.kubernetes.io/instance: prod
+        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/managed-by: Helm
+        helm.sh/chart: quorate-0.1.0
+        app.kubernetes.io/component: found
+    spec:
+      restartPolicy: OnFailure
+      serviceAccountName: prod-quorate-found
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      initContainers:
+        - name: found
+          image: quorate:0.1.0
+          imagePullPolicy: IfNotPresent
+          command:
+            - /bin/sh
+            - -ec
+            - |
+              umask 077
+              cd /work
+              # Kept from before: the cluster is not founded a second time, whatever has become of the first pod.
+              [ ! -s /run/quorate/admin/admin-token ] || cp /run/quorate/admin/admin-token .
+              /usr/share/quorate/found.sh admin-token join-token \
+                http://prod-quorate-0.prod-quorate-peers.gateway.svc:8081 \
+                3 1h
+              secret() {
+                printf '{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s"}, "stringData": {"%s": "%s"}}\n' \
+                  "$1" "$2" "$(cat "$2")" > "$2.json"
+              }
+              secret prod-quorate-admin admin-token
+              secret prod-quorate-join join-token
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: work, mountPath: /work}
+            - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+      containers:
+        - name: keep
+          image: registry.k8s.io/kubectl:v1.34.1
+          # The admin key first: without the token the job is just run again.
+          command: [kubectl, apply, --server-side, --force-conflicts, --namespace, "gateway", --filename, /work/admin-token.json, --filename, /work/join-token.json]
+          env:
+            - {name: HOME, value: /work}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: work, mountPath: /work}
+      volumes:
+        - name: work
+          emptyDir: {medium: Memory}
+        - name: admin
+          secret:
+            secretName: prod-quorate-admin
+            optional: true
+            defaultMode: 0440
