@@ -30,8 +30,8 @@ KINDS = {
     "the journal's root": "journal/CURRENT",
 }
 
-# A node without an identity is a new one. That the newest end of a log is gone, with the file it was in, is known to the leader alone (test_identity.py).
-MISSED = [kind for kind in KINDS if kind != "the node's identity" and "write-ahead" not in kind]
+# That the newest end of a log is gone, with the file it was in, is known to the leader alone (test_identity.py).
+MISSED = [kind for kind in KINDS if "write-ahead" not in kind]
 
 
 class Kept:

@@ -60,7 +60,10 @@ impl Entrant<'_> {
                 self.log.must_be_old()?;
                 identity
             }
-            None => Identity { storage: StorageId::new(random()?), place: None, starts: 0 },
+            None => {
+                self.log.must_be_empty()?;
+                Identity { storage: StorageId::new(random()?), place: None, starts: 0 }
+            }
         };
         identity.starts += if self.settings.from_elsewhere { MOVED } else { 1 };
         self.keep(&identity)?;

@@ -111,6 +111,15 @@ impl LogStore {
         Ok(())
     }
 
+    /// Fails if there are entries: a node that has never started cannot know whose they are.
+    pub(crate) fn must_be_empty(&self) -> Result<(), StoreError> {
+        if self.last_index() > 0 {
+            let cause = "it has a log, but the file `identity` beside it is missing".to_owned();
+            return Err(StoreError::Corrupt { dir: self.database()?.dir.clone(), cause });
+        }
+        Ok(())
+    }
+
     /// Whether an earlier write failed.
     pub(crate) fn check(&self) -> Result<(), StoreError> {
         self.0.writer.check()
