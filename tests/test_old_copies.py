@@ -86,6 +86,26 @@ def test_a_directory_that_was_refused_stays_refused(trio, tmp_path):
 
 
 @pytest.mark.timeout(240)
+def test_an_old_copy_that_was_refused_keeps_its_node_from_nothing(trio, tmp_path):
+    """The lead changes while the node is off, so that nobody knows how long its log was: the copy is known by its starts alone."""
+    one, two, node = trio.files
+    copy = NodeFile(tmp_path / "copy")
+    trio.stop(node)
+    shutil.copytree(node.data, copy.data)
+    trio.start(node)
+    trio.stop(node)
+    trio.start(node)
+    trio.stop(node)
+    trio.done("cluster", "transfer-leader", "--yes", at=one)
+    trio.running[copy] = copy.start()
+    refused, said = trio.end_of(copy)
+    assert refused == 72, said
+    trio.start(node)
+    trio.kill(two)
+    eventually(lambda: trio.admin_of(node).key(), 30, "a write for which its vote is needed")
+
+
+@pytest.mark.timeout(240)
 @pytest.mark.parametrize("moved", [False, True], ids=["in-place", "moved"])
 def test_what_went_beyond_budgets_is_told_by_a_directory_that_was_moved_too(trio, tmp_path, moved):
     """G1: some of it was spent without a majority, some billed beyond what was reserved; then the power fails."""

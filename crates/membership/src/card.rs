@@ -7,6 +7,13 @@ use serde::{Deserialize, Serialize};
 /// A start of a directory that was copied or moved counts for so many: what it was copied from never catches up with it, however often it is started.
 pub const MOVED: u64 = 1 << 32;
 
+/// Whether a directory that counts so many starts is older than the one with the `known` count. What it has [moved](MOVED) since is no start that it lived through.
+#[must_use]
+pub const fn is_rolled_back(starts: u64, known: u64) -> bool {
+    let moves = (starts / MOVED).saturating_sub(known / MOVED);
+    starts - moves * MOVED < known
+}
+
 /// What a member shows of itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Card {
@@ -112,7 +119,7 @@ pub fn judge(
     if record.storage != card.storage {
         return Err(Mismatch::OtherStorage { node, storage: record.storage });
     }
-    if card.starts < record.starts {
+    if is_rolled_back(card.starts, record.starts) {
         return Err(Mismatch::RolledBack(node));
     }
     if lacks_entries {
@@ -175,6 +182,7 @@ mod tests {
     fn a_member_as_it_is_and_after_a_restart_is_believed() {
         assert_eq!(judged(|_| ()), Ok(()));
         assert_eq!(judged(|card| (card.starts, card.boot) = (4, BootId::new(40))), Ok(()));
+        assert_eq!(judged(|card| (card.starts, card.boot) = (3 + MOVED, BootId::new(40))), Ok(()));
         assert_eq!(judged(|card| card.last_log = 101), Ok(()));
         assert_eq!(judged(|card| card.lineage = 2), Ok(()), "whoever judges is the one that is behind");
         assert_eq!(judged(|card| card.node = NodeId::new(2)), Ok(()), "this replica may lag behind");
@@ -192,6 +200,7 @@ mod tests {
         assert_eq!(judged(|card| card.storage = StorageId::new(6)), Err(other));
         assert_eq!(judged(|card| card.boot = BootId::new(31)), Err(Mismatch::Cloned(node)));
         assert_eq!(judged(|card| card.starts = 2), Err(Mismatch::RolledBack(node)));
+        assert_eq!(judged(|card| card.starts = 2 + MOVED), Err(Mismatch::RolledBack(node)));
         assert_eq!(judged(|card| card.last_log = 99), Err(Mismatch::LostEntries(node)));
         let known = Levels { min: 1, max: 1 };
         assert_eq!(judged(|card| card.levels = known), Err(Mismatch::Level { level: 2, known }));

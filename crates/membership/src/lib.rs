@@ -25,7 +25,7 @@ pub use authority::{
     AUTHORITY_LEFT_MIN, Authority, BroughtRoot, Certificate, Next, Phase, Root, RootId, Unsuitable,
 };
 pub use autopilot::{AutopilotSettings, CAUGHT_UP, Mode, Seen, Sight, VOTERS_MAX, Wish, wish};
-pub use card::{Card, MOVED, Mismatch, judge};
+pub use card::{Card, MOVED, Mismatch, is_rolled_back, judge};
 pub use change::{Change, Order, Successor};
 pub use command::{Admission, Command, Founding, Introduction, NewToken, Outcome, Recovery, Rejection};
 pub use event::{Event, Events, Named, What};

@@ -332,15 +332,14 @@ impl Membership {
         if record.storage != storage {
             return Err(Rejection::OtherStorage { node, storage: record.storage });
         }
-        // How often it was moved since the last start that is known: what is left is the count of the copy.
-        let moves = (starts / MOVED).saturating_sub(record.starts / MOVED);
-        if starts - moves * MOVED < record.starts {
+        if crate::is_rolled_back(starts, record.starts) {
             return Err(Rejection::RolledBack { starts, known: record.starts });
         }
         if starts == record.starts && boot != record.boot {
             return Err(Rejection::Cloned);
         }
         let (is_new_start, was_serving) = (starts > record.starts, record.standing.is_serving());
+        let was_moved = starts / MOVED > record.starts / MOVED;
         self.note_profile(node, profile);
         if let Some(record) = self.nodes.get_mut(&node) {
             (record.starts, record.boot) = (starts, boot);
@@ -348,7 +347,7 @@ impl Membership {
                 record.standing = Standing::Serving;
             }
         }
-        if moves > 0 {
+        if was_moved {
             self.revision += 1;
             self.note_own(at, node, What::Moved);
         }

@@ -10,6 +10,7 @@ use crate::raft::{self, Types};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use parking_lot::RwLock;
 use quorate_domain::NodeId;
+use quorate_membership::StorageId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;
@@ -80,9 +81,9 @@ impl LogStore {
         view.tail.last().or(view.purged).map_or(0, |last| last.index)
     }
 
-    /// The latest start of a node that the log tells of, committed or not.
-    pub(crate) fn start_of(&self, node: NodeId) -> Option<WrittenStart> {
-        self.0.view.read().starts.latest(node)
+    /// The latest start of a node that the log tells of, committed or not, and that follows the storage and count of starts that are `known`.
+    pub(crate) fn start_of(&self, node: NodeId, known: Option<(StorageId, u64)>) -> Option<WrittenStart> {
+        self.0.view.read().starts.latest(node, known)
     }
 
     /// Since when a write has been under way.

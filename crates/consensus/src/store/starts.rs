@@ -7,7 +7,7 @@ use crate::machine::Command;
 use crate::raft;
 use openraft::EntryPayload;
 use quorate_domain::{BootId, NodeId};
-use quorate_membership::{self as membership, StorageId};
+use quorate_membership::{self as membership, StorageId, is_rolled_back};
 
 /// A start of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,11 +47,17 @@ impl Starts {
         self.0.retain(|(index, ..)| *index > upto);
     }
 
-    /// The latest start of a node; of two with the same count the first, which is the one that is believed.
-    pub(super) fn latest(&self, node: NodeId) -> Option<WrittenStart> {
-        let of_node = self.0.iter().filter(|(_, other, _)| *other == node);
-        // Of equals `max_by_key` takes the last one.
-        of_node.rev().max_by_key(|(.., start)| start.starts).map(|(.., start)| *start)
+    /// The latest start of a node that is believed when all entries are applied, if that is later than what is `known`: its storage and count of starts. An entry
+    /// that is refused stays in the log, and takes nobody's place.
+    pub(super) fn latest(&self, node: NodeId, known: Option<(StorageId, u64)>) -> Option<WrittenStart> {
+        let of_node = self.0.iter().filter(|(_, other, _)| *other == node).map(|(.., start)| *start);
+        of_node.fold(None, |latest: Option<WrittenStart>, start| {
+            let before = latest.map(|latest| (latest.storage, latest.starts)).or(known);
+            let follows = before.is_none_or(|(storage, starts)| {
+                start.storage == storage && start.starts > starts && !is_rolled_back(start.starts, starts)
+            });
+            if follows { Some(start) } else { latest }
+        })
     }
 }
 
@@ -60,7 +66,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::machine::{Batch, Proposal};
     use quorate_domain::LogTime;
-    use quorate_membership::{Introduction, Levels, Profile};
+    use quorate_membership::{Introduction, Levels, MOVED, Profile};
 
     /// An entry that tells of a start of node 3.
     pub(crate) fn started(index: u64, (starts, boot): (u64, u64)) -> raft::Entry {
@@ -86,12 +92,27 @@ pub(crate) mod tests {
         for (index, start) in [(4, (1, 10)), (5, (3, 30)), (6, (3, 31)), (7, (2, 20))] {
             starts.note(&started(index, start));
         }
-        let latest = |starts: &Starts| starts.latest(NodeId::new(3)).map(|start| start.boot.get());
+        let latest = |starts: &Starts| starts.latest(NodeId::new(3), None).map(|start| start.boot.get());
         assert_eq!(latest(&starts), Some(30), "of two copies the first");
-        assert_eq!(starts.latest(NodeId::new(2)), None);
+        assert_eq!(starts.latest(NodeId::new(2), None), None);
         starts.truncate(Some(4));
         assert_eq!(latest(&starts), Some(10), "what was taken back never was");
         starts.purge(4);
         assert_eq!(latest(&starts), None);
+    }
+
+    #[test]
+    fn an_old_copy_takes_nobodys_place_however_often_it_was_moved() {
+        let mut starts = Starts::default();
+        let latest = |starts: &Starts| {
+            starts.latest(NodeId::new(3), Some((StorageId::new(3), 5))).map(|start| start.boot.get())
+        };
+        starts.note(&started(4, (3 + 2 * MOVED, 30)));
+        assert_eq!(latest(&starts), None);
+        starts.note(&started(5, (6, 60)));
+        starts.note(&started(6, (5 + MOVED, 50)));
+        assert_eq!(latest(&starts), Some(60), "the start before it has made it an old one");
+        starts.note(&started(7, (6 + MOVED, 61)));
+        assert_eq!(latest(&starts), Some(61));
     }
 }

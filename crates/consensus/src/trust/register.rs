@@ -172,10 +172,7 @@ impl Register {
         let takes_its_place = |starts, boot| starts >= shown.starts && boot != shown.boot;
         let members = self.state.membership.read();
         let known = members.get(shown.node);
-        // What is only written yet counts if it can come to be applied.
-        let written = self.log.start_of(shown.node).filter(|written| {
-            known.is_none_or(|known| written.storage == known.storage && written.starts > known.starts)
-        });
+        let written = self.log.start_of(shown.node, known.map(|known| (known.storage, known.starts)));
         // Who was elected since found a majority without the entry, and has to be heard to take it back.
         let written = written.filter(|written| shown.leads.is_none_or(|leader| leader <= written.by));
         known.is_some_and(|known| takes_its_place(known.starts, known.boot))
