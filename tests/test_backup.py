@@ -7,6 +7,7 @@ import pytest
 
 from support.command import run
 from support.node_file import NodeFile
+from support.small_disk import SmallDisk
 from support.steady import Steady
 from support.trio import ask, spend_all
 from support.wait import eventually
@@ -77,6 +78,25 @@ def test_a_damaged_file_is_refused_whatever_is_damaged(trio, tmp_path):
         assert not (tmp_path / "d").exists()
     assert run("snapshot", "inspect", tmp_path / "none").returncode == 1
     assert inspected(good)["size"] == len(content)
+
+
+@pytest.mark.timeout(120)
+def test_a_file_is_restored_onto_a_volume_of_its_own(trio, tmp_path):
+    key = trio.admin_of(trio.files[0]).key()
+    saved = tmp_path / "all.snapshot"
+    trio.done("snapshot", "save", saved)
+    trio.kill(*trio.files)
+    fresh = NodeFile(tmp_path / "fresh")
+    volume = SmallDisk(fresh.data, 1_024)
+    try:
+        fresh.data.joinpath("lost+found").mkdir()
+        restored = restore(saved, fresh)
+        assert restored.returncode == 0, restored.stderr
+        trio.start(fresh)
+        assert ask(fresh, key) == 200
+    finally:
+        trio.end()
+        volume.unmount()
 
 
 @pytest.mark.timeout(240)

@@ -1,4 +1,5 @@
-//! Another cluster from a file of the state: a data directory of one fresh node. Made beside and renamed: it is there as a whole or not at all.
+//! Another cluster from a file of the state: a data directory of one fresh node. It is written in place, as it may be a volume of its own, or
+//! in a folder that its user cannot write to. The log comes first and the identity last: no node starts on a part of it.
 
 use super::backup::Backup;
 use super::copy::{RAFT, SNAPSHOTS};
@@ -12,11 +13,14 @@ use crate::store::{Database, LOG, META, Snapshots, StoreError, StoredLog};
 use crate::trust::{self, Held, Keyring, Lifetime};
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, Name, NodeId};
 use quorate_membership::{FIRST_LINEAGE, Founding, Levels, Profile, StorageId};
-use std::fs::{File, TryLockError};
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::DirBuilderExt as _;
+use std::fs::{File, Permissions, TryLockError};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+/// A file that is there while the directory is written: all beside it is of that attempt.
+const UNFINISHED: &str = "restoring";
 
 /// Who the first node of the new cluster is.
 #[derive(Clone, Debug)]
@@ -53,14 +57,10 @@ pub fn restore(
     clock: &Arc<dyn Clock>,
 ) -> Result<Restored, RecoveryError> {
     let backup = Backup::read(file)?;
-    is_free(dir)?;
     let draft = Draft::begin(dir)?;
     let heirloom = Heirloom::new(&backup, wanted, clock.wall())?;
-    heirloom.write(&draft.path, &backup, clock)?;
-    std::fs::rename(&draft.path, dir).map_err(|error| StoreError::from_io(dir, &error))?;
-    let parent =
-        dir.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
-    Host::machine().disk.sync_dir(parent).map_err(|error| StoreError::from_io(parent, &error))?;
+    heirloom.write(dir, &backup, clock)?;
+    draft.finish()?;
     Ok(Restored {
         cluster: told::hex(heirloom.founding.cluster.get()),
         node: heirloom.node,
@@ -70,52 +70,57 @@ pub fn restore(
     })
 }
 
-fn is_free(dir: &Path) -> Result<(), RecoveryError> {
-    match std::fs::read_dir(dir).map(|mut items| items.next().is_none()) {
-        Ok(true) => Ok(()),
-        Ok(false) => Err(RecoveryError::NotEmpty { dir: dir.to_owned() }),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(StoreError::from_io(dir, &error).into()),
-    }
+/// A directory that is being written, while it is nobody else's.
+struct Draft<'a> {
+    dir: &'a Path,
+    lock: File,
 }
 
-/// The directory beside, while it is nobody else's.
-struct Draft {
-    path: PathBuf,
-    _lock: File,
-}
-
-impl Draft {
-    /// An empty one. An attempt before this one may have been cut short.
-    fn begin(dir: &Path) -> Result<Self, RecoveryError> {
-        let mut path = dir.as_os_str().to_owned();
-        path.push(".restoring");
-        let path = PathBuf::from(path);
-        let io = |error: io::Error| StoreError::from_io(&path, &error);
-        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(io)?;
-        let lock = File::open(&path).map_err(io)?;
+impl<'a> Draft<'a> {
+    /// Makes the directory if it is not there, and empties it of what an attempt has left that was cut short.
+    fn begin(dir: &'a Path) -> Result<Self, RecoveryError> {
+        let io = |error: io::Error| StoreError::from_io(dir, &error);
+        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(io)?;
+        let lock = File::open(dir).map_err(io)?;
         match lock.try_lock() {
             Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(StoreError::Locked { dir: path }.into()),
+            Err(TryLockError::WouldBlock) => return Err(StoreError::Locked { dir: dir.to_owned() }.into()),
             Err(TryLockError::Error(error)) => return Err(io(error).into()),
         }
-        // Whoever had it until now may have finished.
-        is_free(dir)?;
-        empty(&path).map_err(io)?;
-        Ok(Self { path, _lock: lock })
+        let left = contents(dir).map_err(io)?;
+        let was_cut_short = dir.join(UNFINISHED).exists() && Identity::load(dir)?.is_none();
+        if !left.is_empty() && !was_cut_short {
+            return Err(RecoveryError::NotEmpty { dir: dir.to_owned() });
+        }
+        // The state has secrets.
+        lock.set_permissions(Permissions::from_mode(0o700)).map_err(io)?;
+        File::create(dir.join(UNFINISHED)).and_then(|_| lock.sync_all()).map_err(io)?;
+        left.iter()
+            .filter(|item| !item.ends_with(UNFINISHED))
+            .try_for_each(|item| remove(item))
+            .map_err(io)?;
+        Ok(Self { dir, lock })
+    }
+
+    fn finish(self) -> Result<(), StoreError> {
+        let finished = || {
+            std::fs::remove_file(self.dir.join(UNFINISHED))?;
+            self.lock.sync_all()?;
+            // The directory itself may be new.
+            File::open(self.dir.join(".."))?.sync_all()
+        };
+        finished().map_err(|error| StoreError::from_io(self.dir, &error))
     }
 }
 
-fn empty(dir: &Path) -> io::Result<()> {
-    for item in std::fs::read_dir(dir)? {
-        let item = item?;
-        if item.file_type()?.is_dir() {
-            std::fs::remove_dir_all(item.path())?;
-        } else {
-            std::fs::remove_file(item.path())?;
-        }
-    }
-    Ok(())
+/// What is in a directory, but for what an empty file system has.
+fn contents(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let items = std::fs::read_dir(dir)?.map(|item| Ok(item?.path()));
+    items.filter(|item| !item.as_ref().is_ok_and(|path| path.ends_with("lost+found"))).collect()
+}
+
+fn remove(item: &Path) -> io::Result<()> {
+    if item.is_dir() { std::fs::remove_dir_all(item) } else { std::fs::remove_file(item) }
 }
 
 /// What the new node is given.
@@ -153,11 +158,11 @@ impl Heirloom {
 
     fn write(&self, dir: &Path, backup: &Backup, clock: &Arc<dyn Clock>) -> Result<(), RecoveryError> {
         let disk = Host::machine().disk;
-        let (meta, frozen) = backup.state.freeze();
-        Snapshots::open(disk.clone(), &dir.join(SNAPSHOTS))?.write(&meta, &frozen)?;
         let database = Database::open(&*disk, &dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
         database.write_synced(self.log.writes())?;
         drop(database);
+        let (meta, frozen) = backup.state.freeze();
+        Snapshots::open(disk.clone(), &dir.join(SNAPSHOTS))?.write(&meta, &frozen)?;
         Keyring::create(self.held.clone(), (&disk, dir, clock))?;
         let place = Some(Place {
             cluster: self.founding.cluster,

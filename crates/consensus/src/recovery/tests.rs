@@ -485,7 +485,7 @@ fn a_new_cluster_begins_with_a_file_and_has_nothing_of_the_old_one_but_its_state
     written(&furnished(), &file);
     let clock: Arc<dyn Clock> = Arc::new(Noon);
     let wanted = || Wanted { name: "new".parse().unwrap(), peer_address: "10.9.9.9:7000".to_owned() };
-    std::fs::create_dir(&dir).unwrap();
+    std::fs::create_dir_all(dir.join("lost+found")).unwrap();
     let restored = restore(&file, &dir, wanted(), &clock).unwrap();
     assert!(restored.node > NodeId::new(3) && restored.cluster != restored.from_cluster);
     assert!(matches!(restore(&file, &dir, wanted(), &clock), Err(RecoveryError::NotEmpty { .. })));
@@ -501,7 +501,10 @@ fn a_new_cluster_begins_with_a_file_and_has_nothing_of_the_old_one_but_its_state
     let checked = verify(&dir).unwrap();
     assert_eq!((checked.lineage, checked.members), (1, vec![restored.node]));
     assert_eq!(checked.address, "10.9.9.9:7000");
-    assert!(!root.path().join("data.restoring").exists());
+    assert!(!dir.join("restoring").exists() && dir.join("lost+found").exists());
+    // It was cut short when all was written, and a node may have served from it since.
+    std::fs::write(dir.join("restoring"), "").unwrap();
+    assert!(matches!(restore(&file, &dir, wanted(), &clock), Err(RecoveryError::NotEmpty { .. })));
 }
 
 #[test]
@@ -510,7 +513,8 @@ fn of_several_that_restore_to_one_place_at_once_one_does_and_the_others_are_told
     let (file, dir) = (root.path().join("a.snapshot"), root.path().join("data"));
     written(&furnished(), &file);
     // What an attempt leaves that was cut short.
-    std::fs::create_dir_all(root.path().join("data.restoring/raft")).unwrap();
+    std::fs::create_dir_all(dir.join("raft")).unwrap();
+    std::fs::write(dir.join("restoring"), "").unwrap();
     let clock: Arc<dyn Clock> = Arc::new(Noon);
     let attempt = || {
         let wanted = Wanted { name: "new".parse().unwrap(), peer_address: "10.9.9.9:7000".to_owned() };
