@@ -36,6 +36,7 @@ def test_a_status_that_is_watched_shows_a_node_go_and_come_back(cluster, tmp_pat
         eventually(lambda: verdicts()[-1] == "HEALTHY", 30, "a healthy cluster")
         with paused(node):
             eventually(lambda: verdicts()[-1] != "HEALTHY", 30, "a status that misses the node")
+            eventually(lambda: "Next: start " in watching.tail(100_000), 30, "what to do about it")
         eventually(lambda: verdicts()[-1] == "HEALTHY", 30, "a status that has it again")
         watching.check_alive()
     finally:

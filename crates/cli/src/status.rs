@@ -4,7 +4,7 @@
 use crate::client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
-use quorate_membership::{Presence, Strength};
+use quorate_membership::{Presence, Strength, Unfit};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -52,6 +52,12 @@ pub(crate) struct Picture {
     leader: Value,
 }
 
+/// What is wrong with a node that runs, by its own word.
+struct Ailment {
+    note: String,
+    next: &'static str,
+}
+
 impl Verdict {
     const fn words(self) -> (&'static str, &'static str) {
         match self {
@@ -86,6 +92,10 @@ pub(crate) async fn show(client: &Client, output: &Output, again: bool) -> Resul
             Err(error) => return Err(error),
         };
         picture.show(output);
+        // An exit code that is not 0 comes with it.
+        if (again || picture.verdict == Verdict::Healthy) && !picture.next.is_empty() {
+            tell(&format!("Next: {}", picture.next));
+        }
         if !again {
             let sentence = picture.sentence;
             return match picture.verdict.exit() {
@@ -128,22 +138,19 @@ impl Picture {
             .collect();
         let strength: Strength = voters.iter().map(|(presence, _)| *presence).collect();
         let absent = nodes.iter().filter(|node| !is_there(node)).count();
-        let differs =
-            views.values().any(|view| view["differs_from"].as_array().is_some_and(|of| !of.is_empty()));
+        let ailments = ailments(&nodes, views);
         let verdict = if leader.is_null() || !strength.has_quorum() {
             Verdict::NoQuorum
         } else if strength.tolerance() < 1 && nodes.len() > 2 {
             Verdict::Unsafe
-        } else if absent > 0 || differs {
+        } else if absent > 0 || !ailments.is_empty() {
             Verdict::Degraded
         } else {
             Verdict::Healthy
         };
         let sentence = sentence(verdict, strength, &voters, leader_name(&nodes, &leader).as_deref());
         let mut notes = notes(&nodes, strength);
-        if differs {
-            notes.push("the same log had other outcomes on different nodes: one of them is broken (see differs_from)".to_owned());
-        }
+        notes.extend(ailments.iter().map(|ailment| ailment.note.clone()));
         let waiting: Vec<_> = views.iter().filter(|(_, view)| view["takes_part"] == false).collect();
         notes.extend(waiting.iter().map(|(id, _)| {
             format!(
@@ -153,10 +160,10 @@ impl Picture {
         if nodes.len() <= 2 && verdict == Verdict::Healthy {
             notes.push("no node may fail: with three there would be one that may".to_owned());
         }
-        let next = if waiting.is_empty() || verdict != Verdict::NoQuorum {
-            next(verdict, &nodes, strength, &voters)
-        } else {
-            FOR_MOVED.to_owned()
+        let next = match (verdict, ailments.first()) {
+            (Verdict::NoQuorum, _) if !waiting.is_empty() => FOR_MOVED.to_owned(),
+            (Verdict::Degraded | Verdict::Unsafe, Some(ailment)) if absent == 0 => ailment.next.to_owned(),
+            _ => next(verdict, &nodes, strength, &voters),
         };
         Self { verdict, sentence, notes, next, nodes, leader }
     }
@@ -170,10 +177,6 @@ impl Picture {
         output.sentence(&format!("{word}  {}", self.sentence), &whole);
         output.rows(&whole["nodes"], COLUMNS);
         self.notes.iter().for_each(|note| tell(&format!("NOTE {note}")));
-        // An exit code that is not 0 comes with it.
-        if self.verdict == Verdict::Healthy && !self.next.is_empty() {
-            tell(&format!("Next: {}", self.next));
-        }
     }
 
     /// Why a node could not be taken away now, if so.
@@ -306,6 +309,24 @@ fn notes(nodes: &[Value], strength: Strength) -> Vec<String> {
         }
     }
     notes
+}
+
+/// The worst first: replicas that differ, then machines that are unfit.
+fn ailments(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<Ailment> {
+    let said = || nodes.iter().filter_map(|node| Some((name(node), views.get(&node["id"].as_u64()?)?)));
+    let differing = said().filter_map(|(own, view)| {
+        let ids = view["differs_from"].as_array().filter(|ids| !ids.is_empty())?;
+        let others: Vec<_> = nodes.iter().filter(|node| ids.contains(&node["id"])).map(name).collect();
+        Some(Ailment {
+            note: format!("REPLICAS_DIFFER the same log had other outcomes on {own} than on {}", others.join(", ")),
+            next: "stop the node that differs from most others, and keep its directory: docs/operations/corruption.md",
+        })
+    });
+    let unfit = said().filter_map(|(own, view)| {
+        let unfit: Unfit = serde_json::from_value(view["unfit"].clone()).ok()?;
+        Some(Ailment { note: format!("{own}: {unfit}"), next: "quorate doctor" })
+    });
+    differing.chain(unfit).collect()
 }
 
 /// While nodes wait to be known again, and too few others run to do that.
@@ -473,6 +494,25 @@ mod tests {
             "2/3 voters, no more may fail · missing gw-3 · leaving gw-2 · leader gw-1"
         );
         assert!(picture.next.starts_with("start gw-3"), "{}", picture.next);
+    }
+
+    #[test]
+    fn a_node_that_runs_and_is_not_well_is_named_with_what_to_do() {
+        let with = |field: &str, said: Value| {
+            let mut views: BTreeMap<_, _> = (1..=3).map(|id| (id, view(&json!(1)))).collect();
+            views.get_mut(&3).unwrap()[field] = said;
+            Picture::of((1..=3).map(|id| node(id, true, &json!(true))).collect(), &views)
+        };
+        let differs = with("differs_from", json!([1, 2]));
+        assert_eq!(
+            differs.notes,
+            ["REPLICAS_DIFFER the same log had other outcomes on gw-3 than on gw-1, gw-2"]
+        );
+        assert_eq!((differs.verdict, differs.next.starts_with("stop the node")), (Verdict::Degraded, true));
+        let full = with("unfit", json!("disk"));
+        assert_eq!(full.notes, ["gw-3: its disk is almost full"]);
+        assert_eq!((full.verdict, full.next.as_str()), (Verdict::Degraded, "quorate doctor"));
+        assert_eq!(with("differs_from", json!([])).verdict, Verdict::Healthy);
     }
 
     #[test]
