@@ -289,6 +289,8 @@ def test_a_node_of_another_cluster_at_a_members_address_takes_no_part_and_harms_
         stranger.wait_for(process, "/readyz")
         refused = lambda: [file for file in trio.processes if "it belongs to cluster" in trio.processes[file].tail(20_000)]  # noqa: E731
         eventually(lambda: len(refused()) == 2, 30, "two members that know whom they have reached")
+        for file in refused():
+            assert metric(SimpleNamespace(admin_url=f"http://{file.admin}"), "quorate_foreigners_refused_total") > 0
         write_something(trio, 8)
         own = Admin(f"http://{stranger.admin}", stranger.data.joinpath("admin-token").read_text().strip())
         assert (len(own.status()["members"]), own.items("/users")) == (1, [])

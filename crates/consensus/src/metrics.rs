@@ -19,6 +19,7 @@ pub struct Metrics {
     pub(crate) snapshot: SnapshotMetrics,
     pub(crate) machine: MachineMetrics,
     pub(crate) copies_refused: Counter,
+    pub(crate) foreigners_refused: Counter,
 }
 
 /// The journal's metrics. Cheap to clone.
@@ -127,9 +128,15 @@ impl Metrics {
             "Times a peer was turned away that came with a copy of a node's data directory, or with an old one",
             &copies_refused,
         );
+        let foreigners_refused = Counter::default();
+        counter(
+            "foreigners_refused",
+            "Times a peer was turned away that belongs to another cluster, or to an older lineage of this one",
+            &foreigners_refused,
+        );
         let log = SyncMetrics::register(registry, clock, "raft_log");
         let machine = MachineMetrics::register(registry);
-        Self { raft, proposals, lease, log, snapshot, machine, copies_refused }
+        Self { raft, proposals, lease, log, snapshot, machine, copies_refused, foreigners_refused }
     }
 }
 

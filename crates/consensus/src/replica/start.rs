@@ -135,7 +135,7 @@ impl Opened {
         let register = Arc::new(self.register(boot, &state));
         let Myself { cluster, node, .. } = register.myself;
         let keyring = Arc::new(self.settled.keyring);
-        let told = Told::new(self.metrics.copies_refused.clone());
+        let told = Told::new(&self.metrics);
         let local = Local::Member(keyring.clone(), register.clone());
         let (links, link_tasks) =
             Links::new(Caller { local, told: told.clone(), network: self.host.network.clone() });

@@ -1,6 +1,7 @@
-//! Who was told for good that it has no place in the cluster: this node by its peers, and copies of data directories by this node.
+//! Who was told for good that it has no place in the cluster: this node by its peers, and copies of data directories and nodes of other clusters by this node.
 
 use super::handshake::{HandshakeError, Refusal};
+use crate::Metrics;
 use prometheus_client::metrics::counter::Counter;
 use quorate_membership::Mismatch;
 use std::sync::Arc;
@@ -12,16 +13,18 @@ pub(crate) struct Told {
     this_node: Arc<Verdict>,
     old_disk: Arc<Verdict>,
     copies: Counter,
+    foreigners: Counter,
 }
 
 type Verdict = watch::Sender<Option<Refusal>>;
 
 impl Told {
-    pub(crate) fn new(copies: Counter) -> Self {
-        Self { this_node: Arc::default(), old_disk: Arc::default(), copies }
+    pub(crate) fn new(metrics: &Metrics) -> Self {
+        let (copies, foreigners) = (metrics.copies_refused.clone(), metrics.foreigners_refused.clone());
+        Self { this_node: Arc::default(), old_disk: Arc::default(), copies, foreigners }
     }
 
-    /// Notes a refusal that ends this node's part in its cluster, of which the first one counts; and each of a copy.
+    /// Notes a refusal that ends this node's part in its cluster, of which the first one counts; and each of a copy, or of a node of another cluster.
     pub(super) fn note(&self, error: &HandshakeError) {
         match error {
             HandshakeError::Refused(refusal) if refusal.is_final() => {
@@ -37,6 +40,9 @@ impl Told {
                 | Mismatch::LostEntries(_),
             )) => {
                 self.copies.inc();
+            }
+            HandshakeError::Refuses(Refusal::Card(Mismatch::Cluster { .. } | Mismatch::Lineage { .. })) => {
+                self.foreigners.inc();
             }
             HandshakeError::Refused(_)
             | HandshakeError::Refuses(_)
