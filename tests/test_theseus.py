@@ -57,7 +57,10 @@ class Traffic:
         for turn in itertools.count(number):
             if self.is_over.is_set():
                 return
-            member = self.ready[turn % len(self.ready)]
+            if not (ready := self.ready):
+                self.failed.append("no node is ready")
+                return
+            member = ready[turn % len(ready)]
             try:
                 answer = await http.post(f"{member.url}/v1/chat/completions", json=body, headers=headers)
                 if answer.status_code == 200 and ("[DONE]" in answer.text or not body["stream"]):
@@ -141,7 +144,7 @@ def check_books(town, provider, key):
     settled = lambda: (e := admin.explain(admin.budget_of(key)))["used"] == billed and e  # noqa: E731
     explained = eventually(settled, 30, f"the {billed} tokens of the bill")
     assert explained["crash_charged"] == explained["overrun"] == explained["in_doubt"] == 0, explained
-    histories = lambda: {(h := town_status(member, town.token)["history"])["applied"]: h["sha256"] for member in town.members.values()}  # noqa: E731
+    histories = lambda: {((h := town_status(member, town.token)["history"])["applied"], h["sha256"]) for member in town.members.values()}  # noqa: E731
     eventually(lambda: len(histories()) == 1, 30, "I9: the same state on every node")
 
 
