@@ -19,14 +19,17 @@ WORDS, ANSWERS_MAX = 40_000, 2_000
 AT_ONCE = 8
 LIMITS = "[limits]\nidempotency_bytes_max = 400_000_000"
 JOINED_S = 10
+SNAPSHOT_ENTRIES = 500
 
 
-@pytest.fixture
-def roomy(tmp_path, providers):
-    """Three nodes with room for a large state."""
+@pytest.fixture(params=["log", "snapshot"])
+def roomy(request, tmp_path, providers):
+    """Three nodes with room for a large state, which a newcomer is sent as their log, or as a snapshot."""
     trio = Trio(tmp_path, providers())
     for file in trio.files:
         file.before = LIMITS
+        if request.param == "snapshot":
+            file.cluster["snapshot_entries"] = SNAPSHOT_ENTRIES
     try:
         yield trio.begin()
     finally:
@@ -69,4 +72,6 @@ def test_a_node_joins_a_state_of_100_mb_and_answers_within_ten_seconds(roomy, tm
     took = time.monotonic() - begun
     print(f"joined in {took:.1f} s")
     assert kept(newcomer) >= STATE_BYTES, "it has all of the state"
+    is_cut = "snapshot_entries" in roomy.files[0].cluster
+    assert ("has taken over the leader's state" in roomy.running[newcomer].tail(100_000)) == is_cut
     assert took < JOINED_S
