@@ -63,6 +63,7 @@ def test_memory_stays_flat_while_five_thousand_slow_streams_are_open(cluster, pr
         opened = resident_mib(node.pid)
         await asyncio.sleep(HOLD_S)
         held = resident_mib(node.pid)
+        assert provider.stats()["concurrent"] == STREAMS, "none has ended meanwhile"
         for writer in writers:
             writer.close()
         return before, opened, held
