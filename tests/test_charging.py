@@ -85,6 +85,10 @@ STREAMED = {
     "stream-cut": ([STREAM, CONTENT], IN_FULL, "Absent"),
     "stream-cut-after-usage": ([STREAM, CONTENT, LAST], BY_USAGE, None),
     "stream-cut-while-it-counts": ([STREAM, COUNTING], IN_FULL, "Absent"),
+    "stream-fails-after-usage": ([STREAM, CONTENT, event({**ERROR, "usage": USAGE})], BY_USAGE, None),
+    "stream-fails-while-it-counts": ([STREAM, COUNTING, event(ERROR)], IN_FULL, "Absent"),
+    "stream-goes-on-after-usage": ([STREAM, CONTENT, LAST, CONTENT, DONE], IN_FULL, "Absent"),
+    "stream-counts-to-its-end": ([STREAM, COUNTING, COUNTING, DONE], BY_USAGE, None),
     "stream-stalls-at-once": ([STREAM, b": wait\n\n", HANG], IN_FULL, None),
     "stream-stalls": ([STREAM, CONTENT, HANG], IN_FULL, "Absent"),
 }

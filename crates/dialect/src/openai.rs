@@ -53,6 +53,6 @@ pub use refusal::{refusal_event, refusal_of};
 pub(crate) use rewrite::{Edit, Insert, edited};
 pub use rewrite::{OutputLimitField, Rewrite};
 pub(crate) use spoken::{Part, Source, text_of};
-pub use stream::{Passed, Seen, StreamEnd, StreamError, StreamReader, UsageChunk, without_comments};
+pub use stream::{Covers, Passed, Seen, StreamEnd, StreamError, StreamReader, UsageChunk, without_comments};
 pub use usage::{ReportedUsage, ServedTier, Usage};
 pub(crate) use value::text_of as text_of_body;

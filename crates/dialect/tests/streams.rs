@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use expect_test::{ExpectFile, expect_file};
 use proptest::prelude::*;
-use quorate_dialect::openai::{Seen, StreamEnd, StreamReader, UsageChunk, without_comments};
+use quorate_dialect::openai::{Covers, Seen, StreamEnd, StreamReader, UsageChunk, without_comments};
 
 const EVENT_BYTES_MAX: usize = 4_096;
 
@@ -97,7 +97,7 @@ fn is_usage_final_after(chunks: &[&str]) -> (bool, StreamEnd) {
     for chunk in chunks {
         reader.feed(&Bytes::from(format!("data: {chunk}\n\n"))).expect("every event is short");
     }
-    (reader.seen().is_usage_final, reader.end())
+    (reader.seen().usage_covers == Covers::All, reader.end())
 }
 
 #[test]

@@ -4,7 +4,9 @@
 
 use bytes::Bytes;
 use expect_test::{Expect, expect, expect_file};
-use quorate_dialect::openai::{ModelBounds, OutputLimitField, Rewrite, StreamReader, Unbounded, UsageChunk};
+use quorate_dialect::openai::{
+    Covers, ModelBounds, OutputLimitField, Rewrite, StreamReader, Unbounded, UsageChunk,
+};
 use quorate_dialect::{Address, Dialect, Surface, Teller, Translator, Untranslatable, Wording, Words};
 use quorate_domain::Tokens;
 
@@ -153,8 +155,8 @@ fn a_native_stream_passes_as_it_is_and_is_read_for_its_cost() {
     let passed = reader.feed(&ours).unwrap();
     let seen = reader.seen();
     assert_eq!(
-        (seen.usage.found().unwrap().total(), seen.done, seen.is_usage_final),
-        (Tokens::new(4), true, true)
+        (seen.usage.found().unwrap().total(), seen.done, seen.usage_covers),
+        (Tokens::new(4), true, Covers::All)
     );
     for surface in [Surface::Responses, Surface::OpenAiEvents] {
         let mut teller = Teller::new(surface).unwrap();

@@ -49,9 +49,8 @@ pub struct Seen {
     pub n_chunks_without_tokens: u64,
     /// The last usage said; chunks that say none do not undo it.
     pub usage: ReportedUsage,
-    /// Whether that is all of it: some providers say with every chunk what it has come to so far. Said when every choice
-    /// has ended it is; of an only choice also when it is said alone.
-    pub is_usage_final: bool,
+    /// Of how much of the answer that is.
+    pub usage_covers: Covers,
     /// Whether every choice that was asked for gave its `finish_reason`.
     pub finished: bool,
     /// Whether one of those reasons is `error`: however the stream ends, the answer is not whole.
@@ -60,6 +59,18 @@ pub struct Seen {
     pub done: bool,
     /// The error the provider sent inside the stream.
     pub error: Option<ProviderError>,
+}
+
+/// Of how much of an answer a usage is: some providers say on the way what it has come to.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Covers {
+    /// Of what has come, which is all if the stream ends well now.
+    #[default]
+    SoFar,
+    /// Of a part: more has come since.
+    Part,
+    /// Of all of it. Said when every choice has ended it is; of an only choice also when it is said alone.
+    All,
 }
 
 impl Seen {
@@ -234,7 +245,12 @@ impl StreamReader {
             self.seen.done = true;
             return if self.seen.is_broken_off { Fate::Hide } else { Fate::Last };
         }
+        let is_answering = !self.seen.finished;
         let growth = self.read_choices(data);
+        if is_answering && growth != Growth::None && self.seen.usage != ReportedUsage::Absent {
+            // Unless this chunk says it anew.
+            self.seen.usage_covers = Covers::Part;
+        }
         let fate = self.read_chunk(data, event.is_error);
         if fate == Fate::Pass {
             self.seen.n_chunks += 1;
@@ -258,8 +274,8 @@ impl StreamReader {
             // Where the chunk with the usage does not say at which tier it was served, the first one may.
             let tier = envelope.tier().or_else(|| self.first_tier());
             self.seen.usage = usage.at(tier.unwrap_or_default());
-            self.seen.is_usage_final =
-                self.seen.finished || (self.n_choices == 1 && envelope.has_no_choices());
+            let is_all = self.seen.finished || (self.n_choices == 1 && envelope.has_no_choices());
+            self.seen.usage_covers = if is_all { Covers::All } else { Covers::SoFar };
         }
         self.seen.error = envelope.error().or_else(|| is_error.then(|| ProviderError::of_event(data)));
         let usage_alone = usage != ReportedUsage::Absent && envelope.has_no_choices();

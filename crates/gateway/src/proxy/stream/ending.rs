@@ -12,8 +12,11 @@ use crate::proxy::idempotency::Execution;
 use crate::proxy::reply::Listener;
 use crate::proxy::request::Ticket;
 use bytes::Bytes;
-use quorate_dialect::openai::{DONE, ReportedUsage, StreamEnd, StreamReader, error_event, length_event};
+use quorate_dialect::openai::{
+    Covers, DONE, ProviderError, ReportedUsage, StreamEnd, StreamReader, error_event, length_event,
+};
 use quorate_domain::{Clock, Span};
+use quorate_routing::Cause;
 use quorate_wallet::Cost;
 use std::time::Duration;
 
@@ -98,7 +101,11 @@ impl Stream {
     /// in the end.
     pub(super) fn usage(&self, is_cut: bool) -> ReportedUsage {
         let seen = self.reader.seen();
-        let is_told = seen.is_usage_final || ((!is_cut || seen.done) && !seen.is_broken_off);
+        let is_told = match seen.usage_covers {
+            Covers::All => true,
+            Covers::SoFar => (!is_cut || seen.done) && !seen.is_broken_off && seen.error.is_none(),
+            Covers::Part => false,
+        };
         if is_told { seen.usage } else { ReportedUsage::Absent }
     }
 
