@@ -238,6 +238,17 @@ def test_a_hard_prompt_comes_to_the_strong_model_and_to_the_other_one_if_that_fa
     assert ask(node, key, name, messages=talk).headers["x-quorate-model"] == f"{name}-0"
 
 
+def test_no_hedge_gives_a_hard_prompt_to_a_weak_model(cluster, key, pair):
+    route, cheap, strong = pair
+    name, node = route(), cluster.nodes[0]
+    targets = [{"model": f"{name}-0", "difficulty_max": 50}, {"model": f"{name}-1"}]
+    cluster.admin.call("PUT", f"/routes/{name}", {"name": name, "targets": targets, "hedge_ms": 100})
+    strong.behave(latency_ms=1_000)
+    hard = [{"role": "user", "content": "If you have just overtaken the second person in a race, where are you now?"}]
+    assert ask(node, key, name, messages=hard).headers["x-quorate-model"] == f"{name}-1"
+    assert asked(cheap) == 0
+
+
 def test_a_provider_that_does_nothing_but_fail_is_left_alone_and_tried_again(cluster, key, pair):
     route, first, second = pair
     name, node = route(), cluster.nodes[0]

@@ -72,10 +72,9 @@ impl Order {
         Self::of(self.places().iter().copied().chain(others))
     }
 
-    /// All places but the first; `None` if there are none.
-    pub(crate) fn but_first(&self) -> Option<Self> {
-        let (_first, others) = self.places().split_first()?;
-        (!others.is_empty()).then(|| Self::of(others.iter().copied()))
+    /// All places but the first.
+    pub(crate) fn but_first(&self) -> Self {
+        Self::of(self.places().iter().copied().skip(1))
     }
 
     /// The first place alone.
@@ -128,7 +127,7 @@ impl Choice {
                 continue;
             };
             let standing = if self.is_bound_to_first() { Standing::Healthy } else { standing };
-            let excess = self.difficulty.saturating_sub(target.difficulty_max.unwrap_or(u8::MAX));
+            let excess = self.excess(target);
             let merit = self.merit(target, measure, affinity);
             candidates[length] = Candidate { is_too_small, standing, rank, excess, merit, place };
             length += 1;
@@ -145,6 +144,11 @@ impl Choice {
         }
         let order = Order::of(candidates.iter().map(|candidate| candidate.place));
         Order { is_too_small: n_fit == 0 && length > 0, ..order }
+    }
+
+    /// By how much the prompt is too hard for a target.
+    pub(crate) fn excess(&self, target: &Target) -> u8 {
+        self.difficulty.saturating_sub(target.difficulty_max.unwrap_or(u8::MAX))
     }
 
     /// Whether the request wants the first of the list, or the cheapest, and no other, however that stands.

@@ -61,6 +61,8 @@ pub struct Plan {
     policy: Policy,
     lots: Lots,
     order: Order,
+    /// Where a hedge may go. Who is faster for being weaker would always win.
+    hedged: Order,
     /// What takes the place of `order` when a model refuses for one of these reasons.
     too_long: Order,
     forbidden: Order,
@@ -124,10 +126,16 @@ impl Plan {
         let too_long = fallbacks(&route.fallbacks.context_window);
         // Nobody has to be asked who would refuse. If nobody else is there, the client hears it from the provider.
         let order = if order.is_too_small && !too_long.is_empty() { too_long } else { order };
+        let order = if choice.breadth == Breadth::One { order.first() } else { order };
+        let is_too_weak =
+            |place: u8| route.targets.get(usize::from(place)).is_some_and(|target| choice.excess(target) > 0);
+        let hedged =
+            if route.hedge.is_some() { order.but_first().without(is_too_weak) } else { Order::default() };
         Self {
             policy,
             lots: choice.lots,
-            order: if choice.breadth == Breadth::One { order.first() } else { order },
+            order,
+            hedged,
             too_long,
             forbidden: fallbacks(&route.fallbacks.content_policy),
             cheaper: fallbacks(&route.fallbacks.budget),
@@ -143,11 +151,10 @@ impl Plan {
         }
     }
 
-    /// The plan of a hedge: one attempt, at another target than the first; `None` if there is no other.
+    /// The plan of a hedge: one attempt, at another target than the first; `None` if no other is up to the prompt, or the route has no hedge.
     #[must_use]
     pub fn of_second(&self) -> Option<Self> {
-        let order = self.order.but_first()?;
-        Some(Self { order, ..self.clone() }.once())
+        (!self.hedged.is_empty()).then(|| Self { order: self.hedged, ..self.clone() }.once())
     }
 
     /// The same plan, for one attempt alone.
