@@ -8,6 +8,7 @@ import httpx
 import pytest
 
 from support.canned import Canned, event, head, whole
+from support.metrics import metric
 from support.processes import resident_mib
 from support.wait import eventually
 
@@ -145,10 +146,60 @@ def test_another_provider_answers_for_one_that_fails_before_there_is_content(clu
 
 
 def test_an_error_after_content_ends_the_stream(cluster, providers, canned):
-    good, key = providers(), cluster.admin.key()
+    node, good, key = cluster.nodes[0], providers(), cluster.admin.key(budgets=[{"unit": "tokens", "limit": LIMIT}])
     route_to(cluster, "after", canned, good)
     canned.answer("after-0", STREAM, CONTENT, OVERLOADED)
-    assert not stream(cluster.nodes[0], key, "after")
+    n_cut = metric(node, "quorate_streams_cut_total")
+    assert not stream(node, key, "after")
+    assert not good.entries()
+    until_charged(cluster, key, bound_of("after"))
+    assert metric(node, "quorate_streams_cut_total") == n_cut + 1
+    assert logged(cluster, node, "after") == [("stream ended before its answer did", "after-0")]
+
+
+def logged(cluster, node, route):
+    """What the node's log says of requests for a route, and of which provider."""
+
+    def lines():
+        log = cluster.folder.joinpath(f"data/node-{node.id}/log.jsonl").read_text()
+        return [json.loads(line) for line in log.splitlines() if f'"route":"{route}"' in line]
+
+    return [(line["message"], line["provider"]) for line in eventually(lines, what=f"a line about {route}")]
+
+
+def test_no_provider_is_passed_over_in_silence(cluster, providers, canned):
+    node, key = cluster.nodes[0], cluster.admin.key()
+    good = providers()
+    for name, answer in {"503": [whole(503, {})], "inside": [STREAM, OVERLOADED], "empty": [STREAM]}.items():
+        route_to(cluster, f"silent-{name}", canned, good)
+        canned.answer(f"silent-{name}-0", *answer)
+        assert stream(node, key, f"silent-{name}")
+        assert logged(cluster, node, f"silent-{name}") == [("provider gave no answer", f"silent-{name}-0")]
+
+
+@pytest.mark.parametrize("end", [(), (OVERLOADED,)], ids=["cut", "error"])
+def test_a_provider_that_ends_no_stream_cools_down_until_it_does(cluster, providers, canned, end):
+    node, good, key, name = cluster.nodes[0], providers(), cluster.admin.key(), f"cutting-{len(end)}"
+    route_to(cluster, name, canned, good)
+    canned.answer(f"{name}-0", STREAM, CONTENT, *end)
+    eventually(lambda: stream(node, key, name), 30, "a stream that is whole")
+    assert len(good.entries()) == 1
+    canned.answer(f"{name}-0", STREAM, CONTENT, b"data: [DONE]\n\n")
+    asked = canned.asked(f"{name}-0")
+    eventually(lambda: stream(node, key, name) and canned.asked(f"{name}-0") > asked, 30, "a trial")
+    asked = canned.asked(f"{name}-0")
+    assert all(stream(node, key, name) for _ in range(5))
+    assert canned.asked(f"{name}-0") == asked + 5
+
+
+def test_nobody_cools_down_for_streams_that_their_prompts_end(cluster, providers, canned):
+    node, good, key = cluster.nodes[0], providers(), cluster.admin.key()
+    route_to(cluster, "prompted", canned, good)
+    canned.answer("prompted-0", STREAM, CONTENT, event({"error": {"message": "the model called no such tool", "code": 400}}))
+    # Longer than a provider may do nothing but fail.
+    until = time.monotonic() + 2
+    while time.monotonic() < until or canned.asked("prompted-0") < 5:
+        assert not stream(node, key, "prompted")
     assert not good.entries()
 
 

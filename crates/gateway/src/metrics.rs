@@ -319,7 +319,7 @@ impl Metrics {
         registry.register("hedges", "Requests for which a second target was asked, as the first took long. The one that lost counts as a request whose client has gone", self.hedges.clone());
         registry.register("notices_heard", "Pauses that providers asked of other nodes, and that this one keeps, too", self.notices_heard.clone());
         registry.register("streams_open", "Streams on their way to a client", self.streams_open.clone());
-        registry.register("streams_cut", "Streams that broke, or were cut because their key was revoked, after their first content", self.streams_cut.clone());
+        registry.register("streams_cut", "Streams that broke, ended with an error, or were cut because their key was revoked, after their first content", self.streams_cut.clone());
         registry.register("prompts_counted", "Prompts whose tokens were counted, as no grant at hand covered their bytes", self.prompts_counted.clone());
         registry.register("answers_cut_short", "Answers that were limited to what was left of a budget", self.answers_cut_short.clone());
         registry.register("requests_overspending", "Requests that spent what nobody granted, because no majority could be reached and their keys say so", self.overspending.clone());

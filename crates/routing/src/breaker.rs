@@ -32,6 +32,15 @@ pub struct CoolDown {
     pub left: Duration,
 }
 
+/// How far a stream has come without a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StreamPart {
+    /// To its first content.
+    Beginning,
+    /// To its end.
+    End,
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Breaker {
     circuit: Circuit,
@@ -163,6 +172,14 @@ impl Breaker {
                 self.circuit = Circuit::Closed;
                 self.n_in_a_row = 0;
             }
+        }
+    }
+
+    /// Learns that a stream has come so far. It makes up for the last failure if that was at the same part of an answer: one that begins says nothing
+    /// of a provider that cuts streams, and one that ends nothing of whether another can begin.
+    pub(crate) fn streamed(&mut self, part: StreamPart, sent: MonoTime) {
+        if (self.last_cause == Cause::AfterContent) == (part == StreamPart::End) {
+            self.succeeded(sent);
         }
     }
 

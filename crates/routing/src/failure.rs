@@ -127,6 +127,12 @@ impl From<Cause> for AttemptFailure {
 }
 
 impl AttemptFailure {
+    /// Whether no other attempt can follow it, so that it is what the client hears.
+    #[must_use]
+    pub fn is_final(self) -> bool {
+        self.remedy() == Remedy::None
+    }
+
     pub(crate) fn remedy(self) -> Remedy {
         if self.has_spare {
             return Remedy::OtherCredential;

@@ -1,5 +1,6 @@
 //! What a node remembers of its providers' failures, and whom it leaves in peace for that.
 
+use crate::StreamPart;
 use crate::breaker::{Breaker, CoolDown};
 use crate::pool::Refusals;
 use crate::{Affinity, AttemptFailure, Cause, Turn};
@@ -212,8 +213,23 @@ impl Health {
 
     /// Learns of an answer to a request that was sent at `sent`, by this credential.
     pub fn succeeded(&mut self, whom: Whom<'_>, by: CredentialId, sent: MonoTime, now: MonoTime) {
-        self.breakers(whom).for_each(|breaker| breaker.succeeded(sent));
-        self.credentials.each(by, whom.model, |breaker| breaker.succeeded(sent));
+        self.mend((whom, by), now, |breaker| breaker.succeeded(sent));
+    }
+
+    /// Learns that a stream has come so far, which was asked for at `sent` by this credential.
+    pub fn streamed(
+        &mut self,
+        asked: (Whom<'_>, CredentialId),
+        part: StreamPart,
+        sent: MonoTime,
+        now: MonoTime,
+    ) {
+        self.mend(asked, now, |breaker| breaker.streamed(part, sent));
+    }
+
+    fn mend(&mut self, (whom, by): (Whom<'_>, CredentialId), now: MonoTime, mend: impl Fn(&mut Breaker)) {
+        self.breakers(whom).for_each(&mend);
+        self.credentials.each(by, whom.model, &mend);
         self.credentials.forget_old(now);
         self.providers.retain(|_, breaker| !breaker.is_over(now));
         self.models.retain(|_, breaker| !breaker.is_over(now));

@@ -16,7 +16,7 @@ mod repeats;
 mod wishes;
 
 pub use affinity::Affinity;
-pub use breaker::CoolDown;
+pub use breaker::{CoolDown, StreamPart};
 pub use choice::{Choice, Outlook};
 pub use difficulty::difficulty;
 pub use failure::{AttemptFailure, Cause};

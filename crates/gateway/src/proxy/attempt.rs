@@ -92,12 +92,31 @@ pub(super) struct Target {
     lane: Option<Lane>,
 }
 
+impl Target {
+    /// What its provider said was no answer. The log has it if the client may never hear of it; not the provider's words, which may repeat the prompt.
+    pub(super) fn failed(&self, failure: AttemptFailure, response: Response, charged: Charged) -> Tried {
+        if !failure.is_final() {
+            tracing::warn!(
+                request = self.label.request(),
+                key = self.label.key(),
+                route = self.label.route(),
+                provider = self.provider.name().as_str(),
+                model = self.model.spec.name.as_str(),
+                cause = ?failure.cause,
+                "provider gave no answer"
+            );
+        }
+        Tried::Failed { failure, response, charged }
+    }
+}
+
 /// An attempt whose provider was asked.
 pub(super) struct Asked {
     pub(super) target: Target,
     pub(super) pass: Arc<Pass>,
     pub(super) stake: Stake,
     pub(super) stay: Stay,
+    pub(super) sent: Sent,
 }
 
 impl Proxy {
@@ -153,10 +172,12 @@ impl Proxy {
         let mut tried = match response {
             // What is to be kept for a repeat is read whole.
             Some(Ok(response)) if is_sound(&response) && ticket.execution.is_none() => {
-                Sound::begin(self, Asked { target, pass, stake, stay }, response, caller).await
+                Sound::begin(self, Asked { target, pass, stake, stay, sent: sent.clone() }, response, caller)
+                    .await
             }
             Some(Ok(response)) => {
-                self.read(admitted, Asked { target, pass, stake, stay }, response, caller).await
+                self.read(admitted, Asked { target, pass, stake, stay, sent: sent.clone() }, response, caller)
+                    .await
             }
             Some(Err(AttemptError::Withheld { .. })) => {
                 self.parts.funds.cancel(stake.reservation);
@@ -318,7 +339,7 @@ impl Proxy {
                 let cause = Cause::Status(status.as_u16());
                 let charged = self.charge_in_full(stake).await;
                 let told = RequestError::ProviderBadAnswer(target.provider.name().to_string());
-                failed(cause.into(), told, charged)
+                target.failed(cause.into(), told.into_response(), charged)
             }
         }
     }
@@ -345,7 +366,7 @@ impl Proxy {
             return failed(cause.into(), RequestError::CredentialsExhausted, charged);
         }
         crate::error::mark_as_providers(&mut headers, None);
-        Tried::Failed { failure: cause.into(), response: with_headers(status, headers, body.into()), charged }
+        target.failed(cause.into(), with_headers(status, headers, body.into()), charged)
     }
 
     fn note_refusal_of_us(&self, target: &Target, status: StatusCode) {
@@ -439,7 +460,7 @@ impl Proxy {
         } else {
             self.settle(stake, usage, target, Assume::Nothing).await
         };
-        Tried::Failed { failure, response: with_headers(status, headers, body.into()), charged }
+        target.failed(failure, with_headers(status, headers, body.into()), charged)
     }
 
     pub(super) async fn not_answered(&self, target: &Target, stake: Stake, error: &AttemptError) -> Tried {
@@ -492,7 +513,7 @@ pub(super) fn failed(failure: AttemptFailure, told: RequestError, charged: Charg
 pub(super) fn broken_off(target: &Target, charged: Charged) -> Tried {
     let provider = target.provider.name().to_string();
     let told = RequestError::ProviderUnreachable { provider, may_have_been_charged: true };
-    failed(Cause::BrokenOff.into(), told, charged)
+    target.failed(Cause::BrokenOff.into(), told.into_response(), charged)
 }
 
 /// Of requests and permits a cheaper model takes as many.

@@ -43,7 +43,7 @@ impl Sound {
     /// Waits for the first of it: until then another target can still be tried.
     pub(super) async fn begin(
         proxy: &Proxy,
-        Asked { target, pass, stake, mut stay }: Asked,
+        Asked { target, pass, stake, mut stay, .. }: Asked,
         response: UpstreamResponse,
         caller: &mut Caller,
     ) -> Tried {

@@ -15,6 +15,7 @@ use super::pass::Pass;
 use super::reply::{Caller, Listener};
 use super::request::{Label, Ticket};
 use super::stay::Stay;
+use super::targets::Sent;
 use crate::error::RequestError;
 use axum::response::IntoResponse;
 use bytes::{Bytes, BytesMut};
@@ -71,6 +72,7 @@ pub(super) struct Stream {
     reader: StreamReader,
     stake: Stake,
     target: Target,
+    sent: Sent,
     extent: Extent,
     /// What came with the first content, for the client.
     held: BytesMut,
@@ -126,7 +128,7 @@ enum Stopped {
 impl Stream {
     pub(super) fn new(
         response: UpstreamResponse,
-        Asked { target, pass, stake, stay }: Asked,
+        Asked { target, pass, stake, stay, sent }: Asked,
         extent: Extent,
         shows_usage: bool,
     ) -> Self {
@@ -139,6 +141,7 @@ impl Stream {
             reader: StreamReader::new(usage_chunk, extent.n_choices, EVENT_BYTES_MAX),
             stake,
             target,
+            sent,
             extent,
             held: BytesMut::new(),
             last: Bytes::new(),
@@ -205,7 +208,7 @@ impl Stream {
             Broken::Empty => {
                 let charged = proxy.charge_in_full(stake).await;
                 let told = RequestError::ProviderBadAnswer(target.provider.name().to_string());
-                Tried::Failed { failure: Cause::Broken.into(), response: told.into_response(), charged }
+                target.failed(Cause::Broken.into(), told.into_response(), charged)
             }
             Broken::Off => broken_off(&target, proxy.settle(stake, usage, &target, assume).await),
             Broken::Left => Tried::Left { charged: proxy.charge_in_full(stake).await },

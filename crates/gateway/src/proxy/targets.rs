@@ -2,7 +2,7 @@
 
 use super::Proxy;
 use super::admit::Admitted;
-use super::attempt::{self, Tried};
+use super::attempt::{self, Answered, Tried};
 use super::capacity::BUSY;
 use super::described::Description;
 use super::estimates::Expected;
@@ -13,8 +13,8 @@ use parking_lot::{Mutex, RwLock};
 use quorate_catalog::{EndUser, Model, ModelSpec, Needs, RouteSpec, Strategy};
 use quorate_domain::{CredentialId, MonoTime, Name, Tokens};
 use quorate_routing::{
-    Affinity, Breadth, Cause, Choice, CoolDown, Health, Latency, Learned, Lots, Notice, Outlook, Plan,
-    Policy, Repeats, Standing, Turn, Whom, Wishes,
+    Affinity, AttemptFailure, Breadth, Cause, Choice, CoolDown, Health, Latency, Learned, Lots, Notice,
+    Outlook, Plan, Policy, Repeats, Standing, StreamPart, Turn, Whom, Wishes,
 };
 use quorate_upstream::Provider;
 use std::cell::OnceCell;
@@ -82,6 +82,7 @@ impl attempt::Target {
 }
 
 /// A request that is sent to a target.
+#[derive(Clone)]
 pub(super) struct Sent {
     model: Arc<Model>,
     provider: Arc<Provider>,
@@ -238,32 +239,50 @@ impl Proxy {
 
     /// Learns from what came of an attempt, and says in a failure whether another credential is worth trying.
     pub(super) fn remember(&self, sent: &Sent, tried: &mut Tried, ticket: &Ticket) {
-        let now = self.parts.clock.mono();
-        let (whom, by) = (sent.whom(), sent.credential());
         match tried {
-            Tried::Failed { failure, .. } => {
-                let Learned { opens, notice } = self.targets.change_health(|health| {
-                    failure.has_spare = health.has_spare(whom, failure.cause, &ticket.tried, now);
-                    health.failed((whom, by), *failure, sent.at, now)
-                });
-                if opens {
-                    let Whom { provider, model, .. } = whom;
-                    let credential = sent.provider.credential_shown(sent.by.place);
-                    let cause = failure.cause;
-                    if cause.is_of_credential() {
-                        tracing::warn!(%provider, %model, credential, ?cause, "credential is put aside");
-                    } else {
-                        tracing::warn!(%provider, %model, ?cause, "target does nothing but fail");
-                    }
-                }
-                notice.iter().for_each(|notice| self.spread(notice));
-            }
-            Tried::Answered(_) => {
+            Tried::Failed { failure, .. } => self.remember_failure(sent, failure, ticket),
+            Tried::Answered(answered) => {
+                let (whom, by, now) = (sent.whom(), sent.credential(), self.parts.clock.mono());
                 sent.load.latency(sent.is_stream).lock().observe(now.since(sent.at), now);
-                self.targets.health(|health| health.succeeded(whom, by, sent.at, now));
+                self.targets.health(|health| match answered {
+                    Answered::Stream(_) => health.streamed((whom, by), StreamPart::Beginning, sent.at, now),
+                    Answered::Whole { .. } | Answered::Sound(_) => health.succeeded(whom, by, sent.at, now),
+                });
             }
             Tried::HeldBack(_) | Tried::Occupied | Tried::Refused(_) | Tried::Left { .. } => {}
         }
+    }
+
+    /// Learns from a failure, and says in it whether another credential is worth trying.
+    pub(super) fn remember_failure(&self, sent: &Sent, failure: &mut AttemptFailure, ticket: &Ticket) {
+        let (whom, now) = (sent.whom(), self.parts.clock.mono());
+        let Learned { opens, notice } = self.targets.change_health(|health| {
+            failure.has_spare = health.has_spare(whom, failure.cause, &ticket.tried, now);
+            health.failed((whom, sent.credential()), *failure, sent.at, now)
+        });
+        if opens {
+            let Whom { provider, model, .. } = whom;
+            let credential = sent.provider.credential_shown(sent.by.place);
+            let cause = failure.cause;
+            if cause.is_of_credential() {
+                tracing::warn!(%provider, %model, credential, ?cause, "credential is put aside");
+            } else {
+                tracing::warn!(%provider, %model, ?cause, "target does nothing but fail");
+            }
+        }
+        notice.iter().for_each(|notice| self.spread(notice));
+    }
+
+    /// Learns that a stream was whole.
+    pub(super) fn remember_whole_stream(&self, sent: &Sent) {
+        self.targets.health(|health| {
+            health.streamed(
+                (sent.whom(), sent.credential()),
+                StreamPart::End,
+                sent.at,
+                self.parts.clock.mono(),
+            );
+        });
     }
 
     /// Learns that a target lets sessions begin.

@@ -43,6 +43,21 @@ fn nothing_but_failures_for_a_second_opens_it() {
 }
 
 #[test]
+fn a_stream_makes_up_for_failures_where_it_has_come_as_far() {
+    let opens = |failure: AttemptFailure, part| {
+        let mut breaker = Breaker::new(failure, at(0));
+        for millis in [0, 500, 1_000] {
+            breaker.streamed(part, at(millis));
+            breaker.failed(failure, at(millis), at(millis));
+        }
+        breaker.is_open()
+    };
+    let cut = AttemptFailure::from(Cause::AfterContent);
+    assert!(opens(cut, StreamPart::Beginning) && !opens(cut, StreamPart::End));
+    assert!(!opens(BROKEN, StreamPart::Beginning) && opens(BROKEN, StreamPart::End));
+}
+
+#[test]
 fn after_the_cool_down_one_request_tries_it_and_more_with_each_second() {
     let mut breaker = failed_at(&[0, 500, 1_000]);
     let mut let_through = Vec::new();

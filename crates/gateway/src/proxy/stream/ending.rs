@@ -147,21 +147,51 @@ impl Stream {
             StreamEnd::Failed | StreamEnd::Finished => [last, Bytes::from_static(DONE)],
             StreamEnd::Cut => [self.why_cut(), Bytes::new()],
         };
+        self.tell_of_end(proxy, ticket);
         let stopped = if self.is_out_of_time() { Stopped::Left } else { Stopped::ByProvider };
         if stopped == Stopped::Left {
             self.read_residue(&*proxy.parts.clock).await;
         }
         let (charged, execution) = self.settle(proxy, ticket, stopped).await;
-        if is_cut {
-            proxy.parts.metrics.stream_cut();
-            if !client.is_there() {
-                // What more there was nobody knows.
-                end_unheard(proxy, execution, ticket.charged_with(charged)).await;
-                return charged;
-            }
+        if is_cut && !client.is_there() {
+            // What more there was nobody knows.
+            end_unheard(proxy, execution, ticket.charged_with(charged)).await;
+        } else {
+            say_last(proxy, execution, &mut client, last).await;
         }
-        say_last(proxy, execution, &mut client, last).await;
         charged
+    }
+
+    /// Its client has had a good status long ago: that it was not whole is known by log and metric alone. Later requests go by it, too.
+    fn tell_of_end(&self, proxy: &Proxy, ticket: &Ticket) {
+        let end = self.reader.end();
+        if matches!(end, StreamEnd::Done | StreamEnd::Finished) {
+            return proxy.remember_whole_stream(&self.sent);
+        }
+        proxy.parts.metrics.stream_cut();
+        // Of a connection that broke or stood still the log has the reason already.
+        if self.broken.is_none() {
+            tracing::warn!(
+                request = self.target.label.request(),
+                key = self.target.label.key(),
+                route = self.target.label.route(),
+                provider = self.target.provider.name().as_str(),
+                ?end,
+                "stream ended before its answer did"
+            );
+        }
+        if !self.is_ended_by_request() {
+            proxy.remember_failure(&self.sent, &mut Cause::AfterContent.into(), ticket);
+        }
+    }
+
+    /// Whether it is not whole for what was asked, or for the time that was given to it: that says nothing of its provider.
+    fn is_ended_by_request(&self) -> bool {
+        let seen = self.reader.seen();
+        let is_refusal =
+            |error: &ProviderError| error.objection().is_some() || matches!(error.status(), Some(400..500));
+        let is_late = self.broken == Some(RequestError::DeadlineExceeded);
+        is_late || seen.error.as_ref().map_or(seen.is_broken_off, is_refusal)
     }
 }
 
