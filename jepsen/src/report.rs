@@ -74,7 +74,7 @@ mod tests {
             "<span class=invalid>invalid</span> registers against kill",
             "no order explains what register &lt;x&gt; said: Read(Some(2)) fits nowhere",
             "kill (n2: crashed), 0.1 to 0.6 s",
-            "git checkout c0ffee\ncargo run -p quorate-jepsen -- run --seed 7",
+            "git checkout c0ffee\nmake binaries\ncargo run -p quorate-jepsen -- run --seed 7",
         ] {
             assert!(page.contains(part), "{part} is missing in {page}");
         }

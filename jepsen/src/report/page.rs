@@ -104,7 +104,7 @@ fn row(place: usize, event: &Event, is_evidence: bool) -> String {
 fn again(summary: &Summary<'_>) -> String {
     let plan = summary.plan;
     format!(
-        "<h2>How to do it again</h2><pre>git checkout {}\ncargo run -p {}</pre>\n<p>Seed {}, {} nodes, {} seconds. The same seed breaks the same hosts in \
+        "<h2>How to do it again</h2><pre>git checkout {}\nmake binaries\ncargo run -p {}</pre>\n<p>Seed {}, {} nodes, {} seconds. The same seed breaks the same hosts in \
          the same way; what clients meet differs from run to run. <code>quorate-jepsen check FOLDER</code> judges the history once more, and \
          <code>history.edn</code> is for Jepsen's own checkers.</p>\n",
         escaped(&plan.commit),
