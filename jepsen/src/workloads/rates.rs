@@ -16,8 +16,8 @@ const REST: Duration = Duration::from_millis(40);
 const BUCKET: (Span, u64) = (Span::BucketMs(1_000), 3);
 const WINDOW: (Span, u64) = (Span::WindowMs(60_000), 15);
 
-/// So much is left of a window at most when clients begin: they go on for longer.
-const WINDOW_LEFT_MS: u64 = 15_000;
+/// So much is left of a window before its budget is made: clients come to spend some of it, and go on for longer.
+const WINDOW_LEFT_MS: std::ops::Range<u64> = 7_000..15_000;
 
 /// Keys with a budget each.
 #[derive(Debug)]
@@ -33,7 +33,8 @@ impl Workload for Rates {
         let Span::WindowMs(length) = WINDOW.0 else { bail!("there is no window") };
         let clock = stage.recorder.clock();
         let left = length - (clock.began_at_ms() + clock.now() / 1_000_000) % length;
-        tokio::time::sleep(Duration::from_millis(left.saturating_sub(WINDOW_LEFT_MS))).await;
+        let left = if left < WINDOW_LEFT_MS.start { left + length } else { left };
+        tokio::time::sleep(Duration::from_millis(left.saturating_sub(WINDOW_LEFT_MS.end))).await;
         serve(stage).await?;
         let mut rates = Vec::new();
         for (name, (span, limit)) in [("bucket", BUCKET), ("window", WINDOW)] {
