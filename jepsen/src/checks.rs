@@ -170,6 +170,11 @@ impl Finding {
     }
 }
 
+/// The name under which faults of one kind are counted in [`Finding::measured`].
+pub(crate) fn faults_of(nemesis: &str, kind: &str) -> String {
+    format!("{nemesis}: {kind}")
+}
+
 /// Each says nothing if the history has nothing for it.
 const CHECKS: [fn(&Case<'_>) -> Option<Finding>; 15] = [
     coverage::check,

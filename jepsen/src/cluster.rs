@@ -133,21 +133,22 @@ impl Admin {
     /// None of the nodes does it.
     pub(crate) async fn bury(&self) -> Result<()> {
         let members = self.list("/nodes").await?;
-        self.declare_dead(|node| members.iter().all(|member| member["id"] != *node)).await
+        self.declare_dead(|node| members.iter().all(|member| member["id"] != *node)).await?;
+        Ok(())
     }
 
-    /// Declares the session dead of a node that lives, as an operator may who takes a pause for an end.
+    /// Declares the session dead of a node that lives, as an operator may who takes a pause for an end. Says how many: only those that hold something are known.
     ///
     /// # Errors
     /// None of the nodes does it.
-    pub(crate) async fn misjudge(&self, name: &str) -> Result<()> {
+    pub(crate) async fn misjudge(&self, name: &str) -> Result<usize> {
         let members = self.list("/nodes").await?;
         let member = members.iter().find(|member| member["name"] == name).context("it is no member")?;
         self.declare_dead(|node| *node == member["id"]).await
     }
 
     /// Of those nodes, all sessions that hold something.
-    async fn declare_dead(&self, is_meant: impl Fn(&Value) -> bool) -> Result<()> {
+    async fn declare_dead(&self, is_meant: impl Fn(&Value) -> bool) -> Result<usize> {
         let mut dead = BTreeSet::new();
         for budget in self.list("/budgets").await? {
             let path = format!("/budgets/{}/explain", budget["id"]);
@@ -157,7 +158,7 @@ impl Admin {
                 holdings.filter(|held| is_meant(&held["node"])).filter_map(|held| held["session"].as_u64()),
             );
         }
-        for session in dead {
+        for session in &dead {
             let path = format!("/sessions/{session}/expire");
             // Its node may have come back and closed it meanwhile.
             let gone_or_done = |reply: &Reply| {
@@ -165,7 +166,7 @@ impl Admin {
             };
             self.one_after_the_other(INSIST, (Method::POST, &path), &json!({}), gone_or_done).await?;
         }
-        Ok(())
+        Ok(dead.len())
     }
 
     async fn list(&self, path: &str) -> Result<Vec<Value>> {

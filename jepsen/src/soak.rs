@@ -1,8 +1,8 @@
 //! Run after run until time is over, each workload with each nemesis and with all at once. What came of each is a line in a file that grows from
 //! soak to soak; a table adds it up.
 
-use crate::checks::Verdict;
-use crate::nemeses::Nemesis;
+use crate::checks::{Verdict, faults_of};
+use crate::nemeses::{Nemesis, plan};
 use crate::trials::{self, Manner, Outcome, Trial};
 use crate::workloads::Kind;
 use anyhow::{Context, Result};
@@ -73,7 +73,7 @@ fn missing(done: BTreeSet<Trial>) -> impl Iterator<Item = Trial> {
     trials().filter(move |trial| !done.contains(trial))
 }
 
-/// All there are, seed by seed: each workload with each nemesis, and with all at once.
+/// All there are, pass by pass: each workload with each nemesis, and with all at once. No two have the same seed: they would have the same faults.
 fn trials() -> impl Iterator<Item = Trial> {
     let of_workload = |workload: &Kind| {
         let suits = |nemesis: &Nemesis| skipped(*workload, *nemesis).is_none();
@@ -82,10 +82,7 @@ fn trials() -> impl Iterator<Item = Trial> {
         each.map(|nemeses| (*workload, nemeses)).collect::<Vec<_>>()
     };
     let pairs: Vec<_> = Kind::value_variants().iter().flat_map(of_workload).collect();
-    (1..).flat_map(move |seed| {
-        let trials = pairs.iter().map(|(workload, nemeses)| Trial::new(*workload, nemeses, seed));
-        trials.collect::<Vec<_>>()
-    })
+    pairs.into_iter().cycle().zip(1..).map(|((workload, nemeses), seed)| Trial::new(workload, &nemeses, seed))
 }
 
 /// Why a workload is not tried with a nemesis.
@@ -149,7 +146,24 @@ fn table(outcomes: &[Outcome]) -> String {
             "| {workload} | {nemeses} | {runs} | {operations:.0} | {faults:.0} | {verdict} | {answered} | {recovery} |"
         );
     }
-    text
+    text + &faults(outcomes)
+}
+
+/// How often each kind of fault was made; one that never was stands out.
+fn faults(outcomes: &[Outcome]) -> String {
+    let row = |nemesis: &Nemesis| {
+        let count = |kind: String| {
+            let name = faults_of(&nemesis.name(), &kind);
+            match outcomes.iter().filter_map(|outcome| outcome.measured.get(&name)).sum::<f64>() {
+                made if made > 0.0 => format!("{kind} ({made:.0})"),
+                _ => format!("{kind} (**never**)"),
+            }
+        };
+        let counts: Vec<_> = plan::kinds(*nemesis).into_iter().map(count).collect();
+        format!("| {} | {} |\n", nemesis.name(), counts.join(", "))
+    };
+    let rows: String = Nemesis::value_variants().iter().map(row).collect();
+    format!("\n| nemesis | faults that were made, in all runs |\n|---|---|\n{rows}")
 }
 
 /// Of those that were not valid, how to see it again.
@@ -161,7 +175,11 @@ fn verdict(runs: &[&Outcome]) -> String {
             format!("**{verdict}** by seed {} at {}", run.trial.seed, run.commit)
         })
         .collect();
-    if others.is_empty() { "valid".to_owned() } else { others.join(", ") }
+    match runs.len() - others.len() {
+        _ if others.is_empty() => "valid".to_owned(),
+        0 => others.join(", "),
+        n_valid => format!("{n_valid} valid, {}", others.join(", ")),
+    }
 }
 
 /// Workloads without requests to models have neither.
@@ -179,6 +197,7 @@ mod tests {
         let measured = [
             ("operations", 10.0),
             ("faults", 2.0),
+            ("kill: all", 2.0),
             ("answered_percent", 80.0),
             ("worst_recovery_ms", recovery),
         ];
@@ -207,14 +226,16 @@ mod tests {
             |---|---|---|---|---|---|---|---|"#]]
         .assert_eq(&table.lines().take(4).collect::<Vec<_>>().join("\n"));
         let row = |name: &str| table.lines().find(|line| line.starts_with(name)).expect("a row");
-        expect!["| quota | kill | 3 | 30 | 6 | **invalid** by seed 2 at c0ffee, **no verdict** by seed 3 at c0ffee | 80 % | 700 ms |"]
+        expect!["| quota | kill | 3 | 30 | 6 | 1 valid, **invalid** by seed 2 at c0ffee, **no verdict** by seed 3 at c0ffee | 80 % | 700 ms |"]
             .assert_eq(row("| quota | kill |"));
         // Whatever has no runs says why.
         expect!["| quota | all at once | 0 | 0 | 0 | **not played yet** | – | – |"]
             .assert_eq(row("| quota | all at once |"));
         expect!["| rates | clock | 0 | 0 | 0 | *skipped*: windows end and buckets leak by the leader's clock: while that is off by hours nobody can say what they allow | – | – |"]
             .assert_eq(row("| rates | clock |"));
-        assert_eq!(table.lines().count(), 4 + rows().len());
+        expect!["| kill | a majority (**never**), a minority (**never**), all (6), one (**never**), the leader (**never**) |"]
+            .assert_eq(row("| kill |"));
+        assert_eq!(table.lines().count(), 4 + rows().len() + 3 + Nemesis::value_variants().len());
     }
 
     #[test]
@@ -229,13 +250,28 @@ mod tests {
         assert!(read(&file).is_err());
     }
 
+    fn n_pairs() -> usize {
+        Kind::value_variants().len() * (Nemesis::value_variants().len() + 1) - SHOWS_NOTHING.len()
+    }
+
     #[test]
-    fn every_pair_comes_once_with_each_seed() {
-        let n_pairs =
-            Kind::value_variants().len() * (Nemesis::value_variants().len() + 1) - SHOWS_NOTHING.len();
-        let trials: Vec<_> = trials().take(2 * n_pairs).collect();
-        assert_eq!(trials.iter().collect::<BTreeSet<_>>().len(), trials.len());
-        assert!(trials.iter().enumerate().all(|(at, trial)| trial.seed == if at < n_pairs { 1 } else { 2 }));
+    fn a_pass_has_every_pair_once_and_no_seed_comes_twice() {
+        let pairs: BTreeSet<_> =
+            trials().take(n_pairs()).map(|trial| (trial.workload, trial.nemeses)).collect();
+        assert_eq!(pairs.len(), n_pairs());
+        let seeds: BTreeSet<_> = trials().take(3 * n_pairs()).map(|trial| trial.seed).collect();
+        assert_eq!(seeds.len(), 3 * n_pairs());
+    }
+
+    #[test]
+    fn the_first_pass_plans_faults_of_every_kind() {
+        for nemesis in Nemesis::value_variants() {
+            let is_with = |trial: &Trial| trial.nemeses.split(',').any(|name| name == nemesis.name());
+            let trials = trials().take(n_pairs()).filter(is_with);
+            let strokes = trials.flat_map(|trial| plan::plan(trial.seed, &[*nemesis], 5, 20_000));
+            let planned: BTreeSet<_> = strokes.map(|stroke| stroke.blow.kind(5)).collect();
+            assert_eq!(planned, plan::kinds(*nemesis), "{nemesis:?}");
+        }
     }
 
     #[test]

@@ -2,14 +2,16 @@
 
 use super::case::{Case, Limited, Sent};
 use super::revocation::may_be_revoked;
-use super::{Check, Finding};
-use crate::history::operations::Outcome;
+use super::struck::Struck;
+use super::{Check, Finding, faults_of};
+use crate::history::operations::{Operation, Outcome};
 use crate::history::values::Span;
 use std::collections::BTreeSet;
 
 pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
     let n_answered = case.requests.iter().filter(|sent| sent.is_answered()).count() as u64;
     let n_operations = case.spans().count();
+    let made: Vec<_> = case.faults.iter().filter(|fault| fault.was_made()).collect();
     let skipped =
         case.skipped.iter().map(|skipped| format!("{} was skipped: {}", skipped.nemesis, skipped.reason));
     let idle = case.plan.nemeses.iter().filter(|nemesis| {
@@ -35,7 +37,7 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
     let few = (n_answered < case.expectations.requests_min && !case.requests.is_empty())
         .then(|| format!("only {n_answered} requests were answered"));
     let gaps = failures.chain(skipped).chain(idle).chain(unbilled).chain(few);
-    let gaps: Vec<String> = gaps.chain(open_windows(case)).collect();
+    let gaps: Vec<String> = gaps.chain(open_windows(case)).chain(never_done(case)).collect();
     let refused = case.requests.iter().find(|sent| is_refused_and_billed(case, sent));
     let finding = if let Some(unsent) = unsent.into_iter().next() {
         Finding::invalid(Check::Coverage, unsent, case.unsent.iter().map(|(place, _)| *place).collect())
@@ -45,17 +47,33 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
     } else if n_operations == 0 && gaps.is_empty() {
         Finding::unknown(Check::Coverage, "nobody did anything".to_owned())
     } else if gaps.is_empty() {
-        let what = format!("{} faults were made while {n_operations} operations ran", case.faults.len());
+        let what = format!("{} faults were made while {n_operations} operations ran", made.len());
         Finding::valid(Check::Coverage, what)
     } else {
         Finding { evidence: seen, ..Finding::unknown(Check::Coverage, gaps.join("; ")) }
     };
-    let finding = finding
+    let mut finding = finding
         .measured("operations", n_operations as f64)
-        .measured("faults", case.faults.len() as f64)
+        .measured("faults", made.len() as f64)
         .measured("snapshots", case.snapshots.len() as f64);
+    for Struck { fault, .. } in made {
+        *finding.measured.entry(faults_of(&fault.nemesis, &fault.kind)).or_default() += 1.0;
+    }
     let percent = n_answered as f64 * 100.0 / case.requests.len() as f64;
     Some(if case.requests.is_empty() { finding } else { finding.measured("answered_percent", percent) })
+}
+
+/// What always fails fits into every order, and shows nothing.
+fn never_done(case: &Case<'_>) -> impl Iterator<Item = String> {
+    fn always_fails<A, B>(operations: &[Operation<A, B>]) -> bool {
+        !operations.is_empty() && operations.iter().all(|operation| operation.done().is_none())
+    }
+    let failing = [
+        ("read", always_fails(&case.reads)),
+        ("cas", always_fails(&case.swaps)),
+        ("find", always_fails(&case.finds)),
+    ];
+    failing.into_iter().filter(|(_, fails)| *fails).map(|(f, _)| format!("no {f} was ever done"))
 }
 
 /// Budgets that begin anew shall be seen to do so.
@@ -70,7 +88,7 @@ fn open_windows(case: &Case<'_>) -> impl Iterator<Item = String> {
 }
 
 fn struck_while_busy(case: &Case<'_>, nemesis: &str) -> bool {
-    let faults = case.faults.iter().filter(|fault| fault.fault.nemesis == nemesis && fault.made.1 < u64::MAX);
+    let faults = case.faults.iter().filter(|fault| fault.fault.nemesis == nemesis && fault.was_made());
     let mut spans = case.spans();
     let spans: Vec<_> = spans.by_ref().collect();
     faults.into_iter().any(|fault| spans.iter().any(|(began, heard)| fault.touches(*began, *heard)))
@@ -95,7 +113,7 @@ fn is_refused_and_billed(case: &Case<'_>, sent: &Sent) -> bool {
 impl Case<'_> {
     /// When each operation began, and when its client heard of it.
     pub(super) fn spans(&self) -> impl Iterator<Item = (u64, u64)> {
-        fn span<A, B>(operation: &crate::history::operations::Operation<A, B>) -> (u64, u64) {
+        fn span<A, B>(operation: &Operation<A, B>) -> (u64, u64) {
             (operation.began, operation.heard.unwrap_or(operation.began))
         }
         let requests = self.requests.iter().map(|sent| span(&sent.call));
@@ -131,6 +149,30 @@ mod tests {
         );
         check(&script, &expect!["Unknown: slow was skipped: no such kernel"]);
         check(&planned(&[]), &expect!["Unknown: nobody did anything"]);
+    }
+
+    #[test]
+    fn a_fault_that_found_nothing_to_strike_is_not_counted() {
+        let mut script = planned(&["leader"]);
+        script.in_vain("leader", 0..10);
+        ask(&mut script, &[("n1", 0), ("n1", 20)]);
+        expect!["Unknown: leader struck nobody while something ran"]
+            .assert_eq(&script.judged(Check::Coverage));
+        script.fault("leader", 20..30, &[], Effect::Hindered);
+        let measured = script.finding(Check::Coverage).measured;
+        assert_eq!((measured["faults"], measured[&faults_of("leader", "some")]), (1.0, 1.0));
+    }
+
+    #[test]
+    fn what_was_tried_and_never_done_shows_nothing() {
+        let mut script = planned(&[]);
+        let swap = ("x", (1, 2));
+        script.call("cas", 0..10, swap, (Kind::Fail, swap));
+        script.call("find", 0..10, 1, (Kind::Fail, (1, false)));
+        expect!["Unknown: no cas was ever done; no find was ever done"]
+            .assert_eq(&script.judged(Check::Coverage));
+        script.call("cas", 10..20, swap, (Kind::Ok, swap));
+        expect!["Unknown: no find was ever done"].assert_eq(&script.judged(Check::Coverage));
     }
 
     #[test]

@@ -164,6 +164,7 @@ impl Script {
         let fault = Fault {
             fault: self.events.len() as u64,
             nemesis: nemesis.to_owned(),
+            kind: "some".to_owned(),
             nodes: nodes.iter().map(|node| (*node).to_owned()).collect(),
             effect,
             detail: Value::Null,
@@ -175,10 +176,17 @@ impl Script {
         }
     }
 
+    /// A fault that found nothing to strike.
+    pub(super) fn in_vain(&mut self, nemesis: &str, when: Range<u64>) {
+        self.fault(nemesis, when, &[], Effect::Hindered);
+        let made = self.events.len() - 3;
+        self.events[made].kind = Kind::Fail;
+    }
+
     /// A fault that stays, and why.
     pub(super) fn unmended(&mut self, nemesis: &str, when: Range<u64>, why: &str) {
         let (nemesis, nodes, detail) = (nemesis.to_owned(), Vec::new(), json!(why));
-        let fault = Fault { fault: 0, nemesis, nodes, effect: Effect::Lost, detail };
+        let fault = Fault { fault: 0, nemesis, kind: String::new(), nodes, effect: Effect::Lost, detail };
         let who = Process::Other("nemesis".to_owned());
         self.event((who.clone(), Kind::Invoke), "heal", &fault, when.start * MILLISECOND);
         self.event((who, Kind::Fail), "heal", &fault, when.end * MILLISECOND);

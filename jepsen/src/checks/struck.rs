@@ -25,6 +25,11 @@ pub(crate) struct Struck {
 }
 
 impl Struck {
+    /// Whether it was surely made. One that was not may have been in part.
+    pub(crate) const fn was_made(&self) -> bool {
+        self.made.1 < u64::MAX
+    }
+
     /// Whether it strikes a node.
     pub(crate) fn strikes(&self, node: &str) -> bool {
         self.fault.nodes.is_empty() || self.fault.nodes.iter().any(|struck| struck == node)
@@ -58,7 +63,9 @@ impl Struck {
         } else if self.strikes(node) || !self.leaves_majority {
             vec![(self.made.0, self.over)]
         } else {
-            [self.made, self.healed].map(|(from, to)| (from, to.saturating_add(LED_AGAIN))).into()
+            [self.made, self.healed]
+                .map(|(from, to)| (from, to.min(self.healed.1).saturating_add(LED_AGAIN)))
+                .into()
         }
     }
 

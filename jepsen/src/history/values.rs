@@ -215,6 +215,9 @@ pub(crate) struct Fault {
     pub(crate) fault: u64,
     /// As in the plan's `nemeses`.
     pub(crate) nemesis: String,
+    /// Which of the things that its nemesis does: `bridge`, `full`.
+    #[serde(default)]
+    pub(crate) kind: String,
     /// Whom it strikes; all if it is none's in particular.
     pub(crate) nodes: Vec<String>,
     /// What becomes of them.

@@ -27,6 +27,21 @@ pub(crate) struct Weather {
     pub(crate) bytes_per_s: Option<u64>,
 }
 
+impl Weather {
+    /// What it does above all, as tables call it.
+    pub(crate) fn kind(&self) -> &'static str {
+        let does = [
+            (self.cut, "cut"),
+            (self.delay_ms > 0, "delay"),
+            (self.lost > 0.0, "loss"),
+            (self.doubled > 0.0, "duplication"),
+            (self.overtaken > 0.0, "reordering"),
+            (self.bytes_per_s.is_some(), "bandwidth"),
+        ];
+        does.into_iter().find_map(|(does, kind)| does.then_some(kind)).unwrap_or("fine")
+    }
+}
+
 /// For how long a frame is held back that is to be overtaken.
 const HELD_BACK: Duration = Duration::from_millis(20);
 /// What would wait longer for a slow link is dropped, as a router's full queue does.

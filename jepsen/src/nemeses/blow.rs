@@ -17,6 +17,10 @@ use std::time::Duration;
 const FLAP: Duration = Duration::from_millis(400);
 /// Between two leaders.
 const NEXT_LEADER: Duration = Duration::from_millis(700);
+/// After a node that did not move the lead.
+const NEXT_NODE: Duration = Duration::from_millis(100);
+/// For so long nodes are asked to hand the lead over for the first time: two elections.
+const FIRST_LEADER: Duration = Duration::from_secs(2);
 const CUT: Weather =
     Weather { cut: true, delay_ms: 0, lost: 0.0, doubled: 0.0, overtaken: 0.0, bytes_per_s: None };
 
@@ -37,7 +41,7 @@ pub(crate) enum Blow {
     /// Nodes, each by itself.
     Harm(Whom, Harm),
     /// Providers behave like this.
-    Misbehave(Value),
+    Misbehave { kind: String, changes: Value },
     /// Another node shall lead, again and again.
     MoveLead,
 }
@@ -52,14 +56,49 @@ pub(crate) enum Whom {
     Leader,
 }
 
+/// What came of a blow that was struck.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Hit {
+    /// There was nothing to strike: no session to declare dead, no leader to move. It is not counted.
+    Nothing,
+    Something,
+}
+
+impl Whom {
+    fn kind(&self, n_nodes: usize) -> &'static str {
+        match self {
+            Self::Leader => "the leader",
+            Self::Nodes(nodes) if nodes.len() == n_nodes => "all",
+            Self::Nodes(nodes) if nodes.len() == 1 => "one",
+            Self::Nodes(nodes) if nodes.len() * 2 < n_nodes => "a minority",
+            Self::Nodes(_) => "a majority",
+        }
+    }
+}
+
 impl Blow {
+    /// Which of the things that its nemesis does it is, whatever its numbers: a soak counts faults by it.
+    pub(crate) fn kind(&self, n_nodes: usize) -> String {
+        let kind = match self {
+            Self::Cut { shape, .. } => shape.kind(),
+            Self::Flap { .. } => "flapping",
+            Self::CutLeader => "the leader alone",
+            Self::CutProvider(_) => "out of reach",
+            Self::Weather(weather) => weather.kind(),
+            Self::Harm(whom, harm) => harm.kind().unwrap_or_else(|| whom.kind(n_nodes)),
+            Self::Misbehave { kind, .. } => kind,
+            Self::MoveLead => "moves",
+        };
+        kind.to_owned()
+    }
+
     /// What it means for those whom it strikes.
     pub(crate) fn effect(&self) -> Effect {
         match self {
             Self::Cut { .. } | Self::Flap { .. } | Self::CutLeader | Self::Weather(_) | Self::MoveLead => {
                 Effect::Hindered
             }
-            Self::CutProvider(_) | Self::Misbehave(_) => Effect::Unserving,
+            Self::CutProvider(_) | Self::Misbehave { .. } => Effect::Unserving,
             Self::Harm(_, harm) => harm.effect(),
         }
     }
@@ -80,7 +119,7 @@ impl Blow {
             }
             Self::CutProvider(nodes) | Self::Harm(Whom::Nodes(nodes), _) => nodes.clone(),
             Self::CutLeader | Self::Harm(Whom::Leader, _) => vec![stage.leader().await],
-            Self::Weather(_) | Self::Misbehave(_) | Self::MoveLead => Vec::new(),
+            Self::Weather(_) | Self::Misbehave { .. } | Self::MoveLead => Vec::new(),
         }
     }
 
@@ -88,23 +127,26 @@ impl Blow {
     ///
     /// # Errors
     /// This machine cannot do that; a part may be done.
-    pub(crate) async fn strike(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<()> {
+    pub(crate) async fn strike(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<Hit> {
         match self {
-            Self::Misbehave(changes) => stage.provider.behave(changes).await?,
+            Self::Misbehave { changes, .. } => stage.provider.behave(changes).await?,
             Self::Harm(_, harm) => {
-                try_join_all(struck.iter().map(|node| harm.strike(stage, fault, &stage.nodes[*node])))
-                    .await?;
+                let hits = struck.iter().map(|node| harm.strike(stage, fault, &stage.nodes[*node]));
+                return Ok(try_join_all(hits).await?.into_iter().max().unwrap_or(Hit::Nothing));
+            }
+            Self::MoveLead => {
+                let moved = tokio::time::timeout(FIRST_LEADER, move_lead(stage, 0)).await;
+                return Ok(moved.map_or(Hit::Nothing, |()| Hit::Something));
             }
             Self::Cut { .. }
             | Self::Flap { .. }
             | Self::CutLeader
             | Self::CutProvider(_)
-            | Self::Weather(_)
-            | Self::MoveLead => {
+            | Self::Weather(_) => {
                 self.strike_links(stage, fault, struck);
             }
         }
-        Ok(())
+        Ok(Hit::Something)
     }
 
     fn strike_links(&self, stage: &Stage, fault: u64, struck: &[usize]) {
@@ -117,7 +159,7 @@ impl Blow {
                 (nodes.iter().flat_map(|node| [(*node, n_nodes), (n_nodes, *node)]).collect(), CUT)
             }
             Self::Weather(weather) => (partitions::all(n_nodes), *weather),
-            Self::Harm(..) | Self::Misbehave(_) | Self::MoveLead => return,
+            Self::Harm(..) | Self::Misbehave { .. } | Self::MoveLead => return,
         };
         stage.network.strike(fault, links.into_iter().collect(), weather);
     }
@@ -137,21 +179,17 @@ impl Blow {
             Self::Harm(_, harm) => {
                 try_join_all(struck.iter().map(|node| harm.go_on(fault, &stage.nodes[*node]))).await?;
             }
-            Self::MoveLead => loop {
-                // Whoever is asked may have no leader, or be dead.
-                for node in 0..stage.nodes.len() {
-                    let _ = stage
-                        .admin
-                        .ask(node, Method::POST, "/cluster/transfer-leader", Some(&json!({})))
-                        .await;
+            Self::MoveLead => {
+                for first in 1.. {
                     tokio::time::sleep(NEXT_LEADER).await;
+                    move_lead(stage, first).await;
                 }
-            },
+            }
             Self::Cut { .. }
             | Self::CutLeader
             | Self::CutProvider(_)
             | Self::Weather(_)
-            | Self::Misbehave(_) => {}
+            | Self::Misbehave { .. } => {}
         }
         pending().await
     }
@@ -163,7 +201,7 @@ impl Blow {
     pub(crate) async fn heal(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<()> {
         stage.network.heal(fault);
         match self {
-            Self::Misbehave(_) => stage.provider.behave_well().await?,
+            Self::Misbehave { .. } => stage.provider.behave_well().await?,
             Self::Harm(_, harm) => {
                 try_join_all(struck.iter().map(|node| harm.heal(stage, fault, &stage.nodes[*node]))).await?;
             }
@@ -175,5 +213,16 @@ impl Blow {
             | Self::MoveLead => {}
         }
         Ok(())
+    }
+}
+
+/// Asks one node after the other, from `first` on, until the lead is handed over. Whoever is asked may have no leader, or be dead.
+async fn move_lead(stage: &Stage, first: usize) {
+    for node in (0..stage.nodes.len()).cycle().skip(first) {
+        let reply = stage.admin.ask(node, Method::POST, "/cluster/transfer-leader", Some(&json!({}))).await;
+        if reply.is_ok_and(|reply| reply.status.is_success()) {
+            return;
+        }
+        tokio::time::sleep(NEXT_NODE).await;
     }
 }

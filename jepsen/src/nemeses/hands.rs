@@ -1,6 +1,7 @@
 //! Carries out what was planned, and notes it.
 
 use super::Nemesis;
+use super::blow::Hit;
 use super::plan::Stroke;
 use crate::history::Kind;
 use crate::history::values::{Fault, Skipped};
@@ -35,20 +36,23 @@ pub(crate) async fn carry_out(
         let fault = Fault {
             fault: number,
             nemesis: nemesis.name(),
+            kind: blow.kind(stage.nodes.len()),
             nodes: struck.iter().map(|node| stage.nodes[*node].name.clone()).collect(),
             effect: blow.effect(),
             detail: serde_json::to_value(&blow)?,
         };
         note(Kind::Invoke, "break", &fault)?;
         let done = blow.strike(stage, number, &struck).await;
-        note(if done.is_ok() { Kind::Ok } else { Kind::Fail }, "break", &fault)?;
-        if let Err(error) = &done {
-            let skipped = Skipped { nemesis: nemesis.name(), reason: format!("{error:#}") };
-            stage.recorder.note(&who, Kind::Info, noted_as(error), skipped)?;
-        } else {
-            tokio::select! {
+        note(if matches!(done, Ok(Hit::Something)) { Kind::Ok } else { Kind::Fail }, "break", &fault)?;
+        match &done {
+            Ok(Hit::Something) => tokio::select! {
                 () = sleep_until(ends) => {}
                 failed = blow.go_on(stage, number, &struck) => failed?,
+            },
+            Ok(Hit::Nothing) => {}
+            Err(error) => {
+                let skipped = Skipped { nemesis: nemesis.name(), reason: format!("{error:#}") };
+                stage.recorder.note(&who, Kind::Info, noted_as(error), skipped)?;
             }
         }
         note(Kind::Invoke, "heal", &fault)?;

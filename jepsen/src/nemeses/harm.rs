@@ -1,5 +1,6 @@
 //! What can be done to one node and its machine, and how it is undone.
 
+use super::blow::Hit;
 use crate::cluster::INSIST;
 use crate::history::values::Effect;
 use crate::hosts::machine::Faults;
@@ -20,6 +21,7 @@ const CLOCK_STEP: Duration = Duration::from_millis(200);
 const SOON: Duration = Duration::from_secs(5);
 /// What still runs on a node that is drained is cut off then.
 const DRAIN_MS: u64 = 1_000;
+const HOUR_MS: i64 = 3_600_000;
 
 /// One harm.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -56,6 +58,29 @@ pub(crate) enum Harm {
 }
 
 impl Harm {
+    /// As tables call it; nothing if it is all that its nemesis does.
+    pub(super) fn kind(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::Kill | Self::Restart | Self::Upgrade | Self::Pause | Self::CutPower => return None,
+            Self::Suffer(faults) => match faults.get("clock_ms") {
+                Some(HOUR_MS..) => "hours ahead",
+                Some(ms) if *ms <= -HOUR_MS => "hours behind",
+                Some(0..) => "ahead",
+                Some(_) => "behind",
+                None if faults.contains_key("sync_fails") => "fails to sync",
+                None => "slow",
+            },
+            Self::Strobe(_) => "strobe",
+            Self::Drift(_) => "drift",
+            Self::Fill => "full",
+            Self::Drain => "drained",
+            Self::Remove => "removed",
+            Self::Lose => "lost",
+            Self::Misjudge => "taken for dead",
+            Self::Corrupt(_) => "corrupted",
+        })
+    }
+
     /// What it means for a node.
     pub(crate) fn effect(&self) -> Effect {
         match self {
@@ -75,7 +100,7 @@ impl Harm {
     ///
     /// # Errors
     /// This machine cannot do that, or the cluster does not.
-    pub(crate) async fn strike(&self, stage: &Stage, fault: u64, node: &Node) -> Result<()> {
+    pub(crate) async fn strike(&self, stage: &Stage, fault: u64, node: &Node) -> Result<Hit> {
         match self {
             Self::Kill | Self::Lose => node.process.kill(fault).await,
             Self::Restart => node.process.restart().await,
@@ -93,7 +118,10 @@ impl Harm {
                 node.process.kill(fault).await;
             }
             Self::Drain => drain(stage, node).await?,
-            Self::Misjudge => stage.admin.misjudge(&node.name).await?,
+            Self::Misjudge => {
+                let n_dead = stage.admin.misjudge(&node.name).await?;
+                return Ok(if n_dead == 0 { Hit::Nothing } else { Hit::Something });
+            }
             Self::Remove => {
                 // Again and again: whoever is started between the two is back at work.
                 let removed = || async {
@@ -110,7 +138,7 @@ impl Harm {
             }
             Self::Strobe(_) | Self::Drift(_) => {}
         }
-        Ok(())
+        Ok(Hit::Something)
     }
 
     /// What goes on until it is healed; it never ends by itself.

@@ -24,6 +24,20 @@ pub(crate) enum Shape {
     Some,
 }
 
+impl Shape {
+    /// As tables call it.
+    pub(super) const fn kind(self) -> &'static str {
+        match self {
+            Self::Halves => "halves",
+            Self::Alone => "one alone",
+            Self::Ring => "ring",
+            Self::Bridge => "bridge",
+            Self::OneWay => "one way",
+            Self::Some => "some links",
+        }
+    }
+}
+
 const SHAPES: [Shape; 6] =
     [Shape::Halves, Shape::Alone, Shape::Ring, Shape::Bridge, Shape::OneWay, Shape::Some];
 

@@ -11,6 +11,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::collections::BTreeSet;
 
 /// Between two faults of one nemesis, and before its first.
 const PAUSE_MS: std::ops::Range<u64> = 1_000..4_000;
@@ -54,6 +55,11 @@ pub(crate) fn plan(seed: u64, nemeses: &[Nemesis], n_nodes: usize, length_ms: u6
     strokes.sort_by_key(|stroke| (stroke.begins_ms, stroke.nemesis));
     (0..).zip(&mut strokes).for_each(|(number, stroke)| stroke.fault = number);
     strokes
+}
+
+/// Every kind of fault that a nemesis makes on five nodes: those of a day, in which the rarest comes hundreds of times.
+pub(crate) fn kinds(nemesis: Nemesis) -> BTreeSet<String> {
+    plan(0, &[nemesis], 5, 86_400_000).iter().map(|stroke| stroke.blow.kind(5)).collect()
 }
 
 fn blow(draw: &mut ChaCha8Rng, nemesis: Nemesis, n_nodes: usize) -> Blow {
@@ -119,20 +125,21 @@ fn weather(draw: &mut ChaCha8Rng) -> Weather {
 fn provider(draw: &mut ChaCha8Rng, n_nodes: usize) -> Blow {
     let lie = json!({"prompt_tokens": 400, "completion_tokens": 100});
     let faults = [
-        json!({"hang": true}),
-        json!({"latency_ms": 2_000}),
-        json!({"error_rate": 0.5, "error_status": 500}),
-        json!({"error_rate": 0.5, "error_status": 429, "retry_after_s": 1}),
-        json!({"cut_after_chunks": 1}),
-        json!({"usage": "missing"}),
-        json!({"usage": {"lie": lie}}),
+        ("hangs", json!({"hang": true})),
+        ("slow", json!({"latency_ms": 2_000})),
+        ("500", json!({"error_rate": 0.5, "error_status": 500})),
+        ("429", json!({"error_rate": 0.5, "error_status": 429, "retry_after_s": 1})),
+        ("cuts streams", json!({"cut_after_chunks": 1})),
+        ("no usage", json!({"usage": "missing"})),
+        ("lies about usage", json!({"usage": {"lie": lie}})),
     ];
     if draw.random_bool(0.25) {
         let first = draw.random_range(0..n_nodes);
         let nodes = (0..n_nodes).filter(|node| *node == first || draw.random_bool(0.4)).collect();
         return Blow::CutProvider(nodes);
     }
-    Blow::Misbehave(faults.choose(draw).expect("there are faults").clone())
+    let (kind, changes) = faults.choose(draw).expect("there are faults").clone();
+    Blow::Misbehave { kind: kind.to_owned(), changes }
 }
 
 /// The leader, one node, a minority, a majority, or all.
@@ -162,6 +169,28 @@ mod tests {
         let of = |seed| plan(seed, Nemesis::value_variants(), 5, MINUTE);
         assert_eq!(of(1), of(1));
         assert_ne!(of(1), of(2));
+    }
+
+    #[test]
+    fn nemeses_make_faults_of_these_kinds() {
+        let line = |nemesis: &Nemesis| {
+            format!("{}: {}\n", nemesis.name(), Vec::from_iter(kinds(*nemesis)).join(", "))
+        };
+        expect_test::expect![[r#"
+            partition: bridge, flapping, halves, one alone, one way, ring, some links, the leader alone
+            weather: bandwidth, delay, duplication, loss, reordering
+            kill: a majority, a minority, all, one, the leader
+            restart: a majority, a minority, all, one, the leader
+            upgrade: a majority, a minority, all, one, the leader
+            pause: a majority, a minority, all, one, the leader
+            clock: ahead, behind, drift, hours ahead, hours behind, strobe
+            disk: fails to sync, full, slow
+            power: a majority, a minority, all, one, the leader
+            membership: corrupted, drained, lost, removed, taken for dead
+            provider: 429, 500, cuts streams, hangs, lies about usage, no usage, out of reach, slow
+            leader: moves
+        "#]]
+        .assert_eq(&Nemesis::value_variants().iter().map(line).collect::<String>());
     }
 
     #[test]
