@@ -148,6 +148,47 @@ fn what_the_gateway_does_not_know_or_two_readers_may_read_differently_is_refused
 }
 
 #[test]
+fn no_event_panics_whatever_stands_in_the_place_of_an_object() {
+    let odd = ["null", "7", r#""a""#, "[]", r#"[{"type":"message"}]"#, "{}"];
+    let paths = [
+        "session",
+        "session.audio",
+        "session.audio.input",
+        "session.audio.input.turn_detection",
+        "response",
+        "response.input",
+        "item",
+        "item.content",
+        "error",
+    ];
+    for kind in [
+        "session.update",
+        "response.create",
+        "conversation.item.create",
+        "session.updated",
+        "response.done",
+        "error",
+    ] {
+        assert!(strict().hear(&format!(r#"["{kind}"]"#)).is_err(), "{kind}");
+        let nested = |(path, value): (&str, &str)| {
+            let inner =
+                path.rsplit('.').fold(value.to_owned(), |inner, name| format!(r#"{{"{name}":{inner}}}"#));
+            format!(r#"{{"type":"{kind}",{}"#, &inner[1..])
+        };
+        let events = paths.into_iter().flat_map(|path| odd.map(|value| (path, value))).map(nested);
+        for event in events.chain([format!(r#"["{kind}"]"#)]) {
+            let mut conversation = strict();
+            if let Ok(Said::Answer(wish)) = conversation.hear(&event) {
+                let asked: Value =
+                    serde_json::from_str(&conversation.ask(wish, Some(Tokens::new(5)))).unwrap();
+                assert_eq!(asked["response"]["max_output_tokens"], 5, "{event}");
+            }
+            assert!(conversation.told(&event).forward.is_some(), "{event}");
+        }
+    }
+}
+
+#[test]
 fn the_bound_grows_with_all_that_was_said_on_either_side() {
     let mut conversation = strict();
     let begun = conversation.bound();

@@ -59,6 +59,10 @@ impl Conversation {
     /// The provider must not get it. The session goes on.
     pub fn hear<'e>(&mut self, event: &'e str) -> Result<Said<'e>, Refused> {
         let head: Head<'_> = serde_json::from_str(event).map_err(not_json)?;
+        // Serde reads a list as the fields of a struct, in their order.
+        if !event.trim_start().starts_with('{') {
+            return Err(InvalidRequest::Missing { field: "type" }.into());
+        }
         if head.event_id.is_some_and(|id| id.starts_with(Self::OURS)) {
             return Err(
                 InvalidRequest::WrongType { field: "event_id", expected: "a name of your own" }.into()
