@@ -80,3 +80,10 @@ def test_a_model_that_takes_sound_must_say_its_price_and_others_refuse_it(cluste
     limited = cluster.admin.key(budgets=[{"unit": "tokens", "limit": 1_000_000}])
     assert code(ask(cluster, limited, "deaf", SOUND)) == "unbounded_cost"
     assert code(ask(cluster, cluster.admin.key(), "deaf", SOUND)) == 200
+
+
+def test_what_is_no_picture_is_not_bounded_as_one(cluster):
+    serve(cluster, "pictures", media_tokens_max={"image": 1_000})
+    key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": 1_000_000}])
+    for url in ("data:text/plain;base64,aGk=", "https://example.com/300-pages.pdf", "https://www.youtube.com/watch?v=a"):
+        assert code(ask(cluster, key, "pictures", {"type": "image_url", "image_url": {"url": url}})) == "unbounded_cost", url

@@ -125,7 +125,7 @@ fn images_sound_and_files_are_sent_along_or_named() {
             {"type":"file","file":{"filename":"a.pdf","file_data":"data:application/pdf;base64,aGk="}}]}]"#,
         &expect![[r#"
             models/gemini-x:generateContent
-            {"contents":[{"role":"user","parts":[{"inlineData":{"mimeType":"image/png","data":"aGk="}},{"fileData":{"mimeType":"image/jpeg","fileUri":"https://a/b.JPG?size=2"}},{"fileData":{"fileUri":"gs://bucket/thing"}},{"inlineData":{"mimeType":"audio/wav","data":"aGk="}},{"inlineData":{"mimeType":"application/pdf","data":"aGk="}}]}],"generationConfig":{"maxOutputTokens":64}}
+            {"contents":[{"role":"user","parts":[{"inlineData":{"mimeType":"image/png","data":"aGk="}},{"fileData":{"mimeType":"image/jpeg","fileUri":"https://a/b.JPG?size=2"}},{"fileData":{"mimeType":"image/jpeg","fileUri":"gs://bucket/thing"}},{"inlineData":{"mimeType":"audio/wav","data":"aGk="}},{"inlineData":{"mimeType":"application/pdf","data":"aGk="}}]}],"generationConfig":{"maxOutputTokens":64}}
             ignored: ["messages.content.file.filename", "messages.content.image_url.detail"]
         "#]],
     );

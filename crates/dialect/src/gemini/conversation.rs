@@ -126,7 +126,8 @@ impl<'a> Conversation<'a> {
                 self.ignore_if(cache.is_some(), "messages.content.cache_control");
                 Part::Text { text, thought_signature: None }
             }
-            openai::Part::Image(source) | openai::Part::Sound(source) => source.into(),
+            openai::Part::Image(source) => Part::picture(source),
+            openai::Part::Sound(source) => source.into(),
             openai::Part::File { source, name } => {
                 self.ignore_if(name.is_some(), "messages.content.file.filename");
                 source.into()

@@ -86,6 +86,17 @@ pub(super) enum Response {
     Error(String),
 }
 
+impl<'a> Part<'a> {
+    /// What is bounded as a picture is said to be one, also where its address does not tell which kind: Gemini would take a document or a film there.
+    pub(super) fn picture(source: Source<'a>) -> Self {
+        let mut part = Self::from(source);
+        if let Self::File { file_data } = &mut part {
+            file_data.mime_type.get_or_insert("image/jpeg");
+        }
+        part
+    }
+}
+
 impl<'a> From<Source<'a>> for Part<'a> {
     fn from(source: Source<'a>) -> Self {
         match source {

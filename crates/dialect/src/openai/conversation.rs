@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
+use std::borrow::Cow;
 use std::fmt;
 
 /// What a conversation holds besides text.
@@ -89,6 +90,7 @@ enum EntryField {
     Type,
     Content,
     Audio,
+    ImageUrl,
     #[serde(other)]
     Other,
 }
@@ -124,6 +126,7 @@ impl<'a> Visitor<'a> for Entry<'_> {
     fn visit_map<M: MapAccess<'a>>(mut self, mut map: M) -> Result<(), M::Error> {
         let mut kind = None;
         let mut bytes = 0;
+        let mut is_picture = true;
         while let Some(field) = map.next_key::<EntryField>()? {
             let value = map.next_value::<&RawValue>()?.get();
             bytes += value.len() as u64;
@@ -134,10 +137,14 @@ impl<'a> Visitor<'a> for Entry<'_> {
                     // An assistant's earlier audio answer is named by its id and costs its tokens again.
                     self.media.audios += 1;
                 }
+                EntryField::ImageUrl => is_picture &= names_a_picture(value),
                 EntryField::Type | EntryField::Audio | EntryField::Other => {}
             }
         }
-        self.count(kind.unwrap_or_default(), bytes);
+        // Some providers take whatever is at the address, and bill it as what it is.
+        let is_file =
+            !is_picture && matches!(kind, Some(r#""image_url""# | r#""input_image""# | r#""image""#));
+        self.count(if is_file { r#""file""# } else { kind.unwrap_or_default() }, bytes);
         Ok(())
     }
 }
@@ -167,4 +174,24 @@ impl Entry<'_> {
         *counter = counter.saturating_add(1);
         media.bytes = media.bytes.saturating_add(bytes);
     }
+}
+
+/// Whether an `image_url` is that of a picture, as far as it says: not data of another type, a document by its name, or a video at `YouTube`, which
+/// Google's models watch whatever they are told that it is.
+fn names_a_picture(image_url: &str) -> bool {
+    #[derive(Deserialize)]
+    struct Image<'a> {
+        #[serde(borrow)]
+        url: Cow<'a, str>,
+    }
+    let url = serde_json::from_str(image_url).map(|Image { url }| url);
+    let Ok(url) = url.or_else(|_| serde_json::from_str::<Cow<'_, str>>(image_url)) else { return false };
+    let Some((scheme, rest)) = url.trim_start().split_once(':') else { return true };
+    if scheme.eq_ignore_ascii_case("data") {
+        return rest.get(..6).is_some_and(|kind| kind.eq_ignore_ascii_case("image/"));
+    }
+    let place = rest.split(['?', '#']).next().unwrap_or_default().to_ascii_lowercase();
+    let host = place.trim_start_matches(['/', '\\']).split('/').next().unwrap_or_default();
+    let is_video = host.contains("youtu") && !host.starts_with("img.") || host.contains('%');
+    !is_video && place.rsplit('.').next() != Some("pdf")
 }

@@ -95,7 +95,7 @@ fn what_is_not_text_needs_a_bound_of_its_own() {
         parse(&format!(r#"{{"model":"m","messages":[{{"content":[{{"type":"text","text":"x"}},{part}]}}]}}"#))
             .unwrap()
     };
-    let image = of(r#"{"type":"image_url","image_url":{"url":"data:AAAA"}}"#);
+    let image = of(r#"{"type":"image_url","image_url":{"url":"data:image/png;base64,AAAA"}}"#);
     assert_eq!(image.prompt_bound(&ModelBounds::default()), Err(Unbounded::Image));
     let media = MediaBounds { image: Some(Tokens::new(1_000)), ..MediaBounds::default() };
     let bound = image.prompt_bound(&ModelBounds { media, ..ModelBounds::default() }).unwrap();
