@@ -72,6 +72,23 @@ struct Returned<'a> {
     name: Cow<'a, str>,
     #[serde(borrow, default)]
     response: Option<&'a RawValue>,
+    /// What it shows besides.
+    #[serde(borrow, default)]
+    parts: Vec<&'a RawValue>,
+}
+
+impl Written<'_> {
+    const fn has_media(&self) -> bool {
+        self.inline_data.is_some() || self.file_data.is_some()
+    }
+
+    /// Whether it is several things at once, of which one alone would be bounded.
+    fn is_ambiguous(&self) -> bool {
+        let (call, result) = (self.function_call.is_some(), self.function_response.is_some());
+        let kinds = [self.text.is_some(), self.inline_data.is_some(), self.file_data.is_some(), call, result];
+        let is_costly = self.has_media() || result;
+        is_costly && kinds.into_iter().filter(|is| *is).count() > 1
+    }
 }
 
 /// What the system says, as a message.
@@ -111,7 +128,8 @@ impl<'m, 'a> Conversation<'m, 'a> {
         for raw in parts {
             match read(raw)? {
                 // What a model thought it thinks anew, unless the provider is the same: then it gets all of this as it is.
-                Written { thought: true, .. } => {}
+                thought @ Written { thought: true, function_response: None, .. }
+                    if !thought.has_media() || self.reader != Reader::Gateway => {}
                 Written { function_call: Some(call), .. } => tool_calls.push(self.call(call)),
                 other => said.push(part(raw, other, self.reader)?),
             }
@@ -132,7 +150,13 @@ impl<'m, 'a> Conversation<'m, 'a> {
         let mut said = Vec::new();
         for raw in parts {
             match read(raw)? {
-                Written { function_response: Some(result), .. } => self.result(result)?,
+                Written { function_response: Some(result), .. } => {
+                    // Tools of OpenAI's dialect answer in text: what else they show is shown by the person.
+                    for raw in &result.parts {
+                        said.push(part(raw, read(raw)?, self.reader)?);
+                    }
+                    self.result(result)?;
+                }
                 other => said.push(part(raw, other, self.reader)?),
             }
         }
@@ -142,7 +166,7 @@ impl<'m, 'a> Conversation<'m, 'a> {
         Ok(())
     }
 
-    fn result(&mut self, Returned { id, name, response }: Returned<'a>) -> Result<(), Untranslatable> {
+    fn result(&mut self, Returned { id, name, response, .. }: Returned<'a>) -> Result<(), Untranslatable> {
         let is_its_call =
             |call: &(Cow<'_, str>, String)| id.as_ref().map_or(call.0 == name, |id| *id == call.1);
         let place = self.open_calls.iter().position(is_its_call);
@@ -160,7 +184,8 @@ impl<'m, 'a> Conversation<'m, 'a> {
 }
 
 fn read(raw: &RawValue) -> Result<Written<'_>, Untranslatable> {
-    serde_json::from_str(raw.get()).map_err(|_| Untranslatable::Unreadable { field: PARTS })
+    let written = serde_json::from_str::<Written<'_>>(raw.get()).ok();
+    written.filter(|written| !written.is_ambiguous()).ok_or(Untranslatable::Unreadable { field: PARTS })
 }
 
 fn part<'a>(raw: &'a RawValue, written: Written<'a>, reader: Reader) -> Result<Part<'a>, Untranslatable> {
