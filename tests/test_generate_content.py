@@ -1,8 +1,12 @@
 """Clients of Google's Gemini API, whoever is behind their route. The provider's bill is the judge."""
 
+import httpx
 import pytest
 from google import genai
 from google.genai import errors, types
+
+from support.canned import Canned, event, head
+from support.wait import eventually
 
 
 @pytest.fixture(scope="module", params=["gemini", "openai", "anthropic"])
@@ -72,3 +76,42 @@ def test_a_hint_that_a_provider_has_no_word_for_is_named(cluster, sdk, model):
     answer = sdk.models.generate_content(model=model, contents="hi", config=types.GenerateContentConfig(safety_settings=[setting]))
     ignored = answer.sdk_http_response.headers.get("x-quorate-ignored")
     assert ignored == (None if model == "by-gemini" else "safetySettings")
+
+
+HELLO = {"role": "user", "parts": [{"text": "hello"}]}
+DOCUMENT = {"fileData": {"mimeType": "application/pdf", "fileUri": "https://example.com/300-pages"}}
+CALL = {"role": "model", "parts": [{"functionCall": {"name": "f", "args": {}}}]}
+HIDDEN = {
+    "in-a-result": [CALL, {"role": "user", "parts": [{"functionResponse": {"name": "f", "response": {}, "parts": [DOCUMENT]}}]}],
+    "as-a-thought": [{"role": "model", "parts": [{**DOCUMENT, "thought": True}]}, HELLO],
+    "beside-a-text": [{"role": "user", "parts": [{"text": "a", **DOCUMENT}]}],
+}
+
+
+def post(cluster, key, path, body):
+    return httpx.post(f"{cluster.nodes[1].client_url}/v1beta/models/{path}", json=body, headers={"x-goog-api-key": key["secret"]}, timeout=30)
+
+
+@pytest.mark.parametrize("where", HIDDEN)
+def test_a_file_without_a_bound_is_refused_wherever_it_stands(cluster, model, where):
+    key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": 1_000_000}])
+    answer = post(cluster, key, f"{model}:generateContent", {"contents": [HELLO, *HIDDEN[where]]})
+    assert (answer.status_code, cluster.provider.entries()) == (400, []), answer.text
+
+
+def test_a_stream_of_two_candidates_is_whole_and_costs_its_usage(cluster):
+    def said(**more):
+        return [{"index": index, "content": {"role": "model", "parts": [{"text": "hi"}]}, **more} for index in (0, 1)]
+
+    canned, key = Canned(), cluster.admin.key(budgets=[{"unit": "tokens", "limit": 1_000_000}])
+    try:
+        cluster.admin.provider("two", canned.url, dialect="gemini")
+        cluster.admin.model("two", "two")
+        cluster.admin.route("two", "two")
+        last = {"candidates": said(finishReason="STOP"), "usageMetadata": {"promptTokenCount": 2, "candidatesTokenCount": 4, "totalTokenCount": 6}}
+        canned.answer("/v1/models/two:streamGenerateContent?alt=sse", head(200, "text/event-stream"), event({"candidates": said()}), event(last))
+        answer = post(cluster, key, "two:streamGenerateContent?alt=sse", {"contents": [HELLO], "generationConfig": {"candidateCount": 2}})
+    finally:
+        canned.stop()
+    assert (answer.text.count('"STOP"'), '"error"' in answer.text) == (2, False), answer.text
+    eventually(lambda: cluster.admin.explain(cluster.admin.budget_of(key))["used"] == 6, what="its usage in the ledger")

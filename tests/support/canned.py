@@ -15,7 +15,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.server.last_path = self.path
         self.server.last_body = body
         in_form = re.search(rb'name="model"\r\n\r\n(.*)\r\n', body)
-        self.answer(in_form[1].decode() if in_form else json.loads(body)["model"])
+        self.answer(in_form[1].decode() if in_form else json.loads(body).get("model", self.path))
 
     def do_GET(self):
         self.answer(self.path)
@@ -46,7 +46,7 @@ HANG = object()
 
 
 class Canned:
-    """Answers by the model that is asked for, or the path of a GET: each answer is parts to send, or to hang at; then it closes the connection."""
+    """Answers by the model that is asked for, or the path where none is: each answer is parts to send, or to hang at; then it closes the connection."""
 
     def __init__(self):
         self.server = _Server(("127.0.0.1", 0), _Handler)

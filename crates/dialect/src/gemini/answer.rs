@@ -7,6 +7,7 @@ use super::usage::Counted;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use std::collections::VecDeque;
 
 /// An answer, or as much of it as an event brings.
 #[derive(Deserialize)]
@@ -17,7 +18,7 @@ pub(super) struct Generated<'a> {
     #[serde(default)]
     model_version: String,
     #[serde(borrow, default)]
-    candidates: Vec<Candidate<'a>>,
+    candidates: VecDeque<Candidate<'a>>,
     #[serde(default)]
     prompt_feedback: Option<Feedback>,
     #[serde(borrow, default)]
@@ -27,6 +28,8 @@ pub(super) struct Generated<'a> {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Candidate<'a> {
+    #[serde(default)]
+    index: u64,
     #[serde(borrow, default)]
     content: Content<'a>,
     #[serde(default)]
@@ -159,6 +162,8 @@ struct Function<'a> {
 
 /// What a model says, and why it ends if it does.
 pub(super) struct Turn<'a> {
+    /// Of which of the answers that were asked for.
+    pub(super) index: u64,
     pub(super) said: Said<'a>,
     pub(super) logprobs: Option<Logprobs>,
     pub(super) finish_reason: Option<&'static str>,
@@ -168,9 +173,9 @@ pub(super) struct Turn<'a> {
 const WITHHELD: &str = "content_filter";
 
 impl<'a> Generated<'a> {
-    /// What is said here, after so many calls; `None` if nothing is.
+    /// What the next candidate says here, after so many calls; `None` if nothing more is said.
     pub(super) fn turn(&mut self, n_calls: &mut u64) -> Option<Turn<'a>> {
-        let Some(candidate) = self.candidates.drain(..).next() else {
+        let Some(candidate) = self.candidates.pop_front() else {
             return self.prompt_feedback.take()?.turn();
         };
         let mut said = Said::default();
@@ -179,7 +184,12 @@ impl<'a> Generated<'a> {
         }
         let finish_reason = candidate.finish_reason.map(|reason| finish_reason(&reason, *n_calls > 0));
         said.refusal = candidate.finish_message.filter(|_| finish_reason == Some(WITHHELD));
-        Some(Turn { said, logprobs: candidate.logprobs_result.map(Logprobs::from), finish_reason })
+        Some(Turn {
+            index: candidate.index,
+            said,
+            logprobs: candidate.logprobs_result.map(Logprobs::from),
+            finish_reason,
+        })
     }
 
     /// What it cost so far.
@@ -205,6 +215,7 @@ impl Feedback {
         let reason = self.block_reason?;
         let refusal = Some(self.block_reason_message.unwrap_or(reason));
         Some(Turn {
+            index: 0,
             said: Said { refusal, ..Said::default() },
             logprobs: None,
             finish_reason: Some(WITHHELD),
@@ -255,7 +266,9 @@ pub(crate) fn answer(body: &[u8], created: u64) -> Option<Bytes> {
     let turn = match (turn, &usage) {
         (Some(turn), _) => turn,
         // It has cost something, and there is nothing.
-        (None, Some(_)) => Turn { said: Said::default(), logprobs: None, finish_reason: Some(WITHHELD) },
+        (None, Some(_)) => {
+            Turn { index: 0, said: Said::default(), logprobs: None, finish_reason: Some(WITHHELD) }
+        }
         (None, None) => return refusal(body),
     };
     let mut message = Said { role: Some("assistant"), ..turn.said };

@@ -52,11 +52,11 @@ impl Events {
     }
 
     fn tell(&mut self, mut generated: Generated<'_>, into: &mut Vec<u8>) {
-        if let Some(mut turn) = generated.turn(&mut self.n_calls) {
+        while let Some(mut turn) = generated.turn(&mut self.n_calls) {
             turn.said.role = (!self.has_begun).then_some("assistant");
             (self.has_begun, self.has_ended) = (true, self.has_ended || turn.finish_reason.is_some());
             let choice = Choice {
-                index: 0,
+                index: turn.index,
                 delta: turn.said,
                 logprobs: turn.logprobs,
                 finish_reason: turn.finish_reason,
