@@ -31,17 +31,25 @@ struct Item<'a> {
 }
 
 impl Kept {
-    /// Reads a request.
+    /// Reads a request. What cannot be read, as a field that is there twice, may name anything to a provider that reads it.
     pub(crate) fn of(body: &[u8]) -> Self {
-        let Ok(said) = serde_json::from_slice::<Said<'_>>(body) else { return Self::default() };
+        let Ok(said) = serde_json::from_slice::<Said<'_>>(body) else {
+            return Self { field: None, is_recalled: true };
+        };
         let is_background = said.background.is_some_and(|value| value.get() != "false");
         let continues = said.previous_response_id.map(|_| "previous_response_id");
-        let items = said.input.and_then(|input| serde_json::from_str::<Vec<Item<'_>>>(input.get()).ok());
-        let names_thoughts =
-            |item: &Item<'_>| item.kind.as_deref() == Some("reasoning") && item.encrypted_content.is_none();
+        let items = said.input.map(RawValue::get).filter(|input| input.starts_with('['));
+        let names_thoughts = |item: &Item<'_>| {
+            let has_words = item.encrypted_content.is_some_and(|words| words.get() != r#""""#);
+            item.kind.as_deref() == Some("reasoning") && !has_words
+        };
+        let recalls = |items| {
+            serde_json::from_str::<Vec<Item<'_>>>(items)
+                .map_or(true, |items| items.iter().any(names_thoughts))
+        };
         Self {
             field: continues.or_else(|| is_background.then_some("background")),
-            is_recalled: continues.is_some() || items.is_some_and(|items| items.iter().any(names_thoughts)),
+            is_recalled: continues.is_some() || items.is_some_and(recalls),
         }
     }
 }
@@ -64,5 +72,11 @@ mod tests {
             kept(r#""input":[{"type":"reasoning","id":"rs_1","encrypted_content":"x"}]"#),
             (None, false)
         );
+        for words in [r#""encrypted_content":"""#, r#""encrypted_content":null,"encrypted_content":null"#] {
+            assert_eq!(
+                kept(&format!(r#""input":[{{"type":"reasoning","id":"rs_1",{words}}}]"#)),
+                (None, true)
+            );
+        }
     }
 }
