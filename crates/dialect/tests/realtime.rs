@@ -240,6 +240,15 @@ fn usage_tells_text_sound_and_what_was_cached_of_each() {
 }
 
 #[test]
+fn an_answer_that_fails_after_content_was_worked_on() {
+    let mut conversation = strict();
+    let failed = r#"{"type":"response.done","response":{"status":"failed","usage":null}}"#;
+    assert_eq!(conversation.told(r#"{"type":"response.output_text.delta","delta":"a"}"#).news, News::Nothing);
+    assert_eq!(conversation.told(failed).news, News::Ended(ReportedUsage::Absent));
+    assert_eq!(conversation.told(failed).news, News::Failed(ReportedUsage::Absent), "the next one has none");
+}
+
+#[test]
 fn what_a_provider_still_lets_us_ask_is_not_told_on() {
     assert_eq!(strict().told(r#"{"type":"rate_limits.updated","rate_limits":[]}"#).forward, None);
     let delta = r#"{"type":"response.output_audio.delta","delta":"AAAA"}"#;

@@ -48,6 +48,8 @@ pub struct Conversation {
     pub(super) answers_speech: bool,
     /// Somebody has, and what he said is about to be part of the conversation.
     pub(super) speech_ended: bool,
+    /// Whether the answer that is under way has brought anything.
+    pub(super) has_content: bool,
     /// The answer that was asked for last, if it has not begun.
     pub(super) asked: Option<Asked>,
     n_asked: u64,
@@ -87,6 +89,7 @@ impl Conversation {
             limit: None,
             answers_speech,
             speech_ended: false,
+            has_content: false,
             asked: None,
             n_asked: 0,
         })

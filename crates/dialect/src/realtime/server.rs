@@ -26,7 +26,7 @@ pub enum News {
     Begun,
     /// An answer has ended, and cost this.
     Ended(ReportedUsage),
-    /// The provider could not give the answer.
+    /// The provider could not give anything of the answer.
     Failed(ReportedUsage),
     /// The answer that was asked for last does not begin.
     NotBegun,
@@ -60,7 +60,10 @@ impl Conversation {
             }
             "response.done" => as_it_is(self.ended(event)),
             "error" => self.complained(event),
-            _ => as_it_is(News::Nothing),
+            kind => {
+                self.has_content |= kind.starts_with("response.") && kind.rsplit('.').next() == Some("delta");
+                as_it_is(News::Nothing)
+            }
         }
     }
 
@@ -88,7 +91,8 @@ impl Conversation {
             }
             None => self.is_full = true,
         }
-        if has_failed { News::Failed(usage) } else { News::Ended(usage) }
+        let has_content = std::mem::take(&mut self.has_content);
+        if has_failed && !has_content { News::Failed(usage) } else { News::Ended(usage) }
     }
 
     /// A complaint about the wish for an answer names it as the client did.
