@@ -216,7 +216,6 @@ pub struct EventTooLong {
 pub struct Translator {
     splitter: Splitter,
     held: BytesMut,
-    event_bytes_max: usize,
     events: Events,
     words: Words,
     seal: Option<Arc<dyn Seal>>,
@@ -261,10 +260,8 @@ impl Splitter {
 }
 
 impl Translator {
-    /// A provider's event may be this long.
-    pub const EVENT_BYTES_MAX: usize = 4 << 20;
-    /// One that holds a whole picture in base64 may be this long.
-    const PICTURE_BYTES_MAX: usize = 32 << 20;
+    /// A provider's event may be this long: one may hold a whole picture in base64, also in a conversation.
+    pub const EVENT_BYTES_MAX: usize = 32 << 20;
 
     /// One at the beginning of a stream; `None` where there is nothing to translate. Its client may want the provider's words beside ours.
     #[must_use]
@@ -285,27 +282,13 @@ impl Translator {
                 (frames, Events::Bedrock(bedrock::Events::new(heading)))
             }
         };
-        Some(Self {
-            splitter,
-            held: BytesMut::new(),
-            event_bytes_max: Self::EVENT_BYTES_MAX,
-            events,
-            words,
-            seal: None,
-        })
+        Some(Self { splitter, held: BytesMut::new(), events, words, seal: None })
     }
 
     /// The same for a client that gets ids of its own in the provider's words.
     #[must_use]
     pub fn sealing(self, seal: Option<Arc<dyn Seal>>) -> Self {
         Self { seal, ..self }
-    }
-
-    /// The same with room for the events of this operation.
-    #[must_use]
-    pub fn sized_for(self, operation: Operation) -> Self {
-        let has_pictures = matches!(operation, Operation::Images | Operation::ImageEdits);
-        if has_pictures { Self { event_bytes_max: Self::PICTURE_BYTES_MAX, ..self } } else { self }
     }
 
     /// Takes the next piece of the stream, and gives the events that it completes.
@@ -334,8 +317,8 @@ impl Translator {
             }
             rest = &rest[end..];
         }
-        if self.held.len() + rest.len() > self.event_bytes_max {
-            return Err(EventTooLong { bytes_max: self.event_bytes_max });
+        if self.held.len() + rest.len() > Self::EVENT_BYTES_MAX {
+            return Err(EventTooLong { bytes_max: Self::EVENT_BYTES_MAX });
         }
         self.held.extend_from_slice(rest);
         Ok(said.into())

@@ -125,7 +125,7 @@ impl Rendering {
         let heading = Heading::of(&asked.body, format!("chatcmpl-{}", asked.id), created);
         let translator = if content_type.starts_with(dialect.stream_type().as_bytes()) {
             let translator = Translator::new(dialect, asked.words, heading.clone());
-            translator.map(|translator| translator.sized_for(asked.operation).sealing(asked.seal.clone()))
+            translator.map(|translator| translator.sealing(asked.seal.clone()))
         } else {
             None
         };

@@ -21,14 +21,13 @@ use axum::response::IntoResponse;
 use bytes::{Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, StatusCode};
+use quorate_dialect::Translator;
 use quorate_dialect::openai::{Passed, StreamEnd, StreamReader, UsageChunk, refusal_of, without_comments};
 use quorate_domain::{Clock, MonoTime, Tokens};
 use quorate_routing::Cause;
 use quorate_upstream::{AttemptError, UpstreamBody, UpstreamResponse};
 use std::sync::Arc;
 
-/// One event may be this long; a longer one is no event.
-const EVENT_BYTES_MAX: usize = 4 << 20;
 /// So much is held back of what comes before the first content. A stream that says more is passed on as it comes: no other target is tried then.
 const HELD_BYTES_MAX: usize = 1 << 20;
 
@@ -138,7 +137,7 @@ impl Stream {
             status: response.status,
             headers: response.headers,
             body: response.body,
-            reader: StreamReader::new(usage_chunk, extent.n_choices, EVENT_BYTES_MAX),
+            reader: StreamReader::new(usage_chunk, extent.n_choices, Translator::EVENT_BYTES_MAX),
             stake,
             target,
             sent,
