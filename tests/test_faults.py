@@ -154,17 +154,7 @@ def test_an_error_after_content_ends_the_stream(cluster, providers, canned):
     assert not good.entries()
     until_charged(cluster, key, bound_of("after"))
     assert metric(node, "quorate_streams_cut_total") == n_cut + 1
-    assert logged(cluster, node, "after") == [("stream ended before its answer did", "after-0")]
-
-
-def logged(cluster, node, route):
-    """What the node's log says of requests for a route, and of which provider."""
-
-    def lines():
-        log = cluster.folder.joinpath(f"data/node-{node.id}/log.jsonl").read_text()
-        return [json.loads(line) for line in log.splitlines() if f'"route":"{route}"' in line]
-
-    return [(line["message"], line["provider"]) for line in eventually(lines, what=f"a line about {route}")]
+    assert cluster.logged(node, "after") == [("stream ended before its answer did", "after-0")]
 
 
 def test_no_provider_is_passed_over_in_silence(cluster, providers, canned):
@@ -174,7 +164,7 @@ def test_no_provider_is_passed_over_in_silence(cluster, providers, canned):
         route_to(cluster, f"silent-{name}", canned, good)
         canned.answer(f"silent-{name}-0", *answer)
         assert stream(node, key, f"silent-{name}")
-        assert logged(cluster, node, f"silent-{name}") == [("provider gave no answer", f"silent-{name}-0")]
+        assert cluster.logged(node, f"silent-{name}") == [("provider gave no answer", f"silent-{name}-0")]
 
 
 @pytest.mark.parametrize("end", [(), (OVERLOADED,)], ids=["cut", "error"])
@@ -195,11 +185,31 @@ def test_a_provider_that_ends_no_stream_cools_down_until_it_does(cluster, provid
 def test_nobody_cools_down_for_streams_that_their_prompts_end(cluster, providers, canned):
     node, good, key = cluster.nodes[0], providers(), cluster.admin.key()
     route_to(cluster, "prompted", canned, good)
-    canned.answer("prompted-0", STREAM, CONTENT, event({"error": {"message": "the model called no such tool", "code": 400}}))
+    canned.answer("prompted-0", STREAM, CONTENT, event({"error": {"message": "the model called no such tool", "type": "invalid_request_error"}}))
     # Longer than a provider may do nothing but fail.
     until = time.monotonic() + 2
     while time.monotonic() < until or canned.asked("prompted-0") < 5:
         assert not stream(node, key, "prompted")
+    assert not good.entries()
+
+
+def test_an_event_may_hold_a_whole_picture(cluster, canned):
+    route_to(cluster, "picture", canned)
+    picture = event({"choices": [{"index": 0, "delta": {"images": [{"image_url": {"url": "data:image/png;base64," + "A" * (6 << 20)}}]}}]})
+    canned.answer("picture-0", STREAM, CONTENT, picture, b"data: [DONE]\n\n")
+    assert stream(cluster.nodes[0], cluster.admin.key(), "picture")
+
+
+def test_nobody_cools_down_for_hanging_up_on_clients_that_do_not_read(cluster, providers, canned):
+    node, good, key = cluster.nodes[0], providers(), cluster.admin.key()
+    route_to(cluster, "lagging", canned, good)
+    # More than sockets hold, and no end.
+    canned.answer("lagging-0", STREAM, *[event({"choices": [{"index": 0, "delta": {"content": "a" * (1 << 20)}}]})] * 40)
+    for _ in range(4):
+        url, headers = f"{node.client_url}/v1/chat/completions", {"authorization": f"Bearer {key['secret']}"}
+        with httpx.stream("POST", url, content=body_of("lagging"), headers=headers, timeout=60) as answer:
+            time.sleep(3)
+            assert b"provider_unreachable" in answer.read()[-1_000:]
     assert not good.entries()
 
 

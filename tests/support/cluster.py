@@ -106,6 +106,15 @@ class Cluster:
         self.admin.serve(name, self.provider.url)
         return f"{name}-0"
 
+    def logged(self, node, route):
+        """What a node's log says of requests for a route, and of which provider, once it says anything."""
+
+        def lines():
+            log = self.folder.joinpath(f"data/node-{node.id}/log.jsonl").read_text()
+            return [json.loads(line) for line in log.splitlines() if f'"route":"{route}"' in line]
+
+        return [(line["message"], line.get("provider")) for line in eventually(lines, what=f"a line about {route}")]
+
     def leader(self):
         """The node that leads, as those that run agree."""
 

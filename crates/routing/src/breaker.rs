@@ -47,6 +47,8 @@ pub(crate) struct Breaker {
     n_in_a_row: u32,
     failing_since: MonoTime,
     last_cause: Cause,
+    /// Whether one of the failures in a row was after content.
+    has_cut: bool,
     /// Only ever moves later.
     cool_until: MonoTime,
     /// Until when other nodes leave it in peace, as far as this one has told them, or was told.
@@ -73,6 +75,7 @@ impl Breaker {
             n_in_a_row: 0,
             failing_since: now,
             last_cause: failure.cause,
+            has_cut: false,
             cool_until: now,
             told_until: now,
         }
@@ -128,6 +131,7 @@ impl Breaker {
     /// Learns of a failure of a request that was sent at `sent`. Says whether it has opened for that.
     pub(crate) fn failed(&mut self, failure: AttemptFailure, sent: MonoTime, now: MonoTime) -> bool {
         self.last_cause = failure.cause;
+        self.has_cut |= failure.cause == Cause::AfterContent;
         let asked = failure.retry_after.map(|pause| Span::of(pause).millis());
         // Nobody has to wait for it while there is another credential.
         let unasked = if failure.has_spare && failure.cause.is_too_often() { COOL_DOWN_MS_MIN } else { 0 };
@@ -170,15 +174,15 @@ impl Breaker {
             Circuit::Open { since, .. } if sent < since => {}
             Circuit::Open { .. } | Circuit::Closed => {
                 self.circuit = Circuit::Closed;
-                self.n_in_a_row = 0;
+                (self.n_in_a_row, self.has_cut) = (0, false);
             }
         }
     }
 
-    /// Learns that a stream has come so far. It makes up for the last failure if that was at the same part of an answer: one that begins says nothing
+    /// Learns that a stream has come so far. It makes up for failures at the same part of an answer: one that begins says nothing
     /// of a provider that cuts streams, and one that ends nothing of whether another can begin.
     pub(crate) fn streamed(&mut self, part: StreamPart, sent: MonoTime) {
-        if (self.last_cause == Cause::AfterContent) == (part == StreamPart::End) {
+        if self.has_cut == (part == StreamPart::End) {
             self.succeeded(sent);
         }
     }

@@ -161,7 +161,8 @@ impl ProviderError {
 /// Sources: Anthropic's page on errors, and OpenAI's on those inside of responses.
 fn status_of(word: &str) -> Option<u16> {
     match word {
-        "authentication_error" => Some(401),
+        "invalid_request_error" => Some(400),
+        "authentication_error" | "invalid_api_key" => Some(401),
         "billing_error" => Some(402),
         "permission_error" => Some(403),
         "rate_limit_error" | "rate_limit_exceeded" => Some(429),

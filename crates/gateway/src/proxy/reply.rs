@@ -18,6 +18,8 @@ use tokio::sync::{mpsc, oneshot};
 const PIECES_IN_FLIGHT: usize = 16;
 /// A client that takes nothing for this long counts as gone.
 const STALLED_AFTER: Duration = Duration::from_secs(120);
+/// No server gives up sooner on who does not take what it says.
+const LAGS_AFTER: Duration = Duration::from_secs(1);
 
 /// The client, as the request's task sees it.
 pub(super) struct Caller {
@@ -60,7 +62,7 @@ impl Caller {
         let (pieces, body) = mpsc::channel(PIECES_IN_FLIGHT);
         let (last_words, cut) = oneshot::channel();
         self.give(with_headers(status, headers, Body::new(Pieces { pieces: body, cut: Some(cut) })));
-        Listener { pieces, last_words: Some(last_words), is_there: true }
+        Listener { pieces, last_words: Some(last_words), is_there: true, has_lagged: false }
     }
 }
 
@@ -70,6 +72,7 @@ pub(super) struct Listener {
     /// `None` once they are said.
     last_words: Option<oneshot::Sender<Option<Bytes>>>,
     is_there: bool,
+    has_lagged: bool,
 }
 
 impl Listener {
@@ -77,6 +80,9 @@ impl Listener {
     /// take what it gets for a whole answer.
     pub(super) async fn hear(&mut self, piece: Bytes) {
         if self.is_there && !piece.is_empty() {
+            if self.pieces.capacity() == 0 && !self.has_lagged {
+                self.has_lagged = tokio::time::timeout(LAGS_AFTER, self.pieces.reserve()).await.is_err();
+            }
             let sent = tokio::time::timeout(STALLED_AFTER, self.pieces.send(piece)).await;
             self.is_there = matches!(sent, Ok(Ok(())));
             if sent.is_err() {
@@ -100,6 +106,11 @@ impl Listener {
             // A client that is gone does not hear them.
             drop(way.send(last_words));
         }
+    }
+
+    /// Whether it has kept its provider waiting, which may have hung up for that.
+    pub(super) const fn has_lagged(&self) -> bool {
+        self.has_lagged
     }
 
     pub(super) fn is_there(&self) -> bool {

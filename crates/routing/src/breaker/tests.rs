@@ -55,6 +55,11 @@ fn a_stream_makes_up_for_failures_where_it_has_come_as_far() {
     let cut = AttemptFailure::from(Cause::AfterContent);
     assert!(opens(cut, StreamPart::Beginning) && !opens(cut, StreamPart::End));
     assert!(!opens(BROKEN, StreamPart::Beginning) && opens(BROKEN, StreamPart::End));
+    let mut in_turn = Breaker::new(cut, at(0));
+    in_turn.failed(cut, at(0), at(0));
+    in_turn.failed(BROKEN, at(500), at(500));
+    in_turn.streamed(StreamPart::Beginning, at(1_000));
+    assert!(in_turn.failed(cut, at(1_000), at(1_000)), "it has done nothing but fail, in two ways");
 }
 
 #[test]

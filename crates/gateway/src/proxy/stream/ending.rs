@@ -147,7 +147,7 @@ impl Stream {
             StreamEnd::Failed | StreamEnd::Finished => [last, Bytes::from_static(DONE)],
             StreamEnd::Cut => [self.why_cut(), Bytes::new()],
         };
-        self.tell_of_end(proxy, ticket);
+        self.tell_of_end(proxy, &client, ticket);
         let stopped = if self.is_out_of_time() { Stopped::Left } else { Stopped::ByProvider };
         if stopped == Stopped::Left {
             self.read_residue(&*proxy.parts.clock).await;
@@ -163,7 +163,7 @@ impl Stream {
     }
 
     /// Its client has had a good status long ago: that it was not whole is known by log and metric alone. Later requests go by it, too.
-    fn tell_of_end(&self, proxy: &Proxy, ticket: &Ticket) {
+    fn tell_of_end(&self, proxy: &Proxy, client: &Listener, ticket: &Ticket) {
         let end = self.reader.end();
         if matches!(end, StreamEnd::Done | StreamEnd::Finished) {
             return proxy.remember_whole_stream(&self.sent);
@@ -180,7 +180,7 @@ impl Stream {
                 "stream ended before its answer did"
             );
         }
-        if !self.is_ended_by_request() {
+        if !self.is_ended_by_request() && !client.has_lagged() {
             proxy.remember_failure(&self.sent, &mut Cause::AfterContent.into(), ticket);
         }
     }
