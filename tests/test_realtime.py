@@ -2,12 +2,14 @@
 
 import base64
 import json
+import threading
 import time
 from contextlib import closing
 
 import pytest
 from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.sync.client import connect
+from websockets.sync.server import serve as serve_sockets
 
 from support.admin import PRICE, TIMEOUTS
 from support.canned import Canned
@@ -235,3 +237,18 @@ def test_the_budgets_of_a_provider_hold_for_sessions_of_a_key_without_any(cluste
     billed = cluster.provider.billed_tokens("shared-0")
     eventually(lambda: cluster.admin.explain(tokens)["used"] == billed > 0, what="a budget that says what the bill says")
     Talk(node, key, "shared").close()
+
+
+@pytest.mark.parametrize(("first", "logged"), [("invalid_api_key", "the provider refuses our credentials"), (None, "provider gave no answer")])
+def test_a_provider_that_opens_a_socket_and_no_session_is_not_passed_over_in_silence(cluster, first, logged):
+    def refuse(socket):
+        if first:
+            socket.send(json.dumps({"type": "error", "error": {"type": "invalid_request_error", "code": first, "message": "no"}}))
+
+    node, name = cluster.nodes[0], f"refusing-{first}".lower()
+    with serve_sockets(refuse, "127.0.0.1", 0) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        serve(cluster, name, f"http://127.0.0.1:{server.socket.getsockname()[1]}", cluster.provider.url)
+        with closing(Talk(node, cluster.admin.key(), name)) as talk:
+            assert talk.socket.response.headers["x-quorate-provider"] == f"{name}-1"
+    assert cluster.logged(node, name) == [(logged, f"{name}-0")]

@@ -10,7 +10,7 @@ use super::pass::Pass;
 use super::reply::{Caller, Listener};
 use super::request::Ticket;
 use super::stay::Stay;
-use super::stream::ends;
+use super::stream::{ends, log_broken};
 use crate::metrics::Phase;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
@@ -99,6 +99,9 @@ impl Sound {
     async fn give_all(&mut self, client: &mut Listener) -> bool {
         let mut next = Ok(self.first.take());
         loop {
+            if let Err(error) = &next {
+                log_broken(&self.target.label, error);
+            }
             let Ok(Some(piece)) = next else { return next.is_ok() };
             tokio::select! {
                 biased;

@@ -337,6 +337,11 @@ pub(super) async fn ends(pass: Option<&Pass>, stay: &Stay) -> RequestError {
     }
 }
 
+/// A provider's answer broke off or stood still after its first content.
+pub(super) fn log_broken(label: &Label, error: &AttemptError) {
+    tracing::warn!(request = label.request(), key = label.key(), route = label.route(), %error, "stream broke");
+}
+
 /// A piece, or the wait for one that ended.
 type Came = Result<Result<Option<Bytes>, AttemptError>, tokio::time::error::Elapsed>;
 
@@ -345,13 +350,7 @@ fn next_of(piece: Came, label: &Label) -> Next {
         Ok(Ok(Some(piece))) => Next::Piece(piece),
         Ok(Ok(None)) => Next::End,
         Ok(Err(error)) => {
-            tracing::warn!(
-                request = label.request(),
-                key = label.key(),
-                route = label.route(),
-                %error,
-                "stream broke"
-            );
+            log_broken(label, &error);
             Next::Broken(told(&error).1)
         }
         Err(_elapsed) => Next::Left,

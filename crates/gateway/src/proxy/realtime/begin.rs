@@ -11,7 +11,10 @@ use crate::proxy::reply::Caller;
 use crate::proxy::request::{CLIENT_GONE, Ticket};
 use crate::proxy::targets::Sent;
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use http::HeaderMap;
 use quorate_dialect::Untranslatable;
+use quorate_dialect::openai::{ProviderError, read_answer};
 use quorate_dialect::realtime::{self, Conversation, Extras};
 use quorate_routing::{Cause, Step};
 use quorate_upstream::{AttemptError, Connected, Hearing, Reply, Saying};
@@ -192,43 +195,64 @@ impl Proxy {
         let (mut saying, mut hearing) = socket.split();
         let agreed = agree(&mut saying, &mut hearing, admitted.inference.model(), extras);
         match tokio::time::timeout(target.rules.spec.timeouts.first_byte.into(), agreed).await {
-            Ok(Ok(Some((conversation, created)))) => {
+            Ok(Ok(Agreement::Made(conversation, created))) => {
                 // Those of the target, too: only now is it sure that the session stays there.
                 admitted.permits = stake.permits;
                 Ok(Partner { target, conversation, created, saying, hearing })
             }
-            Ok(Ok(None)) => Err(unsuited(&target)),
-            Ok(Err(_)) | Err(_) => {
+            Ok(Ok(Agreement::Refused(error, event))) => {
+                let said = (HeaderMap::new(), event);
+                Err(self.refused_inside(&target, &error, said, Charged::NOTHING))
+            }
+            Ok(Ok(Agreement::None)) => Err(unsuited(&target)),
+            Ok(Ok(Agreement::HungUp) | Err(_)) | Err(_) => {
                 let provider = target.provider.name().to_string();
                 let told = RequestError::ProviderUnreachable { provider, may_have_been_charged: false };
-                Err(failed(Cause::Broken.into(), told, Charged::NOTHING))
+                Err(target.failed(Cause::Broken.into(), told.into_response(), Charged::NOTHING))
             }
         }
     }
 }
 
-/// Hears how the session begins, and has the provider promise not to answer by itself. `None` if it does not speak this API, or does not promise.
+/// How a session begins, or why it does not.
+enum Agreement {
+    /// The provider has promised not to answer by itself; with the event that began it.
+    Made(Conversation, String),
+    /// Its first word is an error, as OpenAI's is of a key that it does not know; with that event.
+    Refused(ProviderError, Bytes),
+    HungUp,
+    /// It does not speak this API, or does not promise.
+    None,
+}
+
+/// Hears how the session begins, and has the provider promise not to answer by itself.
 async fn agree(
     saying: &mut Saying,
     hearing: &mut Hearing,
     model: &str,
     extras: Extras,
-) -> Result<Option<(Conversation, String)>, AttemptError> {
-    let Some(created) = hearing.hear().await? else { return Ok(None) };
-    let Some(conversation) = Conversation::open(&created, model, extras) else { return Ok(None) };
+) -> Result<Agreement, AttemptError> {
+    let Some(created) = hearing.hear().await? else { return Ok(Agreement::HungUp) };
+    let Some(conversation) = Conversation::open(&created, model, extras) else {
+        let event = Bytes::copy_from_slice(created.as_bytes());
+        return Ok(read_answer(&event)
+            .error
+            .map_or(Agreement::None, |error| Agreement::Refused(error, event)));
+    };
     if let Some(opening) = conversation.opening(&created) {
         saying.say(opening).await?;
-        let Some(updated) = hearing.hear().await? else { return Ok(None) };
+        let Some(updated) = hearing.hear().await? else { return Ok(Agreement::HungUp) };
         if !conversation.is_agreed(&updated) {
-            return Ok(None);
+            return Ok(Agreement::None);
         }
     }
-    Ok(Some((conversation, created.as_str().to_owned())))
+    Ok(Agreement::Made(conversation, created.as_str().to_owned()))
 }
 
 /// The provider has no such sessions, or none whose cost could be bounded.
 fn unsuited(target: &Target) -> Tried {
     let provider = target.provider.name().to_string();
     let source = Untranslatable::Unsupported { field: realtime::PATH };
-    failed(Cause::Unsuited.into(), RequestError::UnsupportedParameter { provider, source }, Charged::NOTHING)
+    let told = RequestError::UnsupportedParameter { provider, source };
+    target.failed(Cause::Unsuited.into(), told.into_response(), Charged::NOTHING)
 }
