@@ -1,4 +1,4 @@
-//! Run after run until time is over, each workload with each nemesis and with all at once. What came of each is a line in a file that grows from
+//! Run after run until time is over, each workload with each nemesis and with several at once. What came of each is a line in a file that grows from
 //! soak to soak; a table adds it up.
 
 use crate::checks::{Verdict, faults_of};
@@ -8,6 +8,9 @@ use crate::workloads::Kind;
 use anyhow::{Context, Result};
 use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
+use rand::SeedableRng as _;
+use rand::seq::IndexedRandom as _;
+use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs::{self, OpenOptions};
@@ -73,16 +76,44 @@ fn missing(done: BTreeSet<Trial>) -> impl Iterator<Item = Trial> {
     trials().filter(move |trial| !done.contains(trial))
 }
 
-/// All there are, pass by pass: each workload with each nemesis, and with all at once. No two have the same seed: they would have the same faults.
+/// With whom a workload is played: a row of the table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Company {
+    One(Nemesis),
+    /// Drawn by the seed. They leave a cluster that works for most of the time, so that one meets what another has left half done.
+    Three,
+    All,
+}
+
+/// So often in a pass each workload meets three nemeses.
+const THREES: usize = 4;
+
+/// All there are, pass by pass: each workload with each nemesis, with some threes, and with all at once. No two have the same seed: they would have the same faults.
 fn trials() -> impl Iterator<Item = Trial> {
     let of_workload = |workload: &Kind| {
-        let suits = |nemesis: &Nemesis| skipped(*workload, *nemesis).is_none();
-        let nemeses: Vec<_> = Nemesis::value_variants().iter().copied().filter(suits).collect();
-        let each = nemeses.iter().map(|nemesis| vec![*nemesis]).chain([nemeses.clone()]);
-        each.map(|nemeses| (*workload, nemeses)).collect::<Vec<_>>()
+        let each = suiting(*workload).into_iter().map(Company::One);
+        let companies = each.chain([Company::Three; THREES]).chain([Company::All]);
+        companies.map(|company| (*workload, company)).collect::<Vec<_>>()
     };
-    let pairs: Vec<_> = Kind::value_variants().iter().flat_map(of_workload).collect();
-    pairs.into_iter().cycle().zip(1..).map(|((workload, nemeses), seed)| Trial::new(workload, &nemeses, seed))
+    let pass: Vec<_> = Kind::value_variants().iter().flat_map(of_workload).collect();
+    pass.into_iter().cycle().zip(1..).map(|((workload, company), seed)| {
+        let nemeses = match company {
+            Company::One(nemesis) => vec![nemesis],
+            Company::Three => {
+                suiting(workload).sample(&mut ChaCha8Rng::seed_from_u64(seed), 3).copied().collect()
+            }
+            Company::All => suiting(workload),
+        };
+        Trial::new(workload, &nemeses, seed)
+    })
+}
+
+fn suiting(workload: Kind) -> Vec<Nemesis> {
+    Nemesis::value_variants()
+        .iter()
+        .copied()
+        .filter(|nemesis| skipped(workload, *nemesis).is_none())
+        .collect()
 }
 
 /// Why a workload is not tried with a nemesis.
@@ -100,15 +131,25 @@ fn read(file: &Path) -> Result<Vec<Outcome>> {
     lines.with_context(|| format!("{} has a line that is no run", file.display()))
 }
 
-/// What a table calls the trial with all nemeses.
+/// What a table calls the trials with all nemeses, and those with three.
 const ALL: &str = "all at once";
+const THREE: &str = "three at once";
+
+/// In which of its workload's rows a trial is counted.
+fn row_of(trial: &Trial) -> &str {
+    match trial.nemeses.split(',').count() {
+        1 => &trial.nemeses,
+        3 => THREE,
+        _ => ALL,
+    }
+}
 
 /// Every row that there is to be, by workload and nemesis, with what it says without a run.
 fn rows() -> BTreeMap<(String, String), String> {
     let unplayed = || "**not played yet**".to_owned();
     let mut rows = BTreeMap::new();
     for workload in Kind::value_variants() {
-        rows.insert((workload.name(), ALL.to_owned()), unplayed());
+        rows.extend([ALL, THREE].map(|several| ((workload.name(), several.to_owned()), unplayed())));
         for nemesis in Nemesis::value_variants() {
             let skipped = skipped(*workload, *nemesis).map(|reason| format!("*skipped*: {reason}"));
             rows.insert((workload.name(), nemesis.name()), skipped.unwrap_or_else(unplayed));
@@ -127,10 +168,7 @@ fn table(outcomes: &[Outcome]) -> String {
     );
     text.push_str("| workload | nemesis | runs | operations | faults | verdict | answered | worst recovery |\n|---|---|---|---|---|---|---|---|\n");
     for ((workload, nemeses), without) in rows() {
-        let is_of_row = |outcome: &&Outcome| {
-            let Trial { workload: played, nemeses: with, seed: _ } = &outcome.trial;
-            *played == workload && (*with == nemeses || with.contains(',') && nemeses == ALL)
-        };
+        let is_of_row = |run: &&Outcome| run.trial.workload == workload && row_of(&run.trial) == nemeses;
         let runs: Vec<_> = outcomes.iter().filter(is_of_row).collect();
         let measured =
             |name: &'static str| runs.iter().filter_map(move |run| run.measured.get(name).copied());
@@ -250,24 +288,24 @@ mod tests {
         assert!(read(&file).is_err());
     }
 
-    fn n_pairs() -> usize {
-        Kind::value_variants().len() * (Nemesis::value_variants().len() + 1) - SHOWS_NOTHING.len()
+    fn n_in_a_pass() -> usize {
+        Kind::value_variants().len() * (Nemesis::value_variants().len() + THREES + 1) - SHOWS_NOTHING.len()
     }
 
     #[test]
-    fn a_pass_has_every_pair_once_and_no_seed_comes_twice() {
-        let pairs: BTreeSet<_> =
-            trials().take(n_pairs()).map(|trial| (trial.workload, trial.nemeses)).collect();
-        assert_eq!(pairs.len(), n_pairs());
-        let seeds: BTreeSet<_> = trials().take(3 * n_pairs()).map(|trial| trial.seed).collect();
-        assert_eq!(seeds.len(), 3 * n_pairs());
+    fn a_pass_has_every_row_and_no_seed_comes_twice() {
+        let row = |trial: Trial| (row_of(&trial).to_owned(), trial.workload);
+        let played: BTreeSet<_> = trials().take(n_in_a_pass()).map(row).collect();
+        assert_eq!(played.len(), rows().len() - SHOWS_NOTHING.len());
+        let seeds: BTreeSet<_> = trials().take(3 * n_in_a_pass()).map(|trial| trial.seed).collect();
+        assert_eq!(seeds.len(), 3 * n_in_a_pass());
     }
 
     #[test]
     fn the_first_pass_plans_faults_of_every_kind() {
         for nemesis in Nemesis::value_variants() {
             let is_with = |trial: &Trial| trial.nemeses.split(',').any(|name| name == nemesis.name());
-            let trials = trials().take(n_pairs()).filter(is_with);
+            let trials = trials().take(n_in_a_pass()).filter(is_with);
             let strokes = trials.flat_map(|trial| plan::plan(trial.seed, &[*nemesis], 5, 20_000));
             let planned: BTreeSet<_> = strokes.map(|stroke| stroke.blow.kind(5)).collect();
             assert_eq!(planned, plan::kinds(*nemesis), "{nemesis:?}");

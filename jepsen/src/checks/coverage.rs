@@ -14,9 +14,7 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
     let made: Vec<_> = case.faults.iter().filter(|fault| fault.was_made()).collect();
     let skipped =
         case.skipped.iter().map(|skipped| format!("{} was skipped: {}", skipped.nemesis, skipped.reason));
-    let idle = case.plan.nemeses.iter().filter(|nemesis| {
-        !case.skipped.iter().any(|skipped| skipped.nemesis == **nemesis) && !struck_while_busy(case, nemesis)
-    });
+    let idle = case.plan.nemeses.iter().filter(|nemesis| is_idle(case, nemesis));
     let idle = idle.map(|nemesis| format!("{nemesis} struck nobody while something ran"));
     // Of several with one idempotency key one is executed.
     let executed = case.requests.iter().filter(|sent| !sent.bills.is_empty()).filter_map(execution);
@@ -85,6 +83,18 @@ fn open_windows(case: &Case<'_>) -> impl Iterator<Item = String> {
     };
     let open = case.budgets.iter().filter(is_open);
     open.map(|(name, _)| format!("no window of {name} ended while somebody spent it"))
+}
+
+/// Whether a nemesis struck nobody, and nothing says why. Where others have left it no leader to move and no session to declare dead, their faults were tried.
+fn is_idle(case: &Case<'_>, nemesis: &str) -> bool {
+    let is_beside_another = |own: &Struck| {
+        let mut others =
+            case.faults.iter().filter(|other| other.fault.nemesis != nemesis && other.was_made());
+        others.any(|other| other.touches(own.made.0, own.healed.1))
+    };
+    let mut in_vain = case.faults.iter().filter(|own| own.fault.nemesis == nemesis && !own.was_made());
+    let is_skipped = case.skipped.iter().any(|skipped| skipped.nemesis == nemesis);
+    !is_skipped && !struck_while_busy(case, nemesis) && !in_vain.any(is_beside_another)
 }
 
 fn struck_while_busy(case: &Case<'_>, nemesis: &str) -> bool {
@@ -161,6 +171,16 @@ mod tests {
         script.fault("leader", 20..30, &[], Effect::Hindered);
         let measured = script.finding(Check::Coverage).measured;
         assert_eq!((measured["faults"], measured[&faults_of("leader", "some")]), (1.0, 1.0));
+    }
+
+    #[test]
+    fn a_nemesis_to_which_another_one_leaves_nothing_is_no_gap() {
+        let mut script = planned(&["leader", "kill"]);
+        script.fault("kill", 0..30, &[], Effect::Crashed);
+        script.in_vain("leader", 10..20);
+        ask(&mut script, &[("n1", 5)]);
+        expect!["Valid: 1 faults were made while 1 operations ran"]
+            .assert_eq(&script.judged(Check::Coverage));
     }
 
     #[test]
