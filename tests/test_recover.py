@@ -305,3 +305,17 @@ def test_what_the_keeper_overspent_besides_is_counted_too(slow_trio):
     trio.start(keeper)
     new = trio.admin_of(keeper)
     eventually(lambda: new.explain(new.budget_of(key))["spent_at_most"] >= billed, 20, f"G1: {billed} requests that count")
+
+
+@pytest.mark.timeout(240)
+def test_the_authority_stays_while_who_was_left_behind_may_have_to_be_told_so(trio):
+    keeper, *lost = trio.files
+    ids = [trio.admin_of(file).status()["node"] for file in lost]
+    trio.kill(*trio.files)
+    recover(trio, keeper)
+    trio.start(keeper)
+    for node in ids:
+        refused = trio.quorate("authority", "rotate", "-m", "disks were lost")
+        assert refused.returncode == 7 and f"node {node} was left behind" in refused.stderr, refused.stderr
+        trio.done("node", "confirm-off", node, "--yes", "-m", "it burnt")
+    trio.done("authority", "rotate", "-m", "disks were lost")

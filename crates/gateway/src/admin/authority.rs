@@ -7,7 +7,8 @@ use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
 use quorate_domain::Secret;
-use quorate_membership::{Authority, BroughtRoot, Phase, Root};
+use quorate_domain::LogTime;
+use quorate_membership::{Membership, Authority, BroughtRoot, Phase, Root};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -63,10 +64,17 @@ pub(super) async fn rotate(
 ) -> Result<StatusCode, AdminError> {
     let brought = body.read::<Rotation>()?.brought()?;
     by.why()?;
+    nobody_is_left_behind(&admin.replica()?.membership().read())?;
     admin.replica()?.rotate_root(brought).await?;
     by.note("rotate the certificate authority");
     admin.wait_to_show().await?;
     Ok(StatusCode::ACCEPTED)
+}
+
+/// Who was left behind by a recovery believes only this authority that it was. Two that come back and are not told go on as the cluster (G1, G3).
+fn nobody_is_left_behind(members: &Membership) -> Result<(), AdminError> {
+    let mut may_run = members.left_unheard(LogTime::default());
+    may_run.find(|node| members.fence().nodes().contains_key(node)).map(AdminError::LeftBehind).map_or(Ok(()), Err)
 }
 
 fn roots(authority: &Authority) -> Vec<Value> {

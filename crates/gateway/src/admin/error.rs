@@ -94,6 +94,9 @@ pub enum AdminError {
         "nothing was changed: the cluster's authority has ended, and nodes that call each other anew would refuse"
     )]
     AuthorityEnded,
+    /// A recovery has left a node behind that may still come back.
+    #[error("nothing was changed: node {0} was left behind by a recovery, and under another authority nobody could tell it so if it came back")]
+    LeftBehind(NodeId),
     /// The machine could not make what was needed.
     #[error("{0}")]
     Failed(String),
@@ -110,6 +113,7 @@ const HOW_TO_BRING: &str = "bring the certificate and the key of an authority th
                             docs/operations/certificates.md shows how to make one";
 const CLOCKS_BACK: &str =
     "stop no node; set the clocks of all machines back first: docs/operations/certificates.md";
+const CONFIRM_OFF: &str = "make sure that it never starts again, say so by `quorate node confirm-off ID`, then try again";
 const LOOK_AND_TRY: &str = "look at the node's log, then try again";
 
 /// How an error is told: status, stable code, and what to do next.
@@ -193,6 +197,7 @@ impl AdminError {
             ),
             Self::Unsuitable(_) => (StatusCode::UNPROCESSABLE_ENTITY, "unsuitable_authority", HOW_TO_BRING),
             Self::AuthorityEnded => (StatusCode::CONFLICT, "authority_ended", CLOCKS_BACK),
+            Self::LeftBehind(_) => (StatusCode::CONFLICT, "left_behind", CONFIRM_OFF),
             Self::Failed(_) => (StatusCode::INTERNAL_SERVER_ERROR, "failed", LOOK_AND_TRY),
             Self::Setup(error) => told_of_setup(error),
             Self::NoRandomness => (StatusCode::INTERNAL_SERVER_ERROR, "no_randomness", LOOK_AND_TRY),
