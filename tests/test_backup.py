@@ -81,7 +81,7 @@ def test_a_damaged_file_is_refused_whatever_is_damaged(trio, tmp_path):
 
 
 @pytest.mark.timeout(120)
-def test_a_file_is_restored_onto_a_volume_of_its_own(trio, tmp_path):
+def test_a_file_is_restored_onto_a_volume_of_its_own_and_no_node_starts_on_a_part_of_it(trio, tmp_path):
     key = trio.admin_of(trio.files[0]).key()
     saved = tmp_path / "all.snapshot"
     trio.done("snapshot", "save", saved)
@@ -90,6 +90,11 @@ def test_a_file_is_restored_onto_a_volume_of_its_own(trio, tmp_path):
     volume = SmallDisk(fresh.data, 1_024)
     try:
         fresh.data.joinpath("lost+found").mkdir()
+        # What an attempt leaves that is cut short at once.
+        fresh.data.joinpath("restoring").touch()
+        fresh.cluster["found"] = True
+        refused = fresh.refused()
+        assert refused.returncode == 72 and "run it again" in refused.stderr, refused.stderr
         restored = restore(saved, fresh)
         assert restored.returncode == 0, restored.stderr
         trio.start(fresh)

@@ -37,7 +37,7 @@ mod vitals;
 pub use error::{ChangeError, ProposeError, ReadError, RunError, StartError};
 pub use handle::Replica;
 pub use identity::Identity;
-pub(crate) use identity::Place;
+pub(crate) use identity::{Place, UNFINISHED};
 pub use runner::Runner;
 pub(crate) use service::Service;
 pub use settings::{CERTIFICATE_LIFETIME, MachineLimits, Settings, SnapshotPolicy, Start, Timings};

@@ -1,5 +1,5 @@
 //! Another cluster from a file of the state: a data directory of one fresh node. It is written in place, as it may be a volume of its own, or
-//! in a folder that its user cannot write to. The log comes first and the identity last: no node starts on a part of it.
+//! in a folder that its user cannot write to. A mark comes first and the identity last: no node starts on a part of it.
 
 use super::backup::Backup;
 use super::copy::{RAFT, SNAPSHOTS};
@@ -8,7 +8,7 @@ use super::rebirth::{self, Heir};
 use super::told;
 use crate::host::{self, Host};
 use crate::machine::State;
-use crate::replica::{CERTIFICATE_LIFETIME, Identity, Place};
+use crate::replica::{CERTIFICATE_LIFETIME, Identity, Place, UNFINISHED};
 use crate::store::{Database, LOG, META, Snapshots, StoreError, StoredLog};
 use crate::trust::{self, Held, Keyring, Lifetime};
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, Name, NodeId};
@@ -18,9 +18,6 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-/// A file that is there while the directory is written: all beside it is of that attempt.
-const UNFINISHED: &str = "restoring";
 
 /// Who the first node of the new cluster is.
 #[derive(Clone, Debug)]
@@ -106,8 +103,11 @@ impl<'a> Draft<'a> {
         let finished = || {
             std::fs::remove_file(self.dir.join(UNFINISHED))?;
             self.lock.sync_all()?;
-            // The directory itself may be new.
-            File::open(self.dir.join(".."))?.sync_all()
+            // The directory itself may be new, unless the folder around it is none of ours.
+            match File::open(self.dir.join("..")) {
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+                around => around?.sync_all(),
+            }
         };
         finished().map_err(|error| StoreError::from_io(self.dir, &error))
     }

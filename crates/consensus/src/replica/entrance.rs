@@ -1,7 +1,7 @@
 //! The node's place in a cluster: found again on its disk, made, or asked for.
 
 use super::error::StartError;
-use super::identity::{Identity, Place};
+use super::identity::{Identity, Place, UNFINISHED};
 use super::join::{self, Newcomer};
 use super::settings::{Settings, Start};
 use crate::host::{self, Host};
@@ -61,13 +61,23 @@ impl Entrant<'_> {
                 identity
             }
             None => {
-                self.log.must_be_empty()?;
+                self.must_be_new()?;
                 Identity { storage: StorageId::new(random()?), place: None, starts: 0 }
             }
         };
         identity.starts += if self.settings.from_elsewhere { MOVED } else { 1 };
         self.keep(&identity)?;
         Ok(identity)
+    }
+
+    /// Without an identity, a directory is that of a new node only if nothing is in it.
+    fn must_be_new(&self) -> Result<(), StoreError> {
+        let dir = &self.settings.dir;
+        if self.host.disk.open(&dir.join(UNFINISHED)).is_ok() {
+            let cause = "`quorate snapshot restore` has not come to its end: run it again".to_owned();
+            return Err(StoreError::Corrupt { dir: dir.clone(), cause });
+        }
+        self.log.must_be_empty()
     }
 
     fn keep(&self, identity: &Identity) -> Result<(), StartError> {

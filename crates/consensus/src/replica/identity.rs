@@ -11,6 +11,8 @@ use std::path::Path;
 
 const FILE: &str = "identity";
 const DRAFT: &str = "identity.tmp";
+/// A file that is there while a directory is restored: until there is an identity, all beside it is a part of that.
+pub(crate) const UNFINISHED: &str = "restoring";
 
 /// The identity of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
