@@ -6,9 +6,9 @@ use super::{Admin, AdminError, view};
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
-use quorate_domain::Secret;
 use quorate_domain::LogTime;
-use quorate_membership::{Membership, Authority, BroughtRoot, Phase, Root};
+use quorate_domain::Secret;
+use quorate_membership::{Authority, BroughtRoot, Membership, Phase, Root};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -74,7 +74,10 @@ pub(super) async fn rotate(
 /// Who was left behind by a recovery believes only this authority that it was. Two that come back and are not told go on as the cluster (G1, G3).
 fn nobody_is_left_behind(members: &Membership) -> Result<(), AdminError> {
     let mut may_run = members.left_unheard(LogTime::default());
-    may_run.find(|node| members.fence().nodes().contains_key(node)).map(AdminError::LeftBehind).map_or(Ok(()), Err)
+    may_run
+        .find(|node| members.fence().nodes().contains_key(node))
+        .map(AdminError::LeftBehind)
+        .map_or(Ok(()), Err)
 }
 
 fn roots(authority: &Authority) -> Vec<Value> {

@@ -95,7 +95,9 @@ pub enum AdminError {
     )]
     AuthorityEnded,
     /// A recovery has left a node behind that may still come back.
-    #[error("nothing was changed: node {0} was left behind by a recovery, and under another authority nobody could tell it so if it came back")]
+    #[error(
+        "nothing was changed: node {0} was left behind by a recovery, and under another authority nobody could tell it so if it came back"
+    )]
     LeftBehind(NodeId),
     /// The machine could not make what was needed.
     #[error("{0}")]
@@ -113,7 +115,8 @@ const HOW_TO_BRING: &str = "bring the certificate and the key of an authority th
                             docs/operations/certificates.md shows how to make one";
 const CLOCKS_BACK: &str =
     "stop no node; set the clocks of all machines back first: docs/operations/certificates.md";
-const CONFIRM_OFF: &str = "make sure that it never starts again, say so by `quorate node confirm-off ID`, then try again";
+const CONFIRM_OFF: &str =
+    "make sure that it never starts again, say so by `quorate node confirm-off ID`, then try again";
 const LOOK_AND_TRY: &str = "look at the node's log, then try again";
 
 /// How an error is told: status, stable code, and what to do next.

@@ -169,23 +169,8 @@ impl Proxy {
             response = sending => Some(response),
             () = stay.over(caller, &*self.parts.clock) => None,
         };
-        let mut tried = match response {
-            // What is to be kept for a repeat is read whole.
-            Some(Ok(response)) if is_sound(&response) && ticket.execution.is_none() => {
-                Sound::begin(self, Asked { target, pass, stake, stay, sent: sent.clone() }, response, caller)
-                    .await
-            }
-            Some(Ok(response)) => {
-                self.read(admitted, Asked { target, pass, stake, stay, sent: sent.clone() }, response, caller)
-                    .await
-            }
-            Some(Err(AttemptError::Withheld { .. })) => {
-                self.parts.funds.cancel(stake.reservation);
-                Tried::Refused(pass.refusal().unwrap_or(RequestError::NotFresh))
-            }
-            Some(Err(error)) => self.unanswered(&pass, &target, stake, error).await,
-            None => self.called_off(&pass, stake).await,
-        };
+        let asked = Asked { target, pass, stake, stay, sent: sent.clone() };
+        let mut tried = self.receive(admitted, (asked, response), ticket, caller).await;
         if let Tried::Answered(answered) = &mut tried {
             let headers = answered.headers_mut();
             cut_to.inspect(|limit| _ = headers.insert(X_MAX_TOKENS, limit.get().into()));
@@ -193,6 +178,29 @@ impl Proxy {
         }
         self.remember(&sent, &mut tried, ticket);
         tried
+    }
+
+    /// What comes of a provider's response; `None` if nobody waited for it any longer.
+    async fn receive(
+        &self,
+        admitted: &Admitted,
+        (asked, response): (Asked, Option<Result<UpstreamResponse, AttemptError>>),
+        ticket: &Ticket,
+        caller: &mut Caller,
+    ) -> Tried {
+        match response {
+            // What is to be kept for a repeat is read whole.
+            Some(Ok(response)) if is_sound(&response) && ticket.execution.is_none() => {
+                Sound::begin(self, asked, response, caller).await
+            }
+            Some(Ok(response)) => self.read(admitted, asked, response, caller).await,
+            Some(Err(AttemptError::Withheld { .. })) => {
+                self.parts.funds.cancel(asked.stake.reservation);
+                Tried::Refused(asked.pass.refusal().unwrap_or(RequestError::NotFresh))
+            }
+            Some(Err(error)) => self.unanswered(&asked.pass, &asked.target, asked.stake, error).await,
+            None => self.called_off(&asked.pass, asked.stake).await,
+        }
     }
 
     /// The target at this place, if it may be asked now. From then on the request has the bounds that it has there.

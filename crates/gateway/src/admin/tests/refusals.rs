@@ -95,7 +95,7 @@ async fn errors_that_no_request_provokes_are_told_like_the_others() {
         (AdminError::Membership(Members::RotationUnderWay), refused(409, "rotation_under_way")),
         (AdminError::Level { level: 1, needs: 2 }, refused(409, "level_too_low")),
         (AdminError::Membership(Members::Cloned), refused(409, "membership_refused")),
-        (AdminError::LeftBehind(quorate_domain::NodeId::new(2)), refused(409, "left_behind")),
+        (AdminError::LeftBehind(NodeId::new(2)), refused(409, "left_behind")),
         (AdminError::AuthorityEnded, refused(409, "authority_ended")),
         (AdminError::NoRandomness, refused(500, "no_randomness")),
     ] {
