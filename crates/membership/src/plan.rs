@@ -248,6 +248,12 @@ impl<'a> Draft<'a> {
             voters.remove(&gives);
             self.fine(format!("{} gives its seat: the number stays odd", self.name(gives)));
         }
+        // The only voter leads, and keeps its seat.
+        let can_vote = |id, record: &NodeRecord| seats::may_vote(record) && self.is_caught_up(id);
+        if let Some(third) = seats::best(self.table, &voters, can_vote).filter(|_| voters.len() == 2) {
+            voters.insert(third);
+            self.fine(format!("{} gets a seat, too: the number stays odd", self.name(third)));
+        }
         if !self.is_caught_up(node) {
             self.refuse(format!("{} is not caught up yet", self.name(node)));
         }

@@ -138,6 +138,16 @@ fn one_voter_that_is_left_of_three_is_said_to_hold_everything_alone() {
 }
 
 #[test]
+fn a_demotion_in_a_cluster_of_three_can_be_taken_back() {
+    let mut town = Town::of(3, 3);
+    let demotion = town.plan(&Ask::Demote(id(3))).unwrap().change.unwrap();
+    assert_eq!(town.change(demotion), Outcome::Done);
+    town.follow();
+    let plan = town.plan(&Ask::Promote(id(3), None)).unwrap();
+    assert_eq!((plan.refusals().count(), &plan.voters_after), (0, &set([1, 2, 3])), "{plan:?}");
+}
+
+#[test]
 fn a_promotion_keeps_the_number_odd_and_a_demotion_finds_an_heir() {
     let mut town = Town::of(4, 3);
     let plan = town.plan(&Ask::Promote(id(4), None)).unwrap();
