@@ -2,6 +2,7 @@
 
 import socket
 import ssl
+import time
 
 import httpx
 import pytest
@@ -14,6 +15,7 @@ from support.admin import Admin
 from support.nodes import Town
 from support.steady import Steady
 from support.stranger import JOINED, NOT_ADMITTED, Stranger, storage_of
+from support.trio import Trio, ask
 from support.wait import eventually
 
 # Short enough to see several generations of them.
@@ -294,3 +296,25 @@ def test_no_older_tls_is_spoken(alone):
     with pytest.raises((ssl.SSLError, ConnectionResetError)):
         context.wrap_socket(peer_port(alone))
     assert httpx.get(f"http://{alone.admin}/readyz").status_code == 200
+
+
+@pytest.mark.timeout(240)
+def test_a_cluster_that_was_off_for_longer_than_its_certificates_last_comes_back(tmp_path, providers):
+    trio = Trio(tmp_path, providers())
+    for file in trio.files:
+        file.cluster["certificate_ms"] = LIFETIME_MS
+    try:
+        key = trio.begin().admin_of(trio.files[0]).key()
+        assert run("recover", "certificate", "--data-dir", trio.files[0].data).returncode == 7, "its node runs"
+        trio.kill(*trio.files)
+        # Nothing but time ends a certificate.
+        time.sleep(LIFETIME_MS / 1_000)
+        for file in trio.files:
+            renewed = run("recover", "certificate", "--data-dir", file.data)
+            assert renewed.returncode == 0 and "has a certificate until" in renewed.stdout, renewed.stderr
+            trio.running[file] = file.start()
+        for file in trio.files:
+            file.wait_for(trio.running[file], "/readyz")
+            assert ask(file, key) == 200
+    finally:
+        trio.end()

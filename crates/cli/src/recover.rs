@@ -41,6 +41,12 @@ pub(crate) enum RecoverVerb {
         #[arg(long)]
         yes: bool,
     },
+    /// Give a stopped node a new certificate, if its own has run out and no cluster is there to make a join token: as when all nodes were off for months.
+    Certificate {
+        /// The data directory.
+        #[arg(long, value_name = "DIR")]
+        data_dir: PathBuf,
+    },
     /// Check a directory that was recovered or restored, and say what comes next. Changes nothing.
     Verify {
         /// The data directory.
@@ -77,6 +83,13 @@ impl RecoverVerb {
                 Recovery::moved(&data_dir)?;
                 let answer = json!({ "data_dir": data_dir, "moved": true });
                 output.sentence(&format!("{} belongs where it is", data_dir.display()), &answer);
+                tell("next: start its node again");
+                Ok(())
+            }
+            Self::Certificate { data_dir } => {
+                let until = Recovery::renew_certificate(&data_dir)?;
+                let answer = json!({ "data_dir": data_dir, "until": until });
+                output.sentence(&format!("{} has a certificate until {until}", data_dir.display()), &answer);
                 tell("next: start its node again");
                 Ok(())
             }

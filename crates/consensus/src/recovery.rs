@@ -1,12 +1,13 @@
 //! What is done with the data of a cluster while no node runs on it: files of the state ([`BackupFile`]), a new cluster from one
 //! ([`restore`]), and how a cluster goes on that has lost its quorum for good ([`plan`], [`apply`], [`verify`]);
-//! and that a directory was [`moved`].
+//! that a directory was [`moved`], and a certificate for one that was off too long ([`renew_certificate`]).
 //!
 //! `survey`, `words`, `told`, `beyond` and `rebirth` decide and are pure; `copy`, `backup`, `restore` and `deed` read and write files
 //! (docs/adr/0026-backup-and-lineage.md).
 
 mod backup;
 mod beyond;
+mod certificate;
 mod copy;
 mod deed;
 mod error;
@@ -21,6 +22,7 @@ mod verify;
 mod words;
 
 pub use backup::{BackupFile, Contents};
+pub use certificate::renew_certificate;
 pub use deed::{Applied, apply, plan};
 pub use error::RecoveryError;
 pub use inspect::inspect;

@@ -160,7 +160,8 @@ pub(crate) const fn of_start(error: &StartError) -> &'static str {
         StartError::Listen { .. } => "choose another cluster.peer_listen, or stop the process that has it",
         StartError::Refused { refusal, .. } => of_refusal(refusal),
         StartError::NotJoined { .. } => {
-            "check that the seeds are peer addresses of running nodes that this machine can reach"
+            "check that the seeds are peer addresses of running nodes that this machine can reach; if all nodes were off until their certificates ran out: \
+             `quorate recover certificate` on each"
         }
         StartError::NoIdentity => "run `quorate cluster init`, or start it with a join token",
         StartError::NotAdmitted { rejection, .. } => of_rejection(rejection),
@@ -181,7 +182,7 @@ const fn of_refusal(refusal: &Refusal) -> &'static str {
         Refusal::Authority => "make another join token: `quorate token create`",
         Refusal::Certificate { .. } => {
             "look at the clocks of both machines; if they are right, its certificate has run out: make another join token and start the node \
-             with it"
+             with it; if no cluster is there to make one, `quorate recover certificate`"
         }
         Refusal::Version { .. } => "run versions of quorate that follow each other on all nodes",
         Refusal::Node { .. } => "correct the addresses: another node has this one's",

@@ -54,6 +54,7 @@ pub fn restore_snapshot(
         | RecoveryError::NotAsPlanned { .. }
         | RecoveryError::Plan(_)
         | RecoveryError::Unsound { .. }
+        | RecoveryError::AuthorityEnded { .. }
         | RecoveryError::Random(_)
         | RecoveryError::Certificate(_)) => error.into(),
     })
@@ -128,6 +129,15 @@ impl Recovery {
         forgive(data_dir)
     }
 
+    /// Gives a stopped node a certificate of now, by the authority in its own directory. Says until when that is good.
+    ///
+    /// # Errors
+    /// When it holds no node, is in use or cannot be written, or the authority itself has ended.
+    pub fn renew_certificate(data_dir: &Path) -> Result<String, OfflineError> {
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
+        Ok(recovery::renew_certificate(data_dir, &clock)?)
+    }
+
     /// Why the cluster refused a directory, if it did.
     #[must_use]
     pub fn refusal(data_dir: &Path) -> Option<String> {
@@ -200,6 +210,9 @@ impl From<RecoveryError> for OfflineError {
             }
             RecoveryError::Plan(_) => (EX_USAGE, "make a new plan with `quorate recover plan`"),
             RecoveryError::Unsound { .. } => (EX_DAMAGED, "use another directory, or a snapshot file"),
+            RecoveryError::AuthorityEnded { .. } => {
+                (EX_REFUSED, "set the clocks of all machines back first: docs/operations/certificates.md")
+            }
             RecoveryError::Random(_) => {
                 (EX_SOFTWARE, "mend the machine: its operating system gives no random numbers")
             }

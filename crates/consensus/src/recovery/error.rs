@@ -84,6 +84,12 @@ pub enum RecoveryError {
         /// What is wrong.
         why: String,
     },
+    /// Nothing that the authority signs is believed any more.
+    #[error("the cluster's certificate authority has ended at {at}")]
+    AuthorityEnded {
+        /// When, as people read it.
+        at: String,
+    },
     /// The machine has no randomness to give.
     #[error("no random numbers: {0}")]
     Random(String),

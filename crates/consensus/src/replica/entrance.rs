@@ -108,7 +108,7 @@ impl Entrant<'_> {
         // The founder was a cluster by itself when the token was made that names one seed. If it still is, it signs for itself once it leads.
         if place.founder && token.seeds.len() == 1 {
             tracing::warn!(
-                "the certificate of this node has run out: other members will not talk to it before it is started with a join token of now"
+                "the certificate of this node has run out: other members will not talk to it before it is started with a join token of now, or after `quorate recover certificate`"
             );
             return Ok((place, keyring));
         }
