@@ -154,7 +154,8 @@ impl Client {
         self.perform("request", node, asked, async move {
             let reply = stage.http.send(request, patience).await;
             let (kind, answer) = (outcome(&reply), answer(id, &reply));
-            if !leaves {
+            // Who is told that nobody knows the key has not learnt whether a provider would be asked.
+            if !leaves && !answer.says_unknown_key() {
                 let serves = kind == Kind::Ok || kind == Kind::Fail && answer.is_owed();
                 stage.nodes[node].serves.store(serves, Ordering::Relaxed);
             }
