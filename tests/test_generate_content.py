@@ -99,19 +99,28 @@ def test_a_file_without_a_bound_is_refused_wherever_it_stands(cluster, model, wh
     assert (answer.status_code, cluster.provider.entries()) == (400, []), answer.text
 
 
-def test_a_stream_of_two_candidates_is_whole_and_costs_its_usage(cluster):
-    def said(**more):
-        return [{"index": index, "content": {"role": "model", "parts": [{"text": "hi"}]}, **more} for index in (0, 1)]
+def candidates(**more):
+    return {"candidates": [{"index": index, "content": {"role": "model", "parts": [{"text": "hi"}]}, **more} for index in (0, 1)]}
 
+
+USAGE = {"usageMetadata": {"promptTokenCount": 2, "candidatesTokenCount": 4, "totalTokenCount": 6}}
+OF_TWO = {
+    "answered": [candidates(), {**candidates(finishReason="STOP"), **USAGE}],
+    "blocked": [{"promptFeedback": {"blockReason": "SAFETY"}, **USAGE}],
+}
+
+
+@pytest.mark.parametrize("name", OF_TWO)
+def test_a_stream_of_two_candidates_is_whole_and_costs_its_usage(cluster, name):
     canned, key = Canned(), cluster.admin.key(budgets=[{"unit": "tokens", "limit": 1_000_000}])
+    path, events = f"{name}:streamGenerateContent?alt=sse", [event(said) for said in OF_TWO[name]]
     try:
-        cluster.admin.provider("two", canned.url, dialect="gemini")
-        cluster.admin.model("two", "two")
-        cluster.admin.route("two", "two")
-        last = {"candidates": said(finishReason="STOP"), "usageMetadata": {"promptTokenCount": 2, "candidatesTokenCount": 4, "totalTokenCount": 6}}
-        canned.answer("/v1/models/two:streamGenerateContent?alt=sse", head(200, "text/event-stream"), event({"candidates": said()}), event(last))
-        answer = post(cluster, key, "two:streamGenerateContent?alt=sse", {"contents": [HELLO], "generationConfig": {"candidateCount": 2}})
+        cluster.admin.provider(name, canned.url, dialect="gemini")
+        cluster.admin.model(name, name)
+        cluster.admin.route(name, name)
+        canned.answer(f"/v1/models/{path}", head(200, "text/event-stream"), *events)
+        answer = post(cluster, key, path, {"contents": [HELLO], "generationConfig": {"candidateCount": 2}})
     finally:
         canned.stop()
-    assert (answer.text.count('"STOP"'), '"error"' in answer.text) == (2, False), answer.text
+    assert answer.content == b"".join(events)
     eventually(lambda: cluster.admin.explain(cluster.admin.budget_of(key))["used"] == 6, what="its usage in the ledger")

@@ -192,6 +192,12 @@ impl<'a> Generated<'a> {
         })
     }
 
+    /// Whether the prompt itself is refused: no candidate comes, however many were asked for.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.candidates.is_empty()
+            && self.prompt_feedback.as_ref().is_some_and(|said| said.block_reason.is_some())
+    }
+
     /// What it cost so far.
     pub(super) fn usage(&self) -> Option<Counted> {
         Counted::read(self.usage_metadata?)

@@ -3,6 +3,7 @@
 use super::answer::{Generated, Said};
 use super::logprobs::Logprobs;
 use super::refusal::refusal;
+use crate::openai::DONE;
 use crate::openai::told_chunks::{unreadable_event, wait, write, write_json};
 use crate::sse::Event;
 use serde::Serialize;
@@ -52,6 +53,7 @@ impl Events {
     }
 
     fn tell(&mut self, mut generated: Generated<'_>, into: &mut Vec<u8>) {
+        let is_blocked = generated.is_blocked();
         while let Some(mut turn) = generated.turn(&mut self.n_calls) {
             turn.said.role = (!self.has_begun).then_some("assistant");
             (self.has_begun, self.has_ended) = (true, self.has_ended || turn.finish_reason.is_some());
@@ -69,6 +71,9 @@ impl Events {
         {
             let none: [Choice<'_>; 0] = [];
             write(&generated.told(CHUNK, self.created, none).with_usage(Some(usage)), into);
+            if is_blocked {
+                into.extend_from_slice(DONE);
+            }
         }
     }
 }
