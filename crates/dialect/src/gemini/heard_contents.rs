@@ -74,7 +74,7 @@ struct Returned<'a> {
     response: Option<&'a RawValue>,
     /// What it shows besides.
     #[serde(borrow, default)]
-    parts: Vec<&'a RawValue>,
+    parts: Option<Vec<&'a RawValue>>,
 }
 
 impl Written<'_> {
@@ -152,7 +152,7 @@ impl<'m, 'a> Conversation<'m, 'a> {
             match read(raw)? {
                 Written { function_response: Some(result), .. } => {
                     // Tools of OpenAI's dialect answer in text: what else they show is shown by the person.
-                    for raw in &result.parts {
+                    for raw in result.parts.iter().flatten() {
                         said.push(part(raw, read(raw)?, self.reader)?);
                     }
                     self.result(result)?;
