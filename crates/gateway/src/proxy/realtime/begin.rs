@@ -235,9 +235,11 @@ async fn agree(
     let Some(created) = hearing.hear().await? else { return Ok(Agreement::HungUp) };
     let Some(conversation) = Conversation::open(&created, model, extras) else {
         let event = Bytes::copy_from_slice(created.as_bytes());
-        return Ok(read_answer(&event)
+        // The client has said nothing yet: what is invalid here may be in order at the next target.
+        let error = read_answer(&event)
             .error
-            .map_or(Agreement::None, |error| Agreement::Refused(error, event)));
+            .filter(|error| !matches!(error.status(), Some(400 | 404 | 422)) || error.refuses_us());
+        return Ok(error.map_or(Agreement::None, |error| Agreement::Refused(error, event)));
     };
     if let Some(opening) = conversation.opening(&created) {
         saying.say(opening).await?;
