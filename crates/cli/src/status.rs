@@ -187,7 +187,10 @@ impl Picture {
             (Verdict::Healthy, Some(node)) => {
                 Some(format!("{} is {}", name(node), node["state"].as_str().unwrap_or("?")))
             }
-            (verdict, _) => Some(format!("{}: {}", verdict.words().0, self.sentence)),
+            (verdict, _) => {
+                let notes: String = self.notes.iter().flat_map(|note| ["; ", note]).collect();
+                Some(format!("{}: {}{notes}", verdict.words().0, self.sentence))
+            }
         }
     }
 
@@ -512,6 +515,7 @@ mod tests {
         let full = with("unfit", json!("disk"));
         assert_eq!(full.notes, ["gw-3: its disk is almost full"]);
         assert_eq!((full.verdict, full.next.as_str()), (Verdict::Degraded, "quorate doctor"));
+        assert!(full.doubt().unwrap().ends_with("; gw-3: its disk is almost full"));
         assert_eq!(with("differs_from", json!([])).verdict, Verdict::Healthy);
     }
 
