@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
 use rand::SeedableRng as _;
-use rand::seq::IndexedRandom as _;
+use rand::seq::SliceRandom as _;
 use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -97,13 +97,15 @@ fn trials() -> impl Iterator<Item = Trial> {
     };
     let pass: Vec<_> = Kind::value_variants().iter().flat_map(of_workload).collect();
     pass.into_iter().cycle().zip(1..).map(|((workload, company), seed)| {
-        let nemeses = match company {
-            Company::One(nemesis) => vec![nemesis],
+        let mut nemeses = suiting(workload);
+        match company {
+            Company::One(nemesis) => nemeses = vec![nemesis],
             Company::Three => {
-                suiting(workload).sample(&mut ChaCha8Rng::seed_from_u64(seed), 3).copied().collect()
+                nemeses.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
+                nemeses.truncate(3);
             }
-            Company::All => suiting(workload),
-        };
+            Company::All => {}
+        }
         Trial::new(workload, &nemeses, seed)
     })
 }
