@@ -12,6 +12,7 @@ import httpx
 import openai
 import pytest
 from support.command import done
+from support.wait import eventually
 
 MESSAGES = [{"role": "user", "content": "hello there"}]
 KEY = (Path(__file__).parent.parent / "crates/upstream/tests/auth/key.txt").read_text()
@@ -46,9 +47,11 @@ def sdk(cluster):
     return cluster.nodes[1].sdk(cluster.admin.key(label="sdk", budgets=[{"unit": "tokens", "limit": 1_000_000}]))
 
 
-def serve(cluster, name):
+def serve(cluster, sdk, name):
     cluster.admin.model(name, name)
     cluster.admin.route(name, name)
+    # A write is acknowledged by a majority, and the client's node may be the one that hears of it last.
+    eventually(lambda: name in [model.id for model in sdk.models.list()], what="the route on the client's node")
 
 
 def logs(cluster):
@@ -65,7 +68,7 @@ def test_a_service_account_gets_a_token_once_and_tells_nobody(cluster, sdk, issu
         "token_uri": "http://127.0.0.1:{}/token".format(issuer.server_address[1]),
     }
     cluster.admin.provider("vertex", cluster.provider.url, auth="google", credential=json.dumps(account))
-    serve(cluster, "vertex")
+    serve(cluster, sdk, "vertex")
     for _ in range(3):
         sdk.chat.completions.create(model="vertex", messages=MESSAGES)
     assert cluster.provider.last_headers()["authorization"] == "Bearer ya29.canary"
@@ -94,7 +97,7 @@ def signature(secret, request, headers, url):
 def test_requests_are_signed_for_aws(cluster, sdk):
     place = ["--base-url", f"{cluster.provider.url}/v1", "--credential", "OWN:wJalrXUtnFEMI"]
     done(cluster, "provider", "create", "bedrock", *place, "--auth", "aws,region=eu-west-1")
-    serve(cluster, "bedrock")
+    serve(cluster, sdk, "bedrock")
     sdk.chat.completions.create(model="bedrock", messages=MESSAGES)
     headers = cluster.provider.last_headers()
     assert "/eu-west-1/bedrock/aws4_request, SignedHeaders=content-type;host;x-amz-date," in headers["authorization"]
@@ -104,7 +107,7 @@ def test_requests_are_signed_for_aws(cluster, sdk):
 
 def test_no_provider_is_where_machines_are_told_their_credentials(cluster, sdk):
     cluster.admin.provider("metadata", "http://169.254.169.254", credential="sk")
-    serve(cluster, "metadata")
+    serve(cluster, sdk, "metadata")
     with pytest.raises(openai.APIStatusError) as refused:
         sdk.with_options(max_retries=0).chat.completions.create(model="metadata", messages=MESSAGES)
     assert refused.value.code == "no_usable_provider"
