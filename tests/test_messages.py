@@ -6,7 +6,7 @@ import anthropic
 import httpx
 import pytest
 
-from support.canned import Canned, whole
+from support.canned import Canned, head, whole
 from support.wait import eventually
 
 MESSAGES = [{"role": "user", "content": "hello there"}]
@@ -91,6 +91,16 @@ def test_a_summary_that_the_model_wrote_first_is_charged_as_well(cluster):
     spent = lambda: (e := cluster.admin.explain(cluster.admin.budget_of(key)))["used"] + e["overrun"]  # noqa: E731
     # More than was reserved: nobody had asked for a summary.
     eventually(lambda: spent() == 180 + 35 + 23 + 10, what="all that was billed")
+
+
+def test_a_stream_whose_last_byte_is_a_carriage_return_comes_to_its_end(cluster, sdk):
+    chunk = {"id": "c", "choices": [{"index": 0, "delta": {"content": "Hi"}, "finish_reason": "stop"}]}
+    provider = Canned()
+    provider.answer("returns-0", head(200, "text/event-stream"), f"data: {json.dumps(chunk)}\r\rdata: [DONE]\r\r\r".encode())
+    cluster.admin.serve("returns", provider.url)
+    events = [event.type for event in sdk.messages.create(model="returns", messages=MESSAGES, max_tokens=5, stream=True)]
+    provider.stop()
+    assert events[-2:] == ["message_delta", "message_stop"]
 
 
 def test_nobody_names_what_others_keep_at_the_provider(cluster, sdk, claude):

@@ -53,6 +53,11 @@ impl Splitter {
             }
         }
     }
+
+    /// Whether an event is whole, and [`Self::find_end`] only waits to see whether an LF follows its last CR.
+    pub(crate) const fn is_at_an_end(&self) -> bool {
+        matches!(self.at, At::AfterCr { blank: true })
+    }
 }
 
 /// What one event says.

@@ -344,4 +344,9 @@ impl Teller {
         self.held.extend_from_slice(rest);
         told.into()
     }
+
+    /// Says that no more comes, and gives the event that ended with a CR: it has waited for an LF that might have belonged to it.
+    pub fn close(&mut self) -> Bytes {
+        if self.splitter.is_at_an_end() { self.feed(b"\n") } else { Bytes::new() }
+    }
 }

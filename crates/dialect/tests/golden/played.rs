@@ -163,6 +163,9 @@ pub(crate) fn streamed<'a>(
             tell(&error_event(&reader.chunk_head().unwrap_or_default(), &error));
         }
     }
+    if let Some(teller) = &mut teller {
+        got.extend_from_slice(&teller.close());
+    }
     Streamed { got, end: reader.end(), seen: reader.seen().clone() }
 }
 

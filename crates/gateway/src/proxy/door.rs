@@ -51,7 +51,11 @@ impl HttpBody for Told {
         loop {
             let frame = match std::task::ready!(Pin::new(&mut self.body).poll_frame(context)) {
                 Some(Ok(frame)) => frame,
-                ended => return Poll::Ready(ended),
+                Some(Err(broken)) => return Poll::Ready(Some(Err(broken))),
+                None => {
+                    let last = Some(self.teller.close()).filter(|last| !last.is_empty());
+                    return Poll::Ready(last.map(|last| Ok(Frame::data(last))));
+                }
             };
             let Ok(piece) = frame.into_data() else { continue };
             let told = self.teller.feed(&piece);
