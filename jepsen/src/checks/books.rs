@@ -1,10 +1,10 @@
 //! What the ledger says in the end, against what providers billed: conservation (I5, I6) and what crashes cost (G4).
 
-use super::case::{Case, Limited, Sent};
+use super::case::{Case, Limited, QUIET, Sent};
 use super::struck::Struck;
 use super::{Check, Finding, MILLISECOND};
 use crate::history::operations::Outcome;
-use crate::history::values::Books;
+use crate::history::values::{Books, Unit};
 use std::collections::BTreeSet;
 
 /// A watermark covers at least so many requests beyond those in flight or in line.
@@ -20,6 +20,16 @@ pub(super) fn conservation(case: &Case<'_>) -> Option<Finding> {
         let what = format!("I5: what the ledger said of {name} can be no books");
         return Some(Finding::invalid(Check::Conservation, what, vec![*place]));
     }
+    for (name, budget) in &case.budgets {
+        let Some((read, books)) = budget.last_books() else { continue };
+        if let Some(fault) = excuses(case, name, budget, books) {
+            return Some(Finding::invalid(
+                Check::Conservation,
+                format!("I5: {name}: {fault}"),
+                vec![read.place],
+            ));
+        }
+    }
     let mut n_budgets = 0_u64;
     let mut unseen = Vec::new();
     for (name, budget) in case.budgets.iter().filter(|(_, budget)| budget.counts_for_ever()) {
@@ -31,8 +41,9 @@ pub(super) fn conservation(case: &Case<'_>) -> Option<Finding> {
             unseen.push(format!("{name} was still in use when its books were read"));
             continue;
         }
-        if let Some(fault) = balance(books)
+        if let Some(fault) = balance(budget, books)
             .or_else(|| lost_change(budget))
+            .or_else(|| hidden_overrun(case, name, budget, books))
             .or_else(|| agreement(case, name, budget, books))
             .or_else(|| parts(case, name, books))
         {
@@ -51,11 +62,44 @@ pub(super) fn conservation(case: &Case<'_>) -> Option<Finding> {
     }
 }
 
-/// Every unit is in one place.
-fn balance(books: &Books) -> Option<String> {
+/// Other checks believe what the ledger calls overrun, so it must have come from a provider. Overspend is of keys that are `open`, and no history has one.
+fn excuses(case: &Case<'_>, name: &str, budget: &Limited, books: &Books) -> Option<String> {
+    let told_beyond = |(sent, need): (&Sent, u64)| {
+        let met = case.faults.iter().filter(|fault| fault.touches(sent.call.began, sent.call.ended()));
+        let lie = met.map(Struck::tokens_claimed).max().unwrap_or_default();
+        sent.bills.iter().map(|bill| bill.tokens.max(lie).saturating_sub(need)).sum::<u64>()
+    };
+    let most =
+        if budget.spec.unit == Unit::Tokens { case.limited_by(name).map(told_beyond).sum() } else { 0 };
+    if books.overrun > most {
+        return Some(format!("{} are called overrun, and providers can have told of {most}", books.overrun));
+    }
+    (books.overspend > 0).then(|| format!("{} were spent without a grant", books.overspend))
+}
+
+/// Every unit is in one place, and there are more of them than the limit only after it was changed or overrun.
+fn balance(budget: &Limited, books: &Books) -> Option<String> {
     let places = books.used + books.granted + books.overrun + books.overspend + books.free;
-    let limit = books.limit + books.excess;
+    let can_exceed = books.free == 0 && (books.excess <= books.overrun || !budget.limits.is_constant());
+    let limit = books.limit + if can_exceed { books.excess } else { 0 };
     (places != limit).then(|| format!("{places} are spent, granted or free, of a limit of {limit}"))
+}
+
+/// G1: what is billed beyond a bound is in the books, once its client has its answer or its node has had time to tell of it; and if that one's disk stays.
+fn hidden_overrun(case: &Case<'_>, name: &str, budget: &Limited, books: &Books) -> Option<String> {
+    let is_kept = |sent: &Sent| {
+        let is_lost = case.faults.iter().any(|fault| fault.leaves_doubt() && fault.troubles(sent));
+        // A node reads on when its client has left.
+        let finished = sent.bills.last().filter(|bill| bill.outcome == "finished").and_then(|bill| bill.to);
+        let known = sent.call.done().map(|_| sent.call.ended()).or(finished.map(|to| to + QUIET));
+        known.is_some_and(|known| !case.is_troubled(sent, known)) && !is_lost
+    };
+    let unit = budget.spec.unit;
+    let kept = case.limited_by(name).filter(|(sent, _)| is_kept(sent));
+    let beyond: u64 = kept.map(|(sent, need)| sent.billed(unit, u64::MAX) - sent.billed(unit, need)).sum();
+    (books.overrun < beyond).then(|| {
+        format!("{beyond} were billed beyond their bounds, and {} are called overrun", books.overrun)
+    })
 }
 
 /// Whoever reads a budget finds the limit that was set last.

@@ -15,7 +15,9 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 
 /// Nodes report four times a second; whoever asks sooner after the last request does not see everything.
-const QUIET: u64 = 2_000 * MILLISECOND;
+pub(super) const QUIET: u64 = 2_000 * MILLISECOND;
+/// No books have more of anything: it is what readers of JSON can count to.
+const AMOUNT_MAX: u64 = 1 << 53;
 
 /// Everything that is known of a run.
 #[derive(Debug)]
@@ -76,6 +78,17 @@ pub(crate) struct Limited {
 enum Told {
     Books(Books),
     Nonsense(serde::de::IgnoredAny),
+}
+
+impl Told {
+    /// A counter that went below zero is a number, too, and none that could be added to others.
+    fn books(self) -> Option<Books> {
+        let Self::Books(books) = self else { return None };
+        let Books { limit, used, granted, free, in_doubt, crash_charged, overrun, overspend, excess, .. } =
+            books;
+        let amounts = [limit, used, granted, free, in_doubt, crash_charged, overrun, overspend, excess];
+        amounts.iter().all(|amount| *amount <= AMOUNT_MAX).then_some(books)
+    }
 }
 
 /// A value of which only the budget matters.
@@ -244,13 +257,12 @@ fn budgets(
     }
     for read in reads {
         let Some(budget) = budgets.get_mut(&read.asked.budget) else { continue };
-        if matches!(read.done(), Some(Told::Nonsense(_))) {
+        let is_answered = read.done().is_some();
+        let read = read.told(Told::books);
+        if is_answered && read.done().is_none() {
             budget.nonsense.push(read.place);
         }
-        budget.books.push(read.told(|told| match told {
-            Told::Books(books) => Some(books),
-            Told::Nonsense(_) => None,
-        }));
+        budget.books.push(read);
     }
     Ok(budgets)
 }

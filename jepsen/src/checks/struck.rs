@@ -5,6 +5,7 @@ use super::MILLISECOND;
 use super::case::Sent;
 use crate::history::operations::{Operation, Outcome};
 use crate::history::values::{Effect, Fault};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Another node leads by then: some elections (`election_ms`) on a busy machine.
@@ -72,6 +73,12 @@ impl Struck {
     /// Whether it befell providers, or the way to them: nodes and their ledger are well.
     pub(crate) fn is_of_providers(&self) -> bool {
         self.fault.nemesis == "provider"
+    }
+
+    /// How many tokens providers say of each answer for it, whatever they bill; none if they tell the truth.
+    pub(crate) fn tokens_claimed(&self) -> u64 {
+        let lie = self.fault.detail.pointer("/misbehave/changes/usage/lie").and_then(Value::as_object);
+        lie.into_iter().flatten().filter_map(|(_, tokens)| tokens.as_u64()).sum()
     }
 
     /// Whether it has ended processes once it was made: one whose disk is full can go on.

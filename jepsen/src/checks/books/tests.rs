@@ -4,7 +4,9 @@ use super::super::script::Script;
 use super::*;
 use crate::history::Kind;
 use crate::history::values::{Answer, Effect, Span, Unit};
+use crate::nemeses::blow::Blow;
 use expect_test::{Expect, expect};
+use serde_json::json;
 
 /// Two requests are billed 30 and 20; `lost` may have cost anything up to 10.
 fn script() -> Script {
@@ -237,4 +239,76 @@ fn a_process_whose_disk_fails_lives_on_for_a_while() {
     };
     expect!["Valid: 1 crashes cost 1 budgets no more than 4 each"].assert_eq(&charged(1_003));
     expect!["Invalid: G4: 4 of a were charged for crashes, which can have cost 0"].assert_eq(&charged(5_003));
+}
+
+#[test]
+fn what_was_billed_beyond_a_bound_is_in_the_books() {
+    let booked = |overrun, effect| {
+        let mut script = script();
+        script.served("dear", 2_000..2_010, &[("a", 10)], 20);
+        script.fault("some", 3_000..4_000, &["n1"], effect);
+        read(script, 60, |books| (books.overrun, books.free) = (overrun, 40 - overrun))
+    };
+    let valid = expect!["Valid: the books of 1 budgets agree with the bills"];
+    conserved(&booked(10, Effect::Crashed), &valid);
+    conserved(
+        &booked(9, Effect::Crashed),
+        &expect!["Invalid: I5: a: 10 were billed beyond their bounds, and 9 are called overrun"],
+    );
+    conserved(&booked(0, Effect::Lost), &valid);
+    let left = |crash: u64| {
+        let mut script = script();
+        script.lost("dear", 2_000..2_005, &[("a", 10)]);
+        script.bill("dear", 2_001..2_010, 20);
+        script.fault("kill", crash..crash + 10, &["n1"], Effect::Crashed);
+        read(script, 60, |_| ())
+    };
+    conserved(&left(2_100), &valid);
+    conserved(
+        &left(5_000),
+        &expect!["Invalid: I5: a: 10 were billed beyond their bounds, and 0 are called overrun"],
+    );
+}
+
+#[test]
+fn nothing_is_overrun_that_no_provider_told_of() {
+    let booked = |overrun, lie: Option<u64>| {
+        let mut script = script();
+        script.fault("provider", 900..1_100, &[], Effect::Unserving);
+        let changes = json!({"usage": {"lie": {"prompt_tokens": lie, "completion_tokens": 5}}});
+        let blow = Blow::Misbehave { kind: "lies".to_owned(), changes };
+        for event in script.events.iter_mut().filter(|event| event.f == "break" && lie.is_some()) {
+            event.value["detail"] = json!(blow);
+        }
+        read(script, 70, |books| (books.overrun, books.free) = (overrun, 30 - overrun))
+    };
+    conserved(&booked(5, Some(40)), &expect!["Valid: the books of 1 budgets agree with the bills"]);
+    conserved(
+        &booked(6, Some(40)),
+        &expect!["Invalid: I5: a: 6 are called overrun, and providers can have told of 5"],
+    );
+    conserved(
+        &booked(1, None),
+        &expect!["Invalid: I5: a: 1 are called overrun, and providers can have told of 0"],
+    );
+}
+
+#[test]
+fn the_ledger_has_no_account_in_which_to_hide_a_mistake() {
+    let overspent = read(script(), 0, |books| (books.overspend, books.free) = (50, 50));
+    conserved(&overspent, &expect!["Invalid: I5: a: 50 were spent without a grant"]);
+    let more = expect!["Invalid: I5: a: 107 are spent, granted or free, of a limit of 100"];
+    conserved(&read(script(), 50, |books| (books.free, books.excess) = (57, 7)), &more);
+    let exceeded = |books: &mut Books| (books.granted, books.free, books.excess) = (57, 0, 7);
+    conserved(&read(script(), 50, exceeded), &more);
+    let mut cut = script();
+    cut.limit("a", 2_000..2_001, 200);
+    cut.limit("a", 3_000..3_001, 100);
+    conserved(&read(cut, 50, exceeded), &expect!["Valid: the books of 1 budgets agree with the bills"]);
+}
+
+#[test]
+fn a_counter_that_went_below_zero_is_found() {
+    let wrapped = read(script(), 101, |books| books.free = u64::MAX);
+    conserved(&wrapped, &expect!["Invalid: I5: what the ledger said of a can be no books"]);
 }
