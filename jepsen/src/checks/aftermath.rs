@@ -83,18 +83,26 @@ impl Case<'_> {
         !is_known && costly.into_iter().any(shows)
     }
 
-    /// Whoever changes the configuration when all faults are over can do so; what is wrong if nobody could.
-    pub(super) fn stuck<A, B>(&self, check: Check, changes: &[Operation<A, B>]) -> Option<Finding> {
+    /// Whoever tries to `verb` something when all faults are over can do so; what is wrong if nobody could. What fails fits into every order, and hides whatever was lost.
+    pub(super) fn stuck<'o, A: 'o, B: 'o>(
+        &self,
+        check: Check,
+        verb: &str,
+        operations: impl IntoIterator<Item = &'o Operation<A, B>, IntoIter: Clone>,
+    ) -> Option<Finding> {
         let calm = self.faults.iter().map(|fault| fault.healed.1).max()?;
-        let mut tried = changes.iter().filter(|change| change.began >= calm);
-        if tried.clone().any(|change| change.done().is_some()) {
+        let mut tried = operations.into_iter().filter(|operation| operation.began >= calm);
+        if tried.clone().any(|operation| operation.done().is_some()) {
             return None;
         }
-        let last = tried.clone().filter_map(|change| change.heard).max().unwrap_or_default();
+        let last = tried.clone().filter_map(|operation| operation.heard).max().unwrap_or_default();
         let Some(first) = tried.next() else {
-            return Some(Finding::unknown(check, "nobody changed anything after the last fault".to_owned()));
+            return Some(Finding::unknown(
+                check,
+                format!("nobody tried to {verb} anything after the last fault"),
+            ));
         };
-        let what = "nobody could change anything any more after the last fault".to_owned();
+        let what = format!("nobody could {verb} anything any more after the last fault");
         let is_late = last.saturating_sub(calm) > self.expectations.recovery_max_ms * MILLISECOND;
         Some(if is_late {
             Finding::invalid(check, what, vec![first.place])

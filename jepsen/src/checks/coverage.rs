@@ -69,7 +69,9 @@ fn never_done(case: &Case<'_>) -> impl Iterator<Item = String> {
     let failing = [
         ("read", always_fails(&case.reads)),
         ("cas", always_fails(&case.swaps)),
+        ("write", always_fails(&case.writes)),
         ("find", always_fails(&case.finds)),
+        ("revoke", always_fails(&case.revocations)),
     ];
     failing.into_iter().filter(|(_, fails)| *fails).map(|(f, _)| format!("no {f} was ever done"))
 }

@@ -4,7 +4,11 @@
 use super::case::Case;
 use super::{Check, Finding};
 use crate::history::operations::Operation;
+use crate::history::values::{Element, Sought};
+use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, BTreeSet};
+
+type Adds<'c> = BTreeMap<Element, &'c Operation<Element, IgnoredAny>>;
 
 pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
     let twice = case.lists.iter().find(|list| list.done().is_some_and(|seen| has_any_twice(seen)));
@@ -13,21 +17,16 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
     }
     let lists = case.lists.iter().filter_map(|list| Some((list, list.done()?.iter().copied().collect())));
     let mut lists: Vec<(_, BTreeSet<u64>)> = lists.collect();
-    if lists.is_empty() {
-        return None;
-    }
-    let adds: BTreeMap<u64, _> = case.adds.iter().map(|add| (add.asked, add)).collect();
+    let adds: Adds<'_> = case.adds.iter().map(|add| (add.asked, add)).collect();
     let invalid = |what, places| Some(Finding::invalid(Check::KeySet, what, places));
-    for find in &case.finds {
-        let Some((key, false)) = find.done() else { continue };
-        if let Some(add) = adds.get(key).filter(|add| is_done_before(add, find.began)) {
-            return invalid(format!("key {key} was added and not found later"), vec![find.place, add.place]);
-        }
+    if let Some((what, places)) = case.finds.iter().find_map(|find| misfound(find, &adds)) {
+        return invalid(what, places);
+    }
+    if lists.is_empty() {
+        return (!adds.is_empty()).then(|| Finding::unknown(Check::KeySet, "nobody saw a list".to_owned()));
     }
     for (list, seen) in &lists {
-        let never =
-            |key: &&u64| adds.get(key).is_none_or(|add| add.began > list.ended() || !add.may_be_done());
-        if let Some(key) = seen.iter().find(never) {
+        if let Some(key) = seen.iter().find(|key| !may_be_added(&adds, **key, list.ended())) {
             return invalid(format!("key {key} was listed and never added"), vec![list.place]);
         }
         // Whoever sees a key sees all that were there when it was added.
@@ -57,7 +56,24 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
         }
     }
     let what = format!("{} lists agree on the order in which {} keys were added", lists.len(), adds.len());
-    case.stuck(Check::KeySet, &case.adds).or(Some(Finding::valid(Check::KeySet, what)))
+    case.stuck(Check::KeySet, "change", &case.adds)
+        .or_else(|| case.stuck(Check::KeySet, "list", &case.lists))
+        .or(Some(Finding::valid(Check::KeySet, what)))
+}
+
+/// What is wrong with what was said of one key, and which operations show it.
+fn misfound(find: &Operation<Element, Sought>, adds: &Adds<'_>) -> Option<(String, Vec<usize>)> {
+    let &(key, is_there) = find.done()?;
+    if is_there {
+        let is_phantom = !may_be_added(adds, key, find.ended());
+        return is_phantom.then(|| (format!("key {key} was found and never added"), vec![find.place]));
+    }
+    let add = adds.get(&key).filter(|add| is_done_before(add, find.began))?;
+    Some((format!("key {key} was added and not found later"), vec![find.place, add.place]))
+}
+
+fn may_be_added(adds: &Adds<'_>, key: Element, by: u64) -> bool {
+    adds.get(&key).is_some_and(|add| add.began <= by && add.may_be_done())
 }
 
 fn has_any_twice(keys: &[u64]) -> bool {
@@ -94,6 +110,37 @@ mod tests {
     }
 
     #[test]
+    fn keys_that_are_sought_one_by_one_are_judged_without_a_list() {
+        let found = |added: Kind, is_there: bool| {
+            let mut script = Script::new();
+            script.call("add", 0..10, 1, (added, 1));
+            script.call("find", 11..20, 1, (Kind::Ok, (1, is_there)));
+            script.judged(Check::KeySet)
+        };
+        expect!["Invalid: key 1 was added and not found later"].assert_eq(&found(Kind::Ok, false));
+        expect!["Invalid: key 1 was found and never added"].assert_eq(&found(Kind::Fail, true));
+        expect!["Unknown: nobody saw a list"].assert_eq(&found(Kind::Info, true));
+    }
+
+    #[test]
+    fn what_nobody_could_read_after_the_faults_may_be_lost() {
+        let mut script = Script::new();
+        let mut round = |at: u64, read: Kind| {
+            script.call("add", at..at + 1, at, (Kind::Ok, at));
+            script.call("write", at..at + 1, json!(["x", at]), (Kind::Ok, json!(["x", at])));
+            script.call("list", at + 2..at + 3, json!(null), (read, json!([at])));
+            script.call("read", at + 2..at + 3, json!(["x", null]), (read, json!(["x", at])));
+        };
+        round(0, Kind::Ok);
+        round(1_000, Kind::Fail);
+        script.fault("kill", 100..200, &["n1"], Effect::Crashed);
+        expect!["Unknown: nobody could list anything any more after the last fault"]
+            .assert_eq(&script.judged(Check::KeySet));
+        expect!["Unknown: nobody could read anything any more after the last fault"]
+            .assert_eq(&script.judged(Check::Registers));
+    }
+
+    #[test]
     fn keys_can_be_added_when_all_faults_are_over() {
         let after = |changes: &[(u64, Kind)]| {
             let mut script = Script::new();
@@ -107,7 +154,7 @@ mod tests {
             script.call("list", 90_000..90_009, json!(null), (Kind::Ok, json!([1])));
             script
         };
-        expect!["Unknown: nobody changed anything after the last fault"]
+        expect!["Unknown: nobody tried to change anything after the last fault"]
             .assert_eq(&after(&[]).judged(Check::KeySet));
         expect!["Unknown: nobody could change anything any more after the last fault"]
             .assert_eq(&after(&[(1_000, Kind::Fail)]).judged(Check::KeySet));

@@ -19,6 +19,10 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
             let what = format!("I14: {} requests with the key {name} were executed", executed.len());
             return Some(Finding::invalid(Check::Once, what, places(&executed)));
         }
+        if let Some(sent) = executed.iter().find(|sent| is_sent_too_often(case, sent)) {
+            let what = format!("I14: a request with the key {name} was billed {} times", sent.bills.len());
+            return Some(Finding::invalid(Check::Once, what, vec![sent.call.place]));
+        }
         let answered: Vec<_> = requests.iter().filter(|sent| sent.call.done().is_some()).collect();
         let digest = |sent: &Sent| sent.call.done().and_then(|answer| answer.digest.clone());
         if answered.windows(2).any(|two| digest(two[0]) != digest(two[1])) {
@@ -43,9 +47,21 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
                 "{} keys were executed once at most; {n_repeated} answers were given again",
                 repeats.len()
             );
-            Some(Finding::valid(Check::Once, what).measured("answers_repeated", n_repeated as f64))
+            // A cluster that calls every key another's executes none twice.
+            let calm = case.faults.iter().map(|fault| fault.healed.1).max();
+            let fresh = repeats.values().filter(|requests| calm <= Some(requests[0].call.began));
+            let stuck = case.stuck(Check::Once, "execute", fresh.flatten().map(|sent| &sent.call));
+            let finding = stuck.unwrap_or_else(|| Finding::valid(Check::Once, what));
+            Some(finding.measured("answers_repeated", n_repeated as f64))
         }
     }
+}
+
+/// Another attempt follows only one that failed, as far as its node could see.
+fn is_sent_too_often(case: &Case<'_>, sent: &Sent) -> bool {
+    let n_finished = sent.bills.iter().filter(|bill| bill.outcome == "finished").count();
+    let is_repeated = n_finished > 1 && !case.is_troubled(sent, sent.call.ended());
+    is_repeated || sent.bills.len() as u64 > case.expectations.attempts_max
 }
 
 fn places(requests: &[&&Sent]) -> Vec<usize> {
@@ -57,7 +73,7 @@ mod tests {
     use super::super::script::Script;
     use super::*;
     use crate::history::Kind;
-    use crate::history::values::Answer;
+    use crate::history::values::{Answer, Effect};
     use expect_test::{Expect, expect};
 
     /// The first request is executed, the second gets an answer with a digest.
@@ -96,6 +112,30 @@ mod tests {
         check(&script, &expect!["Unknown: requests with the key other were answered, and none is on a bill"]);
         script.bill("r3", 1..9, 5);
         check(&script, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
+    }
+
+    #[test]
+    fn one_request_is_sent_again_only_after_a_fault_and_only_so_often() {
+        let mut script = repeated("x");
+        script.bill("r1", 2..9, 5);
+        check(&script, &expect!["Invalid: I14: a request with the key once was billed 2 times"]);
+        script.fault("provider", 1..3, &[], Effect::Unserving);
+        script.idempotency = Some("fresh");
+        script.served("r3", 30..40, &[], 5);
+        check(&script, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
+        (0..3).for_each(|_| script.bill("r1", 2..9, 5));
+        check(&script, &expect!["Invalid: I14: a request with the key once was billed 5 times"]);
+    }
+
+    #[test]
+    fn new_keys_are_executed_when_all_faults_are_over() {
+        let mut script = repeated("x");
+        script.fault("kill", 100..200, &["n1"], Effect::Crashed);
+        let again = Answer { digest: Some("x".to_owned()), ..Answer::default() };
+        script.request("r3", 300..310, &[], (Kind::Ok, again));
+        script.idempotency = Some("fresh");
+        script.request("r4", 300..310, &[], (Kind::Fail, Answer { status: Some(409), ..Answer::default() }));
+        check(&script, &expect!["Unknown: nobody could execute anything any more after the last fault"]);
     }
 
     #[test]

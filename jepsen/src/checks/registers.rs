@@ -77,7 +77,9 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
     }
     let what = format!("{} registers behaved like one copy each in {n_accesses} operations", registers.len());
     let finding = || {
-        case.stuck(Check::Registers, &case.writes).unwrap_or_else(|| Finding::valid(Check::Registers, what))
+        case.stuck(Check::Registers, "change", &case.writes)
+            .or_else(|| case.stuck(Check::Registers, "read", &case.reads))
+            .unwrap_or_else(|| Finding::valid(Check::Registers, what))
     };
     (n_accesses > 0).then(finding)
 }

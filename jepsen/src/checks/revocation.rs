@@ -49,7 +49,11 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
         let arrived = sent.bills.iter().map(|bill| bill.from).max().unwrap_or_default();
         latest = latest.max(arrived.saturating_sub(*end));
     }
-    let finding = if n_tried == 0 {
+    // A long run has no keys left to revoke: only what was tried in vain counts.
+    let stuck = case.stuck(Check::Revocation, "revoke", &case.revocations);
+    let finding = if let Some(stuck) = stuck.filter(|stuck| !stuck.evidence.is_empty()) {
+        stuck
+    } else if n_tried == 0 {
         Finding::unknown(Check::Revocation, "nobody tried a revoked key".to_owned())
     } else {
         let what = format!("{} revoked keys were refused {n_tried} times, and never admitted", ends.len());
@@ -215,5 +219,20 @@ mod tests {
         let mut troubled = arrived(9_200);
         troubled.fault("provider", 100..9_000, &[], Effect::Unserving);
         check(&troubled, &expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]);
+    }
+
+    #[test]
+    fn keys_can_be_revoked_when_all_faults_are_over() {
+        let mut script = Script::new();
+        script.call("revoke", 0..10, json!({"key": "k"}), (Kind::Ok, json!({"key": "k"})));
+        let unknown =
+            Answer { status: Some(401), code: Some("invalid_api_key".to_owned()), ..Answer::default() };
+        script.request("r1", 20..30, &[], (Kind::Fail, unknown));
+        script.fault("kill", 100..200, &["n1"], Effect::Crashed);
+        expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]
+            .assert_eq(&script.judged(Check::Revocation));
+        script.call("revoke", 300..310, json!({"key": "l"}), (Kind::Fail, json!({"key": "l"})));
+        expect!["Unknown: nobody could revoke anything any more after the last fault"]
+            .assert_eq(&script.judged(Check::Revocation));
     }
 }

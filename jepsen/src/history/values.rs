@@ -195,7 +195,7 @@ pub(crate) struct Revocation {
 /// `read`, `write` of a register: its name and its number; `null` before it is read, and if there is none.
 pub(crate) type Register = (String, Option<i64>);
 
-/// `cas` of a register: its name, which number must be there, which one comes instead. `fail` if another one was there.
+/// `cas` of a register: its name, which number must be there, which one comes instead. `fail` if it was surely not done, as when another one was there.
 pub(crate) type Swap = (String, (i64, i64));
 
 /// `add` to the set of keys: a number of the workload's, in the label of a key that is made.
