@@ -33,7 +33,7 @@ const MILLISECOND: u64 = 1_000_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Expectations {
-    /// These must come to a verdict, or the run is unknown. The others are heard if they do.
+    /// These must come to a verdict, or the run is unknown. The others are heard if they do. If none is named, all for which the history has anything.
     pub(crate) checks: Vec<Check>,
     /// `limits.revocation_bound_ms` of the nodes.
     pub(crate) revocation_bound_ms: u64,
@@ -209,6 +209,7 @@ pub(crate) fn judge(history: &History, expectations: &Expectations) -> Vec<Findi
             || finding.check == Check::Coverage
             // It was seen, whoever asked for it.
             || !finding.evidence.is_empty()
+            || expectations.checks.is_empty()
             || expectations.checks.contains(&finding.check)
     };
     findings.retain(counts);
@@ -250,6 +251,16 @@ mod tests {
         assert_eq!(judged(READ, &[]), valid);
         let unseen = [&valid[..], &[(Check::Availability, Verdict::Unknown)]].concat();
         assert_eq!(judged(READ, &[Check::Availability]), unseen);
+    }
+
+    #[test]
+    fn a_history_that_expects_nothing_must_show_all_that_it_begins() {
+        let added = READ.replace("read", "add").replace(r#"["x",null]"#, "1");
+        assert_eq!(
+            judged(&added, &[]),
+            [(Check::Coverage, Verdict::Valid), (Check::KeySet, Verdict::Unknown)]
+        );
+        assert_eq!(judged(&added, &[Check::Coverage]), [(Check::Coverage, Verdict::Valid)]);
     }
 
     #[test]
