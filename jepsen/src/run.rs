@@ -12,7 +12,7 @@ use crate::nemeses::plan::{self, Stroke};
 use crate::nemeses::{Nemesis, hands};
 use crate::recorder::{Recorder, Who};
 use crate::report;
-use crate::stage::{Phase, Programs, Stage};
+use crate::stage::{PROVIDER, Phase, Programs, Stage};
 use crate::workloads::model::ATTEMPT_MAX_MS;
 use crate::workloads::{
     self, Client, Grants, Idempotency, Keys, Permits, Quota, Rates, Registers, Revocation, Teams, Workload,
@@ -20,7 +20,7 @@ use crate::workloads::{
 use anyhow::{Context, Result, ensure};
 use hyper::Method;
 use std::fs::{self, File};
-use std::io::BufReader;
+use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -38,6 +38,8 @@ const SETTLED: Duration = Duration::from_secs(3);
 const MISTAKES: [&str; 2] = ["panicked at", "had other outcomes of the log"];
 /// A snapshot was installed.
 const CAUGHT_UP: &str = "has taken over the leader's state";
+/// What a run writes beside its history and its logs.
+const RESULTS: [&str; 4] = ["summary.json", "report.html", "history.edn", "plan.json"];
 
 /// What is to be done.
 #[derive(Clone, Debug)]
@@ -56,12 +58,19 @@ pub(crate) struct Order {
     pub(crate) planted: Faults,
 }
 
+impl Order {
+    /// What the nodes are called.
+    pub(crate) fn nodes(&self) -> Vec<String> {
+        (1..=self.n_nodes).map(|number| format!("n{number}")).collect()
+    }
+}
+
 /// Plays it, and judges what came of it.
 ///
 /// # Errors
 /// The history cannot be written. Whatever else goes wrong is a finding.
 pub(crate) async fn run(order: &Order) -> Result<Vec<Finding>> {
-    fs::create_dir_all(&order.out).with_context(|| format!("cannot make {}", order.out.display()))?;
+    clear(order).with_context(|| format!("cannot write to {}", order.out.display()))?;
     let recorder = Arc::new(Recorder::begin(Clock::start(), &order.out.join("history.jsonl"))?);
     let played = match order.workload {
         workloads::Kind::Quota => play::<Quota>(order, &recorder).await,
@@ -79,9 +88,23 @@ pub(crate) async fn run(order: &Order) -> Result<Vec<Finding>> {
         let skipped = Skipped { nemesis: "the rest of the run".to_owned(), reason: format!("{error:#}") };
         recorder.note(&Who::other("run"), Kind::Info, noted_as(&error), skipped)?;
     }
-    note_logs(&order.out, &recorder)?;
+    note_logs(order, &recorder)?;
     recorder.flush()?;
     judge(&order.out)
+}
+
+/// Makes the folder, without what an earlier run has left of the files that this one writes: one that is interrupted must not seem to have that one's verdict.
+fn clear(order: &Order) -> io::Result<()> {
+    fs::create_dir_all(&order.out)?;
+    let results = RESULTS.into_iter().map(|name| order.out.join(name));
+    let files = results.chain(logs(order).map(|(_, file)| file));
+    files.filter(|file| file.exists()).try_for_each(fs::remove_file)
+}
+
+/// Each process of the run, and where its log is.
+fn logs(order: &Order) -> impl Iterator<Item = (String, PathBuf)> {
+    let processes = order.nodes().into_iter().chain([PROVIDER.to_owned()]);
+    processes.map(|process| (process.clone(), order.out.join(process + ".log")))
 }
 
 /// Judges the history in a folder, and writes the report beside it.
@@ -146,16 +169,13 @@ async fn all_serve(stage: &Stage) {
 
 /// Notes what programs say of their own mistakes: one that panics in a task ends, if it does, as one does whose disk has failed. And whenever one was sent a snapshot,
 /// which nobody sees from outside.
-fn note_logs(logs: &Path, recorder: &Recorder) -> Result<()> {
-    for entry in fs::read_dir(logs)? {
-        let file = entry?.path();
-        let Some(process) = file.file_name().and_then(|name| name.to_str()?.strip_suffix(".log")) else {
-            continue;
-        };
+fn note_logs(order: &Order, recorder: &Recorder) -> Result<()> {
+    // A run that broke off has not started all of them.
+    for (process, file) in logs(order).filter(|(_, file)| file.exists()) {
         let log = fs::read(&file)?;
         let log = String::from_utf8_lossy(&log);
         let note = |f: &str, line: &str| {
-            let said = Ended { process: process.to_owned(), how: line.to_owned() };
+            let said = Ended { process: process.clone(), how: line.to_owned() };
             recorder.note(&Who::other("run"), Kind::Info, f, said)
         };
         if let Some(line) = log.lines().find(|line| MISTAKES.iter().any(|words| line.contains(words))) {
@@ -172,7 +192,7 @@ fn announce<W: Workload>(order: &Order, recorder: &Recorder) -> Result<()> {
         seed: order.seed,
         workload: order.workload.name(),
         nemeses: order.nemeses.iter().map(|nemesis| nemesis.name()).collect(),
-        nodes: (1..=order.n_nodes).map(|number| format!("n{number}")).collect(),
+        nodes: order.nodes(),
         seconds: order.seconds,
         commit: order.commit.clone(),
         command: order.command.clone(),
@@ -198,9 +218,8 @@ fn checks(of_workload: &[Check], order: &Order) -> Vec<Check> {
     let (mut checks, nemeses) = (of_workload.to_vec(), &order.nemeses);
     if nemeses.is_empty() {
         checks.retain(|check| *check != Check::Recovery);
-    } else {
-        checks.push(Check::Survival);
     }
+    checks.push(Check::Survival);
     if checks.contains(&Check::Conservation) && nemeses.contains(&Nemesis::Kill) {
         checks.push(Check::CrashLoss);
     }
@@ -240,4 +259,40 @@ async fn storm(stage: &Arc<Stage>, order: &Order) -> Result<()> {
         ended??;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_of_an_earlier_run_in_the_same_folder_is_taken_for_this_ones() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let order = Order {
+            seed: 1,
+            workload: workloads::Kind::Keys,
+            nemeses: Vec::new(),
+            n_nodes: 1,
+            seconds: 1,
+            out: folder.path().to_owned(),
+            programs: Programs { quorate: PathBuf::new(), provider: PathBuf::new(), next: PathBuf::new() },
+            command: String::new(),
+            commit: String::new(),
+            planted: Faults::new(),
+        };
+        let file = |name: &str| order.out.join(name);
+        for name in ["summary.json", "n1.log", "n5.log"] {
+            fs::write(file(name), "panicked at").expect("written");
+        }
+        clear(&order).expect("cleared");
+        assert!(!file("summary.json").exists() && file("n5.log").exists());
+        let recorder = Recorder::begin(Clock::start(), &file("history.jsonl")).expect("a history");
+        let noted = || {
+            note_logs(&order, &recorder).and_then(|()| recorder.flush()).expect("noted");
+            fs::read_to_string(file("history.jsonl")).expect("a history").lines().count()
+        };
+        assert_eq!(noted(), 0);
+        fs::write(file("n1.log"), "panicked at").expect("written");
+        assert_eq!(noted(), 1);
+    }
 }

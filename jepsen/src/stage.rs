@@ -30,6 +30,8 @@ pub(crate) enum Phase {
     Over,
 }
 
+/// What the provider's machine is called.
+pub(crate) const PROVIDER: &str = "provider";
 /// No fault of a plan has this number, so none heals it.
 const PLANTED: u64 = u64::MAX;
 
@@ -80,22 +82,24 @@ impl Stage {
         if order.nemeses.contains(&Nemesis::Upgrade) && programs.next == programs.quorate {
             programs.quorate = first_release(&programs.quorate)?;
         }
-        let names: Vec<String> = (1..=n_nodes).map(|number| format!("n{number}")).collect();
-        let provider = "provider";
-        let places: Vec<&str> = names.iter().map(String::as_str).chain([provider]).collect();
+        let names = order.nodes();
+        let places: Vec<&str> = names.iter().map(String::as_str).chain([PROVIDER]).collect();
         let http = Http::new();
         let network =
             Network::build(recorder.clock(), seed, &places).await.context(Lacking("virtual network"))?;
         machine::build().await.context(Lacking("C++ compiler"))?;
         let provider =
-            Provider::start(provider, network::address(n_nodes), &programs.provider, logs, http.clone())
+            Provider::start(PROVIDER, network::address(n_nodes), &programs.provider, logs, http.clone())
                 .await?;
         let mut nodes = Vec::new();
         for (place, name) in names.iter().enumerate() {
             nodes.push(Node::start(name, place, Machine::new(name), &programs.quorate, logs).await?);
         }
         let admin = Admin::found(http.clone(), &nodes, &programs.quorate).await.context("no cluster")?;
-        nodes.iter().try_for_each(|node| node.machine.strike(PLANTED, planted.clone()))?;
+        for node in &mut nodes {
+            node.machine.look_into(&node.process.maps()?);
+            node.machine.strike(PLANTED, planted.clone())?;
+        }
         let phase = watch::Sender::new(Phase::Storm);
         Ok(Self { seed, programs, http, recorder, network, nodes, provider, admin, phase })
     }

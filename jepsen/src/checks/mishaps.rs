@@ -37,7 +37,7 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
         return Some(Finding::unknown(Check::Survival, format!("{process} ended: {how}")));
     }
     let what = format!("{} times a node ended by itself, each time as it should", case.ended.len());
-    (!case.faults.is_empty()).then(|| Finding::valid(Check::Survival, what))
+    (!case.faults.is_empty() || !case.plan.nodes.is_empty()).then(|| Finding::valid(Check::Survival, what))
 }
 
 /// A node stops by itself, with an exit code that says why, when its disk fails, its clock is wrong or its cluster has no place for it: never for what

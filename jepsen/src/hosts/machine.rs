@@ -1,8 +1,9 @@
 //! A bad machine for one process: late or failing writes to the disk, a clock that is off (tests/support/bad_machine.cpp, which is loaded into it).
 
+use super::Lacking;
 use super::command::run;
 use super::enclosure::FOLDER;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -31,11 +32,13 @@ pub(crate) type Faults = BTreeMap<String, i64>;
 pub(crate) struct Machine {
     file: PathBuf,
     faults: Mutex<BTreeMap<u64, Faults>>,
+    /// Whether its process was seen to have loaded the library. One that is linked statically does not, and suffers nothing.
+    is_felt: bool,
 }
 
 impl Machine {
     pub(crate) fn new(name: &str) -> Self {
-        Self { file: format!("{FOLDER}/{name}.machine").into(), faults: Mutex::default() }
+        Self { file: format!("{FOLDER}/{name}.machine").into(), faults: Mutex::default(), is_felt: false }
     }
 
     /// What its processes are started with.
@@ -43,11 +46,17 @@ impl Machine {
         [("LD_PRELOAD", LIBRARY.into()), ("QUORATE_TEST_MACHINE", self.file.clone())]
     }
 
+    /// Looks whether a process that has these `maps` is on this machine at all.
+    pub(crate) fn look_into(&mut self, maps: &str) {
+        self.is_felt = maps.contains(LIBRARY);
+    }
+
     /// From now on these too, or instead of what the same fault did before.
     ///
     /// # Errors
-    /// No memory is left for the file.
+    /// Its process would not feel them, or no memory is left for the file.
     pub(crate) fn strike(&self, fault: u64, suffers: Faults) -> Result<()> {
+        ensure!(self.is_felt || suffers.is_empty(), Lacking("hold on a program that ignores LD_PRELOAD"));
         self.change(|faults| faults.insert(fault, suffers))
     }
 
@@ -70,5 +79,22 @@ impl Machine {
         let fresh = self.file.with_extension("new");
         fs::write(&fresh, text)?;
         Ok(fs::rename(fresh, &self.file)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hosts::noted_as;
+
+    #[test]
+    fn a_fault_that_no_process_would_feel_is_skipped() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut machine = Machine { file: folder.path().join("machine"), ..Machine::new("n1") };
+        let late = || Faults::from([("sync_delay_ms".to_owned(), 1)]);
+        machine.look_into("7f00-7f10 r-xp 0 0:1 2 /usr/lib/libc.so.6");
+        assert_eq!(noted_as(&machine.strike(1, late()).expect_err("nobody feels it")), "skip");
+        machine.look_into("7f00-7f10 r-xp 0 0:1 2 /run/bad_machine.so");
+        machine.strike(1, late()).expect("it is felt");
     }
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeSet;
-use std::fs::{File, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -110,6 +110,15 @@ impl Service {
         if tokio::time::timeout(STOP_LIMIT, ended).await.is_err() {
             self.is_deaf.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// What it has in its memory, and from which files.
+    ///
+    /// # Errors
+    /// It does not run.
+    pub(crate) fn maps(&self) -> Result<String> {
+        let pid = self.pid.borrow().context("a process has ended")?;
+        Ok(fs::read_to_string(format!("/proc/{}/maps", pid.as_raw_nonzero()))?)
     }
 
     /// Whether it has stopped each time that it was told to.

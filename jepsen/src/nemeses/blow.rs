@@ -59,7 +59,7 @@ pub(crate) enum Whom {
 /// What came of a blow that was struck.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Hit {
-    /// There was nothing to strike: no session to declare dead, no leader to move. It is not counted.
+    /// There was nothing to strike: no session to declare dead, no leader to move, no link to cut. It is not counted.
     Nothing,
     Something,
 }
@@ -142,14 +142,12 @@ impl Blow {
             | Self::Flap { .. }
             | Self::CutLeader
             | Self::CutProvider(_)
-            | Self::Weather(_) => {
-                self.strike_links(stage, fault, struck);
-            }
+            | Self::Weather(_) => return Ok(self.strike_links(stage, fault, struck)),
         }
         Ok(Hit::Something)
     }
 
-    fn strike_links(&self, stage: &Stage, fault: u64, struck: &[usize]) {
+    fn strike_links(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Hit {
         let n_nodes = stage.nodes.len();
         let (links, weather) = match self {
             Self::Cut { links, .. } | Self::Flap { links, .. } => (links.clone(), CUT),
@@ -159,9 +157,11 @@ impl Blow {
                 (nodes.iter().flat_map(|node| [(*node, n_nodes), (n_nodes, *node)]).collect(), CUT)
             }
             Self::Weather(weather) => (partitions::all(n_nodes), *weather),
-            Self::Harm(..) | Self::Misbehave { .. } | Self::MoveLead => return,
+            Self::Harm(..) | Self::Misbehave { .. } | Self::MoveLead => return Hit::Nothing,
         };
+        let hit = if links.is_empty() { Hit::Nothing } else { Hit::Something };
         stage.network.strike(fault, links.into_iter().collect(), weather);
+        hit
     }
 
     /// What goes on until it is healed; it never ends by itself.

@@ -136,7 +136,7 @@ impl Harm {
                 node.disk.corrupt(stage.seed ^ fault, *bits)?;
                 node.process.heal(fault);
             }
-            Self::Strobe(_) | Self::Drift(_) => {}
+            Self::Strobe(_) | Self::Drift(_) => node.machine.strike(fault, clock_ahead(0))?,
         }
         Ok(Hit::Something)
     }
@@ -155,7 +155,7 @@ impl Harm {
             } else {
                 ms * i64::try_from(elapsed.as_millis())? / 1_000
             };
-            node.machine.strike(fault, Faults::from([("clock_ms".to_owned(), ahead_ms)]))?;
+            node.machine.strike(fault, clock_ahead(ahead_ms))?;
             tokio::time::sleep(CLOCK_STEP).await;
             elapsed += CLOCK_STEP;
         }
@@ -191,6 +191,10 @@ impl Harm {
         node.process.heal(fault);
         Ok(())
     }
+}
+
+fn clock_ahead(ms: i64) -> Faults {
+    Faults::from([("clock_ms".to_owned(), ms)])
 }
 
 async fn change(stage: &Stage, node: &Node, verb: &str, body: serde_json::Value) -> Result<()> {
