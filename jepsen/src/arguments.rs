@@ -1,5 +1,6 @@
 //! The command line.
 
+use crate::hosts::enclosure::FOLDER;
 use crate::hosts::machine::Faults;
 use crate::nemeses::Nemesis;
 use crate::run::Order;
@@ -7,11 +8,14 @@ use crate::soak::Soak;
 use crate::stage::Programs;
 use crate::trials::Manner;
 use crate::workloads;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use std::collections::BTreeSet;
 use std::fs;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process;
+use std::time::Duration;
 
 /// Breaks real clusters, and judges what came of it. Needs root and Linux; touches no address outside namespaces of its own.
 #[derive(Debug, Parser)]
@@ -64,9 +68,9 @@ pub(crate) struct Wanted {
     /// A folder for history, logs, plan and report
     #[arg(long)]
     out: PathBuf,
-    /// The program that is tried
-    #[arg(long, env = "QUORATE_BIN", default_value = "target/debug/quorate")]
-    quorate: PathBuf,
+    /// The program that is tried; beside this one, if nothing is said
+    #[arg(long, env = "QUORATE_BIN")]
+    quorate: Option<PathBuf>,
     /// The fake provider; beside the program, if nothing is said
     #[arg(long, env = "QUORATE_FAKE_PROVIDER_BIN")]
     provider: Option<PathBuf>,
@@ -87,8 +91,9 @@ enum Planted {
 
 #[derive(Args, Debug)]
 pub(crate) struct Lasting {
-    #[arg(long, default_value_t = 2.0)]
-    hours: f64,
+    /// No run is begun later
+    #[arg(long, default_value = "2", value_parser = hours)]
+    hours: Duration,
     /// A file that keeps a line for each run, from soak to soak
     #[arg(long, default_value = "jepsen/runs.jsonl")]
     runs: PathBuf,
@@ -103,8 +108,8 @@ pub(crate) struct Several {
     #[arg(long, default_value_t = 20)]
     seconds: u64,
     /// So many runs at the same time; five nodes keep one processor busy
-    #[arg(long, default_value_t = 1)]
-    side_by_side: usize,
+    #[arg(long, default_value = "1")]
+    side_by_side: NonZeroUsize,
     /// A folder for those that were not valid
     #[arg(long, default_value = "target/jepsen")]
     out: PathBuf,
@@ -117,7 +122,7 @@ impl Lasting {
     /// The same.
     pub(crate) fn soak(self) -> Soak {
         let Self { hours, runs, several } = self;
-        Soak { hours, runs, table: several.out.join("table.md"), manner: several.manner() }
+        Soak { lasts: hours, runs, table: several.out.join("table.md"), manner: several.manner() }
     }
 }
 
@@ -133,10 +138,40 @@ impl Wanted {
     /// The same, once it is known that the programs are there.
     ///
     /// # Errors
-    /// One is not.
+    /// One is not, a nemesis is named twice, or the results would not outlast the run.
     pub(crate) fn order(self) -> Result<Order> {
-        let provider = self.provider.unwrap_or_else(|| self.quorate.with_file_name("quorate-fake-provider"));
-        let quorate = found(&self.quorate)?;
+        let out = std::path::absolute(&self.out)?;
+        ensure!(!out.starts_with(FOLDER), "--out: a run has a {FOLDER} of its own, which ends with it");
+        let names: BTreeSet<String> = self.nemesis.iter().map(|nemesis| nemesis.name()).collect();
+        ensure!(names.len() == self.nemesis.len(), "--nemesis: name each one once");
+        let beside = std::env::current_exe()?.with_file_name("quorate");
+        let quorate = self.quorate.as_ref().unwrap_or(&beside);
+        let provider =
+            self.provider.clone().unwrap_or_else(|| quorate.with_file_name("quorate-fake-provider"));
+        let quorate = found(quorate)?;
+        Ok(Order {
+            command: self.command(),
+            seed: self.seed,
+            workload: self.workload,
+            nemeses: self.nemesis,
+            n_nodes: self.nodes.into(),
+            seconds: self.seconds,
+            out,
+            programs: Programs {
+                provider: found(&provider)?,
+                next: self.next.as_deref().map(found).transpose()?.unwrap_or_else(|| quorate.clone()),
+                quorate,
+            },
+            commit: commit(),
+            planted: match self.plant {
+                Some(Planted::SyncLies) => Faults::from([("sync_lies".to_owned(), 1)]),
+                None => Faults::new(),
+            },
+        })
+    }
+
+    /// With which it is done again.
+    fn command(&self) -> String {
         let nemeses: Vec<String> = self.nemesis.iter().map(|nemesis| nemesis.name()).collect();
         let mut command = format!(
             "quorate-jepsen run --workload {} --nodes {} --seconds {} --seed {} --out again",
@@ -151,29 +186,15 @@ impl Wanted {
         if let Some(planted) = self.plant.and_then(|planted| planted.to_possible_value()) {
             command.push_str(&format!(" --plant {}", planted.get_name()));
         }
-        if let Some(next) = &self.next {
-            command.push_str(&format!(" --next {}", next.display()));
+        for (option, program) in [("quorate", &self.quorate), ("next", &self.next)] {
+            command.extend(program.iter().map(|program| format!(" --{option} {}", program.display())));
         }
-        Ok(Order {
-            seed: self.seed,
-            workload: self.workload,
-            nemeses: self.nemesis,
-            n_nodes: self.nodes.into(),
-            seconds: self.seconds,
-            out: std::path::absolute(self.out)?,
-            programs: Programs {
-                provider: found(&provider)?,
-                next: self.next.as_deref().map(found).transpose()?.unwrap_or_else(|| quorate.clone()),
-                quorate,
-            },
-            command,
-            commit: commit(),
-            planted: match self.plant {
-                Some(Planted::SyncLies) => Faults::from([("sync_lies".to_owned(), 1)]),
-                None => Faults::new(),
-            },
-        })
+        command
     }
+}
+
+fn hours(text: &str) -> Result<Duration> {
+    Ok(Duration::try_from_secs_f64(text.parse::<f64>()? * 3_600.0)?)
 }
 
 /// Of the clone in which this is run; nothing elsewhere.
@@ -185,4 +206,26 @@ fn commit() -> String {
 fn found(program: &Path) -> Result<PathBuf> {
     fs::canonicalize(program)
         .with_context(|| format!("{} is missing: run `make binaries`", program.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusal(words: &str) -> String {
+        let parsed = Arguments::try_parse_from(words.split(' ')).map_err(anyhow::Error::from);
+        let ordered = parsed.and_then(|Arguments { command, .. }| {
+            let Command::Run(wanted) = command else { return Ok(()) };
+            wanted.order().map(drop)
+        });
+        ordered.expect_err("it is refused").to_string()
+    }
+
+    #[test]
+    fn what_cannot_end_well_is_refused_before_it_begins() {
+        assert!(refusal("jepsen round --side-by-side 0").contains("--side-by-side"));
+        assert!(refusal("jepsen soak --hours=-1").contains("--hours"));
+        assert!(refusal("jepsen run --out /run/results").starts_with("--out"));
+        assert!(refusal("jepsen run --out results --nemesis kill,kill").starts_with("--nemesis"));
+    }
 }

@@ -5,7 +5,7 @@ use crate::checks::{Verdict, faults_of};
 use crate::nemeses::{Nemesis, plan};
 use crate::trials::{self, Manner, Outcome, Trial};
 use crate::workloads::Kind;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
 use rand::SeedableRng as _;
@@ -31,7 +31,7 @@ const SHOWS_NOTHING: [(Kind, Nemesis, &str); 1] = [(
 #[derive(Clone, Debug)]
 pub(crate) struct Soak {
     /// No run is begun later.
-    pub(crate) hours: f64,
+    pub(crate) lasts: Duration,
     /// The file that has a line for each run there ever was.
     pub(crate) runs: PathBuf,
     /// Where the table goes.
@@ -42,10 +42,10 @@ pub(crate) struct Soak {
 /// Runs until time is over; says whether every run kept all promises.
 ///
 /// # Errors
-/// A run cannot be started, or a file cannot be read or written.
+/// A run cannot be started or comes to no verdict, or a file cannot be read or written.
 pub(crate) async fn soak(soak: &Soak) -> Result<Verdict> {
     #[expect(clippy::disallowed_methods, reason = "a soak ends by the clock")]
-    let ends = Instant::now() + Duration::from_secs_f64(soak.hours * 3_600.0);
+    let ends = Instant::now() + soak.lasts;
     let mut outcomes = read(&soak.runs)?;
     let done: BTreeSet<Trial> = outcomes.iter().map(|outcome| outcome.trial.clone()).collect();
     #[expect(clippy::disallowed_methods, reason = "a soak ends by the clock")]
@@ -59,11 +59,8 @@ pub(crate) async fn soak(soak: &Soak) -> Result<Verdict> {
     fs::write(&soak.table, table(&outcomes))?;
     let mut verdicts = Vec::new();
     while let Some(outcome) = played.try_next().await? {
+        ensure!(outcome.verdict.is_some(), "a run came to no verdict; the next soak begins with it");
         verdicts.push(outcome.verdict);
-        if outcome.verdict.is_none() {
-            // It showed nothing: the next soak tries it again.
-            continue;
-        }
         writeln!(file, "{}", serde_json::to_string(&outcome)?)?;
         outcomes.push(outcome);
         fs::write(&soak.table, table(&outcomes))?;

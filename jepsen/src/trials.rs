@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, File};
 use std::io::BufReader;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use tokio::process::Command;
 use tokio::time::Instant;
@@ -40,7 +41,7 @@ pub(crate) struct Manner {
     /// For how long nemeses are at work in each.
     pub(crate) seconds: u64,
     /// So many at a time.
-    pub(crate) side_by_side: usize,
+    pub(crate) side_by_side: NonZeroUsize,
     /// Where the folders of those stay that were not valid.
     pub(crate) out: PathBuf,
     /// More words for each.
@@ -96,9 +97,9 @@ impl Found {
 }
 
 impl Outcome {
-    /// Whether another run would not make up for this one.
+    /// Whether another run would not make up for this one. One without a verdict may have shown what its judge could not bear.
     fn shows_something(&self) -> bool {
-        self.is_suspicious || self.verdict.is_some_and(|verdict| verdict != Verdict::Unknown)
+        self.is_suspicious || self.verdict != Some(Verdict::Unknown)
     }
 }
 
@@ -136,7 +137,7 @@ pub(crate) fn play(
     for device in DEVICES {
         ensure!(Path::new(device).exists(), "skipped: all runs: this machine has no {device}");
     }
-    Ok(stream::iter(trials).map(|trial| play_one(manner, trial)).buffer_unordered(manner.side_by_side))
+    Ok(stream::iter(trials).map(|trial| play_one(manner, trial)).buffer_unordered(manner.side_by_side.get()))
 }
 
 async fn play_one(manner: &Manner, trial: Trial) -> Result<Outcome> {
@@ -224,6 +225,7 @@ mod tests {
         assert!(outcome(Verdict::Invalid, vec![7]).shows_something());
         assert!(outcome(Verdict::Unknown, vec![7]).shows_something());
         assert!(!outcome(Verdict::Unknown, vec![]).shows_something());
+        assert!(Outcome { verdict: None, ..outcome(Verdict::Unknown, vec![]) }.shows_something());
     }
 
     #[test]

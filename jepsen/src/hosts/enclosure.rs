@@ -23,8 +23,9 @@ const ENTRANCE: &str =
 /// with it.
 ///
 /// # Errors
-/// A program of util-linux is missing.
+/// Whoever runs this is not root, or a program of util-linux is missing.
 pub(crate) async fn enter() -> Result<ExitCode> {
+    ensure!(rustix::process::geteuid().is_root(), "this needs root: it makes networks and disks of its own");
     let mut words = ENTRANCE.split(' ');
     let mut command = Command::new(words.next().unwrap_or_default());
     command.args(words).arg(std::env::current_exe()?).args(std::env::args_os().skip(1)).arg(INSIDE);
