@@ -51,8 +51,8 @@ mod tests {
 
     const RUN: &str = r#"
         {"process":"run","type":"info","f":"plan","value":{"seed":7,"workload":"registers","nemeses":["kill"],"nodes":["n1","n2"],"seconds":1,"commit":"c0ffee","command":"quorate-jepsen run --seed 7","began_at_ms":0},"time":0}
-        {"process":"nemesis","type":"invoke","f":"break","value":{"fault":1,"nemesis":"kill","nodes":["n2"],"effect":"crashed"},"time":100000000}
-        {"process":"nemesis","type":"ok","f":"break","value":{"fault":1,"nemesis":"kill","nodes":["n2"],"effect":"crashed"},"time":200000000}
+        {"process":"nemesis","type":"invoke","f":"break","value":{"fault":1,"nemesis":"kill","kind":"<x>","nodes":["n2"],"effect":"crashed"},"time":100000000}
+        {"process":"nemesis","type":"ok","f":"break","value":{"fault":1,"nemesis":"kill","kind":"<x>","nodes":["n2"],"effect":"crashed"},"time":200000000}
         {"process":1,"type":"invoke","f":"write","value":["<x>",1],"time":300000000,"node":"n1"}
         {"process":1,"type":"ok","f":"write","value":["<x>",1],"time":400000000,"node":"n1"}
         {"process":2,"type":"invoke","f":"read","value":["<x>",null],"time":500000000,"node":"n1"}

@@ -41,7 +41,7 @@ fn findings(findings: &[Finding]) -> String {
         let measured: Vec<String> = finding
             .measured
             .iter()
-            .map(|(name, number)| format!("{} {number:.2}", name.replace('_', " ")))
+            .map(|(name, number)| format!("{} {number:.2}", escaped(&name.replace('_', " "))))
             .collect();
         let measured: Vec<&str> =
             measured.iter().map(|text| text.trim_end_matches('0').trim_end_matches('.')).collect();
@@ -104,10 +104,14 @@ fn row(place: usize, event: &Event, is_evidence: bool) -> String {
 fn again(summary: &Summary<'_>) -> String {
     let plan = summary.plan;
     format!(
-        "<h2>How to do it again</h2><pre>git checkout {}\nmake binaries\ncargo run -p {}</pre>\n<p>Seed {}, {} nodes, {} seconds. The same seed breaks the same hosts in \
+        "<h2>How to do it again</h2><pre>{}make binaries\ncargo run -p {}</pre>\n<p>Seed {}, {} nodes, {} seconds. The same seed breaks the same hosts in \
          the same way; what clients meet differs from run to run. <code>quorate-jepsen check FOLDER</code> judges the history once more, and \
          <code>history.edn</code> is for Jepsen's own checkers.</p>\n",
-        escaped(&plan.commit),
+        if plan.commit.is_empty() {
+            String::new()
+        } else {
+            format!("git checkout {}\n", escaped(&plan.commit))
+        },
         escaped(&plan.command.replacen("quorate-jepsen ", "quorate-jepsen -- ", 1)),
         plan.seed,
         plan.nodes.len(),
