@@ -120,7 +120,8 @@ def partitioned(tmp_path, network, providers):
         for number in (1, 2):
             files[number].join_by(Admin(f"http://{files[0].admin}", token).join_token())
             pids.append(start(number).pid)
-        admins = [Admin(f"http://{file.admin}", token) for file in files]
+        reached = lambda: [admin for number, admin in enumerate(admins) if not network.is_cut_off(number)]  # noqa: E731
+        admins = [Admin(f"http://{file.admin}", token, reached) for file in files]
         votes = lambda: sum(member["is_voter"] for member in admins[0].status()["members"]) == 3  # noqa: E731
         eventually(votes, 30, "three voters")
         provider = providers()

@@ -30,8 +30,6 @@ def pause_once(cluster, busy, key, number):
     cluster.admin.provider(name, busy.url)
     cluster.admin.model(name, name)
     cluster.admin.route(name, name)
-    for node in cluster.nodes:
-        node.admin.get("/routes")
     answer = httpx.post(f"{first.client_url}/v1/chat/completions", json=BODY | {"model": name}, headers=key, timeout=30)
     assert answer.status_code == 429, answer.text
 

@@ -12,7 +12,6 @@ import httpx
 import openai
 import pytest
 from support.command import done
-from support.wait import eventually
 
 MESSAGES = [{"role": "user", "content": "hello there"}]
 KEY = (Path(__file__).parent.parent / "crates/upstream/tests/auth/key.txt").read_text()
@@ -47,11 +46,9 @@ def sdk(cluster):
     return cluster.nodes[1].sdk(cluster.admin.key(label="sdk", budgets=[{"unit": "tokens", "limit": 1_000_000}]))
 
 
-def serve(cluster, sdk, name):
+def serve(cluster, name):
     cluster.admin.model(name, name)
     cluster.admin.route(name, name)
-    # A write is acknowledged by a majority, and the client's node may be the one that hears of it last.
-    eventually(lambda: name in [model.id for model in sdk.models.list()], what="the route on the client's node")
 
 
 def logs(cluster):
@@ -68,7 +65,7 @@ def test_a_service_account_gets_a_token_once_and_tells_nobody(cluster, sdk, issu
         "token_uri": "http://127.0.0.1:{}/token".format(issuer.server_address[1]),
     }
     cluster.admin.provider("vertex", cluster.provider.url, auth="google", credential=json.dumps(account))
-    serve(cluster, sdk, "vertex")
+    serve(cluster, "vertex")
     for _ in range(3):
         sdk.chat.completions.create(model="vertex", messages=MESSAGES)
     assert cluster.provider.last_headers()["authorization"] == "Bearer ya29.canary"
@@ -97,7 +94,7 @@ def signature(secret, request, headers, url):
 def test_requests_are_signed_for_aws(cluster, sdk):
     place = ["--base-url", f"{cluster.provider.url}/v1", "--credential", "OWN:wJalrXUtnFEMI"]
     done(cluster, "provider", "create", "bedrock", *place, "--auth", "aws,region=eu-west-1")
-    serve(cluster, sdk, "bedrock")
+    serve(cluster, "bedrock")
     sdk.chat.completions.create(model="bedrock", messages=MESSAGES)
     headers = cluster.provider.last_headers()
     assert "/eu-west-1/bedrock/aws4_request, SignedHeaders=content-type;host;x-amz-date," in headers["authorization"]
@@ -107,7 +104,7 @@ def test_requests_are_signed_for_aws(cluster, sdk):
 
 def test_no_provider_is_where_machines_are_told_their_credentials(cluster, sdk):
     cluster.admin.provider("metadata", "http://169.254.169.254", credential="sk")
-    serve(cluster, sdk, "metadata")
+    serve(cluster, "metadata")
     with pytest.raises(openai.APIStatusError) as refused:
         sdk.with_options(max_retries=0).chat.completions.create(model="metadata", messages=MESSAGES)
     assert refused.value.code == "no_usable_provider"

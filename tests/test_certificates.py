@@ -90,7 +90,8 @@ def test_certificates_are_renewed_before_they_run_out_and_no_request_fails(tmp_p
 
     try:
         start(files[0])
-        admin = Admin(f"http://{files[0].admin}", files[0].data.joinpath("admin-token").read_text().strip())
+        token = files[0].data.joinpath("admin-token").read_text().strip()
+        admin = Admin(f"http://{files[0].admin}", token, lambda: [Admin(f"http://{file.admin}", token) for file in files])
         for file in files[1:]:
             start(file.join_by(admin.join_token()))
         admin.serve("chat", providers().url)

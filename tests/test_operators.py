@@ -179,7 +179,7 @@ def test_the_command_line_gives_targets_their_conditions(cluster):
 
 
 def test_the_command_line_rotates_and_revokes_a_key_and_says_that_nobody_admits_it(cluster):
-    first = shown(cluster, "key", "create", "--label", "rotated")
+    first = cluster.admin.made_known(shown(cluster, "key", "create", "--label", "rotated"))
 
     def statuses(key):
         """What each node answers to the key."""

@@ -65,7 +65,8 @@ def refused(call):
 def test_a_cluster_goes_to_the_next_release_and_back_until_it_is_finalized_and_no_covered_request_fails(release, providers):
     first, *others = release.files
     release.start(first, OLD)
-    admin = Admin(f"http://{first.admin}", first.data.joinpath("admin-token").read_text().strip())
+    token = first.data.joinpath("admin-token").read_text().strip()
+    admin = Admin(f"http://{first.admin}", token, lambda: [Admin(f"http://{file.admin}", token) for file in others])
     admin.http.headers["x-quorate-reason"] = "an upgrade"
     for file in others:
         release.start(file.join_by(admin.join_token()), OLD)

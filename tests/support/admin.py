@@ -1,5 +1,7 @@
 """The admin API of one node, as a script would use it."""
 
+import contextlib
+
 import httpx
 
 BASE = "/admin/v1"
@@ -18,9 +20,10 @@ class Refused(AssertionError):
 
 
 class Admin:
-    """Calls that fail loudly."""
+    """Calls that fail loudly. `others` gives those of the nodes that are to know a new key or route before a test uses it."""
 
-    def __init__(self, url, token):
+    def __init__(self, url, token, others=tuple):
+        self.others = others
         self.http = httpx.Client(base_url=url + BASE, headers={"authorization": f"Bearer {token}"}, timeout=15)
 
     def call(self, method, path, body=None):
@@ -38,6 +41,22 @@ class Admin:
     def status(self):
         return self.get("/cluster")
 
+    def is_ready(self):
+        return self.http.get(self.http.base_url.join("/readyz"), timeout=2).is_success
+
+    def catch_up(self):
+        """Returns once this node knows all that was acknowledged so far: a read waits for that, a request to a model does not."""
+        self.get("/organisations")
+
+    def made_known(self, made):
+        """A write is acknowledged by a majority, and the node that a test asks next may be the one that hears of it last."""
+        for other in self.others():
+            # A node that a test is breaking has until it breaks.
+            with contextlib.suppress(httpx.TransportError, Refused):
+                if other.is_ready():
+                    other.catch_up()
+        return made
+
     def provider(self, name, url, **fields):
         return self.call("POST", "/providers", {"name": name, "base_url": f"{url}/v1", **fields})
 
@@ -54,7 +73,7 @@ class Admin:
 
     def route(self, name, *models, **fields):
         targets = [{"model": model} for model in models]
-        return self.call("POST", "/routes", {"name": name, "targets": targets, **fields})
+        return self.made_known(self.call("POST", "/routes", {"name": name, "targets": targets, **fields}))
 
     def serve(self, name, *urls):
         """A route to one model on each provider address, in this order."""
@@ -70,7 +89,7 @@ class Admin:
         return ".".join([*parts[:5], ",".join(seeds)]) if seeds else token
 
     def key(self, **fields):
-        return self.call("POST", "/keys", fields)
+        return self.made_known(self.call("POST", "/keys", fields))
 
     def revoke(self, key):
         return self.call("POST", f"/keys/{key['id']}/revoke", {})

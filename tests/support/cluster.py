@@ -9,7 +9,7 @@ import httpx
 import openai
 
 from support.admin import Admin
-from support.processes import Process, Remembered, binary, is_alive, kill_and_wait
+from support.processes import Process, Remembered, binary, is_alive, is_paused, kill_and_wait
 from support.provider import FakeProvider
 from support.wait import eventually
 
@@ -19,12 +19,12 @@ START_S = 60
 class Node:
     """One node; it can be killed, and started again as it was."""
 
-    def __init__(self, ready, token, folder):
+    def __init__(self, ready, token, folder, others=tuple):
         self.id = ready["id"]
         self.client_url = ready["client_url"]
         self.admin_url = ready["admin_url"]
         self.pid = ready["pid"]
-        self.admin = Admin(self.admin_url, token)
+        self.admin = Admin(self.admin_url, token, others)
         self.own = None
         self._log = folder / f"restarted-node-{self.id}.log"
         self._remembered = None
@@ -90,8 +90,10 @@ class Cluster:
             eventually(lambda: self.process.check_alive() or ready_file.exists(), START_S, "the ready file")
             ready = json.loads(ready_file.read_text())
             self.token = ready["admin_token"]
-            self.nodes = [Node(node, self.token, folder) for node in ready["nodes"]]
+            self.nodes = [Node(node, self.token, folder, self._awake) for node in ready["nodes"]]
             self.provider = FakeProvider(ready["fake_provider_url"]) if not config else None
+            for node in self.nodes:
+                node.admin.catch_up()
         except BaseException:
             self.process.stop()
             raise
@@ -100,6 +102,10 @@ class Cluster:
     def admin(self):
         """The admin API of some node that runs."""
         return next(node for node in self.nodes if is_alive(node.pid)).admin
+
+    def _awake(self):
+        """The admin APIs of the nodes that a test has neither killed nor paused."""
+        return [node.admin for node in self.nodes if is_alive(node.pid) and not is_paused(node.pid)]
 
     def serve(self, name):
         """A route to the fake provider, and the bill under the same name with `-0`."""

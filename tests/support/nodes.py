@@ -67,7 +67,8 @@ class Town:
     def admin(self):
         """The admin API of some node that runs."""
         running = [member for member in self.members.values() if member.process.popen.poll() is None]
-        return Admin(running[0].admin_url, self.token)
+        reached = [member for member in running if not (self.network and self.network.is_cut_off(member.name))]
+        return Admin(running[0].admin_url, self.token, lambda: [Admin(member.admin_url, self.token) for member in reached])
 
     def run(self, *words, **environment):
         """`quorate`, asking any node."""

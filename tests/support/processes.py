@@ -41,14 +41,24 @@ def free_ports(count):
     return ports
 
 
-def is_alive(pid):
-    """Whether the process runs, or any thread of it: while one does, its sockets are open, though its first may be a zombie."""
+def _states(pid):
+    """Of each thread of a process, as `ps` has them."""
     states = []
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         for task in Path(f"/proc/{pid}/task").iterdir():
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                 states.append(task.joinpath("stat").read_text().rsplit(")", 1)[1].split()[0])
-    return any(state not in "ZX" for state in states)
+    return states
+
+
+def is_alive(pid):
+    """Whether the process runs, or any thread of it: while one does, its sockets are open, though its first may be a zombie."""
+    return any(state not in "ZX" for state in _states(pid))
+
+
+def is_paused(pid):
+    """Whether SIGSTOP has stopped it."""
+    return "T" in _states(pid)
 
 
 class Process:

@@ -37,6 +37,9 @@ class Network:
     def cut_off(self, name):
         self._cut.add(name)
 
+    def is_cut_off(self, name):
+        return name in self._cut
+
     def heal(self):
         with self._changed:
             self._cut.clear()

@@ -8,6 +8,7 @@ import httpx
 from support.admin import Admin
 from support.command import run
 from support.node_file import NodeFile
+from support.processes import is_paused
 from support.wait import eventually
 
 END_S = 60
@@ -39,7 +40,11 @@ class Trio:
         return process
 
     def admin_of(self, file):
-        return Admin(f"http://{file.admin}", self.token)
+        return Admin(f"http://{file.admin}", self.token, self._awake)
+
+    def _awake(self):
+        """The admin APIs of the nodes that a test has neither ended nor paused."""
+        return [self.admin_of(file) for file, process in self.running.items() if not is_paused(process.pid)]
 
     def leader(self):
         """The file of the leader, as all that run agree."""
