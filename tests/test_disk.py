@@ -54,7 +54,7 @@ def start(small_disk, tmp_path):
 def make_key(admin, made):
     """A change, which counts if it is acknowledged."""
     try:
-        made.append(admin.key(label=f"made-{len(made)}"))
+        made.append(admin.call("POST", "/keys", {"label": f"made-{len(made)}"}))
     except Refused as refusal:
         # Until the one whose disk is full has left the lead, if it has it.
         assert refusal.status in (503, 504, 507), refusal

@@ -120,7 +120,8 @@ class Writers:
     def write(self, node):
         while not self.stopping.is_set():
             try:
-                self.made.append(node.admin.key(label="written")["id"])
+                # Nothing but writes: `key` would wait for the other nodes after each.
+                self.made.append(node.admin.call("POST", "/keys", {"label": "written"})["id"])
             except (Refused, httpx.HTTPError):
                 # Whether it was made is not known; the next one may be.
                 self.stopping.wait(0.01)

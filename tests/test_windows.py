@@ -123,7 +123,8 @@ def test_the_windows_of_many_keys_begin_with_one_entry_of_the_log_and_not_one_fo
             answer = client.post(f"{node.client_url}/v1/chat/completions", json=body, headers=headers)
             return answer.status_code
 
-        keys = list(many.map(lambda _: own_cluster.admin.key(budgets=budgets), range(KEYS)))
+        admin = own_cluster.admin
+        keys = admin.made_known(list(many.map(lambda _: admin.call("POST", "/keys", {"budgets": budgets}), range(KEYS))))
         last = own_cluster.admin.budget_of(keys[-1])
         # A budget that nobody has used for a minute gives its grants back: the two requests of a key must be well within one.
         eventually(lambda: 20 < time.time() % 60 < 30, 70, "the middle of a minute")
