@@ -19,11 +19,6 @@ MESSAGES = [{"role": "user", "content": "hello"}]
 ON_THE_WAY_S = 1
 
 
-def known_everywhere(cluster, key):
-    for node in cluster.nodes:
-        eventually(lambda node=node: node.admin.get(f"/keys/{key['id']}"), what="a key on every node")
-
-
 def ask(node, key, model, **headers):
     headers = {"authorization": f"Bearer {key['secret']}", **headers}
     body = {"model": model, "max_tokens": 10, "messages": MESSAGES}
@@ -47,7 +42,6 @@ def test_requests_per_minute_hold_over_all_nodes_and_the_rate_is_used(cluster):
     model = cluster.serve("rpm")
     holds, refill_s, asking_s = 120, 60, 10
     key = cluster.admin.key(budgets=[{"unit": "requests", "bucket": "minute", "limit": holds}])
-    known_everywhere(cluster, key)
     ends = {"ok": 0, "refused": 0}
 
     async def client(node, until):
@@ -75,7 +69,6 @@ def test_requests_per_minute_hold_over_all_nodes_and_the_rate_is_used(cluster):
 def test_tokens_per_minute_count_what_was_used_and_not_what_was_reserved(cluster):
     model = cluster.serve("tpm")
     key = cluster.admin.key(budgets=[{"unit": "tokens", "bucket": "minute", "limit": 1_000}])
-    known_everywhere(cluster, key)
     refused = 0
     for number in range(200):
         answer = ask(cluster.nodes[number % 3], key, "tpm", **{"x-quorate-max-wait-ms": "0"})
@@ -123,7 +116,6 @@ def test_who_comes_too_early_is_told_when_to_come_again_and_then_served(cluster)
 def test_a_bucket_that_is_hammered_costs_the_log_a_few_entries_a_second_and_none_for_each_refusal(cluster):
     cluster.serve("hammered")
     key = cluster.admin.key(budgets=[{"unit": "requests", "bucket": "day", "limit": 1}])
-    known_everywhere(cluster, key)
     assert ask(cluster.nodes[0], key, "hammered").status_code == 200
     assert ask(cluster.nodes[0], key, "hammered", **{"x-quorate-max-wait-ms": "0"}).status_code == 429
     hammering_s, refused = 5, 0
@@ -154,7 +146,6 @@ def test_who_has_patience_waits_for_what_leaks(cluster):
     """Sixty a minute: one leaks every second, and a request waits two."""
     cluster.serve("patient")
     key = cluster.admin.key(budgets=[{"unit": "requests", "bucket": "minute", "limit": 60}])
-    known_everywhere(cluster, key)
     began = time.monotonic()
     for number in range(66):
         answer = ask(cluster.nodes[number % 3], key, "patient")
@@ -184,7 +175,7 @@ def test_what_a_dead_session_holds_of_a_bucket_is_resolved_by_nobody_before_a_re
     slow = own_cluster.admin.call(
         "POST", "/budgets", {"subject": f"key:{key['id']}", "unit": "requests", "bucket": "hour", "limit": 40}
     )
-    known_everywhere(own_cluster, key)
+    own_cluster.admin.made_known(slow)
     node = own_cluster.nodes[2]
     assert ask(node, key, "chat").status_code == 200
     (holding,) = own_cluster.admin.explain(slow)["holdings"]

@@ -29,10 +29,7 @@ WHOLE = {"x-quorate-min-tokens": str(OUTPUT_MAX)}
 
 def by_estimate(cluster, limit, **fields):
     budget = {"unit": "tokens", "bucket": "minute", "limit": limit, "reserve": "estimate", **fields}
-    key = cluster.admin.key(budgets=[budget])
-    for node in cluster.nodes:
-        eventually(lambda node=node: node.admin.get(f"/keys/{key['id']}"), what="a key on every node")
-    return key
+    return cluster.admin.key(budgets=[budget])
 
 
 def using(tokens):

@@ -33,12 +33,7 @@ def key_of(cluster, kind):
         key = admin.key(owner={"organisation": name, "team": name, "user": name})
     subject = {"key": f"key:{key['id']}", "user": f"user:{name}", "team": f"team:{name}", "org": f"org:{name}"}[kind]
     budget = admin.call("POST", "/budgets", {"subject": subject, "unit": "requests", "limit": WORTH})
-    return key, budget
-
-
-def known_everywhere(cluster, key):
-    for node in cluster.nodes:
-        eventually(lambda node=node: node.admin.get(f"/keys/{key['id']}"), what="a key on every node")
+    return key, admin.made_known(budget)
 
 
 @pytest.mark.timeout(400)
@@ -49,7 +44,6 @@ def test_fifty_at_once_on_a_budget_worth_ten_are_served_ten_times_each_time(clus
     billed = 0
     for _ in range(TIMES):
         key, budget = key_of(cluster, kind)
-        known_everywhere(cluster, key)
         ends = asyncio.run(spread([node.async_sdk(key) for node in cluster.nodes], f"ten-{kind}", CLIENTS))
         assert ends["ok"] == WORTH, ends
         billed += WORTH
@@ -88,7 +82,6 @@ class Hundred:
 
     def key(self, **budget):
         key = self.cluster.admin.key(budgets=[{"unit": "tokens", "limit": LIMIT, **budget}])
-        known_everywhere(self.cluster, key)
         return key
 
     async def ask(self, node, key, body=BODY):

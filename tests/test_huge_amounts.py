@@ -4,7 +4,7 @@ import httpx
 import pytest
 
 from support.admin import Refused
-from test_buckets import MESSAGES, known_everywhere
+from test_buckets import MESSAGES
 
 MOST = 2**62 - 1
 DEADLINE_S = 10
@@ -23,7 +23,6 @@ def test_the_largest_budget_can_be_spent_and_a_larger_one_is_refused(cluster, ki
     with pytest.raises(Refused, match=f"limit: at most {MOST}"):
         cluster.admin.key(budgets=[{"unit": "tokens", "limit": MOST + 1, **kind}])
     key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": MOST, **kind}])
-    known_everywhere(cluster, key)
     node = cluster.nodes[0]
     large = {"x-quorate-min-tokens": str(2**61)}
     assert ask(node, key, model, max_tokens=2**61, **large).status_code == 200
@@ -37,7 +36,6 @@ def test_a_limit_beyond_all_answers_reserves_no_more_than_an_answer_can_cost(clu
     cluster.serve("sum")
     limit = 10**18
     key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": limit}])
-    known_everywhere(cluster, key)
     for number in range(2**64 // limit + 5):
         answer = ask(cluster.nodes[0], key, "sum", max_tokens=2**62)
         assert answer.status_code == 200, (number, answer.text)

@@ -42,8 +42,6 @@ def served(cluster, word, **fields):
     name = fresh(word)
     model = cluster.serve(name)
     key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": 1_000_000}], **fields)
-    for node in cluster.nodes:
-        node.admin.get("/keys")
     return name, model, key
 
 
@@ -169,7 +167,6 @@ def test_another_request_under_the_key_is_refused_and_another_api_key_has_names_
     assert first.status_code == 200
     assert refused(ask(cluster.nodes[1], key, name, text, max_tokens=7)) == KEY_REUSED
     other = cluster.admin.key()
-    cluster.nodes[2].admin.get("/keys")
     theirs = ask(cluster.nodes[2], other, name, text)
     assert theirs.status_code == 200 and REPLAY not in theirs.headers
     assert len(cluster.provider.entries(model)) == 2
@@ -194,8 +191,6 @@ def test_a_repeat_is_answered_although_its_end_user_would_be_one_too_many(cluste
     organisation = fresh("crowd")
     cluster.admin.call("POST", "/organisations", {"name": organisation})
     key = cluster.admin.key(owner={"organisation": organisation})
-    for node in cluster.nodes:
-        node.admin.get("/keys")
     text = fresh("order")
     first = ask(cluster.nodes[0], key, name, text, user="ann")
     assert first.status_code == 200
@@ -242,8 +237,6 @@ def test_who_does_not_want_to_wait_is_told_that_it_is_under_way(cluster):
 def test_what_charged_nothing_is_released_and_executed_when_it_comes_again(cluster):
     name, model, _ = served(cluster, "released")
     key = cluster.admin.key(budgets=[{"unit": "requests", "limit": 1}])
-    for node in cluster.nodes:
-        node.admin.get("/keys")
     assert ask(cluster.nodes[0], key, name, fresh("order")).status_code == 200
     text = fresh("order")
     assert ask(cluster.nodes[0], key, name, text).status_code == 429
@@ -263,7 +256,6 @@ def test_what_charged_nothing_is_released_and_executed_when_it_comes_again(clust
     (port,) = free_ports(1)
     cluster.admin.serve(dead := fresh("dead"), f"http://127.0.0.1:{port}")
     unlimited = cluster.admin.key()
-    cluster.nodes[1].admin.get("/keys")
     ends = [ask(cluster.nodes[1], unlimited, dead, text) for _ in range(2)]
     assert [(end.status_code, REPLAY in end.headers) for end in ends] == [(502, False)] * 2
 
@@ -275,8 +267,6 @@ def test_a_failure_that_was_charged_is_told_again(cluster):
     cluster.admin.model(name, name)
     cluster.admin.route(name, name)
     key = cluster.admin.key()
-    for node in cluster.nodes:
-        node.admin.get("/keys")
     cluster.provider.behave(hang=True)
     before, text = cluster.provider.stats()["requests"], fresh("order")
     first, again = (ask(cluster.nodes[number], key, name, text) for number in (0, 1))
@@ -329,8 +319,6 @@ def test_a_stream_that_is_left_with_its_client_is_unknown_and_not_sent_again(clu
     cluster.admin.model(name, name)
     cluster.admin.route(name, name)
     key = cluster.admin.key()
-    for node in cluster.nodes:
-        node.admin.get("/keys")
     cluster.provider.behave(chunks=1_000, chunk_delay_ms=50, completion_tokens=1_000)
     text = fresh("order")
     hang_up(cluster.nodes[0], key, name, text, lambda: at_the_provider(cluster.provider), stream=True)
@@ -390,7 +378,6 @@ def test_when_there_is_no_room_for_a_record_nothing_is_executed(small):
     assert refused(answers[4]) == FULL
     assert len(small.provider.entries(model)) == 4
     other = small.admin.key()
-    small.nodes[0].admin.get("/keys")
     assert ask(small.nodes[0], other, name, "order-4").status_code == 200, "one API key does not keep others out"
     room = lambda: ask(small.nodes[1], key, name, "order-4").status_code == 200  # noqa: E731
     eventually(room, 30, "room for the request that was refused")

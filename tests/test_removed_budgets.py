@@ -5,7 +5,6 @@ import time
 
 import pytest
 from support.load import one
-from test_buckets import known_everywhere
 
 ROUNDS = 40
 CLIENTS = 12
@@ -20,7 +19,6 @@ def test_nobody_is_left_in_the_line_of_a_budget_that_was_removed(cluster, kind):
     cluster.serve(model)
     for _ in range(ROUNDS):
         key = cluster.admin.key(budgets=[{"unit": "requests", "limit": 0, **kind}])
-        known_everywhere(cluster, key)
         slowest = asyncio.run(ask_until_served(cluster, key, model))
         assert slowest < DEADLINE_S, f"a request took {slowest} s"
 

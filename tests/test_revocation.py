@@ -139,8 +139,6 @@ def change_by(node, key):
 def test_a_node_that_is_cut_off_admits_a_revoked_key_for_no_longer_than_the_bound(partitioned, network):
     key = partitioned.admins[0].key(budgets=[{"unit": "tokens", "limit": 10_000_000}])
     bare = partitioned.admins[0].key()
-    # A read waits until the third node knows the keys.
-    partitioned.admins[2].get("/keys")
     seen = []
 
     async def keep_asking(sdk, until):
@@ -242,8 +240,6 @@ def test_who_revokes_such_a_key_is_told_of_a_node_that_was_removed_while_it_was_
 @pytest.mark.timeout(240)
 def test_a_node_that_was_stopped_knows_by_its_own_clock_alone_that_it_may_admit_nobody(partitioned, network):
     key = partitioned.admins[0].key()
-    # A read waits until the third node knows the key.
-    partitioned.admins[2].get("/keys")
     sdk = openai.AsyncOpenAI(base_url=f"{partitioned.urls[2]}/v1", api_key=key["secret"], max_retries=0, timeout=60)
 
     async def story():
