@@ -53,6 +53,8 @@ impl HttpBody for Told {
                 Some(Ok(frame)) => frame,
                 Some(Err(broken)) => return Poll::Ready(Some(Err(broken))),
                 None => {
+                    // Not every body may be asked again after its end.
+                    self.body = Body::empty();
                     let last = Some(self.teller.close()).filter(|last| !last.is_empty());
                     return Poll::Ready(last.map(|last| Ok(Frame::data(last))));
                 }
