@@ -5,7 +5,7 @@ use crate::checks::{Verdict, faults_of};
 use crate::nemeses::{Nemesis, plan};
 use crate::trials::{self, Manner, Outcome, Trial};
 use crate::workloads::Kind;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
 use rand::SeedableRng as _;
@@ -42,7 +42,7 @@ pub(crate) struct Soak {
 /// Runs until time is over; says whether every run kept all promises.
 ///
 /// # Errors
-/// A run cannot be started or comes to no verdict, or a file cannot be read or written.
+/// A run cannot be started, or a file cannot be read or written.
 pub(crate) async fn soak(soak: &Soak) -> Result<Verdict> {
     #[expect(clippy::disallowed_methods, reason = "a soak ends by the clock")]
     let ends = Instant::now() + soak.lasts;
@@ -59,8 +59,11 @@ pub(crate) async fn soak(soak: &Soak) -> Result<Verdict> {
     fs::write(&soak.table, table(&outcomes))?;
     let mut verdicts = Vec::new();
     while let Some(outcome) = played.try_next().await? {
-        ensure!(outcome.verdict.is_some(), "a run came to no verdict; the next soak begins with it");
         verdicts.push(outcome.verdict);
+        if outcome.verdict.is_none() {
+            println!("the soak ends, as a run came to no verdict; the next one begins with it");
+            break;
+        }
         writeln!(file, "{}", serde_json::to_string(&outcome)?)?;
         outcomes.push(outcome);
         fs::write(&soak.table, table(&outcomes))?;
