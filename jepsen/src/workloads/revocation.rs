@@ -5,7 +5,7 @@ use super::{Client, Workload};
 use crate::checks::Check;
 use crate::cluster::outcome;
 use crate::history::values::Revocation as Revoked;
-use crate::stage::Stage;
+use crate::stage::{Phase, Stage};
 use anyhow::Result;
 use hyper::Method;
 use rand::RngExt;
@@ -69,7 +69,9 @@ impl Workload for Revocation {
 
 impl Revocation {
     async fn revoke(&self, client: &mut Client) -> Result<()> {
-        let next = |revoked| (revoked < KEYS - 10).then_some(revoked + 1);
+        // However long a storm lasts, some are left to show that keys can be revoked after it.
+        let spared = if client.phase() == Phase::Storm { 40 } else { 10 };
+        let next = |revoked| (revoked < KEYS - spared).then_some(revoked + 1);
         let Ok(number) = self.revoked.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next) else {
             return Ok(());
         };
