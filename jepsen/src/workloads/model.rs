@@ -65,7 +65,7 @@ impl Wish {
         json!({"model": ROUTE, "messages": messages, "max_tokens": self.output_tokens_max, "stream": self.streams})
     }
 
-    /// The most tokens that it can cost: a prompt has no more than bytes.
+    /// The tokens that a node reserves for it, exactly: what a provider tells beyond them is overrun. A prompt has no more than bytes.
     pub(crate) fn tokens(self) -> u64 {
         (self.body().to_string().len() + OVERHEAD + self.output_tokens_max) as u64
     }
