@@ -67,4 +67,4 @@ class LocalCluster(Cluster):
         admin_url = f"http://{network}.{number}:8081"
         own = Admin(admin_url, self.token).status()["node"]
         found = {"id": own, "client_url": f"http://{network}.{number}:8080", "admin_url": admin_url, "pid": self.pid(number)}
-        return Node(found, self.token, self.folder, lambda: [node.admin for node in self.nodes])
+        return Node(found, self.token, self.folder, self._awake)
