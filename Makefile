@@ -20,6 +20,10 @@ GATE_CARGO = RUSTFLAGS="--cfg tokio_unstable" cargo
 GATE_FLAGS := --profile gate --workspace
 GATE_BIN := $(TARGET)/gate
 
+# The campaign's clusters, real and simulated, share one optimised build that keeps its assertions.
+CAMPAIGN_BIN := $(TARGET)/simulation
+CAMPAIGN_ENV := QUORATE_BIN=$(CAMPAIGN_BIN)/quorate QUORATE_FAKE_PROVIDER_BIN=$(CAMPAIGN_BIN)/quorate-fake-provider
+
 # Installs the Debian packages of a list that are missing; starts no service that comes with one.
 define install_missing
 missing=$$(for package in $(1); do \
@@ -120,12 +124,14 @@ tests/js/node_modules/ready: tests/js/package-lock.json
 .model-llama/ready: tests/llama/to_gguf.py | .venv-llama/ready
 	@$(call cached_tools,mkdir "$$tools"; HF_HUB_DISABLE_TELEMETRY=1 .venv-llama/bin/python $< "$$tools/model.gguf")
 
-# The program of the last release, built from git history, for the rolling upgrade of tests/released.
+# The program of the last release, built from git history: for the rolling upgrade of tests/released, and the benchmark.
+# It starts from a copy of this tree's release build to reuse dependencies. `tar -m` makes Cargo see our crates as changed.
 .released/ready: tests/released/e28dc48/commit | rocksdb
-	@$(call cached_tools,mkdir -p "$$tools/source"; git archive "$$(cat $<)" | tar -x -C "$$tools/source"; \
-	  ln -s "$(CURDIR)/.rocksdb" "$$tools/source/.rocksdb"; \
-	  (cd "$$tools/source"; cargo build --locked --package quorate-cli --target-dir target); \
-	  mv "$$tools/source/target/debug/quorate" "$$tools"; rm -rf "$$tools/source")
+	@$(call cached_tools,mkdir -p "$$tools/source/target"; \
+	  if [ -d $(TARGET)/release ]; then cp -a $(TARGET)/release "$$tools/source/target"; fi; \
+	  git archive "$$(cat $<)" | tar -x -m -C "$$tools/source"; ln -s "$(CURDIR)/.rocksdb" "$$tools/source/.rocksdb"; \
+	  (cd "$$tools/source"; cargo build --locked --release --package quorate-cli --target-dir target); \
+	  mv "$$tools/source/target/release/quorate" "$$tools"; rm -rf "$$tools/source")
 
 .PHONY: test
 test: test-rust test-simulation test-end-to-end ## the quick, deterministic tests: Rust, simulations, real processes (docs/testing.md)
@@ -163,16 +169,22 @@ endif
 CAMPAIGN_PARTS ?= campaign-rust campaign-simulation fuzz campaign-end-to-end campaign-demo campaign-jepsen \
   failover cooling mutants mutants-cluster
 
-# One part at a time, because many of them measure time. Optimised binaries save real clusters a third of their CPU time.
+# One part at a time, because many of them measure time.
 .PHONY: campaign
 campaign: ## the long, random and timing-sensitive tests; needs root and a quiet machine (hours; CAMPAIGN_PARTS=...)
 	@echo "campaign: CAMPAIGN_SEED=$(CAMPAIGN_SEED)"; failed=; \
 	for part in $(CAMPAIGN_PARTS); do \
 	  began=$$(date +%s); \
-	  CARGO_PROFILE_DEV_OPT_LEVEL=1 $(MAKE) --no-print-directory $$part CAMPAIGN_SEED=$(CAMPAIGN_SEED) || failed="$$failed $$part"; \
+	  $(MAKE) --no-print-directory $$part CAMPAIGN_SEED=$(CAMPAIGN_SEED) || failed="$$failed $$part"; \
 	  echo "campaign: $$part took $$(($$(date +%s) - began)) s"; \
 	done; \
 	if [ -n "$$failed" ]; then echo "campaign: FAILED with CAMPAIGN_SEED=$(CAMPAIGN_SEED):$$failed" >&2; exit 1; fi
+
+# crates/xtask/src/mutants/recipe.rs names the same packages, profile and flags, to reuse this build.
+.PHONY: campaign-binaries
+campaign-binaries: rocksdb
+	RUSTFLAGS="--cfg tokio_unstable" cargo build --profile simulation \
+	  $(addprefix --package quorate-,cli fake-provider cluster-simulator jepsen)
 
 # Property tests with a new seed, the tests that the gate ignores, and the ledger's model at its full bounds.
 .PHONY: campaign-rust
@@ -190,13 +202,13 @@ campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready
 	@$(call install_missing,haproxy strace systemd)
 
 .PHONY: campaign-end-to-end
-campaign-end-to-end: binaries campaign-tools ## only the campaign's tests against real processes (PYTEST_ARGS="-k drain")
-	QUORATE_BIN=$(TARGET)/debug/quorate $(PYTEST) -m campaign $(PYTEST_ARGS)
+campaign-end-to-end: campaign-binaries campaign-tools ## only the campaign's tests against real processes (PYTEST_ARGS="-k drain")
+	$(CAMPAIGN_ENV) $(PYTEST) -m campaign $(PYTEST_ARGS)
 
 # The demo checks what it shows, and leaves its cluster running.
 .PHONY: campaign-demo
-campaign-demo:
-	@trap '$(MAKE) --no-print-directory demo-stop' EXIT; $(MAKE) --no-print-directory demo
+campaign-demo: campaign-binaries
+	@trap 'python3 tests/demo.py stop' EXIT; $(CAMPAIGN_ENV) python3 tests/demo.py
 
 # Each run has machines of its own: network cards by /dev/net/tun, disks on loop devices.
 .PHONY: campaign-jepsen
@@ -218,13 +230,9 @@ START ?= 0
 sim: ## simulate the quota protocol over seeds (SEEDS=20000 START=0); a failing seed is replayed by its number
 	cargo run --quiet --release --package quorate-simulator -- --seeds $(SEEDS) --start $(START)
 
-# Tokio's lots can be seeded only with this flag; what is built with it is kept apart.
-CLUSTER_SIMULATOR = RUSTFLAGS="--cfg tokio_unstable" cargo run --quiet --profile simulation --package quorate-cluster-simulator \
-  --target-dir $(TARGET)/cluster --
-
 .PHONY: sim-cluster
-sim-cluster: rocksdb ## simulate whole clusters of the real node code over seeds (SEEDS=1000 START=0)
-	$(CLUSTER_SIMULATOR) --seeds $(if $(filter file,$(origin SEEDS)),1000,$(SEEDS)) --start $(START)
+sim-cluster: campaign-binaries ## simulate whole clusters of the real node code over seeds (SEEDS=1000 START=0)
+	$(CAMPAIGN_BIN)/quorate-cluster-simulator --seeds $(if $(filter file,$(origin SEEDS)),1000,$(SEEDS)) --start $(START)
 
 .PHONY: golden
 golden: ## write anew what the golden cases of dialects expect; read what changed before you commit it
@@ -240,7 +248,7 @@ mutants: ## put one mistake after the other into the quota protocol; the simulat
 	cargo xtask mutants
 
 .PHONY: mutants-cluster
-mutants-cluster: rocksdb ## the same with mistakes in the nodes, for the simulation of whole clusters (long)
+mutants-cluster: campaign-binaries ## the same with mistakes in the nodes, for the simulation of whole clusters (long)
 	cargo xtask mutants --cluster
 
 .PHONY: verify
@@ -298,23 +306,22 @@ cluster-checks: .venv-cluster/ready .conda-cluster/ready ## hold the files of cl
 	PATH="$(CURDIR)/.conda-cluster/bin:$$PATH" .venv-cluster/bin/python -m pytest --quiet cluster/checks
 
 .PHONY: cooling
-cooling: binaries .venv/ready ## ask one node for a pause again and again; fails if p99 until the others keep it, too, is over 100 ms
-	QUORATE_BIN=$(TARGET)/debug/quorate QUORATE_FAKE_PROVIDER_BIN=$(TARGET)/debug/quorate-fake-provider .venv/bin/python tests/cooling.py
+cooling: campaign-binaries .venv/ready ## ask one node for a pause again and again; fails if p99 until the others keep it, too, is over 100 ms
+	$(CAMPAIGN_ENV) .venv/bin/python tests/cooling.py
 
 .PHONY: failover
-failover: binaries .venv/ready ## kill the leader again and again (KILLS=100); fails if p99 until the next write is over 1 s, or 3 s far apart
-	QUORATE_BIN=$(TARGET)/debug/quorate .venv/bin/python tests/failover.py --profile default --kills $(or $(KILLS),100)
-	QUORATE_BIN=$(TARGET)/debug/quorate .venv/bin/python tests/failover.py --profile wide-area --kills $(or $(KILLS),100)
+failover: campaign-binaries .venv/ready ## kill the leader again and again (KILLS=100); fails if p99 until the next write is over 1 s, or 3 s far apart
+	$(CAMPAIGN_ENV) .venv/bin/python tests/failover.py --profile default --kills $(or $(KILLS),100)
+	$(CAMPAIGN_ENV) .venv/bin/python tests/failover.py --profile wide-area --kills $(or $(KILLS),100)
 
-JEPSEN = $(TARGET)/debug/quorate-jepsen
-JEPSEN_HOW = --out $(TARGET)/jepsen --side-by-side $(or $(SIDE_BY_SIDE),2) -- --quorate $(TARGET)/debug/quorate
+JEPSEN = $(CAMPAIGN_BIN)/quorate-jepsen
+JEPSEN_HOW = --out $(TARGET)/jepsen --side-by-side $(or $(SIDE_BY_SIDE),2) -- --quorate $(CAMPAIGN_BIN)/quorate
 SEED ?= 1
 HOURS ?= 2
 
 .PHONY: jepsen-ready
-jepsen-ready: binaries
+jepsen-ready: campaign-binaries
 	@$(call install_missing,iproute2 e2fsprogs util-linux python3)
-	cargo build --package quorate-jepsen
 
 .PHONY: jepsen
 jepsen: jepsen-ready ## break real clusters on machines of their own, and judge what came of it; needs root (SEED=1, a few minutes)
@@ -330,8 +337,14 @@ jepsen-soak: jepsen-ready ## the same for HOURS=2, each workload with each nemes
 jepsen-planted: jepsen-ready ## plant one mistake after the other into the program; a run must find each (long; docs/jepsen.md names them)
 	cargo xtask planted
 
+BASELINE ?= .released/quorate
+BENCH_ARGS ?= --rounds 20 --seconds 1
+
 .PHONY: bench
-bench: rocksdb ## measure against nginx and a bare pass-through; writes docs/performance.md
+bench: rocksdb ## measure against nginx, a bare proxy and the last release (BASELINE=other/quorate); writes the tables of docs/performance.md
 	@$(call install_missing,nginx-light)
 	cargo build --release --package quorate-cli --package quorate-bench
-	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --report docs/performance.md
+	@$(if $(filter .released/%,$(BASELINE)),$(MAKE) --no-print-directory .released/ready)
+	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --baseline $(abspath $(BASELINE)) \
+	  --report $(TARGET)/bench.md $(BENCH_ARGS)
+	@sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/bench.md' docs/performance.md

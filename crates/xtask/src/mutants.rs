@@ -54,8 +54,8 @@ fn expect_right_version_to_hold(tree: &Tree, options: &Options) -> Result<()> {
 
 fn judge(tree: &Tree, edits: &[mutation::Edit], options: &Options) -> Result<Verdict> {
     tree.write(edits)?;
-    let [program] = options.engine.recipe().packages else { bail!("a simulator is one program") };
-    verdict::of(&tree.build()?.join(program), options.seeds)
+    let program = options.engine.program();
+    verdict::of(&tree.build(&[program])?.join(program), options.seeds)
 }
 
 fn row(mutation: &Mutation, verdict: &Verdict, is_caught: bool) -> String {

@@ -15,6 +15,8 @@ pub(crate) struct Metadata {
     pub(crate) workspace_members: Vec<String>,
     /// Where the root manifest is.
     pub(crate) workspace_root: PathBuf,
+    /// Where Cargo builds the workspace.
+    pub(crate) target_directory: PathBuf,
 }
 
 /// One package.

@@ -2,7 +2,7 @@
 
 use super::catalogue;
 use super::mutation::Mutation;
-use super::recipe::Recipe;
+use super::recipe::{NODES, Recipe};
 
 /// A simulator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,14 +35,15 @@ impl Engine {
                 ),
                 flags: "",
             },
-            Self::Cluster => &Recipe {
-                name: "cluster",
-                packages: &["quorate-cluster-simulator"],
-                profile: "simulation",
-                own_profiles: None,
-                // Tokio's lots can be seeded only so.
-                flags: "--cfg tokio_unstable",
-            },
+            Self::Cluster => &NODES,
+        }
+    }
+
+    /// Returns the name of the simulator's binary.
+    pub(super) const fn program(self) -> &'static str {
+        match self {
+            Self::Protocol => "quorate-simulator",
+            Self::Cluster => "quorate-cluster-simulator",
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::catalogue;
 use super::mutation::Edit;
-use super::recipe::Recipe;
+use super::recipe::NODES;
 use super::tree::Tree;
 use crate::workspace::Metadata;
 use anyhow::{Context, Result, ensure};
@@ -12,14 +12,8 @@ use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What a cluster runs.
-const RECIPE: Recipe = Recipe {
-    name: "processes",
-    packages: &["quorate-cli", "quorate-fake-provider"],
-    profile: "dev",
-    own_profiles: None,
-    flags: "",
-};
+/// The cluster's programs, and the checker. No mutation reaches the checker: it uses no other crate of ours.
+const PROGRAMS: [&str; 3] = ["quorate", "quorate-fake-provider", "quorate-jepsen"];
 
 /// Two runs by one seed have the same faults, and are never quite the same.
 const TRIES_MAX: u32 = 3;
@@ -69,7 +63,7 @@ const PLANTED: [Planted; 4] = [
 pub(crate) fn check(only: impl Iterator<Item = String>) -> Result<()> {
     let only: Vec<String> = only.collect();
     let program = Metadata::load()?;
-    let tree = Tree::copy(&RECIPE, &program)?;
+    let tree = Tree::copy(&NODES, &program)?;
     let is_picked = |planted: &&Planted| {
         only.is_empty() || only.iter().any(|part| planted.what.name().contains(part.as_str()))
     };
@@ -77,7 +71,7 @@ pub(crate) fn check(only: impl Iterator<Item = String>) -> Result<()> {
     ensure!(!picked.is_empty(), "no mistake has such a name");
     // Built once for all that need the right version.
     tree.write(&[])?;
-    let right = tree.build()?;
+    let right = tree.build(&PROGRAMS)?;
     for planted in &picked {
         let broken = play(&program.workspace_root, &right, planted, None)?;
         ensure!(broken.is_empty(), "`{}` fails without a mistake: {}", planted.run, told(&broken));
@@ -86,7 +80,7 @@ pub(crate) fn check(only: impl Iterator<Item = String>) -> Result<()> {
     for planted in &picked {
         let (edits, plant) = planted.what.version()?;
         tree.write(edits)?;
-        let wrong = tree.build()?;
+        let wrong = tree.build(&PROGRAMS)?;
         let is_it = |found: &Finding| found.check == planted.finds && found.verdict == "invalid";
         let (mut broken, mut tries) = (Vec::new(), 0);
         while tries < TRIES_MAX && !broken.iter().any(is_it) {
@@ -140,12 +134,12 @@ fn told(broken: &[Finding]) -> String {
 
 /// Runs `quorate-jepsen` on the programs in that folder, and says which checks did not come out valid.
 fn play(root: &Path, programs: &Path, planted: &Planted, plant: Option<&str>) -> Result<Vec<Finding>> {
-    let out: PathBuf = root.join("target/mutants").join(RECIPE.name).join("run");
+    let out: PathBuf = root.join("target/mutants").join(NODES.name).join("run");
     if out.exists() {
         fs::remove_dir_all(&out)?;
     }
-    let mut command = Command::new(env!("CARGO"));
-    command.args(["run", "--quiet", "--package", "quorate-jepsen", "--", "run"]).current_dir(root);
+    let mut command = Command::new(programs.join("quorate-jepsen"));
+    command.arg("run").current_dir(root);
     command.args(planted.run.split(' ')).arg("--out").arg(&out);
     command.arg("--quorate").arg(programs.join("quorate"));
     if let Some(plant) = plant {

@@ -1,4 +1,4 @@
-//! What is built of wrong versions, and how.
+//! The workspaces in which mutated programs are built.
 
 /// Some programs of this repository, and how to build them quickly again and again.
 #[derive(Debug)]
@@ -14,3 +14,15 @@ pub(crate) struct Recipe {
     /// What the compiler is told beside.
     pub(crate) flags: &'static str,
 }
+
+/// Everything that runs whole nodes, simulated or real.
+///
+/// Packages, profile and flags equal those of `make campaign-binaries`, so its compiled dependencies can be reused.
+pub(crate) const NODES: Recipe = Recipe {
+    name: "nodes",
+    packages: &["quorate-cli", "quorate-fake-provider", "quorate-cluster-simulator", "quorate-jepsen"],
+    profile: "simulation",
+    own_profiles: None,
+    // Seeds Tokio's random numbers.
+    flags: "--cfg tokio_unstable",
+};

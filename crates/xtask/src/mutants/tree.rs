@@ -36,7 +36,25 @@ impl Tree {
         fs::copy(root.join("Cargo.lock"), tree.folder.join("Cargo.lock"))
             .context("cannot copy Cargo.lock")?;
         tree.drop_strangers()?;
+        tree.seed_from(&program.target_directory)?;
         Ok(tree)
+    }
+
+    /// Starts the first build from the workspace's own, so that dependencies are not compiled twice.
+    ///
+    /// Cargo compiles our crates again all the same, because their copies are newer.
+    fn seed_from(&self, target: &Path) -> Result<()> {
+        let built = target.join(self.recipe.profile);
+        if self.target.exists() || self.recipe.own_profiles.is_some() || !built.exists() {
+            return Ok(());
+        }
+        if self.folder.join("crates").exists() {
+            fs::remove_dir_all(self.folder.join("crates"))?;
+        }
+        fs::create_dir_all(&self.target)?;
+        let copied = Command::new("cp").arg("-a").arg(&built).arg(&self.target).status()?;
+        ensure!(copied.success(), "cannot copy {}", built.display());
+        Ok(())
     }
 
     /// Writes the version that these edits make of the right one. A file that would not change is left alone, so that
@@ -51,13 +69,14 @@ impl Tree {
         version.iter().try_for_each(|(path, text)| write_if_changed(&self.folder.join(path), text))
     }
 
-    /// Builds the version that was written last, and says in which folder its programs are.
-    pub(crate) fn build(&self) -> Result<PathBuf> {
+    /// Builds these programs of the version that was written last, and returns their folder.
+    pub(crate) fn build(&self, programs: &[&str]) -> Result<PathBuf> {
         let Recipe { packages, profile, flags, .. } = *self.recipe;
         let output = Command::new(env!("CARGO"))
             .args(["build", "--quiet", "--profile", profile, "--target-dir"])
             .arg(&self.target)
             .args(packages.iter().flat_map(|package| ["--package", package]))
+            .args(programs.iter().flat_map(|program| ["--bin", program]))
             .env("RUSTFLAGS", flags)
             .env("CARGO_INCREMENTAL", "1")
             .current_dir(&self.folder)
@@ -68,8 +87,7 @@ impl Tree {
             "the version is no Rust:\n{}",
             String::from_utf8_lossy(&output.stderr)
         );
-        // As cargo names it.
-        Ok(self.target.join(if profile == "dev" { "debug" } else { profile }))
+        Ok(self.target.join(profile))
     }
 
     /// Removes files of an earlier copy that the program has no more.
@@ -94,7 +112,20 @@ fn read_crates(crates: &BTreeSet<PathBuf>, root: &Path) -> Result<BTreeMap<PathB
         paths.push(root.join(folder).join("Cargo.toml"));
         collect(&root.join(folder).join("src"), &mut paths)?;
     }
-    paths.iter().map(|path| Ok((path.strip_prefix(root)?.to_owned(), read(path)?))).collect()
+    let mut files = BTreeMap::new();
+    while let Some(path) = paths.pop() {
+        let text = read(&path)?;
+        for included in included_files(&text) {
+            paths.push(path.with_file_name(included).canonicalize()?);
+        }
+        files.insert(path.strip_prefix(root)?.to_owned(), text);
+    }
+    Ok(files)
+}
+
+/// Returns the relative paths that a source file embeds.
+fn included_files(source: &str) -> impl Iterator<Item = &str> {
+    source.split("include_str!(\"").skip(1).filter_map(|rest| rest.split('"').next())
 }
 
 fn collect(folder: &Path, paths: &mut Vec<PathBuf>) -> Result<()> {
@@ -146,6 +177,17 @@ fn is_at_hand(crates: &BTreeSet<PathBuf>, dependency: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::mutants::recipe::NODES;
+
+    #[test]
+    fn the_copy_has_the_files_that_its_sources_embed() -> Result<()> {
+        let workspace = Metadata::load()?;
+        let files = read_crates(&workspace.closure(NODES.packages)?, &workspace.workspace_root)?;
+        for embedded in ["crates/prices/data/models.json", "cluster/found.sh"] {
+            assert!(files.contains_key(Path::new(embedded)), "{embedded}");
+        }
+        Ok(())
+    }
 
     #[test]
     fn the_manifest_keeps_what_the_crates_take_from_it_and_knows_no_other_crate() -> Result<()> {
