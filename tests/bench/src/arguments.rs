@@ -46,6 +46,8 @@ pub(crate) enum Role {
 pub(crate) struct Plan {
     /// The gateway's binary; without it only the others are measured.
     pub(crate) quorate: Option<PathBuf>,
+    /// Another build of the gateway, measured in the same rounds for comparison.
+    pub(crate) baseline: Option<PathBuf>,
     /// Where the report goes; without it to the standard output.
     pub(crate) report: Option<PathBuf>,
     /// How often everything is measured.
@@ -64,6 +66,7 @@ impl Default for Plan {
     fn default() -> Self {
         Self {
             quorate: None,
+            baseline: None,
             report: None,
             rounds: 5,
             slice: Duration::from_secs(2),
@@ -95,6 +98,7 @@ impl Arguments {
                     return Ok(Self { role: Role::Replica { folder: value.into(), leader: words.next() } });
                 }
                 "--quorate" => plan.quorate = Some(value.into()),
+                "--baseline" => plan.baseline = Some(value.into()),
                 "--report" => plan.report = Some(value.into()),
                 "--rounds" => plan.rounds = value.parse()?,
                 "--seconds" => plan.slice = Duration::from_secs_f64(value.parse()?),

@@ -24,6 +24,7 @@ mod process;
 mod quorate;
 mod report;
 mod rounds;
+mod startup;
 mod statistics;
 mod target;
 mod writes;

@@ -1,9 +1,10 @@
-//! The figures as a page: medians over the rounds, ratios within each round.
+//! The tables of docs/performance.md: medians over the rounds, ratios within each round.
 
 use crate::admission::AdmissionTimes;
 use crate::agreement::{Point, Scheduling};
 use crate::arguments::Plan;
 use crate::rounds::{BODIES, Sample};
+use crate::startup::StartupCost;
 use crate::statistics::median;
 use crate::writes::WriteTimes;
 use std::fmt::Write as _;
@@ -18,73 +19,75 @@ pub(crate) struct Report<'a> {
     pub(crate) writes: Vec<(&'static str, WriteTimes)>,
     pub(crate) admission: AdmissionTimes,
     pub(crate) agreement: Vec<(Scheduling, Vec<Point>)>,
+    pub(crate) startup: Vec<StartupCost>,
 }
 
-const METHOD: &str = "\
-Written by `make bench`, from what it measures and from texts in tests/bench/src: edit those. Measured side by side:
-every round runs every target once with every body, and
-what is compared are medians of the ratios within a round, since absolute figures drift with the machine's neighbours.
+/// The name of the build that is measured, as a single node.
+pub(crate) const ONE_NODE: &str = "quorate 1 node";
+/// The name of the build that it is compared with.
+pub(crate) const BASELINE: &str = "baseline 1 node";
 
-- Targets run on core 0, the instant provider and the load generator on core 1. The load is a closed loop on kept
-  connections. CPU is user and system time of the target's whole process tree, from `/proc`.
-- *direct* is the provider without anything between. *nginx* is Debian's, one worker, comparing the key. *bare* is the
-  least a gateway must do on hyper: parse the model, look the key up, reserve and settle one counter in memory, with
-  the allocator of Quorate.
-- *quorate* has everything on: authentication, budgets on key, team and organisation, durable settlement. Three nodes
-  share the one core, so their throughput says nothing about three machines; their CPU per request does.
-";
-
-const ADMISSION: &str = "\
-In process, on the measured core: authenticate the key's text, find its budgets (key, team, organisation), reserve on
-all three, settle. The treasurer of the gateway raises watermarks and renews grants at the same time on the same core;
-ledger and journal are in memory. Requests that no grant covers stand in line and are counted apart.";
-
-const AGREEMENT: &str = "\
-Three processes over loopback on both cores, their logs on one disk, synced; the callers are inside the leader's process
-and each waits for its write to be applied. The prototype is the throw-away program with which the library was chosen
-(openraft, raw TCP, a counter as its state, writes in batches; no operation ids, no metrics, no ledger), on another
-machine of the same size. *real-time* is SCHED_RR, which keeps the neighbours out; *ordinary* shares the cores with
-whatever else runs, for the prototype a load of 9 to 12. The goals are judged by the first of the two. The second cannot
-tell the program from its neighbours: where its ratio is above 2, the goal is not shown to hold on a crowded machine.";
-
-/// What no run finds out by itself.
-const PROFILE: &str = include_str!("profile.md");
-
-/// The page.
+/// Formats the tables.
 pub(crate) fn write(report: &Report<'_>) -> String {
-    let mut page = format!("# Performance\n\n{METHOD}\n");
+    let mut page = String::new();
     line(&mut page, &format!("Machine: {}.", report.machine));
     let (rounds, seconds, connections) =
         (report.plan.rounds, report.plan.slice.as_secs_f64(), report.plan.connections);
     line(&mut page, &format!("Run: {rounds} rounds of {seconds} s, {connections} connections."));
     for (number, body) in BODIES.iter().enumerate() {
-        line(&mut page, &format!("\n## {}\n", body.name));
+        line(&mut page, &format!("\n### {}\n", body.name));
         line(
             &mut page,
-            "| target | answers/s | p50 ms | p99 ms | CPU s per 1,000 | CPU vs bare | CPU vs nginx | errors |",
+            "| target | requests/s | p50 ms | p99 ms | CPU s per 1,000 | CPU vs bare | CPU vs nginx | errors |",
         );
         line(&mut page, "|---|---|---|---|---|---|---|---|");
         for target in targets(&report.samples) {
             line(&mut page, &row(&report.samples, number, target));
         }
     }
+    write_comparison(&mut page, &report.samples);
+    write_startup(&mut page, &report.startup);
     write_goals(&mut page, report);
     write_admission(&mut page, &report.admission);
     write_agreement(&mut page, &report.agreement);
     if !report.writes.is_empty() {
-        line(&mut page, "\n## One agreed change at a time, over the admin API of the leader\n");
+        line(&mut page, "\n### Admin API writes on the leader, one at a time\n");
         line(&mut page, "| cluster | p50 ms | p99 ms |\n|---|---|---|");
         for (name, times) in &report.writes {
             line(&mut page, &format!("| {name} | {:.2} | {:.2} |", millis(times.p50), millis(times.p99)));
         }
     }
-    page.push_str(PROFILE);
     page
+}
+
+/// Compares CPU per request with the baseline. The quartiles show how much the machine's noise moves the ratio.
+fn write_comparison(page: &mut String, samples: &[Sample]) {
+    if !targets(samples).contains(&BASELINE) {
+        return;
+    }
+    line(page, "\n### CPU per request against the baseline\n");
+    line(page, "| body | median ratio | lower quartile | upper quartile |\n|---|---|---|---|");
+    for (number, body) in BODIES.iter().enumerate() {
+        let mut ratios = cpu_ratios(samples, number, ONE_NODE, BASELINE);
+        ratios.sort_by(f64::total_cmp);
+        let quarter = ratios.len() / 4;
+        let (Some(&low), Some(&high)) = (ratios.get(quarter), ratios.iter().nth_back(quarter)) else {
+            continue;
+        };
+        line(page, &format!("| {} | {:.3} | {low:.3} | {high:.3} |", body.name, median(ratios)));
+    }
+}
+
+fn write_startup(page: &mut String, costs: &[StartupCost]) {
+    line(page, "\n### Start-up\n\n| target | ms until ready | resident MiB |\n|---|---|---|");
+    for cost in costs {
+        line(page, &format!("| {} | {:.0} | {:.1} |", cost.name, cost.ready_millis, cost.resident_mib));
+    }
 }
 
 /// What the project wants of itself, and whether this run shows it.
 fn write_goals(page: &mut String, report: &Report<'_>) {
-    line(page, "\n## Goals\n\n| goal | limit | found | reached |\n|---|---|---|---|");
+    line(page, "\n### Goals\n\n| goal | limit | found | reached |\n|---|---|---|---|");
     let mut goal = |what: &str, limit: f64, found: f64| {
         let reached = if found <= limit { "yes" } else { "**no**" };
         line(page, &format!("| {what} | {limit:.1} | {found:.2} | {reached} |"));
@@ -107,15 +110,14 @@ fn write_goals(page: &mut String, report: &Report<'_>) {
 
 fn write_admission(page: &mut String, times: &AdmissionTimes) {
     let micros = |nanos: u32| f64::from(nanos) / 1_000.0;
-    line(page, "\n## Admission covered by a grant\n\n| p50 µs | p99 µs | p999 µs | covered | not covered |");
+    line(page, "\n### Admission covered by a grant\n\n| p50 µs | p99 µs | p999 µs | covered | not covered |");
     line(page, "|---|---|---|---|---|");
     let (p50, p99, p999) = (micros(times.p50), micros(times.p99), micros(times.p999));
     line(page, &format!("| {p50:.2} | {p99:.2} | {p999:.2} | {} | {} |", times.covered, times.waited));
-    line(page, &format!("\n{ADMISSION}"));
 }
 
 fn write_agreement(page: &mut String, found: &[(Scheduling, Vec<Point>)]) {
-    line(page, "\n## One agreed write, three nodes\n");
+    line(page, "\n### Raft writes, three nodes\n");
     line(
         page,
         "| scheduling | callers | writes/s | p50 ms | p99 ms | prototype: writes/s | p50 ms | p99 ms | p50 ratio |",
@@ -135,7 +137,6 @@ fn write_agreement(page: &mut String, found: &[(Scheduling, Vec<Point>)]) {
             );
         }
     }
-    line(page, &format!("\n{AGREEMENT}"));
 }
 
 fn line(page: &mut String, text: &str) {
@@ -170,15 +171,18 @@ fn row(samples: &[Sample], body: usize, target: &str) -> String {
 
 /// The median over the rounds of CPU to CPU within the round.
 fn cpu_ratio(samples: &[Sample], body: usize, target: &str, to: &str) -> f64 {
+    median(cpu_ratios(samples, body, target, to))
+}
+
+fn cpu_ratios(samples: &[Sample], body: usize, target: &str, to: &str) -> Vec<f64> {
     let cpu = |round: usize, target: &str| {
         samples.iter().find(|s| s.round == round && s.body == body && s.target == target).map(|s| s.cpu)
     };
     let rounds = samples.iter().filter(|s| s.body == body && s.target == target).map(|s| s.round);
-    median(
-        rounds
-            .filter_map(|round| Some(cpu(round, target)? / cpu(round, to)?))
-            .filter(|ratio| ratio.is_finite()),
-    )
+    rounds
+        .filter_map(|round| Some(cpu(round, target)? / cpu(round, to)?))
+        .filter(|ratio| ratio.is_finite())
+        .collect()
 }
 
 fn millis(duration: Duration) -> f64 {

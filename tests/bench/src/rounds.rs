@@ -8,7 +8,8 @@ use crate::load::{self, Found};
 use crate::machine;
 use crate::process::{self, OTHER_CORE};
 use crate::quorate::{self, Cluster};
-use crate::report::{self, Report};
+use crate::report::{self, BASELINE, ONE_NODE, Report};
+use crate::startup;
 use crate::target::{self, Target};
 use crate::writes;
 use anyhow::Result;
@@ -31,8 +32,8 @@ pub(crate) struct Body {
 
 /// The bodies of the published comparisons.
 pub(crate) const BODIES: [Body; 3] = [
-    Body { name: "small: 300 B prompt, one answer", prompt_bytes: 300, stream: false },
-    Body { name: "large: 32 KiB prompt, one answer", prompt_bytes: 32 * 1024, stream: false },
+    Body { name: "small: 300 B prompt, buffered", prompt_bytes: 300, stream: false },
+    Body { name: "large: 32 KiB prompt, buffered", prompt_bytes: 32 * 1024, stream: false },
     Body { name: "stream: 300 B prompt, 30 chunks", prompt_bytes: 300, stream: true },
 ];
 
@@ -53,6 +54,10 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
     process::stay_on(OTHER_CORE)?;
     let folder = tempfile::tempdir()?;
     let (upstream, _upstream) = target::upstream(folder.path()).await?;
+    let binaries = [(BASELINE, &plan.baseline), (ONE_NODE, &plan.quorate)];
+    let binaries: Vec<_> =
+        binaries.into_iter().filter_map(|(name, path)| Some((name, path.as_deref()?))).collect();
+    let startup = startup::measure(&binaries, upstream).await?;
     let mut clusters = start_clusters(plan, folder.path(), upstream).await?;
     let mut times = Vec::new();
     for cluster in &mut clusters {
@@ -70,7 +75,8 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
     ];
     targets.extend(clusters.into_iter().map(|cluster| cluster.target));
     let samples = sample_all(plan, &targets).await?;
-    let text = report::write(&Report { machine, plan, samples, writes: times, admission, agreement });
+    let text =
+        report::write(&Report { machine, plan, samples, writes: times, admission, agreement, startup });
     match &plan.report {
         Some(path) => fs::write(path, text)?,
         None => println!("{text}"),
@@ -79,9 +85,15 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
 }
 
 async fn start_clusters(plan: &Plan, folder: &Path, upstream: SocketAddr) -> Result<Vec<Cluster>> {
-    let Some(binary) = &plan.quorate else { return Ok(Vec::new()) };
-    let one = quorate::start("quorate 1 node", 1, binary, folder, upstream).await?;
-    Ok(vec![one, quorate::start("quorate 3 nodes", 3, binary, folder, upstream).await?])
+    let wanted =
+        [(BASELINE, 1, &plan.baseline), (ONE_NODE, 1, &plan.quorate), ("quorate 3 nodes", 3, &plan.quorate)];
+    let mut clusters = Vec::new();
+    for (name, nodes, binary) in wanted {
+        if let Some(binary) = binary {
+            clusters.push(quorate::start(name, nodes, binary, folder, upstream).await?);
+        }
+    }
+    Ok(clusters)
 }
 
 async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
@@ -91,7 +103,13 @@ async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
             if !body.name.starts_with(&plan.body) {
                 continue;
             }
-            for target in targets.iter().filter(|target| target.name.contains(&plan.only)) {
+            let mut order: Vec<_> =
+                targets.iter().filter(|target| target.name.contains(&plan.only)).collect();
+            // Every other round runs backwards, so that no target always follows the same one.
+            if round % 2 == 0 {
+                order.reverse();
+            }
+            for target in order {
                 // Round 0 warms up and does not count.
                 let slice = if round == 0 { WARM_UP } else { plan.slice };
                 let (found, cpu) = sample(target, body, plan.connections, slice).await?;

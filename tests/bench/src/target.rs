@@ -83,7 +83,7 @@ fn nginx_conf(address: SocketAddr, upstream: SocketAddr) -> String {
 }
 
 /// An address that was free a moment ago: nginx cannot say which one it was given.
-fn free_address() -> Result<SocketAddr> {
+pub(crate) fn free_address() -> Result<SocketAddr> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
 }
 
