@@ -128,5 +128,14 @@ def test_a_cluster_rolls_from_the_released_binary_and_back_and_no_request_fails(
     assert listed(admins[-1]) == listed(admin)
 
 
+def test_the_released_binary_calls_a_log_with_new_entries_too_new_and_not_damaged(nodes, old):
+    file = nodes.files[0]
+    nodes.start(file, binary("quorate", "QUORATE_BIN"))
+    admin = Admin(f"http://{file.admin}", file.data.joinpath("admin-token").read_text().strip())
+    admin.provider("new", "http://127.0.0.1:1", http1_only=True)
+    process = nodes.launch(file, old)
+    assert process.popen.wait(WAIT_S) == 75, process.tail()
+
+
 def inspect(program, backup):
     return subprocess.run([program, "snapshot", "inspect", backup], capture_output=True, check=False)

@@ -12,8 +12,10 @@ pub(crate) const LOG: Table = Table("log");
 /// Single records: vote, committed, purged, format.
 pub(crate) const META: Table = Table("meta");
 
-/// The layout of keys and tables. Raised when a node of today could not read it.
-const FORMAT: u64 = 1;
+/// The format of a new database. Every release reads it.
+const FIRST_FORMAT: u64 = 1;
+/// The newest format: a log that may hold entries of cluster level 3.
+const FORMAT: u64 = 2;
 const FORMAT_TAG: u8 = 0;
 
 /// Builds keys. They all begin with the group, so that groups can share a disk one day.
@@ -95,10 +97,18 @@ fn check_format(database: &Database, purpose: &str) -> Result<bool, StoreError> 
         fits(database, &found, purpose)?;
         return Ok(false);
     }
-    let key = Keyspace::default().tag(FORMAT_TAG);
-    let value = codec::encode(Kind::Format, &Format { version: FORMAT, purpose: purpose.to_owned() });
-    database.write_synced(vec![Write::Put { table: META, key, value }])?;
+    database.write_synced(vec![put_format(FIRST_FORMAT, purpose)])?;
     Ok(true)
+}
+
+/// Returns the write that makes older releases refuse the database as too new, instead of reporting it as damaged.
+pub(super) fn raise_format(purpose: &str) -> Write {
+    put_format(FORMAT, purpose)
+}
+
+fn put_format(version: u64, purpose: &str) -> Write {
+    let value = codec::encode(Kind::Format, &Format { version, purpose: purpose.to_owned() });
+    Write::Put { table: META, key: Keyspace::default().tag(FORMAT_TAG), value }
 }
 
 fn stored_format(database: &Database) -> Result<Option<Format>, StoreError> {

@@ -1,5 +1,6 @@
 //! The Raft log, vote, committed and purged marks, as openraft wants them kept.
 
+use super::database::raise_format;
 use super::starts::{Starts, WrittenStart};
 use super::tail::Tail;
 use super::{Change, Database, Done, Keyspace, LOG, META, StoreError, Underway, Writer};
@@ -7,8 +8,10 @@ use crate::codec::{self, EntryV1, Kind, LogIdV1, VoteV1};
 use crate::host::{Disk, Write};
 use crate::metrics::SyncMetrics;
 use crate::raft::{self, Types};
+use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use parking_lot::RwLock;
+use quorate_catalog::stored::LEVEL_JSON;
 use quorate_domain::NodeId;
 use quorate_membership::StorageId;
 use serde::Serialize;
@@ -19,6 +22,8 @@ use std::ops::{Bound, ControlFlow, Range, RangeBounds};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+const PURPOSE: &str = "raft log";
 
 pub(super) const VOTE: u8 = 1;
 pub(super) const COMMITTED: u8 = 2;
@@ -52,10 +57,16 @@ struct View {
     starts: Starts,
 }
 
+/// Checks whether releases before cluster level 3 cannot decode the entry. Only a finalized cluster proposes one.
+fn needs_new_format(entry: &raft::Entry) -> bool {
+    let EntryPayload::Normal(batch) = &entry.payload else { return false };
+    batch.proposals.iter().any(|proposal| proposal.command.level() >= LEVEL_JSON)
+}
+
 impl LogStore {
     /// Opens or creates the log in `dir` and reads its newest entries.
     pub(crate) fn open(disk: &dyn Disk, dir: &Path, metrics: SyncMetrics) -> Result<Self, StoreError> {
-        let database = Arc::new(Database::open(disk, dir, "raft log", &[LOG, META])?);
+        let database = Arc::new(Database::open(disk, dir, PURPOSE, &[LOG, META])?);
         let keys = Keyspace::default();
         let view = View::load(&database, keys)?;
         let durable = Arc::new(AtomicU64::new(view.tail.last().map_or(0, |last| last.index)));
@@ -302,7 +313,9 @@ impl RaftLogStorage<Types> for LogStore {
     {
         let mut writes = Vec::new();
         let durable = self.0.durable.load(Ordering::Acquire);
+        let mut raises_format = false;
         for entry in entries {
+            raises_format |= needs_new_format(&entry);
             let value = codec::encode(Kind::Entry, &EntryV1::from(&entry));
             let key = self.0.keys.at(entry.log_id.index);
             let mut view = self.0.view.write();
@@ -313,6 +326,7 @@ impl RaftLogStorage<Types> for LogStore {
         let last = self.0.view.read().tail.last().map_or(0, |last| last.index);
         let (entries, durable) = (writes.len() as u64, self.0.durable.clone());
         let done = Done::Flushed { callback, entries, last, durable };
+        writes.extend(raises_format.then(|| raise_format(PURPOSE)));
         Ok(self.0.writer.submit(Change { writes, done }).await?)
     }
 

@@ -175,11 +175,37 @@ fn a_database_of_another_purpose_or_a_newer_format_is_refused() {
 
     let dir = TempDir::new().unwrap();
     let database = database(dir.path(), "raft log");
-    let value = codec::encode(Kind::Format, &(2_u64, "raft log".to_owned()));
+    let value = codec::encode(Kind::Format, &(3_u64, "raft log".to_owned()));
     let newer = Write::Put { table: META, key: Keyspace::default().tag(0), value };
     database.write_synced(vec![newer]).unwrap();
     drop(database);
-    assert!(matches!(open(dir.path()), Err(StoreError::Newer { found: 2, supported: 1, .. })));
+    assert!(matches!(open(dir.path()), Err(StoreError::Newer { found: 3, supported: 2, .. })));
+}
+
+#[tokio::test]
+async fn the_format_is_raised_with_the_first_entry_that_older_releases_cannot_decode() {
+    use quorate_catalog::{Actor, Apply, Change, Command, Expected};
+    let dir = TempDir::new().unwrap();
+    for (index, http1_only, format) in [(0, false, 1_u64), (1, true, 2), (2, false, 2)] {
+        let spec = serde_json::json!({"name": "p", "base_url": "http://localhost", "http1_only": http1_only});
+        let change =
+            Change::PutProvider { expected: Expected::Any, spec: serde_json::from_value(spec).unwrap() };
+        let apply =
+            Apply { actor: Actor::Node(quorate_domain::NodeId::new(1)), reason: None, changes: vec![change] };
+        let proposal = crate::machine::Proposal {
+            origin: None,
+            command: crate::Command::Catalog(Command::Apply(apply)),
+        };
+        let batch = Batch { at: LogTime::from_millis(index), proposals: vec![proposal].into() };
+        let mut log = open(dir.path()).unwrap();
+        log.blocking_append([raft::Entry { log_id: log_id(index), payload: EntryPayload::Normal(batch) }])
+            .await
+            .unwrap();
+        drop(log);
+        let stored =
+            database(dir.path(), "raft log").get(META, &Keyspace::default().tag(0)).unwrap().unwrap();
+        assert_eq!(codec::decode(Kind::Format, &stored), Ok((format, "raft log".to_owned())));
+    }
 }
 
 #[tokio::test]
