@@ -158,6 +158,21 @@ pub struct Prices {
 }
 
 impl Prices {
+    /// Checks whether there is a price per image, second, character or search.
+    #[must_use]
+    pub const fn has_unit_price(&self) -> bool {
+        self.per_image.is_some()
+            || self.per_second.is_some()
+            || self.per_character.is_some()
+            || self.per_search.is_some()
+    }
+
+    /// Checks whether only units have a price. Token rates of zero then mean that they are unknown, not free.
+    #[must_use]
+    pub fn is_by_units_only(&self) -> bool {
+        self.input == PicoUsdPerToken::FREE && self.output == PicoUsdPerToken::FREE && self.has_unit_price()
+    }
+
     /// Returns the rate of a class if it is stated, without any default.
     #[must_use]
     pub const fn stated(&self, class: TokenClass) -> Option<PicoUsdPerToken> {

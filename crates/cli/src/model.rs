@@ -6,6 +6,8 @@ use clap::Args;
 use quorate_domain::Name;
 use serde_json::{Map, Value, json};
 
+const WRITTEN: &str = "written by the operator";
+
 /// The parts of a model. Prices are in US dollars per million tokens, as providers publish them.
 #[derive(Args)]
 pub(crate) struct ModelFields {
@@ -57,13 +59,13 @@ pub(crate) struct ModelFields {
     /// The parameter in which it takes the limit of an answer: max_tokens (the default) or max_completion_tokens.
     #[arg(long, value_parser = ["max_tokens", "max_completion_tokens"])]
     output_limit_parameter: Option<String>,
-    /// The most tokens that an image of a prompt can cost; without it images are refused on hard budgets.
+    /// The most tokens that an image of a prompt can cost; without it a request with an image reserves the context window.
     #[arg(long)]
     image_tokens_max: Option<u64>,
-    /// The most tokens that an audio clip of a prompt can cost; without it audio is refused on hard budgets.
+    /// The most tokens that an audio clip of a prompt can cost; without it a request with audio reserves the context window.
     #[arg(long)]
     audio_tokens_max: Option<u64>,
-    /// The most tokens that a file of a prompt can cost; without it files are refused on hard budgets.
+    /// The most tokens that a file of a prompt can cost; without it a request with a file reserves the context window.
     #[arg(long)]
     file_tokens_max: Option<u64>,
     /// What it takes besides text. Can be repeated; everything, if it is not said.
@@ -93,6 +95,12 @@ const NUMBERS: [&str; 5] = ["price", "context_tokens", "output_tokens_max", "med
 /// Adds a row with its source for each value at or below a path.
 fn add_rows(rows: &mut Vec<Value>, path: &str, value: &Value, completed: &Value) {
     match (completed[path].get("source"), value) {
+        (source, Value::Array(tiers)) if !tiers.is_empty() => {
+            let source = source.cloned().unwrap_or_else(|| WRITTEN.into());
+            for (place, tier) in tiers.iter().enumerate() {
+                rows.push(json!({ "field": format!("{path}[{place}]"), "value": tier, "source": source }));
+            }
+        }
         (Some(source), _) => rows.push(json!({ "field": path, "value": value, "source": source })),
         (None, Value::Object(fields)) => {
             fields
@@ -101,7 +109,7 @@ fn add_rows(rows: &mut Vec<Value>, path: &str, value: &Value, completed: &Value)
         }
         (None, Value::Null) => {}
         (None, _) if *value == 0 => {}
-        (None, _) => rows.push(json!({ "field": path, "value": value, "source": "written by the operator" })),
+        (None, _) => rows.push(json!({ "field": path, "value": value, "source": WRITTEN })),
     }
 }
 

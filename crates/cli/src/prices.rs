@@ -42,6 +42,9 @@ impl PricesVerb {
         let done = client.post("/prices/update", &json!({ "file": file, "dry_run": dry_run })).await?;
         output.json_only(&done);
         output.rows(&done["differences"], DIFFERENCES);
+        for entry in done["incomplete"].as_array().into_iter().flatten().filter_map(|entry| entry.as_str()) {
+            tell(&format!("warning: {entry} cannot be served: its entry has no `context_tokens`"));
+        }
         let models = match done["models"].as_u64().unwrap_or_default() {
             0 => None,
             1 => Some("1 model".to_owned()),

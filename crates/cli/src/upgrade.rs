@@ -39,7 +39,12 @@ impl UpgradeVerb {
             }
             Self::Finalize { dry_run: false } => {
                 let done = client.post("/upgrade/finalize", &json!({ "from": seen["level"] })).await?;
-                show(&done, output);
+                if done["level"] == seen["level"] {
+                    show(&done, output);
+                } else {
+                    output.sentence(&format!("finalized: the cluster is at level {}", done["level"]), &done);
+                    output.rows(&done["nodes"], NODES);
+                }
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The context window assumed for image, speech, transcription and rerank models that publish none.
-const NON_TEXT_CONTEXT: Tokens = Tokens::new(128_000);
+pub(crate) const NON_TEXT_CONTEXT: Tokens = Tokens::new(128_000);
 
 /// A model as requests are served with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,7 +91,11 @@ pub fn complete(
     if !missing.contains(&RequiredField::InputPrice) {
         done.record(Source::Vendor, |spec| seller.fill_published(&mut spec.price, &name, listing.is_some()));
     }
-    if seller.wants_max_completion_tokens() && !completion.keeps_max_tokens {
+    // Models stored before cluster level 3 do not record whether `max_tokens` was chosen or is the default.
+    if seller.wants_max_completion_tokens()
+        && !completion.keeps_max_tokens
+        && family::rejects_max_tokens(&name)
+    {
         done.record(Source::Vendor, |spec| {
             spec.output_limit_parameter = OutputLimitParameter::MaxCompletionTokens;
         });
@@ -170,14 +174,26 @@ impl Completed {
             (false, _) => Take::Surcharges,
         };
         let source = if is_list_price { Source::Listing } else { Source::Ratio };
-        self.record(source, |spec| spec.price = fill(&own, list, take));
+        let list = without_competing_units(*list, &own, is_trusted);
+        self.record(source, |spec| spec.price = fill(&own, &list, take));
     }
 }
 
+/// Removes the unit prices that would be charged instead of a rate that the operator wrote.
+///
+/// A server of an unknown vendor gets none: it shares only the model's name with the vendor's service.
+fn without_competing_units(mut list: Prices, own: &Prices, is_trusted: bool) -> Prices {
+    let has_own_input = own.input != list.input && own.input != PicoUsdPerToken::FREE;
+    list.per_image.take_if(|_| !is_trusted || own.image_output.is_some());
+    list.per_second.take_if(|_| !is_trusted || own.audio_input.is_some());
+    list.per_character.take_if(|_| !is_trusted || own.audio_output.is_some());
+    list.per_search.take_if(|_| !is_trusted || has_own_input);
+    list
+}
+
 fn is_text_model(price: &Prices) -> bool {
-    let units = [price.per_image, price.per_second, price.per_character, price.per_search];
     let media = [price.image_output, price.audio_output, price.audio_input];
-    units.iter().all(Option::is_none) && media.iter().all(Option::is_none)
+    !price.has_unit_price() && media.iter().all(Option::is_none)
 }
 
 impl Incomplete {

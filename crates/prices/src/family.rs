@@ -1,6 +1,6 @@
-//! Facts that vendors document for a whole model family: its tokenizer, and the most tokens of an image.
+//! Facts that vendors document for a whole model family: its tokenizer, image size and parameters.
 //!
-//! Both are part of a request's bound, so a family without a documented value has no row.
+//! They are part of a request's bound, so a family without a documented value has no row.
 
 use quorate_catalog::Tokenizer;
 use quorate_domain::Tokens;
@@ -34,6 +34,10 @@ const IMAGE_TOKENS: &[(&str, u64)] = &[
     ("gpt-4.1", 3_779),
     ("gpt-5-", 3_779),
     ("o4-mini", 3_779),
+    // Images above 30,000 patches are rejected (the same page). GPT-5.x bills 1.2 tokens for a patch. Not every GPT-6
+    // model has a published multiplier, so the highest of any model is taken.
+    ("gpt-5.", 36_000 + IMAGE_FRAMING),
+    ("gpt-6", 73_800 + IMAGE_FRAMING),
 ];
 
 /// An allowance for the tokens that mark an image's start and end.
@@ -44,6 +48,11 @@ pub(crate) fn tokenizer(vendor: &str, name: &str) -> Option<Tokenizer> {
     let name = name.strip_prefix("ft:").unwrap_or(name);
     let row = TOKENIZERS.iter().find(|(prefix, _)| name.starts_with(prefix));
     row.filter(|_| matches!(vendor, "openai" | "azure")).map(|(_, tokenizer)| *tokenizer)
+}
+
+/// Checks whether this is one of OpenAI's reasoning models, which take only `max_completion_tokens`.
+pub(crate) fn rejects_max_tokens(name: &str) -> bool {
+    ["o1", "o3", "o4", "gpt-5", "gpt-6"].iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Returns the most tokens of one image, at every reseller of the model.

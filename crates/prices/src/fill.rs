@@ -83,7 +83,28 @@ fn derived(own: &Prices, list: &Prices, class: TokenClass, take: Take) -> Option
         TokenClass::CachedInput | TokenClass::CachedAudioInput | TokenClass::CachedImageInput
     );
     let is_discount = is_cache_read || rate < base(list, class);
-    (take == Take::Everything || !is_discount).then(|| scaled(own, list, class, rate))
+    (take == Take::Everything || !is_discount).then(|| adjusted(own, list, class, rate, take))
+}
+
+/// Adjusts a listed rate to `own`.
+///
+/// An operator's text rates say nothing about audio and images: they may be zero, or raised to cover those. Such
+/// rates stay as listed, unless the whole model is free.
+fn adjusted(
+    own: &Prices,
+    list: &Prices,
+    class: TokenClass,
+    rate: PicoUsdPerToken,
+    take: Take,
+) -> PicoUsdPerToken {
+    use TokenClass::{AudioInput, AudioOutput, ImageInput, ImageOutput};
+    let is_media = matches!(class, AudioInput | AudioOutput | ImageInput | ImageOutput);
+    let is_free = own.input.max(own.output) == PicoUsdPerToken::FREE;
+    if is_media && !is_free && take < Take::Everything {
+        rate.max(base(own, class))
+    } else {
+        scaled(own, list, class, rate)
+    }
 }
 
 fn context_tiers(own: &Prices, list: &Prices, take: Take) -> Option<ContextTiers> {
@@ -91,7 +112,7 @@ fn context_tiers(own: &Prices, list: &Prices, take: Take) -> Option<ContextTiers
         // A tier leaves out the rates that `own` states, which then rise in proportion to the tier's base rates.
         let rate = |class| {
             let is_derived = own.stated(class).is_none() && derived(own, list, class, take).is_some();
-            listed.stated(class).filter(|_| is_derived).map(|rate| scaled(own, list, class, rate))
+            listed.stated(class).filter(|_| is_derived).map(|rate| adjusted(own, list, class, rate, take))
         };
         ContextTier {
             above: listed.above,

@@ -1,11 +1,12 @@
 //! Prepares changes before they are proposed, so that the state machine never needs the embedded table.
 
-use crate::complete::{Incomplete, complete};
+use crate::complete::{Incomplete, NON_TEXT_CONTEXT, complete};
 use crate::vendor::Seller;
 use crate::{embedded, read_model};
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_catalog::{
-    Catalog, Change, Completion, Expected, Listing, ModelSpec, ProviderSpec, RequiredField,
+    Catalog, Change, Completion, Expected, Listing, ModelSpec, OutputLimitParameter, ProviderSpec,
+    RequiredField,
 };
 use quorate_domain::{LogTime, Name};
 use serde_json::json;
@@ -88,10 +89,6 @@ fn attach(
     let name = spec.upstream_model.as_str();
     let has_no_table =
         !seller.is_known || (spec.is_wildcard() && embedded::names_at(seller.vendor).next().is_none());
-    if has_no_table && !completion.left_out.is_empty() {
-        return Err(Incomplete::new(completion.left_out, seller, name, false));
-    }
-    completion.keeps_max_tokens &= seller.wants_max_completion_tokens();
     // Writing a model again does not undo `prices update`, and does not take the place of it.
     let siblings = catalog.models().values().filter(|other| other.spec.provider == spec.provider);
     let own = catalog.models().get(&spec.name);
@@ -101,6 +98,21 @@ fn attach(
         let replicated = own.into_iter().chain(siblings).flat_map(|model| listings_of(&model.spec));
         seller.find(name, &replicated.cloned().collect::<Vec<_>>()).into_iter().collect()
     };
+    let is_unlisted = has_no_table || (!spec.is_wildcard() && completion.listings.is_empty());
+    if spec.price.has_unit_price() && (is_unlisted || spec.is_wildcard()) {
+        // The catalogue has no token rates to add, and a model that is billed by units needs none.
+        completion.left_out.retain(|field| *field == RequiredField::ContextTokens);
+        if is_unlisted && spec.price.is_by_units_only() && completion.left_out.pop_first().is_some() {
+            spec.context_tokens = NON_TEXT_CONTEXT.max(spec.output_tokens_max);
+        }
+    }
+    if has_no_table && !completion.left_out.is_empty() {
+        return Err(Incomplete::new(completion.left_out, seller, spec.upstream_model.as_str(), false));
+    }
+    completion.keeps_max_tokens &= seller.wants_max_completion_tokens();
+    if seller.wants_max_completion_tokens() && !completion.keeps_max_tokens && level >= LEVEL_JSON {
+        spec.output_limit_parameter = OutputLimitParameter::MaxCompletionTokens;
+    }
     let mut spec = with_completion(spec, completion, provider)?;
     fit_to_level(&mut spec, level);
     Ok(spec)

@@ -6,6 +6,10 @@ use quorate_catalog::{Listing, ModelSpec, ProviderSpec};
 use quorate_domain::LogTime;
 use serde_json::{Map, Value, json};
 
+/// Prefixes of the prices that do not follow the operator's base rates.
+const UNSCALED: [&str; 5] =
+    ["price.per_", "price.service_tiers", "price.regions", "price.audio_", "price.image_"];
+
 /// Returns the complete model as JSON, which [`crate::read_model`] accepts again.
 ///
 /// `completed` has the value and source of each field that the operator did not write. `catalogue` describes the
@@ -50,13 +54,7 @@ fn describe(source: Source, path: &str, listing: Option<&Listing>) -> String {
     };
     match source {
         Source::Listing => entry(),
-        Source::Ratio
-            if path.starts_with("price.per_")
-                || path.starts_with("price.service_tiers")
-                || path.starts_with("price.regions") =>
-        {
-            entry()
-        }
+        Source::Ratio if UNSCALED.iter().any(|prefix| path.starts_with(prefix)) => entry(),
         Source::Ratio => format!("your base price times the ratio in the {}", entry()),
         Source::Vendor => "the vendor's published rule".to_owned(),
         Source::Family => "the vendor's documentation of the model family".to_owned(),

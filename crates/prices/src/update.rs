@@ -18,6 +18,8 @@ pub struct Update {
     pub changes: Vec<Change>,
     /// Every value that they change.
     pub differences: Vec<Difference>,
+    /// The entries, as `VENDOR/NAME`, that a wildcard model cannot serve because they have no context window.
+    pub incomplete: BTreeSet<String>,
 }
 
 /// One value that an update changes.
@@ -57,6 +59,9 @@ pub fn update(catalog: &Catalog, file: Option<&PriceFile>, now: LogTime) -> Resu
             .map_err(|cause| Unprepared { model: old.name.clone(), cause })?;
         let count = update.differences.len();
         for name in names {
+            if complete(&new, &provider.spec, Some(&name), now).is_err() {
+                update.incomplete.insert(format!("{}/{name}", seller.vendor));
+            }
             let [before, after] = [old, &new].map(|spec| values(spec, &provider.spec, &name, now));
             let fields: BTreeSet<_> = before.keys().chain(after.keys()).collect();
             let changed = fields.into_iter().filter(|field| before.get(*field) != after.get(*field));

@@ -8,10 +8,6 @@ use serde_json::{Value, json};
 /// The stored context window of a model that leaves it out. No prompt is too long for it.
 const CONTEXT_PLACEHOLDER: u64 = u32::MAX as u64;
 
-/// Prices with which a model needs no token rates.
-const UNIT_PRICES: [&str; 4] =
-    ["price.per_image", "price.per_second", "price.per_character", "price.per_search"];
-
 /// Reads a model that may leave out required fields. It must pass [`crate::prepare`] before it is stored.
 ///
 /// The output of [`crate::show`] reads as the model that it was made from: a value that is still the one noted under
@@ -40,16 +36,13 @@ pub fn read_model(mut written: Value) -> Result<ModelSpec, String> {
 
     let keeps_max_tokens = written["output_limit_parameter"] == "max_tokens";
     let mut completion = Completion { keeps_max_tokens, ..Completion::default() };
-    let has_unit_price = UNIT_PRICES.iter().any(|path| json::get(&written, path).is_some());
     for field in RequiredField::ALL {
         if json::get(&written, field.path()).is_some() {
             continue;
         }
         let is_price = field != RequiredField::ContextTokens;
         json::set(&mut written, field.path(), if is_price { json!("0") } else { json!(CONTEXT_PLACEHOLDER) });
-        if !(is_price && has_unit_price) {
-            completion.left_out.insert(field);
-        }
+        completion.left_out.insert(field);
     }
     let completion = (completion != Completion::default()).then(|| Box::new(completion));
     // `completion` is stored but cannot be written, so an error does not list it among the expected fields.

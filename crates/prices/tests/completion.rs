@@ -185,6 +185,67 @@ fn what_the_operator_wrote_wins() {
 }
 
 #[test]
+fn a_unit_price_leaves_the_listed_token_rates_and_needs_none_elsewhere() {
+    let mut cluster = Cluster::at("gemini");
+    cluster.put("gemini-3-pro-image", &json!({ "price": { "per_image": "0.134" } })).unwrap();
+    let price = cluster.price("");
+    assert_eq!([&price["input"], &price["output"], &price["per_image"]], ["2", "12", "0.134"]);
+
+    for mut cluster in [Cluster::at("openai"), Cluster::with(&json!({}))] {
+        cluster.put("house-painter", &json!({ "price": { "per_image": "0.04" } })).unwrap();
+        assert!(cluster.stored().price.is_by_units_only());
+        let with_tokens = json!({ "price": { "input": "1", "output": "2", "per_search": "0.01" } });
+        assert!(cluster.put("house-model", &with_tokens).unwrap_err().contains("context_tokens"));
+    }
+}
+
+#[test]
+fn a_listed_unit_price_never_replaces_a_written_rate() {
+    let model = |price: Value| json!({ "price": price, "context_tokens": 1_000 });
+    let mut openai = Cluster::at("openai");
+    openai.put("whisper-1", &model(json!({ "input": "0", "output": "0", "audio_input": "5" }))).unwrap();
+    assert!(openai.price("")["per_second"].is_null());
+    openai.put("whisper-1", &json!({})).unwrap();
+    assert_eq!(openai.price("")["per_second"], "0.0001");
+
+    let mut self_hosted = Cluster::with(&json!({}));
+    self_hosted.put("tts-1", &model(json!({ "input": "0", "output": "0" }))).unwrap();
+    assert!(self_hosted.price("")["per_character"].is_null());
+}
+
+#[test]
+fn media_rates_do_not_follow_the_operators_text_rates() {
+    let mut cluster = Cluster::at("gemini");
+    for (output, image_output) in [("0", "120"), ("120", "120"), ("200", "200")] {
+        cluster.put("gemini-3-pro-image", &json!({ "price": { "input": "2", "output": output } })).unwrap();
+        assert_eq!(cluster.price("")["image_output"], image_output);
+    }
+}
+
+#[test]
+fn an_older_model_keeps_max_tokens_unless_its_vendor_rejects_that() {
+    for (level, name, parameter) in [
+        (2, "gpt-4o", "max_tokens"),
+        (2, "my-deployment", "max_tokens"),
+        (2, "gpt-5.6-luna", "max_completion_tokens"),
+        (3, "my-deployment", "max_completion_tokens"),
+    ] {
+        let mut cluster = Cluster { level, ..Cluster::at("azure") };
+        cluster.put(name, &own_price()).unwrap();
+        assert_eq!(cluster.served("", now()).unwrap()["output_limit_parameter"], parameter, "{name}");
+    }
+}
+
+#[test]
+fn an_image_at_a_current_openai_model_reserves_less_than_its_context_window() {
+    let mut cluster = Cluster::at("openai");
+    for (name, tokens) in [("gpt-5.6-luna", 36_016), ("gpt-6.1-sol", 73_816)] {
+        cluster.put(name, &json!({})).unwrap();
+        assert_eq!(cluster.served("", now()).unwrap()["media_tokens_max"]["image"], tokens);
+    }
+}
+
+#[test]
 fn below_level_three_a_full_model_keeps_the_old_format_and_is_still_completed() {
     let mut cluster = Cluster { level: 2, ..Cluster::at("anthropic") };
     cluster.put("claude-haiku-5-5", &own_price()).unwrap();
@@ -318,6 +379,16 @@ fn an_update_teaches_a_wildcard_new_names() {
         [&cluster.price("brand-new")["input"], &cluster.price("openai/gpt-oss-20b")["input"]],
         ["1.1", "7"]
     );
+}
+
+#[test]
+fn an_update_names_the_new_entries_that_a_wildcard_cannot_serve() {
+    let mut cluster = Cluster::at("groq");
+    cluster.put("*", &json!({})).unwrap();
+    let text = r#"models = [{ vendor = "groq", name = "new", price = { input = 1, output = 2 } }]"#;
+    let file = PriceFile::parse(text, embedded_date().unwrap()).unwrap();
+    let planned = update(&cluster.catalog, Some(&file), now()).unwrap();
+    assert_eq!(Vec::from_iter(planned.incomplete), ["groq/new"]);
 }
 
 #[test]

@@ -60,7 +60,10 @@ pub(super) async fn update(
     let update = planned.await.map_err(|error| AdminError::Failed(error.to_string()))??;
     let models = update.changes.len();
     let revision = if dry_run || models == 0 { None } else { Some(admin.change(&by, update.changes).await?) };
-    Ok(Json(json!({ "differences": update.differences, "models": models, "revision": revision })))
+    let (differences, incomplete) = (update.differences, update.incomplete);
+    Ok(Json(
+        json!({ "differences": differences, "incomplete": incomplete, "models": models, "revision": revision }),
+    ))
 }
 
 fn read_file(text: &str, now: LogTime) -> Result<PriceFile, AdminError> {
