@@ -10,6 +10,7 @@ import pytest
 
 from support.command import done
 from support.metrics import metric
+from support.scripted import ScriptedProvider
 from support.wait import eventually
 
 HELLO = [{"role": "user", "content": "hello"}]
@@ -198,6 +199,47 @@ def test_a_self_hosted_server_is_sent_the_output_limit_that_a_budget_reserved(cl
         sdk = cluster.nodes[0].sdk(cluster.admin.key(budgets=budgets))
         sdk.chat.completions.create(model="own-model", messages=HELLO)
         assert json.loads(cluster.provider.last_request()).get("max_tokens") == limit
+
+
+@pytest.mark.parametrize(
+    ("path", "fields"),
+    [("chat/completions", {"messages": conversation(400)}), ("completions", {"prompt": "hi"})],
+    ids=["no-room-for-a-limit", "completions"],
+)
+def test_a_self_hosted_server_that_is_sent_no_limit_cannot_overspend(cluster, path, fields):
+    def fill_the_window(request):
+        prompt = len(request.body) // 4
+        usage = {"prompt_tokens": prompt, "completion_tokens": request.json().get("max_tokens", 4_096 - prompt)}
+        return 200, {"choices": [{"index": 0, "text": "ok", "message": {"content": "ok"}}], "usage": usage}
+
+    provider, name = ScriptedProvider(fill_the_window), f"endless-{len(path)}"
+    try:
+        cluster.admin.provider(name, provider.url, vendor="llama-cpp")
+        cluster.admin.model(name, name, context_tokens=4_096, output_tokens_max=2_500 if "chat" in path else 128)
+        cluster.admin.route(name, name)
+        key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": 4_400 if "chat" in path else 2_000}])
+        cluster.nodes[0].admin.get("/keys")
+        headers, body = {"authorization": f"Bearer {key['secret']}"}, {"model": name, **fields}
+        response = httpx.post(f"{cluster.nodes[0].client_url}/v1/{path}", json=body, headers=headers, timeout=60)
+    finally:
+        provider.stop()
+    assert provider.received[0].json()["max_tokens"] == int(response.headers["x-quorate-max-tokens"])
+    budget = cluster.admin.budget_of(key)
+    eventually(lambda: cluster.admin.explain(budget)["used"], what="the charge in the ledger")
+    assert cluster.admin.explain(budget)["overrun"] == 0
+
+
+def test_a_field_that_the_counting_endpoint_does_not_take_keeps_its_bytes(cluster, claude):
+    key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": 2_000}])
+    schema = {"type": "json_schema", "schema": {"description": "the " * 6_000}}
+    response = ask(cluster.nodes[0], key, claude, max_tokens=10, output_format=schema)
+    assert error(response) == (429, "request_exceeds_budget")
+    assert claude.requests == []
+
+
+def test_a_request_that_only_fills_the_prompt_cache_is_sent_unchanged(cluster, claude):
+    assert ask(cluster.nodes[0], cluster.admin.key(budgets=[FIVE_DOLLARS]), claude, max_tokens=0).status_code == 200
+    assert claude.requests[0]["max_tokens"] == 0
 
 
 @pytest.mark.parametrize(("most", "sent"), [(65_536, None), (8_000, {"maxOutputTokens": 8_000})])

@@ -140,6 +140,31 @@ def test_gemini_embeddings_keep_their_options_at_gemini_and_are_charged_by_usage
     assert (provider.received[1].path, provider.received[1].json()) == ("/v1/models/real:embedContent", body)
 
 
+def test_gemini_embeds_an_image_on_a_budget(cluster, key, scripted):
+    reply = {"embedding": {"values": [0.25]}, "usageMetadata": {"promptTokenCount": 258}}
+    provider = scripted(lambda _: (200, reply), dialect="gemini")
+    body = {"content": {"parts": [{"inlineData": {"mimeType": "image/png", "data": "aGk="}}]}}
+    assert post(cluster, key, f"/v1beta/models/{provider.name}:embedContent", json=body).json() == reply
+
+
+def test_gemini_counts_a_wrapped_request(cluster, key, scripted):
+    provider = scripted(lambda _: (200, {"totalTokens": 9}), dialect="gemini")
+    request = {"contents": [{"parts": [{"text": "hi"}]}], "systemInstruction": {"parts": [{"text": "be brief"}]}}
+    body = {"generateContentRequest": {"model": f"models/{provider.name}", **request}}
+    assert post(cluster, key, f"/v1beta/models/{provider.name}:countTokens", json=body).json() == {"totalTokens": 9}
+    assert provider.received[0].json() == {"generateContentRequest": {"model": "models/real", **request}}
+
+
+@pytest.mark.parametrize("limit", [100, 100.0, "100"])
+def test_a_gemini_stream_without_alt_sse_is_a_json_array(cluster, key, limit):
+    body = {"contents": [{"parts": [{"text": "hi"}]}], "generationConfig": {"maxOutputTokens": limit}}
+    response = post(cluster, key, "/v1beta/models/chat:streamGenerateContent", json=body)
+    assert response.headers["content-type"] == "application/json"
+    chunks = response.json()
+    assert len(chunks) > 1 and chunks[-1]["candidates"][0]["finishReason"]
+    assert json.loads(cluster.provider.last_request())["max_tokens"] == 100
+
+
 def test_gemini_embeddings_are_translated_for_other_providers(cluster, key):
     config = types.EmbedContentConfig(output_dimensionality=4)
     with gemini(cluster, key) as google:

@@ -3,6 +3,7 @@
 import json
 
 import httpx
+import openai
 import pytest
 
 from support.canned import Canned, head, whole
@@ -114,6 +115,22 @@ def test_rejected_images_are_not_charged(cluster, provider):
     client.assert_used("0.04")
 
 
+def test_a_model_with_only_a_unit_price_serves_no_free_tokens(cluster, provider):
+    provider.answer("painter", completion())
+    refused = Client(cluster, "painter", {"per_image": "0.04"}).post("chat/completions", CHAT)
+    assert (refused.json()["error"]["code"], provider.asked("painter")) == ("unbounded_cost", 0)
+    assert "price.input" in refused.text and "use another model" in refused.text
+
+
+def test_searches_that_a_response_does_not_report_are_charged_as_reserved_and_counted(cluster, provider):
+    provider.answer("ranker", whole(200, {"results": [], "usage": {"total_tokens": 100}}))
+    client, series = Client(cluster, "ranker", {"per_search": "0.002"}), 'quorate_usage_unpriced_total{rate="per_unit"}'
+    before = metric(cluster.nodes[0], series)
+    assert client.post("rerank", {"query": "q", "documents": ["a"]}).status_code == 200
+    client.assert_used("0.002")
+    assert metric(cluster.nodes[0], series) == before + 1
+
+
 def test_a_long_prompt_is_charged_at_its_tier(cluster, provider):
     provider.answer("tiered", completion())
     tiers = [{"above": 19, "input": "2", "output": "3"}]
@@ -172,3 +189,20 @@ def test_a_batch_is_charged_at_its_batch_rate(cluster):
     bound = eventually(lambda: cluster.admin.explain(tokens)["used"], what="tokens charged")
     charged = eventually(lambda: float(cluster.admin.explain(dollars)["used"]), what="money charged")
     assert round(charged * 10**9) == bound * 500
+
+
+def test_a_dearer_tier_in_a_batch_is_refused_only_under_a_budget(cluster):
+    cluster.admin.provider("tiered-batches", cluster.provider.url, vendor="openai", credential="sk-test")
+    client = Client(cluster, "hurried", {"input": "1", "output": "1"}, "tiered-batches")
+    body = {"model": "hurried", "service_tier": "priority", **CHAT}
+    line = json.dumps({"custom_id": "a", "method": "POST", "url": "/v1/chat/completions", "body": body})
+
+    def create(key):
+        cluster.nodes[0].admin.get("/keys")
+        sdk, headers = cluster.nodes[0].sdk(key), {"x-quorate-provider": "tiered-batches"}
+        file = sdk.files.create(file=("in.jsonl", line.encode()), purpose="batch", extra_headers=headers)
+        return sdk.batches.create(input_file_id=file.id, endpoint="/v1/chat/completions", completion_window="24h")
+
+    assert create(cluster.admin.key()).id
+    with pytest.raises(openai.BadRequestError, match="dearer service tier"):
+        create(client.key)

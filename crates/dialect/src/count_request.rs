@@ -3,21 +3,53 @@
 use crate::features::is_google_name;
 use crate::json::Node;
 use crate::{Dialect, Operation, Paths, Translated, Vendor, Wording, original};
+use bytes::Bytes;
 use quorate_domain::Tokens;
 
-/// The fields that each endpoint takes. It rejects the others, which do not reach the prompt.
+/// The fields that each endpoint takes. It rejects the others.
 const MESSAGES_FIELDS: &str =
     "cache_control context_management messages model output_config system thinking tool_choice tools";
 const RESPONSES_FIELDS: &str = "conversation input instructions model parallel_tool_calls \
     previous_response_id reasoning text tool_choice tools truncation";
 const VERTEX_FIELDS: &str = "contents generationConfig systemInstruction tools";
 
+/// The field in which the Gemini API takes a whole request to count.
+const GEMINI_WRAPPER: &str = "generateContentRequest";
+
+/// A request to a counting endpoint.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CountRequest {
+    /// The path and the body.
+    pub upstream: Wording,
+    /// The bytes of the fields that the endpoint does not take. Some reach the prompt, as `output_format` does.
+    pub omitted_bytes: u64,
+}
+
+/// Returns the request inside a Gemini client's `:countTokens` body, or else the body itself.
+#[must_use]
+pub fn unwrap_count_request(body: Bytes) -> Bytes {
+    let is_json = || serde_json::from_slice::<serde::de::IgnoredAny>(&body).is_ok();
+    let inner = Node::of(&body).fields().find(|(name, _)| is_google_name(name, GEMINI_WRAPPER));
+    match inner.map(|(_, inner)| inner).filter(|inner| inner.is_object() && is_json()) {
+        Some(inner) => body.slice(inner.span(&body)),
+        None => body,
+    }
+}
+
 impl Wording {
+    /// Undoes [`unwrap_count_request`] for this provider. Only a body that was wrapped names a model.
+    #[must_use]
+    pub fn rewrapped(self, dialect: Dialect, vendor: Option<&Vendor>) -> Self {
+        let was_wrapped = dialect == Dialect::Gemini && Node::of(&self.body).get("model").is_some();
+        let wrapped = was_wrapped.then(|| self.count_request(dialect, vendor)).flatten();
+        wrapped.map_or(self, |wrapped| wrapped.upstream)
+    }
+
     /// Converts a chat request into the request that counts its prompt.
     ///
     /// Returns `None` if the provider has no such endpoint or the request cannot be translated for it.
     #[must_use]
-    pub fn count_request(&self, dialect: Dialect, vendor: Option<&Vendor>) -> Option<Self> {
+    pub fn count_request(&self, dialect: Dialect, vendor: Option<&Vendor>) -> Option<CountRequest> {
         let Translated { path, body, .. } = match &self.own_path {
             Some(path) => Translated { path: path.clone(), body: self.body.clone(), ignored: Vec::new() },
             None if matches!(dialect, Dialect::Anthropic | Dialect::Gemini) => {
@@ -25,7 +57,7 @@ impl Wording {
             }
             None => return None,
         };
-        let request = Node::of(&body);
+        let (request, all_bytes) = (Node::of(&body), body.len());
         let listed =
             |fields: &str| object(request, |name| fields.split(' ').any(|own| is_google_name(name, own)));
         let (path, body) = match (dialect, vendor) {
@@ -43,13 +75,14 @@ impl Wording {
                     // Without this wrapper the Gemini API counts `contents` alone.
                     let (name, rest) =
                         (serde_json::Value::from(model), object(request, |name| name != "model"));
-                    format!(r#"{{"generateContentRequest":{{"model":{name},{rest}}}}}"#)
+                    format!(r#"{{"{GEMINI_WRAPPER}":{{"model":{name},{rest}}}}}"#)
                 };
                 (format!("{model}:countTokens"), body)
             }
             (Dialect::OpenAi | Dialect::Bedrock | Dialect::Cohere, _) => return None,
         };
-        Some(Self::own(body.into(), path.into()))
+        let omitted_bytes = all_bytes.saturating_sub(body.len()) as u64;
+        Some(CountRequest { upstream: Self::own(body.into(), path.into()), omitted_bytes })
     }
 }
 

@@ -33,7 +33,7 @@ use quorate_domain::Tokens;
 
 pub use batch::{BadLine, Batch, marked, requests};
 pub use body_fields::BodyFields;
-pub use count_request::counted_tokens;
+pub use count_request::{CountRequest, counted_tokens, unwrap_count_request};
 pub use deposits::{Seal, Unopened, may_name_deposits, opened, sealed};
 pub use embed_content::{EmbedContent, EmbedMethod};
 pub use error_body::{ErrorBody, ErrorKind};

@@ -334,6 +334,7 @@ enum Voice {
     Responses(Box<responses::Voice>),
     Anthropic(Box<anthropic::Voice>),
     Gemini(Box<gemini::Voice>),
+    JsonArray(gemini::JsonArray),
 }
 
 impl Teller {
@@ -351,6 +352,13 @@ impl Teller {
         Some(Self { splitter: Splitter::default(), held: BytesMut::new(), voice })
     }
 
+    /// Creates an encoder that frames a stream of server-sent events as one JSON array.
+    #[must_use]
+    pub fn json_array() -> Self {
+        let voice = Voice::JsonArray(gemini::JsonArray::default());
+        Self { splitter: Splitter::default(), held: BytesMut::new(), voice }
+    }
+
     /// Takes the next piece of the stream in OpenAI's dialect, and gives what the client hears of it.
     pub fn feed(&mut self, piece: &[u8]) -> Bytes {
         let mut told = Vec::new();
@@ -364,6 +372,7 @@ impl Teller {
                 Voice::Responses(voice) => voice.tell(&event, &mut told),
                 Voice::Anthropic(voice) => voice.tell(&event, &mut told),
                 Voice::Gemini(voice) => voice.tell(&event, &mut told),
+                Voice::JsonArray(array) => array.push(&event, &mut told),
             }
             rest = &rest[end..];
         }
@@ -373,6 +382,11 @@ impl Teller {
 
     /// Says that no more comes, and gives the event that ended with a CR: it has waited for an LF that might have belonged to it.
     pub fn close(&mut self) -> Bytes {
+        if let Voice::JsonArray(array) = &mut self.voice {
+            let mut last = Vec::new();
+            array.close(&self.held, &mut last);
+            return last.into();
+        }
         if self.splitter.is_at_an_end() { self.feed(b"\n") } else { Bytes::new() }
     }
 }

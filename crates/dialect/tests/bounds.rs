@@ -351,7 +351,7 @@ fn a_tokenizer_counts_tools_and_tool_results_of_a_native_request() {
 fn a_count_request_has_the_whole_prompt_and_nothing_that_the_endpoint_rejects() {
     let count = |api, fields: Value, dialect, vendor| {
         let wording = native(api, &fields).wording(dialect, Some(9)).unwrap();
-        let count = wording.count_request(dialect, Vendor::named(vendor))?;
+        let count = wording.count_request(dialect, Vendor::named(vendor))?.upstream;
         Some((count.own_path.unwrap().into_owned(), serde_json::from_slice::<Value>(&count.body).unwrap()))
     };
     let messages = json!({"system": "s", "stream": true, "metadata": {}});

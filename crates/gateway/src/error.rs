@@ -111,7 +111,8 @@ pub enum RequestError {
     Unbounded(#[from] Unbounded),
     /// A field of the request asks for something without a bound, and its key has no allowance.
     #[error(
-        "a hard budget needs an upper bound of the cost, and '{field}' has none: {reason}; leave it out, or have an operator set bounds.allowance on the key"
+        "a hard budget needs an upper bound of the cost, and '{field}' has none: {reason}; {}, or have an operator set bounds.allowance on the key, in each unit of its budgets",
+        remedy(*.reason, .field)
     )]
     UnboundedField {
         /// Why there is no bound.
@@ -467,7 +468,21 @@ fn denial_text(denial: &Denial) -> String {
         Unit::Tokens | Unit::NanoUsd | Unit::Requests => "may cost",
         Unit::Permits => "needs",
     };
-    format!("the budget of {subject} {what}: the request {takes} {need} of {limit} {unit}{doubt}")
+    let is_bound = denial.cause == Cause::TooBig && matches!(unit, Unit::Tokens | Unit::NanoUsd);
+    let hint = if is_bound { LARGE_BOUND_HINT } else { "" };
+    format!("the budget of {subject} {what}: the request {takes} {need} of {limit} {unit}{doubt}{hint}")
+}
+
+const LARGE_BOUND_HINT: &str = "; media and hosted tools reserve the model's whole context window, unless an \
+    operator sets the model's media_tokens_max or the key's bounds.hosted_tool_result_tokens";
+
+/// Returns what a client can do about a field without a bound.
+fn remedy(reason: Unbounded, field: &str) -> &'static str {
+    match field {
+        "model" => "use another model",
+        _ if reason == Unbounded::NoOutputLimit => "set it",
+        _ => "leave it out",
+    }
 }
 
 const X_SHOULD_RETRY: HeaderName = HeaderName::from_static("x-should-retry");

@@ -44,7 +44,8 @@ pub(crate) fn heard(body: &Bytes, reader: Reader) -> Result<Heard, Untranslatabl
     let user = rest.take::<Metadata>("metadata")?.and_then(|metadata| metadata.user_id);
     written.user = user.filter(|user| EndUserId::parse(user).is_ok());
     written.model = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
-    written.limit(reader.limit_field(), rest.take("max_tokens")?);
+    // 0 only fills the prompt cache. Other APIs reject it or read it as no limit, so it counts as one token.
+    written.limit(reader.limit_field(), rest.take::<u64>("max_tokens")?.map(|limit| limit.max(1)));
     written.stream(rest.take("stream")?.unwrap_or(false));
     written.say_alike("reasoning_effort", effort);
     written.say_alike("stop", rest.take("stop_sequences")?);

@@ -72,6 +72,16 @@ pub(crate) fn heard(body: &Bytes, address: &Address, reader: Reader) -> Result<H
     Ok(Heard { body: written.body()?, ignored: ignored.named() })
 }
 
+/// Reads the limit as Protocol Buffers' JSON does: as `100`, `100.0` or `"100"`.
+fn output_limit(value: &RawValue) -> Result<u64, Untranslatable> {
+    let text = value.get().trim_matches('"');
+    let whole = text.split_once('.').filter(|(_, fraction)| fraction.bytes().all(|digit| digit == b'0'));
+    whole
+        .map_or(text, |(whole, _)| whole)
+        .parse()
+        .map_err(|_| Untranslatable::Unreadable { field: "maxOutputTokens" })
+}
+
 const fn refuse_if(is_asked: bool, field: &'static str) -> Result<(), Untranslatable> {
     if is_asked { Err(Untranslatable::Unsupported { field }) } else { Ok(()) }
 }
@@ -82,7 +92,7 @@ impl<'a> Manner<'a> {
         let mut thinking = rest.take::<Taken<'_>>("thinkingConfig")?.unwrap_or_default().in_camel_case()?;
         let top_logprobs: Option<&RawValue> = rest.take("logprobs")?;
         Ok(Self {
-            max_output_tokens: rest.take("maxOutputTokens")?,
+            max_output_tokens: rest.take("maxOutputTokens")?.map(output_limit).transpose()?,
             n: rest.take("candidateCount")?,
             wants_logprobs: rest.take("responseLogprobs")?.unwrap_or(false) || top_logprobs.is_some(),
             format: format(&mut rest)?,

@@ -115,6 +115,14 @@ pub enum Unbounded {
         "the request asks for a service tier whose cost is not known for this model (price.service_tiers)"
     )]
     UnpricedTier,
+    /// It is billed by tokens, and the model has only a price per image, second, character or search.
+    #[error(
+        "the request is billed by tokens, and the model has no price for them (price.input, price.output)"
+    )]
+    NoTokenPrice,
+    /// A line of a batch asks for a service tier. The usage of a batch is never read, so its price would be missed.
+    #[error("a request in a batch cannot ask for a dearer service tier")]
+    TierInBatch,
 }
 
 impl ChatRequest {
@@ -213,15 +221,24 @@ impl PlainRequest {
     /// around it are three bytes.
     ///
     /// # Errors
-    /// When an input is neither text nor tokens, or something else than tokens is billed.
+    /// An input is an object and the context window is not known, or something else than tokens is billed.
     pub fn prompt_bound(&self, model: &ModelBounds) -> Result<Tokens, Unbounded> {
+        let object_bytes = match self.input {
+            Input::Text => 0,
+            Input::Objects { .. } if model.context == Tokens::ZERO => return Err(Unbounded::UnknownPart),
+            Input::Objects { bytes, .. } => bytes,
+            Input::NotByTokens => return Err(Unbounded::NotByTokens),
+        };
+        let text = self.body().len() as u64 - object_bytes + grown_by_normalisation(self.body());
+        Ok(Tokens::new(text).saturating_add(self.objects_bound(model)).saturating_add(model.overhead.request))
+    }
+
+    /// Returns the most tokens of the inputs that are objects. Each may fill the context window, with any medium.
+    #[must_use]
+    pub const fn objects_bound(&self, model: &ModelBounds) -> Tokens {
         match self.input {
-            Input::Text => {
-                let text = self.body().len() as u64 + grown_by_normalisation(self.body());
-                Ok(Tokens::new(text).saturating_add(model.overhead.request))
-            }
-            Input::Objects => Err(Unbounded::UnknownPart),
-            Input::NotByTokens => Err(Unbounded::NotByTokens),
+            Input::Objects { count, .. } => model.context.saturating_mul(count),
+            Input::Text | Input::NotByTokens => Tokens::ZERO,
         }
     }
 }

@@ -81,9 +81,12 @@ impl PlainRequest {
     /// The most tokens the provider can bill, the inputs that are texts counted; never more than by bytes.
     ///
     /// # Errors
-    /// When an input is neither text nor tokens.
+    /// As [`PlainRequest::prompt_bound`].
     pub fn prompt_counted(&self, model: &ModelBounds, count: Count<'_>) -> Result<Tokens, Unbounded> {
         let by_bytes = self.prompt_bound(model)?;
+        if self.objects_bound(model) != Tokens::ZERO {
+            return Ok(by_bytes);
+        }
         let counter = Counter { body: self.body(), media: &[], count };
         let tokens = counter.request(|name, value| match name {
             "input" => value.items().map(|input| counter.embedding_input(input)).sum(),

@@ -121,7 +121,9 @@ impl OwnWords {
     /// The request for this model, its answer limited to so many tokens.
     pub(crate) fn rewritten(&self, model: &str, limit: Option<Tokens>) -> Bytes {
         let renamed = self.model.as_ref().and_then(|name| name.edit_to(model, &self.body));
-        let limited = limit.map(|limit| {
+        // Anthropic's `max_tokens: 0` is below every limit.
+        let is_zero = self.body[self.limit.span.clone()] == *b"0";
+        let limited = limit.filter(|_| !is_zero).map(|limit| {
             let Limit { span, before, after } = &self.limit;
             (span.clone(), Insert::Written(format!("{before}{}{after}", limit.get())))
         });

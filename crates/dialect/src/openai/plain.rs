@@ -34,8 +34,12 @@ pub struct PlainRequest {
 pub(super) enum Input {
     /// Text or tokens.
     Text,
-    /// Objects, which may be pictures.
-    Objects,
+    /// Objects, which may be images, audio or video, beside any text.
+    Objects {
+        count: u64,
+        /// The bytes of all objects together.
+        bytes: u64,
+    },
     /// Whatever it is: pictures are billed, or seconds, or searches.
     NotByTokens,
 }
@@ -70,7 +74,7 @@ impl PlainRequest {
             | Operation::Transcriptions
             | Operation::Translations
             | Operation::ImageEdits
-            | Operation::ImageVariations => Input::Objects,
+            | Operation::ImageVariations => Input::NotByTokens,
         };
         // Speech by itself comes as bytes. Nobody else has this field.
         let is_of_events =
@@ -146,8 +150,10 @@ fn input(input: &RawValue) -> Result<Input, InvalidRequest> {
         Some(b'[') if memchr::memchr(b'{', input.get().as_bytes()).is_none() => Ok(Input::Text),
         Some(b'[') => {
             let inputs: Vec<&RawValue> = serde_json::from_str(input.get()).map_err(|_| refused)?;
-            let has_objects = inputs.iter().any(|input| input.get().starts_with('{'));
-            Ok(if has_objects { Input::Objects } else { Input::Text })
+            let objects = inputs.iter().map(|input| input.get()).filter(|input| input.starts_with('{'));
+            let (count, bytes) =
+                objects.fold((0, 0), |(count, bytes), one| (count + 1, bytes + one.len() as u64));
+            Ok(if count == 0 { Input::Text } else { Input::Objects { count, bytes } })
         }
         Some(_) | None => Err(refused),
     }
@@ -175,9 +181,12 @@ mod tests {
     }
 
     #[test]
-    fn objects_as_inputs_have_no_bound() {
+    fn each_object_is_bounded_by_the_context_window_if_that_is_known() {
         let request = parse(r#"{"model":"e","input":["a",{"image":"b"}]}"#).unwrap();
         assert_eq!(request.prompt_bound(&ModelBounds::default()), Err(Unbounded::UnknownPart));
+        let model = ModelBounds { context: quorate_domain::Tokens::new(8_000), ..ModelBounds::default() };
+        let text = r#"{"model":"e","input":["a",]}"#.len() as u64;
+        assert_eq!(request.prompt_bound(&model).unwrap().get(), 8_000 + text + 32);
     }
 
     #[test]

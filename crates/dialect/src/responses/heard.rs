@@ -47,8 +47,9 @@ pub(crate) fn heard(body: &Bytes, reader: Reader) -> Result<Heard, Untranslatabl
             written.messages.push(Message { role: "user", content, ..Message::default() });
         }
         Some(input) => items::read(input, reader, &mut written.messages)?,
-        // The prompt may consist of instructions, or of what the provider has stored.
-        None if !written.messages.is_empty() || rest.left().any(|field| field == "previous_response_id") => {}
+        // The prompt may consist of instructions or tools, or of what the provider has stored.
+        None if !written.messages.is_empty()
+            || rest.left().any(|field| matches!(field, "previous_response_id" | "tools")) => {}
         None => return Err(Untranslatable::Unreadable { field: "input" }),
     }
     let tools = rest.take::<Vec<&RawValue>>("tools")?.unwrap_or_default();

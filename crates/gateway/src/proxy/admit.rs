@@ -1,6 +1,7 @@
 //! Admission, up to the point where money is needed: who asks, for what, and on whose budgets.
 
 use super::content_encoding::Compression;
+use super::count::MayBeWrapped;
 use super::deposits::kept_by;
 use super::idempotency;
 use super::inference::Inference;
@@ -163,6 +164,8 @@ impl Proxy {
         ticket.ends_within(wishes.time);
         // Pictures have events of their own, but a request for one may name files and addresses as one for chat does.
         let naming = if operation == Operation::Images { Surface::OpenAi } else { surface };
+        let may_be_wrapped = surface == Surface::Gemini && head.extensions.get::<MayBeWrapped>().is_some();
+        let body = if may_be_wrapped { quorate_dialect::unwrap_count_request(body) } else { body };
         let (body, holder) = self.open_deposits(naming, &key, body)?;
         let received = (&head.headers, &body, &address);
         let ((inference, foreign), native_call) = match head.extensions.get::<NativeEndpoint>() {

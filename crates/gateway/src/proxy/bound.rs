@@ -100,7 +100,9 @@ impl Inference {
                     ..plain
                 }
             }
-            Self::Plain(_) => plain,
+            Self::Plain(request) => {
+                UsageLimits { audio_prompt: request.objects_bound(&bounds(model)), ..plain }
+            }
             // A form has no field for an output limit, so its response cannot be cut.
             Self::Form(request) => UsageLimits {
                 audio_prompt: request.sound_bound(&bounds(model)),

@@ -91,6 +91,9 @@ pub(super) enum Assume {
 /// Returns the usage to charge: the reported one, completed with what is known from the request.
 fn billable(reported: ReportedUsage, stake: &Stake, model: &ModelSpec, otherwise: Assume) -> Option<Usage> {
     let has_failed = otherwise == Assume::Nothing;
+    if matches!(stake.workload, None | Some(Workload::Input)) && model.price.is_by_units_only() {
+        return None;
+    }
     let Some(workload) = stake.workload else {
         let mut usage = reported.found()?;
         if stake.always_searches && !has_failed {
@@ -103,11 +106,15 @@ fn billable(reported: ReportedUsage, stake: &Stake, model: &ModelSpec, otherwise
         let prompt = units::limits(workload, model)?.ok()?.prompt;
         return (!has_failed).then(|| reported.found().unwrap_or(Usage { prompt, ..Usage::default() }));
     }
-    // Token counts do not tell the bill of a model that has only a price per second.
+    // Token counts do not tell the bill of a model that is priced per second or per search.
     let needs_seconds = matches!(workload, Workload::Transcription { .. })
         && model.price.per_second.is_some()
         && model.price.audio_input.is_none();
-    reported.found().filter(|usage| !needs_seconds || usage.units.seconds > 0)
+    let needs_searches = matches!(workload, Workload::Rerank { .. })
+        && model.price.per_search.is_some_and(|price| price.get() > 0);
+    reported.found().filter(|usage| {
+        (!needs_seconds || usage.units.seconds > 0) && (!needs_searches || usage.units.searches > 0)
+    })
 }
 
 impl Proxy {
@@ -232,7 +239,9 @@ impl Proxy {
     fn usage_missing(&self, usage: ReportedUsage, target: &Target) {
         self.parts.metrics.usage_missing(usage);
         let why = match usage {
-            ReportedUsage::Absent | ReportedUsage::Found(_) => return,
+            ReportedUsage::Absent => return,
+            // It is in a unit for which the model has no price.
+            ReportedUsage::Found(_) => return self.parts.metrics.usage_unpriced(MissingRate::Unit),
             ReportedUsage::Unreadable => "it is unreadable",
             ReportedUsage::Impossible => "no model can produce it",
         };

@@ -3,7 +3,7 @@
 use super::admit::shown;
 use crate::error::RequestError;
 use bytes::Bytes;
-use flate2::bufread::MultiGzDecoder;
+use flate2::bufread::GzDecoder;
 use http::HeaderMap;
 use http::header::CONTENT_ENCODING;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
@@ -15,6 +15,8 @@ use tokio::sync::Semaphore;
 static DECODERS: Semaphore = Semaphore::const_new(4);
 /// The most that one zstd block decodes to (RFC 8878, section 3.1.1.2.4).
 const ZSTD_BLOCK_BYTES_MAX: usize = 128 << 10;
+/// The most gzip members or zstd frames in a body. Each costs a new decoder, even if it is empty.
+const FRAMES_MAX: usize = 4_096;
 
 /// A supported `Content-Encoding`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,17 +66,32 @@ impl Compression {
     }
 }
 
-fn gunzip(body: &[u8], bytes_max: usize) -> Result<Vec<u8>, RequestError> {
+fn gunzip(mut body: &[u8], bytes_max: usize) -> Result<Vec<u8>, RequestError> {
+    const CORRUPT: RequestError = RequestError::CorruptBody("gzip");
     let mut decoded = Vec::new();
-    let mut decoder = MultiGzDecoder::new(body).take((bytes_max as u64).saturating_add(1));
-    decoder.read_to_end(&mut decoded).map_err(|_| RequestError::CorruptBody("gzip"))?;
-    if decoded.len() > bytes_max { Err(RequestError::TooLarge(bytes_max)) } else { Ok(decoded) }
+    for _ in 0..FRAMES_MAX {
+        let room = (bytes_max - decoded.len()) as u64;
+        GzDecoder::new(&mut body)
+            .take(room.saturating_add(1))
+            .read_to_end(&mut decoded)
+            .map_err(|_| CORRUPT)?;
+        if decoded.len() > bytes_max {
+            return Err(RequestError::TooLarge(bytes_max));
+        }
+        if body.is_empty() {
+            return Ok(decoded);
+        }
+    }
+    Err(CORRUPT)
 }
 
 fn unzstd(mut body: &[u8], bytes_max: usize) -> Result<Vec<u8>, RequestError> {
     const CORRUPT: RequestError = RequestError::CorruptBody("zstd");
     let mut decoded = Vec::new();
-    while !body.is_empty() {
+    for _ in 0..FRAMES_MAX {
+        if body.is_empty() {
+            break;
+        }
         let mut frame = FrameDecoder::new();
         match frame.init(&mut body) {
             Ok(()) => {}
@@ -102,7 +119,7 @@ fn unzstd(mut body: &[u8], bytes_max: usize) -> Result<Vec<u8>, RequestError> {
             return Err(CORRUPT);
         }
     }
-    Ok(decoded)
+    if body.is_empty() { Ok(decoded) } else { Err(CORRUPT) }
 }
 
 #[cfg(test)]
@@ -147,6 +164,16 @@ mod tests {
             let decoded = compression.decode(body.clone(), 1_000).await.unwrap();
             assert_eq!(decoded, [[b'a'; 600].as_slice(), &[b'b'; 400]].concat());
             assert_eq!(compression.decode(body, 999).await, Err(RequestError::TooLarge(999)));
+        }
+    }
+
+    #[tokio::test]
+    async fn the_number_of_frames_is_limited() {
+        for compression in BOTH {
+            let frames = |count| Bytes::from(compress(compression, b"a").repeat(count));
+            assert_eq!(compression.decode(frames(FRAMES_MAX), 1 << 20).await.unwrap().len(), FRAMES_MAX);
+            let refused = compression.decode(frames(FRAMES_MAX + 1), 1 << 20).await;
+            assert!(matches!(refused, Err(RequestError::CorruptBody(_))), "{compression:?}");
         }
     }
 

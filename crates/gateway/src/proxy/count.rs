@@ -13,7 +13,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, Method};
-use quorate_dialect::{Operation, Surface};
+use quorate_dialect::{Operation, Surface, Vendor};
 use quorate_routing::Step;
 use quorate_upstream::{Attempt, Reply};
 use serde_json::json;
@@ -29,6 +29,10 @@ const ANSWER_BYTES_MAX: usize = 64 << 10;
 
 /// Tells a client that a count is not the provider's own.
 const X_ESTIMATED: HeaderName = HeaderName::from_static("x-quorate-estimated");
+
+/// The request extension of Gemini's `:countTokens`, whose body may wrap the request to count.
+#[derive(Clone, Copy)]
+pub(super) struct MayBeWrapped;
 
 /// `POST /v1/messages/count_tokens`.
 pub(super) async fn of_anthropics(State(proxy): State<Arc<Proxy>>, request: Request) -> Response {
@@ -108,7 +112,9 @@ impl Proxy {
         ticket: &Ticket,
     ) -> Option<Response> {
         let model = target.model.spec.upstream_model.as_str();
-        let wording = admitted.foreign.as_ref()?.count_wording(target.provider.dialect(), model)?;
+        let dialect = target.provider.dialect();
+        let vendor = target.rules.spec.vendor.as_ref().and_then(|name| Vendor::named(name.as_str()));
+        let wording = admitted.foreign.as_ref()?.count_wording(dialect, model)?.rewrapped(dialect, vendor);
         let attempt = Attempt {
             method: Method::POST,
             operation: Operation::Chat,

@@ -5,7 +5,8 @@ use super::request::X_REQUEST_ID;
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use bytes::Bytes;
-use http::HeaderName;
+use http::header::CONTENT_TYPE;
+use http::{HeaderName, HeaderValue};
 use http_body::{Body as HttpBody, Frame};
 use quorate_dialect::{Surface, Teller};
 use std::pin::Pin;
@@ -32,6 +33,15 @@ pub(super) async fn told(surface: Surface, response: Response) -> Response {
     let whole = to_bytes(body, usize::MAX).await.unwrap_or_default();
     let told = surface.answer(head.status.as_u16(), whole);
     Response::from_parts(head, told.into())
+}
+
+/// Frames a stream as one JSON array. Any other response is returned unchanged.
+pub(super) fn as_json_array(mut response: Response) -> Response {
+    if !is_event_stream(response.headers()) {
+        return response;
+    }
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response.map(|body| Body::new(Told { body, teller: Teller::json_array() }))
 }
 
 /// A stream on its way through the door.

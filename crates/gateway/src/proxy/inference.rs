@@ -23,10 +23,6 @@ const GEMINI_OUTPUT_MAX: Tokens = Tokens::new(65_535);
 
 /// A request to a model. Cloning it copies none of its body.
 #[derive(Clone)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "most requests are chat, and a box would cost each an allocation"
-)]
 pub(super) enum Inference {
     /// Whose answer is made of words.
     Chat(ChatRequest),
@@ -217,6 +213,9 @@ impl Inference {
 
     /// Whether the model leaves it a bound, whatever its prompt is.
     fn check_bounded_by(&self, model: &ModelSpec) -> Result<(), Unbounded> {
+        if model.price.is_by_units_only() {
+            return Err(Unbounded::NoTokenPrice);
+        }
         let goes_by_model = match self {
             Self::Chat(request) => request.output_limit().is_none(),
             Self::Form(request) => {
@@ -302,7 +301,7 @@ impl Inference {
         if limit == Some(Tokens::ZERO) && request.output_limit().is_none() {
             return Err(Untranslatable::Missing { field: "max_tokens" });
         }
-        let field = request.terms().rules.limit_field.unwrap_or(limit_field(model));
+        let field = limit_field(model);
         let changes = Rewrite {
             model: Some(upstream_model),
             output_limit: limit.map(|limit| (field, limit)),
@@ -319,14 +318,20 @@ impl Inference {
     }
 }
 
-/// Returns the output limit in the API's own field, or else the model's.
+/// Returns the output limit in the API's own field, or else the one at which the provider stops.
 fn stated_limit(request: &ChatRequest, model: &ModelSpec) -> Tokens {
-    request.output_limit().map_or(model.output_tokens_max, |limit| limit.0).min(model.context_tokens)
+    match request.output_limit() {
+        Some(limit) => limit.0.min(model.context_tokens),
+        // A self-hosted server that is sent no limit generates until the context window is full.
+        None if request.terms().adds_output_limit && !adds_limit(request, model) => model.context_tokens,
+        None => model.output_tokens_max.min(model.context_tokens),
+    }
 }
 
 /// Checks whether a self-hosted server must be sent the model's `output_tokens_max`, which it does not know.
 ///
-/// Some servers reject a limit that the context window has no room for. There, the window is the limit.
+/// It is not sent where the context window may have no room for it, which some servers reject. Nor is it sent with a
+/// legacy completion, where it would replace the API's default of 16 tokens.
 fn adds_limit(request: &ChatRequest, model: &ModelSpec) -> bool {
     request.terms().adds_output_limit
         && request.operation() == Operation::Chat

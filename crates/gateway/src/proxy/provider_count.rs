@@ -6,7 +6,7 @@ use super::attempt::{Target, told_along};
 use super::counting::Until;
 use super::request::X_REQUEST_ID;
 use http::Method;
-use quorate_dialect::{Operation, Vendor, counted_tokens};
+use quorate_dialect::{CountRequest, Operation, Vendor, counted_tokens};
 use quorate_domain::{Span, Tokens};
 use quorate_upstream::{Attempt, Reply};
 use std::sync::Arc;
@@ -36,6 +36,7 @@ impl Proxy {
         let wording =
             admitted.inference.wording_for(admitted.foreign.as_deref(), model, None, dialect).ok()?;
         let vendor = target.rules.spec.vendor.as_ref().and_then(|name| Vendor::named(name.as_str()));
+        let CountRequest { upstream, omitted_bytes } = wording.count_request(dialect, vendor)?;
         let mut headers = admitted.headers.clone();
         headers.insert(X_REQUEST_ID, target.label.id.header());
         let timeout = TIMEOUT.min(until.patience);
@@ -44,7 +45,7 @@ impl Proxy {
             operation: Operation::Chat,
             credential: target.by.place,
             headers: told_along(admitted, target, &wording, headers),
-            wording: wording.count_request(dialect, vendor)?,
+            wording: upstream,
             deadline: self.parts.clock.mono().plus(Span::of(timeout)),
             permit: self.pass(admitted),
             seal: None,
@@ -57,7 +58,7 @@ impl Proxy {
         let counted = Until { patience: timeout, ..*until }.wait_for(ask).await;
         self.parts.metrics.provider_counted(counted.is_some());
         let counted = counted?;
-        let margin = Tokens::new(counted.get().div_ceil(MARGIN_ONE_IN))
+        let margin = Tokens::new(counted.get().div_ceil(MARGIN_ONE_IN) + omitted_bytes)
             .saturating_add(model.prompt_overhead.per_request);
         Some(counted.saturating_add(margin).saturating_add(request.terms().learned_overhead))
     }
