@@ -7,10 +7,12 @@ use crate::Surface;
 use crate::openai::{Insert, InvalidRequest, edited, text_of_body};
 use crate::responses::ENCRYPTED_CONTENT;
 use bytes::Bytes;
+use memchr::memmem::Finder;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use std::borrow::Cow;
 use std::fmt;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 /// Gives clients ids of their own.
 pub trait Seal: fmt::Debug + Send + Sync {
@@ -113,17 +115,20 @@ struct Found<'a> {
 /// Whether a request might name something that a provider keeps, or that lies elsewhere. One that is asked to continue a conversation seldom does.
 #[must_use]
 pub fn may_name_deposits(surface: Surface, body: &[u8]) -> bool {
-    let has = |words: &[u8]| memchr::memmem::find(body, words).is_some();
+    static FINDERS: LazyLock<[Finder<'static>; 5]> =
+        LazyLock::new(|| ["file_id", "container", ":/", r":\/", r"\u00"].map(Finder::new));
+    let [file_id, container, scheme, escaped_scheme, escape] = &*FINDERS;
+    let has = |finder: &Finder<'_>| finder.find(body).is_some();
     // Nobody needs escapes for these characters, but for hiding them.
     let is_plain = |at: usize| matches!(body.get(at + 4), Some(b'2'..=b'7'));
     let may_name = match surface {
-        Surface::OpenAi | Surface::Completions => has(b"file_id"),
-        Surface::Anthropic => has(b"file_id") || has(b"container"),
+        Surface::OpenAi | Surface::Completions => has(file_id),
+        Surface::Anthropic => has(file_id) || has(container),
         Surface::Responses | Surface::Gemini => true,
         // Those have words and files in them, and no names.
         Surface::OpenAiEvents => return false,
     };
-    may_name || has(b":/") || has(br":\/") || memchr::memmem::find_iter(body, br"\u00").any(is_plain)
+    may_name || has(scheme) || has(escaped_scheme) || escape.find_iter(body).any(is_plain)
 }
 
 /// The request with the provider's own ids, as `open` gives them.

@@ -291,7 +291,8 @@ impl Proxy {
                 }
                 let (sender, receiver) = oneshot::channel();
                 let caller = reply::Caller::new(sender);
-                self.requests.spawn(Arc::clone(&self).run(admitted, ticket, caller));
+                // Tokio copies a task's future several times while spawning it, and this one has many kilobytes.
+                self.requests.spawn(Box::pin(Arc::clone(&self).run(Box::new(admitted), ticket, caller)));
                 // Its task counts from here on, and it is one request.
                 drop(inside);
                 match silence {

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 /// So often a request is sent again that a provider refused unread. As often as the HTTP client by itself would.
 const RESENDS_MAX: usize = 2;
+const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// A request to a provider.
 #[derive(Clone, Debug)]
@@ -65,7 +66,7 @@ impl Provider {
         let Translated { path, body, ignored } = told;
         let Wording { body: asked, .. } = &attempt.wording;
         let (operation, words) = (attempt.operation, attempt.wording.words());
-        let id = attempt.headers.get("x-request-id").and_then(|id| id.to_str().ok()).unwrap_or_default();
+        let id = attempt.headers.get(X_REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or_default();
         let (id, seal) = (id.to_owned(), attempt.seal.clone());
         let asked = Asked { operation, id, body: asked.clone(), words, ignored, seal };
         let deadlines = Deadlines::new(self.timeouts, self.clock.mono(), attempt.deadline);
@@ -163,12 +164,19 @@ impl Provider {
         (body, proof): (Bytes, Option<Proof>),
         permit: Arc<dyn Permit>,
     ) -> Request {
-        let mut headers = attempt.headers.clone();
+        let own = &self.identity(attempt.credential).headers;
+        // Room for `host` and `content-length` too, so that the map never grows.
+        let mut headers = HeaderMap::with_capacity(attempt.headers.len() + own.len() + 2);
+        for (name, value) in &attempt.headers {
+            headers.append(name, value.clone());
+        }
         // The dialect's headers are defaults: the client's replace them, and the operator's replace both.
         for (name, value) in self.dialect.headers() {
             headers.entry(HeaderName::from_static(name)).or_insert(HeaderValue::from_static(value));
         }
-        headers.extend(self.identity(attempt.credential).headers.clone());
+        for (name, value) in own {
+            headers.insert(name, value.clone());
+        }
         if let Some(content_type) = attempt.headers.get(CONTENT_TYPE) {
             headers.insert(CONTENT_TYPE, content_type.clone());
         }

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 /// So many fields are named at most: a client can make up as many as it likes.
 const IGNORED_MAX: usize = 32;
+/// Room for the headers that the gateway adds to a typical response.
+const ADDED_HEADERS: usize = 12;
 
 /// What also those providers are told that do not speak as the client does: the rest is about an API that they do not have.
 const FOR_EVERYBODY: [&str; 6] =
@@ -185,7 +187,7 @@ pub(crate) fn passed_back(answer: HeaderMap) -> HeaderMap {
             && !name.as_str().starts_with("x-quorate-")
             && !OF_OUR_LIMITS.iter().any(|prefix| name.as_str().starts_with(prefix))
     };
-    let mut passed = HeaderMap::with_capacity(answer.keys_len());
+    let mut passed = HeaderMap::with_capacity(answer.keys_len() + ADDED_HEADERS);
     let mut current = None;
     // A header with several values names itself with the first alone.
     for (name, value) in answer {

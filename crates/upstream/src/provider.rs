@@ -97,7 +97,11 @@ pub struct Provider {
     n_written: usize,
     /// Ends with a slash.
     base_url: Url,
+    /// The addresses of [`COMMON_PATHS`], so that most requests parse none.
+    common_urls: [Url; COMMON_PATHS.len()],
 }
+
+const COMMON_PATHS: [&str; 3] = ["chat/completions", "messages", "responses"];
 
 impl Provider {
     pub(crate) fn new(
@@ -107,6 +111,7 @@ impl Provider {
         identities: Vec<Identity>,
         (pool, connections, clock): (Arc<Pool>, Arc<Connections>, Arc<dyn Clock>),
     ) -> Self {
+        let base_url = folder(base_url);
         Self {
             name,
             dialect: settings.dialect,
@@ -119,7 +124,8 @@ impl Provider {
             credentials: identities.iter().map(|identity| identity.id).collect(),
             identities,
             n_written: settings.credentials.len(),
-            base_url: folder(base_url),
+            common_urls: COMMON_PATHS.map(|path| joined(&base_url, path)),
+            base_url,
         }
     }
 
@@ -190,8 +196,13 @@ impl Provider {
 
     /// The address of a path, which may have a query.
     pub(crate) fn url(&self, path: &str) -> Url {
-        self.base_url.join(path).expect("the paths of dialects are relative and well-formed")
+        let common = COMMON_PATHS.iter().zip(&self.common_urls).find(|(common, _)| **common == path);
+        common.map_or_else(|| joined(&self.base_url, path), |(_, url)| url.clone())
     }
+}
+
+fn joined(base_url: &Url, path: &str) -> Url {
+    base_url.join(path).expect("the paths of dialects are relative and well-formed")
 }
 
 impl fmt::Debug for Provider {

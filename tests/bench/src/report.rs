@@ -93,8 +93,10 @@ fn write_goals(page: &mut String, report: &Report<'_>) {
         line(page, &format!("| {what} | {limit:.1} | {found:.2} | {reached} |"));
     };
     for target in targets(&report.samples).into_iter().filter(|name| name.starts_with("quorate")) {
-        let ratio = cpu_ratio(&report.samples, 0, target, "bare");
-        goal(&format!("CPU per small request, {target}, against bare"), 2.0, ratio);
+        let ratios = cpu_ratios(&report.samples, 0, target, "bare");
+        if !ratios.is_empty() {
+            goal(&format!("CPU per small request, {target}, against bare"), 2.0, median(ratios));
+        }
     }
     goal("admission covered by a grant, p99, µs", 20.0, f64::from(report.admission.p99) / 1_000.0);
     // Of the two, the first is the one that the neighbours disturb less.

@@ -1,6 +1,7 @@
 //! An answer that comes in one piece: what it cost, or the error it really is.
 
 use super::output_calls;
+use super::stream::ERROR;
 use super::usage::{ReportedUsage, ServedTier, Usage, of_seconds, read_tier};
 use super::usage_extras::ServerToolUse;
 use crate::json::whole;
@@ -118,7 +119,7 @@ impl<'a> Envelope<'a> {
     /// How the choices end. They are not parsed unless one of them may have failed.
     fn endings(&self) -> impl Iterator<Item = ChoiceEnding<'a>> {
         let choices = self.choices.map(RawValue::get);
-        let choices = choices.filter(|text| memchr::memmem::find(text.as_bytes(), br#""error""#).is_some());
+        let choices = choices.filter(|text| ERROR.find(text.as_bytes()).is_some());
         choices.and_then(|text| serde_json::from_str::<Vec<_>>(text).ok()).into_iter().flatten()
     }
 

@@ -7,7 +7,9 @@ use super::{ChatRequest, ModelBounds, Unbounded};
 use crate::features::{Calls, Features, HostedTool};
 use crate::output_limits::THINKING_BUDGET_MIN;
 use crate::{BillingRules, Surface, Wording};
+use memchr::memmem::Finder;
 use quorate_domain::{self as domain, InferenceRegion, Tokens, ToolCalls};
+use std::sync::LazyLock;
 
 /// OpenAI limits the results of its web search to this many tokens, whatever the model's context window.
 const OPENAI_SEARCH_CONTEXT: Tokens = Tokens::new(131_072);
@@ -197,9 +199,10 @@ impl ChatRequest {
     /// Checks whether the request may ask for a cache entry that lasts an hour. It errs towards yes.
     #[must_use]
     pub fn may_cache_for_an_hour(&self) -> bool {
-        let spellings: [&[u8]; 3] = [br#""1h""#, br"\u0031", br"1\u0068"];
+        static SPELLINGS: LazyLock<[Finder<'static>; 3]> =
+            LazyLock::new(|| [r#""1h""#, r"\u0031", r"1\u0068"].map(Finder::new));
         let body = self.native().1;
-        spellings.iter().any(|spelling| memchr::memmem::find(body, spelling).is_some())
+        SPELLINGS.iter().any(|spelling| spelling.find(body).is_some())
     }
 
     /// Returns the value of a field that some servers obey before the output limit, such as `n_predict`.

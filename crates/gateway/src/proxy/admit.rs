@@ -159,7 +159,7 @@ impl Proxy {
         let body = read(&head.headers, body, self.parts.limits.body_bytes_max).await?;
         ticket.phase_ended(self, Phase::ReadBody);
         // A body may take its time, and the key may have been revoked meanwhile.
-        let key = self.authenticate(&head.headers)?;
+        let key = self.reauthenticate(&key, &head.headers)?;
         let mut wishes = Wishes::read(&head.headers, &self.parts.limits)?;
         ticket.ends_within(wishes.time);
         // Pictures have events of their own, but a request for one may name files and addresses as one for chat does.
@@ -181,9 +181,9 @@ impl Proxy {
         self.prefer_origin((surface, &body), &route, &mut preferences);
         ticket.label.route = Some(route.spec.name.clone());
         let claim = claim::read(&head.headers, inference.end_user(), route.spec.name.clone())?;
-        let whose = claim::whose(&head.headers, &claim);
+        let whose = || claim::whose(&head.headers, &claim);
         let once =
-            idempotency::Claim::read(&head.headers, key.id, (operation, head.uri.path(), &body), &whose)?;
+            idempotency::Claim::read(&head.headers, key.id, (operation, head.uri.path(), &body), whose)?;
         let path = match once {
             None => self.covered_path(&key, &claim).await?,
             Some(_) => self.check_claim(&claim, &key).map(|()| Vec::new())?,
@@ -283,6 +283,21 @@ impl Proxy {
                 Err(RequestError::InvalidKey)
             }
         }
+    }
+
+    /// Checks again the key that these headers opened before. Their text is hashed only if the key may have changed.
+    fn reauthenticate(&self, known: &ApiKey, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+        let held = self.parts.replica.lease().hold();
+        match self.unchanged(known) {
+            Some(key) => self.trust(held, &key, Cover::Grants).map(|()| key),
+            None => self.authenticate(headers),
+        }
+    }
+
+    /// Returns the key if it has the same revision now, and does not expire or end a rotation without a new one.
+    pub(super) fn unchanged(&self, known: &ApiKey) -> Option<Arc<ApiKey>> {
+        let current = self.parts.replica.catalog().read().key(known.id);
+        current.filter(|key| key.revision == known.revision && !key.ends_by_itself())
     }
 
     pub(super) fn route(&self, key: &ApiKey, model: &str) -> Result<Arc<Route>, RequestError> {

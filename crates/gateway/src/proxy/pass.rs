@@ -91,17 +91,11 @@ impl Pass {
     /// Whether it still lets the request in; why not, if not.
     pub(super) fn check(&self) -> Result<(), RequestError> {
         let held = self.proxy.parts.replica.lease().hold();
-        let current = self.proxy.parts.replica.catalog().read().key(self.key.id);
-        match current {
-            // What ends by itself, at a time of the log, ends without a change.
-            Some(key) if key.revision == self.key.revision && !key.ends_by_itself() => {
-                self.proxy.trust(held, &key, self.cover)
-            }
-            Some(_) | None => {
-                let key = self.proxy.authenticate(self.head.expose())?;
-                self.proxy.trust(held, &key, self.cover)
-            }
-        }
+        let key = match self.proxy.unchanged(&self.key) {
+            Some(key) => key,
+            None => self.proxy.authenticate(self.head.expose())?,
+        };
+        self.proxy.trust(held, &key, self.cover)
     }
 
     /// Resolves when it lets the request in no more, with the reason.

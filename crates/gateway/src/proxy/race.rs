@@ -150,7 +150,12 @@ impl Proxy {
 
     fn start(self: &Arc<Self>, admitted: Admitted, ticket: Ticket, plan: Plan) -> Answer {
         let (sender, answer) = oneshot::channel();
-        self.requests.spawn(Arc::clone(self).serve(admitted, ticket, plan, Caller::with_other(sender)));
+        self.requests.spawn(Arc::clone(self).serve(
+            Box::new(admitted),
+            ticket,
+            plan,
+            Caller::with_other(sender),
+        ));
         answer
     }
 }

@@ -254,7 +254,12 @@ impl Ticket {
 
 impl Proxy {
     /// Answers a request that was let in, or repeats what an earlier one with its `Idempotency-Key` was answered.
-    pub(super) async fn run(self: Arc<Self>, mut admitted: Admitted, mut ticket: Ticket, mut caller: Caller) {
+    pub(super) async fn run(
+        self: Arc<Self>,
+        mut admitted: Box<Admitted>,
+        mut ticket: Ticket,
+        mut caller: Caller,
+    ) {
         if let Some(claim) = admitted.once.take() {
             match Box::pin(self.claim(claim, &mut admitted, &mut ticket, &mut caller)).await {
                 Ok(execution) => ticket.execution = Some(Box::new(execution)),
@@ -270,7 +275,7 @@ impl Proxy {
         let hedge = admitted.route.spec.hedge.filter(|_| ticket.execution.is_none());
         match hedge.zip(plan.of_second()) {
             Some((after, second)) => {
-                Box::pin(self.race((admitted, ticket), (plan, second), after.into(), caller)).await;
+                Box::pin(self.race((*admitted, ticket), (plan, second), after.into(), caller)).await;
             }
             None => self.serve(admitted, ticket, plan, caller).await,
         }
@@ -279,7 +284,7 @@ impl Proxy {
     /// Tries the targets of the route until one answers, and gives the client that answer or the last failure.
     pub(super) async fn serve(
         self: Arc<Self>,
-        mut admitted: Admitted,
+        mut admitted: Box<Admitted>,
         mut ticket: Ticket,
         mut plan: Plan,
         mut caller: Caller,

@@ -30,7 +30,7 @@ impl Proxy {
         let ticket = ticket.copied(self).of_shadow(self);
         let plan = self.plan(&copy, &ticket).once();
         let (sender, answer) = oneshot::channel();
-        self.requests.spawn(Arc::clone(self).serve(copy, ticket, plan, Caller::new(sender)));
+        self.requests.spawn(Arc::clone(self).serve(Box::new(copy), ticket, plan, Caller::new(sender)));
         self.requests.spawn(read_unheard(answer));
     }
 }

@@ -30,7 +30,7 @@ impl Claim {
         headers: &HeaderMap,
         key: KeyId,
         (operation, path, body): (Operation, &str, &Bytes),
-        whose: &Digest,
+        whose: impl FnOnce() -> Digest,
     ) -> Result<Option<Self>, NotExecuted> {
         let Some(value) = headers.get(IDEMPOTENCY_KEY) else { return Ok(None) };
         if headers.get_all(IDEMPOTENCY_KEY).iter().nth(1).is_some() {
@@ -39,6 +39,7 @@ impl Claim {
         let name = Name { key, text: Digest::of(&[text(value)?.as_bytes()]) };
         let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let form = content_type.filter(|_| operation.takes_form()).map(|kind| Form::parse(kind, body));
+        let whose = whose();
         let mut said: Vec<&[u8]> = vec![b"POST", path.as_bytes()];
         match &form {
             Some(Ok(form)) => said.extend(form.parts()),
@@ -82,7 +83,7 @@ mod tests {
             headers.append(name, value);
         }
         let asked = (operation, operation.path(), &Bytes::from_static(body.as_bytes()));
-        let read = Claim::read(&headers, KeyId::new(key), asked, &Digest::of(&[whose]));
+        let read = Claim::read(&headers, KeyId::new(key), asked, || Digest::of(&[whose]));
         read.map(|claim| claim.unwrap())
     }
 
@@ -93,7 +94,7 @@ mod tests {
         assert_ne!(claim(&["a-1"], 2, Operation::Chat, "{}").unwrap().name, plain.name);
         assert_ne!(claim(&["a-2"], 1, Operation::Chat, "{}").unwrap().name, plain.name);
         let asked = (Operation::Chat, "/", &Bytes::new());
-        let read = Claim::read(&HeaderMap::new(), KeyId::new(1), asked, &Digest::of(&[]));
+        let read = Claim::read(&HeaderMap::new(), KeyId::new(1), asked, || Digest::of(&[]));
         assert_eq!(read, Ok(None));
     }
 
@@ -115,7 +116,7 @@ mod tests {
             let headers = [(IDEMPOTENCY_KEY, "a".to_owned()), (CONTENT_TYPE, content_type)];
             let headers = headers.map(|(name, value)| (name, HeaderValue::try_from(value).unwrap()));
             let asked = (Operation::Transcriptions, "/", &body);
-            Claim::read(&headers.into_iter().collect(), KeyId::new(1), asked, &Digest::of(&[])).unwrap()
+            Claim::read(&headers.into_iter().collect(), KeyId::new(1), asked, || Digest::of(&[])).unwrap()
         };
         assert_eq!(of("x", "m"), of("yy", "m"));
         assert_ne!(of("x", "m"), of("x", "n"));
