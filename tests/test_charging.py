@@ -333,9 +333,11 @@ def test_the_sdk_does_not_try_again_what_was_charged(cluster, canned, status, ti
 
 
 def test_every_row_of_the_document_names_its_tests_and_every_case_has_a_row():
-    """In its last column: a pattern of names of cases of this file, or a test, with its file if that is another one."""
+    """In charging_rows.md: a pattern of names of cases of this file, or a test, with its file if that is another one."""
     tests = Path(__file__).parent
-    table = (tests.parent / "docs" / "charging.md").read_text().split("|---|---|---|---|\n")[1].split("\n\n")[0]
+    page = (tests.parent / "docs" / "charging.md").read_text().split("| Reason |\n|---|---|---|\n")[1].split("\n\n")[0]
+    table = (tests / "charging_rows.md").read_text().split("|---|---|\n")[1]
+    assert [row.split("|")[1] for row in table.splitlines()] == [row.split("|")[1] for row in page.splitlines()]
     rows = [re.findall(r"`([^`]+)`", row.rsplit("|", 2)[1]) for row in table.splitlines()]
     assert len(rows) > 10 and all(rows), "a row without a test"
     known = {f"{file.stem}: {name}" for file in tests.glob("test_*.py") for name in re.findall(FUNCTION, file.read_text())}
