@@ -10,14 +10,16 @@ from support import CLUSTER
 ROOT = CLUSTER.parent
 GUIDE = ROOT / "docs/operations"
 PAGES = sorted(GUIDE.glob("*.md"))
-RUNBOOKS = [page for page in PAGES if page.name != "README.md"]
+TESTS = GUIDE / "tests.md"
+RUNBOOKS = [page for page in PAGES if page.name != "README.md" and page != TESTS]
 RULES = CLUSTER / "prometheus/quorate.rules.yml"
-PARTS = ("**You see**", "**It means**", "**Do**", "**Never**", "**Shown by**")
+PARTS = ("**You see**", "**It means**", "**Do**", "**Never**")
 name = lambda page: page.stem  # noqa: E731
 
 
-def shown_by(text):
-    """What a page names as `FILE::TEST`."""
+def shown_by(page):
+    """The tests that tests.md lists for a page, as `FILE::TEST`."""
+    text = TESTS.read_text().partition(f"\n## [{page.stem}]({page.name})\n")[2].split("\n## ")[0]
     return re.findall(r"`([\w./-]+)::([^`]+)`", text)
 
 
@@ -34,9 +36,9 @@ def test_a_runbook_says_what_is_seen_meant_done_never_done_and_shown(page):
     assert -1 not in places and places == sorted(places), dict(zip(PARTS, places))
 
 
-@pytest.mark.parametrize("page", PAGES, ids=name)
+@pytest.mark.parametrize("page", [page for page in PAGES if page != TESTS], ids=name)
 def test_what_shows_a_page_exists(page):
-    named = shown_by(page.read_text())
+    named = shown_by(page)
     assert named, "no test is named"
     assert [item for item in named if not (ROOT / item[0]).is_file() or item[1] not in (ROOT / item[0]).read_text()] == []
 
@@ -46,7 +48,7 @@ def test_a_failure_has_a_test_that_names_it(page):
     """One of those that the page names says by itself which page it is of."""
     marked = rf'@pytest\.mark\.runbook\("{page.stem}"\)\ndef (\w+)\('
     tests = {test for file in (ROOT / "tests").glob("test_*.py") for test in re.findall(marked, file.read_text())}
-    assert tests & {test for _, test in shown_by(page.read_text())}
+    assert tests & {test for _, test in shown_by(page)}
 
 
 def anchors(page):
