@@ -1,0 +1,273 @@
+"""The reference pages agree with the product in both directions: nothing is missing, and nothing is made up."""
+
+import json
+import math
+import re
+import tomllib
+from pathlib import Path
+from types import SimpleNamespace
+
+import httpx
+import pytest
+
+from released import interface
+from support.admin import Admin
+from support.command import run
+from support.node_file import NodeFile
+from support.processes import binary
+from support.provider import OwnProvider
+from support.wait import eventually
+
+ROOT = Path(__file__).resolve().parents[2]
+METHODS = ("GET", "POST", "PUT", "PATCH", "DELETE")
+PROSE = object()
+
+# Objects that leave out all that they can. Some tables are shown only if one of their keys is written, hence the pairs.
+OBJECTS = """
+organisations = [{ name = "o" }]
+teams = [{ name = "t" }]
+users = [{ name = "u" }]
+providers = [
+  { name = "plain", base_url = "URL" },
+  { name = "checked", base_url = "URL", credential = ["one", "two"], health_check = {} },
+  { name = "signed", base_url = "URL", credential = "ID:SECRET", auth = { aws = { region = "eu-west-1" } } },
+]
+routes = [{ name = "r", targets = [{ model = "m" }] }]
+keys = [
+  { label = "a", secret = "${file:FOLDER/a}", bounds = { unknown_fields = "refuse" } },
+  { label = "b", secret = "${file:FOLDER/b}", bounds = { parallel_requests = 1 } },
+]
+budgets = [
+  { subject = "org:o", unit = "tokens", limit = 1 },
+  { subject = "team:t", unit = "tokens", limit = 1, window = "week" },
+  { subject = "end-user:o/*", unit = "tokens", limit = 1, window = "day" },
+]
+[[models]]
+name = "m"
+provider = "plain"
+upstream_model = "m"
+context_tokens = 1000
+price = { input = "1", output = "2" }
+"""
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    """One node that starts with `OBJECTS`."""
+    folder = tmp_path_factory.mktemp("reference")
+    for label in "ab":
+        (folder / label).write_text(run("key", "mint").stdout.strip())
+    provider = OwnProvider(folder, "provider")
+    file = NodeFile(folder, found=True)
+    file.before = OBJECTS.replace("URL", f"{provider.url}/v1").replace("FOLDER", str(folder))
+    process = file.start()
+    try:
+        file.wait_for(process, "/readyz")
+        url = f"http://{file.admin}"
+        admin = Admin(url, (file.data / "admin-token").read_text().strip())
+        written = tomllib.loads(file.before)
+        eventually(lambda: len(admin.items("/budgets")) == len(written["budgets"]), 60, "the budgets of the file")
+        yield SimpleNamespace(admin_url=url, admin=admin, written=written)
+    finally:
+        process.kill()
+        provider.process.stop()
+
+
+def page(name):
+    return (ROOT / "docs" / name).read_text()
+
+
+def rows(text, heading):
+    """The cells of every row in the tables whose first column has this heading."""
+    bodies = re.findall(rf"^\| {heading} \|.*\n\|[-|]+\n((?:\|.*\n)+)", text, re.MULTILINE)
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for body in bodies for line in body.splitlines()]
+
+
+def quoted(cell):
+    return re.findall(r"`([^`]+)`", cell)
+
+
+def sources(containing):
+    """The Rust files that contain a text, without their tests."""
+    files = (file for file in ROOT.glob("crates/*/src/**/*.rs") if file.name != "tests.rs")
+    texts = [re.split(r"#\[cfg\(test\)\]\nmod \w+ \{", file.read_text())[0] for file in files]
+    found = [text for text in texts if containing in text]
+    assert found, f"no source file contains {containing}"
+    return "\n".join(found)
+
+
+def assert_same(documented, actual):
+    assert actual, "nothing was found in the product"
+    assert not actual - documented, f"missing from the page: {sorted(actual - documented)}"
+    assert not documented - actual, f"not in the product: {sorted(documented - actual)}"
+
+
+@pytest.fixture(scope="module")
+def commands():
+    """Every command that has no subcommands, with its long options."""
+    listed = interface.flags(binary("quorate", "QUORATE_BIN"))
+    names = {line for line in listed if not re.search(r" [-$]", line)}
+    leaves = {name for name in names if not any(other.startswith(f"{name} ") for other in names)}
+    return {name: {line.split()[-1] for line in listed if line.startswith(f"{name} --")} for name in leaves}
+
+
+def documented_commands(text):
+    usages = [usage for row in rows(text, "Command") for usage in quoted(row[0])]
+    return {re.sub(r" [A-Z\[].*", "", usage) for usage in usages}
+
+
+def test_cli_page_lists_every_command(commands):
+    assert_same(documented_commands(page("cli.md")), set(commands))
+
+
+def test_cli_page_lists_every_option_in_the_section_of_its_command(commands):
+    def options(text):
+        return set(re.findall(r"`(--[\w-]+)", text))
+
+    text = page("cli.md")
+    everywhere = set.intersection(*commands.values())
+    assert_same(options(" ".join(row[0] for row in rows(text, "Option"))), everywhere | {"--version"})
+    for section in text.split("\n## "):
+        if names := documented_commands(section):
+            assert_same(options(section) | everywhere, set().union(*(commands[name] for name in names)))
+
+
+def admin_paths(node):
+    """Every path under /admin/v1, with `1` for its parameters. A node cannot list them, so the router is read."""
+    router = sources('.nest("/admin/v1"')
+    paths = set(re.findall(r'\.route\(\s*"([^"]+)"', router))
+    for collection in re.findall(r'resource::<\w+>\("([^"]+)"', router):
+        paths |= {collection, f"{collection}/1"}
+    message = node.admin.http.post("/nodes/1/unknown", json={}).json()["error"]["message"]
+    verbs = quoted(message.partition("expected one of")[2])
+    assert verbs, message
+    return {re.sub(r"\{\w+\}", "1", path.replace("{verb}", verb)) for path in paths for verb in verbs}
+
+
+def test_admin_page_lists_every_route_with_its_methods(node):
+    documented = {
+        f"{method} {re.sub('[A-Z]+', '1', path)}"
+        for paths, methods, _ in rows(page("admin-api.md"), "Path")
+        for path in quoted(paths)
+        for method in methods.split(", ")
+    }
+    actual = {
+        f"{method} {path}"
+        for path in admin_paths(node)
+        for method in METHODS
+        if interface.is_routed(node, f"admin {method} /admin/v1{path}")
+    }
+    assert_same(documented, actual)
+
+
+def test_cluster_page_lists_every_probe():
+    paths = set(re.findall(r'\.route\(\s*"([^"]+)"', sources('.route("/livez"')))
+    assert_same({quoted(row[0])[0] for row in rows(page("cluster.md"), "Path")}, paths - {"/metrics"})
+
+
+def test_metrics_page_lists_every_family_with_its_type(node):
+    documented = {f"{name} {kind}" for names, kind, _ in rows(page("metrics.md"), "Metric") for name in quoted(names)}
+    eventually(lambda: "quorate_provider_up gauge" in interface.metrics(node), 60, "the first health check")
+    families = interface.metrics(node)
+    assert_same(documented, {re.sub(" counter$", "_total counter", family) for family in families})
+    # A family without series is not exported, and would escape the comparison above.
+    for name in re.findall(r'\.register(?:_with_unit)?\(\s*"(\w+)"', sources("prometheus_client")):
+        assert any(re.search(rf"_{name}(_seconds|_bytes)? ", family) for family in families), f"{name} has no series"
+
+
+def documented_defaults():
+    """The default column of configuration.md, by the full path of each key."""
+    found = {}
+    for section in re.split(r"\n#+ ", page("configuration.md")):
+        for keys, _, default, _ in rows(section, "Key"):
+            table = quoted(section)[0].strip("[]")
+            found |= {f"{table}.{key}": default for key in quoted(keys)}
+    return found
+
+
+def literal(default):
+    """The TOML value that a default starts with: `None` for "none", and `PROSE` for a description."""
+    if default == "none":
+        return None
+    try:
+        return tomllib.loads(f"value = {quoted(default)[0]}")["value"] if default.startswith("`") else PROSE
+    except tomllib.TOMLDecodeError:
+        return PROSE
+
+
+def accepted_keys(file, path="", place="%s"):
+    """Every key below a place in the file, from the lists with which `config validate` rejects an unknown one."""
+    file.write_text((place % "{ unknown = true }").removeprefix("{ ").removesuffix(" }"))
+    message = run("config", "validate", file).stderr
+    if "invalid type: map, expected a sequence" in message and "[%s]" not in place:
+        return accepted_keys(file, path, place % "[%s]")
+    error = re.search(r"unknown (field|variant) `unknown`, expected (.*)", message)
+    found = set()
+    for name in quoted(error[2]) if error else ():
+        key = f"{path}.{name}".lstrip(".")
+        below = accepted_keys(file, key, place % f"{{ {name} = %s }}")
+        # A variant without fields is a value, not a key.
+        if below or error[1] == "field":
+            found |= below | {key}
+    return found
+
+
+def test_configuration_page_lists_every_key(tmp_path):
+    documented = set(documented_defaults())
+    # A table needs no row of its own if its keys have one.
+    tables = {key.rsplit(".", depth)[0] for key in documented for depth in range(1, key.count(".") + 1)}
+    assert_same(documented | tables, accepted_keys(tmp_path / "node.toml"))
+
+
+def flattened(path, value):
+    """A value and everything inside it, by path. Of a list of tables, the first counts."""
+    found = {path: value}
+    inner = value[0] if isinstance(value, list) and value else value
+    if isinstance(inner, dict):
+        for key, child in inner.items():
+            found |= flattened(f"{path}.{key}", child)
+    return found
+
+
+def shown_defaults(node):
+    """Pairs of a key that the node's file leaves out and the value that the node shows for it."""
+    for table, objects in node.written.items():
+        identity = {"keys": "label", "budgets": "subject"}.get(table, "name")
+        items = {item[identity]: item for item in node.admin.items(f"/{table}")}
+        for written in objects:
+            given = flattened(table, written)
+            shown = flattened(table, items[written[identity]])
+            yield from ((key, value) for key, value in shown.items() if key not in given)
+    # The node puts its own filter for the Raft library in front of the level.
+    yield "log.level", node.admin.get("/log")["level"].split(",")[-1]
+    metrics = httpx.get(f"{node.admin_url}/metrics").text
+    seconds = re.search(r"^quorate_revocation_bound_seconds (\S+)", metrics, re.MULTILINE)[1]
+    yield "limits.revocation_bound_ms", float(seconds) * 1000
+
+
+def test_defaults_equal_those_that_a_node_shows(node):
+    documented = documented_defaults()
+    shown = [(key, value) for key, value in shown_defaults(node) if key in documented]
+    for key, value in shown:
+        expected = literal(documented[key])
+        if expected is PROSE:
+            assert value in (None, documented[key]), f"{key} is {value!r}, not {documented[key]}"
+        elif value is not None:
+            assert value == expected, f"{key} is {value!r}, not {documented[key]}"
+    # The node leaves some empty values out. Every other literal default of an object must have been compared.
+    compared = {key for key, value in shown if value is not None}
+    stated = {key for key, default in documented.items() if literal(default) not in (PROSE, None, False, [], {})}
+    assert {key for key in stated if key.split(".")[0] in node.written} - compared == set()
+
+
+def test_defaults_of_node_settings_equal_the_literals_in_the_source():
+    """No command prints these defaults. Those that the source takes from a named constant are not compared."""
+    source = sources("impl Default for Limits")
+    documented = documented_defaults()
+    for table in ("Node", "Limits"):
+        body = re.search(rf"impl Default for {table} \{{(.*?)\n\}}", source, re.DOTALL)[1]
+        fields = re.findall(r"^ +(\w+): ([\d_ *]+|true|false),$", body, re.MULTILINE)
+        assert fields
+        for name, value in fields:
+            expected = math.prod(map(int, value.split("*"))) if value[0].isdigit() else json.loads(value)
+            assert literal(documented[f"{table.lower()}.{name}"]) == expected, name
