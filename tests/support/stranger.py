@@ -54,7 +54,7 @@ class Stranger:
     def ask_for_place(self, token, storage):
         """Asks for a certificate of the node that has this storage. What kind of answer that gets."""
         _, _, _, name, secret, _ = token.split(".", 5)
-        profile = b"\0\0" + text("127.0.0.1:9") + text("127.0.0.1:9") + text("1") + struct.pack("<II", 1, 2)
+        profile = b"\0\0" + text("127.0.0.1:9") + text("127.0.0.1:9") + text("1") + struct.pack("<II", 1, 99)
         asked = struct.pack("<QIQ", 1, JOIN, int(name, 16)) + bytes.fromhex(secret)
         self.connection.sendall(record(FRAME, asked + struct.pack("<Q", storage) + profile + bytes(32)))
         return struct.unpack("<QI", self.read()[:12])[1]
