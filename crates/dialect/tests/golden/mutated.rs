@@ -13,8 +13,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, RngAlgorithm, RngSeed, TestCaseError, TestRng, TestRunner};
-use quorate_dialect::Dialect;
 use quorate_dialect::openai::{ChatRequest, ModelBounds};
+use quorate_dialect::{Dialect, Surface};
 use quorate_domain::Tokens;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -251,7 +251,10 @@ fn check_told(said: &Said, body: &Bytes, dialect: Dialect, heard: &Heard) -> Res
     }
     let Ok(told) = serde_json::from_slice::<Value>(&told.body) else { return Ok(()) };
     let (limits, choices) = limits(&told, dialect);
-    if limits.is_empty() || limits.iter().any(|limit| limit.as_u64() != Some(LIMIT)) {
+    // Only Anthropic reads a limit of 0 as no output. Its clients send that to fill the prompt cache.
+    let may_be_zero = (said.surface, dialect) == (Surface::Anthropic, Dialect::Anthropic);
+    let is_reserved = |limit: &&Value| **limit == LIMIT || (may_be_zero && **limit == 0);
+    if limits.is_empty() || !limits.iter().all(is_reserved) {
         return Err(fail("a provider is told another limit than was reserved"));
     }
     if choices.iter().any(|choices| choices.as_u64().is_none_or(|n| n > heard.ours.n_choices())) {
