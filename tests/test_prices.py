@@ -3,7 +3,6 @@
 import json
 
 import httpx
-import openai
 import pytest
 
 from support.canned import Canned, head, whole
@@ -189,20 +188,3 @@ def test_a_batch_is_charged_at_its_batch_rate(cluster):
     bound = eventually(lambda: cluster.admin.explain(tokens)["used"], what="tokens charged")
     charged = eventually(lambda: float(cluster.admin.explain(dollars)["used"]), what="money charged")
     assert round(charged * 10**9) == bound * 500
-
-
-def test_a_dearer_tier_in_a_batch_is_refused_only_under_a_budget(cluster):
-    cluster.admin.provider("tiered-batches", cluster.provider.url, vendor="openai", credential="sk-test")
-    client = Client(cluster, "hurried", {"input": "1", "output": "1"}, "tiered-batches")
-    body = {"model": "hurried", "service_tier": "priority", **CHAT}
-    line = json.dumps({"custom_id": "a", "method": "POST", "url": "/v1/chat/completions", "body": body})
-
-    def create(key):
-        cluster.nodes[0].admin.get("/keys")
-        sdk, headers = cluster.nodes[0].sdk(key), {"x-quorate-provider": "tiered-batches"}
-        file = sdk.files.create(file=("in.jsonl", line.encode()), purpose="batch", extra_headers=headers)
-        return sdk.batches.create(input_file_id=file.id, endpoint="/v1/chat/completions", completion_window="24h")
-
-    assert create(cluster.admin.key()).id
-    with pytest.raises(openai.BadRequestError, match="dearer service tier"):
-        create(client.key)

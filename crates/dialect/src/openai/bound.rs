@@ -120,9 +120,6 @@ pub enum Unbounded {
         "the request is billed by tokens, and the model has no price for them (price.input, price.output)"
     )]
     NoTokenPrice,
-    /// A line of a batch asks for a service tier. The usage of a batch is never read, so its price would be missed.
-    #[error("a request in a batch cannot ask for a dearer service tier")]
-    TierInBatch,
 }
 
 impl ChatRequest {

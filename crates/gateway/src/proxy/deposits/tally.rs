@@ -9,7 +9,7 @@ use crate::proxy::{admit, claim};
 use bytes::Bytes;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Model, UnknownFields};
-use quorate_dialect::openai::{InvalidRequest, Terms, Unbounded};
+use quorate_dialect::openai::{InvalidRequest, Terms};
 use quorate_dialect::{Address, Batch, BillingRules, Dialect, Vendor};
 use quorate_domain::{Amount, BudgetId, Name, ServiceTier, Subject, Unit};
 use quorate_wallet::Cost;
@@ -196,6 +196,10 @@ fn heard(batch: &Batch, body: &Bytes) -> Result<Inference, RequestError> {
     if line.preferences().is_some() {
         return Err(unfit_file("a file whose requests have neither 'models' nor 'provider'"));
     }
+    // A batch is charged at the batch rate and its usage is never read, so a dearer tier would go unnoticed.
+    if let Some(tier) = line.as_chat().and_then(|request| request.rate_options().tier) {
+        return Err(RequestError::ServiceTier(tier.to_owned()));
+    }
     if let Some(foreign) = &mut foreign {
         foreign.meet(true);
     }
@@ -204,9 +208,6 @@ fn heard(batch: &Batch, body: &Bytes) -> Result<Inference, RequestError> {
 }
 
 fn largest_bound(line: &Inference, models: &[Arc<Model>]) -> Result<Cost, RequestError> {
-    if line.as_chat().is_some_and(|request| request.rate_options().tier.is_some()) {
-        return Err(Unbounded::TierInBatch.into());
-    }
     models.iter().map(|model| &model.spec).try_fold(Cost::NOTHING, |largest, model| {
         let mut size = line.size(model, None)?;
         size.tier = ServiceTier::Batch;
