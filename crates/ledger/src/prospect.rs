@@ -94,7 +94,10 @@ impl Ledger {
         let then = all.saturating_add(shortage.coming).saturating_sub(shortage.owed);
         let in_turn = if shortage.coming.is_zero() { need } else { need.saturating_add(ahead) };
         let is_hopeless = need > now && in_turn > then;
-        let is_in_doubt = need <= all.saturating_add(shortage.in_doubt).saturating_sub(shortage.owed);
+        // The cause is doubt if the request could be served, now or in its turn, with what dead sessions hold.
+        let with_doubt = all.saturating_add(shortage.in_doubt);
+        let is_in_doubt = need <= with_doubt.saturating_sub(shortage.owed)
+            || in_turn <= with_doubt.saturating_add(shortage.coming).saturating_sub(shortage.owed);
         is_hopeless.then_some(if is_in_doubt { Prospect::InDoubt } else { Prospect::Spent })
     }
 

@@ -236,3 +236,18 @@ fn what_others_hold_is_not_there_while_a_debt_takes_it() {
     script.apply(Command::ExpireSession { session: b });
     assert_eq!((script.prospect(2, None), script.prospect(3, None)), (Prospect::InDoubt, Prospect::Spent));
 }
+
+#[test]
+fn the_cause_is_doubt_if_a_dead_grant_and_the_refill_together_would_be_enough() {
+    let (mut script, [a, b]) = bucket();
+    script.ask(a, 20, 20);
+    script.ask(b, 40, 40);
+    let report = script.spent(20, 0);
+    script.sync(a, vec![report], vec![]);
+    script.apply(Command::ExpireSession { session: b });
+    let within = |ms| {
+        let patience = Patience { within: Span::from_millis(ms), ahead: Amount::ZERO };
+        script.ledger.prospect(BUDGET, Amount::new(50), patience, None).unwrap().0
+    };
+    assert_eq!((within(9_000), within(10_000)), (Prospect::Spent, Prospect::InDoubt));
+}
