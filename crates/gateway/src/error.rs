@@ -9,12 +9,12 @@ mod not_executed;
 pub use code::ErrorCode;
 pub use not_executed::NotExecuted;
 
-use crate::funds::Cause;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use quorate_dialect::openai::{InvalidRequest, Unbounded};
 use quorate_dialect::{ErrorBody, ErrorKind, Untranslatable};
 use quorate_domain::{Name, Span, Subject, Unit};
+use quorate_gateway_funds::Cause;
 use std::time::Duration;
 
 /// Who has to do something about it. Told in `x-quorate-error-source`.

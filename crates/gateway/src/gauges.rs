@@ -1,13 +1,13 @@
 //! How budgets, grants and sessions stand, read from the local replica and wallet at the moment of a scrape.
 //! Names, units, help and labels on one screen, as in `metrics`.
 
-use crate::funds::Funds;
-use crate::replica::Replica;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_domain::{Amount, MonoTime, Name};
+use quorate_gateway_funds::Funds;
+use quorate_gateway_replica::Replica;
 use quorate_ledger::{Budget, Ledger, Reserve, SessionState};
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;

@@ -3,7 +3,6 @@
 
 mod each;
 
-use crate::funds::{Cause as BudgetCause, Refusal};
 use crate::stopwatch::Stopwatch;
 use each::Each;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
@@ -14,6 +13,7 @@ use prometheus_client::registry::{Registry, Unit};
 use quorate_catalog::{AuthenticationFailure, MissingRate};
 use quorate_dialect::openai::ReportedUsage;
 use quorate_domain::Amount;
+use quorate_gateway_funds::{Cause as BudgetCause, Refusal};
 use quorate_routing::Cause as AttemptCause;
 use quorate_wallet::Cost;
 use std::time::Duration;

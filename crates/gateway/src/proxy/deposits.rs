@@ -18,13 +18,13 @@ use super::encrypted_reasoning::Recorder;
 use super::preferences::Preferences;
 use super::{Proxy, admit};
 use crate::error::RequestError;
-use crate::replica::Replica;
 use axum::Router;
 use axum::routing::{get, post};
 use bytes::Bytes;
 use quorate_catalog::{ApiKey, Deposit, DepositKind};
 use quorate_dialect::{Seal, Surface, Unopened, may_name_deposits, opened};
 use quorate_domain::Name;
+use quorate_gateway_replica::Replica;
 use std::fmt;
 use std::sync::Arc;
 

@@ -5,9 +5,9 @@
 
 use super::Proxy;
 use crate::error::RequestError;
-use crate::funds::Unmet;
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, Name};
+use quorate_gateway_funds::Unmet;
 use quorate_ledger::{Command, MeetEndUser, Outcome, Rejection};
 use std::collections::HashMap;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The permits a request holds: taken before its first attempt, given back at its end, kept in between.
 
-use crate::funds::Funds;
 use quorate_domain::{BudgetId, Unit};
+use quorate_gateway_funds::Funds;
 use quorate_wallet::{Charge, Reservation};
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 const DECLARED: &[(&str, Form)] = &[
     ("crates/gateway/src/error/code.rs", Form::Arms { of: "impl ErrorCode" }),
     ("crates/dialect/src/openai/invalid.rs", Form::Arms { of: "fn code(" }),
-    ("crates/gateway/src/admin/error.rs", Form::AfterStatus),
+    ("crates/gateway-admin/src/error.rs", Form::AfterStatus),
 ];
 
 /// Where answers are real: tests of whole nodes, and those of the admin API's router.
-const ANSWERED: &[&str] = &["tests/", "crates/gateway/src/admin/tests"];
+const ANSWERED: &[&str] = &["tests/", "crates/gateway-admin/src/tests"];
 
 /// How a file declares its codes.
 #[derive(Clone, Copy, Debug)]
@@ -148,7 +148,7 @@ mod tests {
             )
         };
         assert_eq!(beside("tests/test_a.py", "\"\"\"still_used\"\"\"\n# 'still_used'\n").len(), 1);
-        assert_eq!(beside("crates/gateway/src/admin/error.rs", "\"still_used\"").len(), 1);
-        assert_eq!(beside("crates/gateway/src/admin/tests.rs", "refused(409, \"still_used\")").len(), 0);
+        assert_eq!(beside("crates/gateway-admin/src/error.rs", "\"still_used\"").len(), 1);
+        assert_eq!(beside("crates/gateway-admin/src/tests.rs", "refused(409, \"still_used\")").len(), 0);
     }
 }

@@ -3,11 +3,11 @@
 use super::{IdempotencyLimits, replay};
 use crate::proxy::Proxy;
 use crate::proxy::charge::Charged;
-use crate::replica::Replica;
 use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt;
+use quorate_gateway_replica::Replica;
 use quorate_idempotency::{Answer, Command, End, Ending, Name, Outcome, Owner};
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,9 +7,9 @@ use crate::proxy::Proxy;
 use crate::proxy::admit::Admitted;
 use crate::proxy::reply::Caller;
 use crate::proxy::request::Ticket;
-use crate::replica::Unavailable;
 use axum::response::Response;
 use quorate_domain::MonoTime;
+use quorate_gateway_replica::Unavailable;
 use quorate_idempotency::{Answer, Begin, Command, Found, Outcome, Owner};
 use std::time::Duration;
 

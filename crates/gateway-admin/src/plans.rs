@@ -124,7 +124,7 @@ impl Admin {
                 done => return done.map(|done| shown(&plan, done)),
             }
         }
-        Err(AdminError::Replica(crate::replica::Unavailable::NoQuorum))
+        Err(AdminError::Replica(quorate_gateway_replica::Unavailable::NoQuorum))
     }
 
     async fn plan(&self, ask: &Ask) -> Result<Plan, AdminError> {

@@ -2,8 +2,8 @@
 
 use super::syncer::{self, Reported};
 use super::{JournalFailure, Shared, flusher};
-use crate::replica::Unavailable;
 use quorate_domain::NodeId;
+use quorate_gateway_replica::Unavailable;
 use quorate_ledger::{Command, Evidence, Ledger, Mark, OpenSession, Outcome, Rejection, TellMarks};
 use quorate_wallet::{Overdrafts, Wallet};
 use std::sync::Arc;

@@ -11,11 +11,11 @@ mod syncer;
 
 pub use quorate_wallet::{Cause, Refusal};
 
-use crate::replica::{Journal, Replica};
 use arc_swap::ArcSwapOption;
 use desk::{Desk, Request};
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, Clock, EndUserId, MonoTime, Name, Span, Subject, Tokens, Unit};
+use quorate_gateway_replica::{Journal, Replica};
 use quorate_lease::Lease;
 use quorate_ledger::{Ledger, Reserve};
 use quorate_wallet::{Charge, Cost, Need, Overdrafts, Overrun, Reservation, Wallet, Withheld};

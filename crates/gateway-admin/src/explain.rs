@@ -3,11 +3,11 @@
 use super::caller::Reader;
 use super::input::Numbered;
 use super::{Admin, AdminError, budget, calendar, view, words};
-use crate::funds::Funds;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
 use quorate_domain::{Amount, BudgetId, LogTime, SessionId, Unit, WindowId};
+use quorate_gateway_funds::Funds;
 use quorate_ledger::{
     AutoResolve, BudgetReport, EndUsers, HolderState, HoldingReport, Kind, Ledger, Resolution,
 };

@@ -3,13 +3,13 @@
 use super::input::Precondition;
 use super::query::{self, Consistency, Fresh, Guarded, NoQuery, Planned};
 use super::{AGREEMENT_LIMIT, Admin, AdminError};
-use crate::replica::log_time;
 use axum::extract::FromRequestParts;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use http::request::Parts;
 use quorate_catalog::{Actor, ApiKey, AuthenticationFailure, Role};
 use quorate_domain::{KeyId, NodeId};
+use quorate_gateway_replica::log_time;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -12,6 +12,7 @@ mod cluster;
 mod document;
 mod error;
 mod explain;
+mod health;
 mod input;
 mod key;
 mod log;
@@ -19,6 +20,7 @@ mod machine;
 mod nodes;
 mod plans;
 mod prices;
+mod probes;
 mod provider;
 mod query;
 mod resolve;
@@ -27,6 +29,7 @@ mod room;
 mod session;
 mod setup;
 mod snapshot;
+pub mod time_zones;
 mod token;
 mod upgrade;
 mod view;
@@ -39,12 +42,10 @@ pub use budget::{BudgetInput, Wanted};
 pub use document::Document;
 pub use error::AdminError;
 pub use log::LogLevel;
+pub use probes::{Probes, RequestPath};
 pub use provider::providers;
 pub use setup::{Initialised, Setup, SetupError};
 
-use crate::funds::Funds;
-use crate::proxy::Proxy;
-use crate::replica::{Replica, Unavailable};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{delete, get, post};
@@ -53,6 +54,8 @@ use quorate_catalog::{
     Apply, Change, Command, ModelSpec, OrganisationSpec, Outcome, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{Clock, KeyId, Revision};
+use quorate_gateway_funds::Funds;
+use quorate_gateway_replica::{Replica, Unavailable};
 use quorate_lease::Standing;
 use resource::resource;
 use serde_json::{Value, json};
@@ -72,7 +75,7 @@ pub struct Admin {
     log: Arc<dyn LogLevel>,
     replica: OnceLock<Arc<dyn Replica>>,
     funds: OnceLock<Funds>,
-    work: OnceLock<Arc<Proxy>>,
+    work: OnceLock<Arc<dyn RequestPath>>,
 }
 
 impl Admin {
@@ -93,7 +96,7 @@ impl Admin {
     }
 
     /// Lets it show how many requests are under way. Only the first call counts.
-    pub fn attach_work(&self, proxy: Arc<Proxy>) {
+    pub fn attach_work(&self, proxy: Arc<impl RequestPath>) {
         self.work.get_or_init(|| proxy);
     }
 

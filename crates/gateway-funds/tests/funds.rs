@@ -10,10 +10,10 @@ use quorate_domain::{
     Amount, BootId, BudgetId, Clock, LogTime, MonoTime, NanoUsd, NodeId, SessionId, Span, Subject, Tokens,
     Unit, WindowId,
 };
-use quorate_gateway::replica::{
+use quorate_gateway_funds::{Cause, Funds, Refusal};
+use quorate_gateway_replica::{
     ClusterStatus, Eventually, Journal, NotChanged, NotHandedOver, Replica, Unavailable,
 };
-use quorate_gateway::{Cause, Funds, Refusal};
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationBound, Standing};
 use quorate_ledger::{

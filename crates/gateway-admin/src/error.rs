@@ -1,11 +1,11 @@
 //! Why the admin API refused, as people and scripts read it: a status, a stable code, what is wrong, what to do next.
 
 use super::SetupError;
-use crate::replica::{NotChanged, NotHandedOver, Unavailable};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use quorate_catalog::Rejection;
 use quorate_domain::{NodeId, SessionId};
+use quorate_gateway_replica::{NotChanged, NotHandedOver, Unavailable};
 use quorate_membership::{Rejection as Membership, Unsuitable};
 use serde_json::json;
 

@@ -1,11 +1,11 @@
 //! A replica of one.
 
 use super::NOW;
-use crate::replica::{ClusterStatus, Eventually, NotChanged, NotHandedOver, Replica, Unavailable};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use quorate_catalog::{Catalog, Command};
 use quorate_domain::{BootId, MonoTime, NodeId, Span};
+use quorate_gateway_replica::{ClusterStatus, Eventually, NotChanged, NotHandedOver, Replica, Unavailable};
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationBound, Standing};
 use quorate_ledger::Ledger;

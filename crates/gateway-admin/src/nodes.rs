@@ -3,10 +3,10 @@
 
 use super::caller::Attendant;
 use super::{Admin, AdminError, view};
-use crate::replica::{ClusterStatus, Replica};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorate_domain::NodeId;
+use quorate_gateway_replica::{ClusterStatus, Replica};
 use quorate_ledger::{Ledger, SessionState};
 use quorate_membership::{Ballot, Drain, Membership, NodeRecord, Progress, Sight, Standing};
 use serde_json::{Value, json};

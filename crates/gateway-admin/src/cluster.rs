@@ -5,12 +5,12 @@ use super::input::Body;
 use super::query::NoQuery;
 use super::{Admin, AdminError, SetupError, view};
 use crate::health::Quorum;
-use crate::replica::ClusterStatus;
 use axum::Json;
 use axum::extract::State;
 use axum::response::IntoResponse;
 use http::StatusCode;
 use quorate_domain::Secret;
+use quorate_gateway_replica::ClusterStatus;
 use quorate_membership::JoinToken;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -36,7 +36,7 @@ pub(super) async fn status(State(admin): State<Arc<Admin>>, _: Attendant) -> Res
         fields.insert("sentence".to_owned(), json!(sentence(&status, &quorum)));
         fields.insert("lease_left_ms".to_owned(), json!(u64::try_from(left.as_millis()).unwrap_or(u64::MAX)));
         fields.insert("revocation_bound_ms".to_owned(), json!(replica.revocation_bound()));
-        fields.insert("requests_under_way".to_owned(), json!(admin.work.get().map(|work| work.under_way())));
+        fields.insert("requests_under_way".to_owned(), json!(admin.work.get().map(|work| work.in_flight())));
     }
     Ok(Json(shown))
 }

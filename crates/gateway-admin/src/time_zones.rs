@@ -3,11 +3,11 @@
 //! The only place that knows the database. Whoever proposes a budget looks its zone up here; the ledger computes windows
 //! by the table it was told, so that nodes with different databases agree (docs/adr/0009-time-zones.md).
 
-use crate::replica::{Replica, Unavailable};
 use jiff::Timestamp;
 use jiff::civil::date;
 use jiff::tz::{TimeZone as Rules, TimeZoneDatabase};
 use quorate_domain::{Clock, LogTime, Offsets, TimeZone, UtcOffset, ZoneName};
+use quorate_gateway_replica::{Replica, Unavailable};
 use quorate_ledger::{Command, Kind};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! How healthy a node is, as probes and people ask: one check a line. What is seen comes in, verdicts go out.
 
-use crate::replica::ClusterStatus;
+use quorate_gateway_replica::ClusterStatus;
 use quorate_membership::{Fill, Strength, Unfit};
 use serde::Serialize;
 use std::time::Duration;
@@ -255,8 +255,8 @@ impl Sight {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replica::MemberStatus;
     use quorate_domain::NodeId;
+    use quorate_gateway_replica::MemberStatus;
     use quorate_membership::Presence::{self, Leaving, Missing, Staying};
     use quorate_membership::{DiskUse, Membership};
 

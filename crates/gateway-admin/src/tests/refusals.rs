@@ -1,12 +1,12 @@
 //! Errors that a healthy cluster does not give: each with its status, its code and what to do next.
 
 use super::{Alone, Client, founded, join_token, refused};
-use crate::admin::{AdminError, Initialised, Setup, SetupError};
-use crate::replica::{Eventually, Unavailable};
+use crate::{AdminError, Initialised, Setup, SetupError};
 use axum::response::IntoResponse;
 use http::Request;
 use http_body_util::BodyExt;
 use quorate_domain::{NodeId, SessionId};
+use quorate_gateway_replica::{Eventually, Unavailable};
 use quorate_ledger::Rejection;
 use quorate_membership::{JoinToken, Rejection as Members};
 use serde_json::{Value, json};

@@ -1,9 +1,9 @@
 //! Rules of time zones: who tells the ledger of them, and when.
 
 use super::{Alone, NOW, StoppedClock, founded};
-use crate::replica::Replica;
 use crate::time_zones::{edition, named, refresh, tell};
 use quorate_domain::{Calendar, LogTime, Offsets, Period, TimeZone, Weekday};
+use quorate_gateway_replica::Replica;
 use quorate_ledger::{Command, Kind, Outcome};
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,7 +8,6 @@ mod refusals;
 mod zones;
 
 use super::{Admin, Initialised, LogLevel, Setup, SetupError};
-use crate::replica::{Eventually, Unavailable};
 use alone::Alone;
 use axum::Router;
 use axum::body::Body;
@@ -20,6 +19,7 @@ use quorate_catalog::{
     Role,
 };
 use quorate_domain::{Clock, ClusterId, KeyId, LogTime, MonoTime, NodeId, Secret};
+use quorate_gateway_replica::{Eventually, Unavailable};
 use quorate_lease::Lease;
 use quorate_ledger::Ledger;
 use quorate_membership::JoinToken;

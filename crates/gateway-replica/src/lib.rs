@@ -172,7 +172,8 @@ pub trait Replica: Send + Sync + 'static {
 }
 
 /// What the expiry of keys is judged by: log time, which goes on by the node's own clock where its lease has ended.
-pub(crate) fn log_time(replica: &dyn Replica, clock: &dyn Clock) -> LogTime {
+#[must_use]
+pub fn log_time(replica: &dyn Replica, clock: &dyn Clock) -> LogTime {
     let applied = replica.ledger().read().time();
     replica.lease().log_time(applied, clock.mono())
 }

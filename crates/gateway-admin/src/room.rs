@@ -1,8 +1,8 @@
 //! Whether there is room for what operators change. What requests need goes on while there is any.
 
 use super::AdminError;
-use crate::replica::ClusterStatus;
 use quorate_domain::NodeId;
+use quorate_gateway_replica::ClusterStatus;
 use quorate_membership::{DiskUse, Fill};
 
 /// Refuses while this node's disk is almost full, or the leader's, of which a leader without an heir can be the only one.

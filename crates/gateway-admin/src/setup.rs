@@ -1,7 +1,7 @@
 //! How a node with an empty data directory becomes part of a cluster. `node` implements it.
 
-use crate::replica::Eventually;
 use quorate_domain::{ClusterId, NodeId, Secret};
+use quorate_gateway_replica::Eventually;
 use quorate_membership::JoinToken;
 
 /// Founds a cluster or joins one. Called only while the node belongs to none.
