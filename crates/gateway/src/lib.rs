@@ -1,22 +1,50 @@
-//! The request path and the admin API. Reaches consensus only through the traits in [`replica`].
+//! The request path of a node: client endpoints, admission, routing, billing and metrics.
 //!
-//! Start with [`Funds`], then the request path.
+//! Start with `pipeline::serve_inference`, which shows the life of a request. Modules import only from modules
+//! further down this list, which `cargo xtask layers` checks:
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `admin_listener`, `proxy`, `server` | Construction, routers and listeners |
+//! | `endpoints` | One handler per client route |
+//! | `pipeline` | The stages of a request, in order |
+//! | `gossip` | Applies what other nodes learned about providers |
+//! | `billing` | Bounds, reserves and settles the cost of an attempt |
+//! | `targets` | Models, providers and their health |
+//! | `admission` | Checks keys and finds a request's budgets |
+//! | `request` | Types that the stages share |
+//! | `node`, `telemetry`, `drain`, `limits`, `error` | What every layer uses |
+//!
+//! The gateway reaches consensus only through the traits in [`replica`].
 
+mod admin_listener;
+mod admission;
+mod billing;
+mod compat;
+mod drain;
+mod endpoints;
 mod error;
-mod gauges;
-mod metrics;
-mod operations;
+mod gossip;
+mod limits;
+mod node;
+mod pipeline;
 mod proxy;
+mod request;
 pub mod server;
-mod stopwatch;
+#[doc(hidden)]
+pub mod simulation;
+mod targets;
+mod telemetry;
 
-/// The router of a listener, so that its owner need not know the library.
+pub use admin_listener::Operations;
+/// The router of a listener, so that its owner need not depend on axum.
 pub use axum::Router;
+pub use drain::CUT_LIMIT;
 pub use error::{Denial, ErrorCode, NotExecuted, RequestError, Retry, Source};
-pub use metrics::Metrics;
-pub use operations::Operations;
-pub use proxy::{CUT_LIMIT, IdempotencyLimits, Limits, Parts, Proxy, RealtimeLimits};
+pub use limits::{IdempotencyLimits, Limits, RealtimeLimits};
+pub use proxy::{Parts, Proxy};
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;
 pub use quorate_gateway_funds::{Cause, Funds, JournalFailure, Refusal, Treasurer};
 pub use quorate_gateway_replica as replica;
+pub use telemetry::Metrics;

@@ -1,6 +1,7 @@
 //! Why a request with an `Idempotency-Key` is neither executed nor answered by what was executed before.
 
-use super::{ErrorCode, Retry, Row, Source};
+use super::advice::{Retry, Row, Source};
+use super::code::ErrorCode;
 use http::StatusCode;
 use quorate_dialect::ErrorKind;
 

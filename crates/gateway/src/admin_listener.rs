@@ -1,0 +1,77 @@
+//! The admin listener's router: `/metrics`, the health probes and the admin API.
+
+use crate::proxy::Proxy;
+use crate::telemetry::Gauges;
+use axum::Router;
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use http::{StatusCode, header};
+use parking_lot::Mutex;
+use prometheus_client::registry::Registry;
+use quorate_domain::Clock;
+use quorate_gateway_admin::{Admin, Probes, RequestPath};
+use quorate_gateway_replica::Replica;
+use std::sync::{Arc, OnceLock};
+
+const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+/// The endpoints that operators and their monitoring use.
+pub struct Operations {
+    registry: Mutex<Registry>,
+    gauges: Gauges,
+    probes: Arc<Probes>,
+    proxy: OnceLock<Arc<Proxy>>,
+}
+
+impl Operations {
+    /// Creates the endpoints of a node that does not serve yet.
+    #[must_use]
+    pub fn new(mut registry: Registry, clock: Arc<dyn Clock>) -> Self {
+        let gauges = Gauges::register(&mut registry);
+        let probes = Arc::new(Probes::new(clock));
+        Self { registry: Mutex::new(registry), gauges, probes, proxy: OnceLock::new() }
+    }
+
+    /// Attaches the replica, once the node belongs to a cluster. Only the first call has an effect.
+    pub fn attach_replica(&self, replica: Arc<dyn Replica>) {
+        self.probes.attach_replica(replica);
+    }
+
+    /// Attaches the request path, which decides whether the node is ready. Only the first call has an effect.
+    pub fn attach(&self, proxy: &Arc<Proxy>) {
+        self.proxy.get_or_init(|| Arc::clone(proxy));
+        self.probes.attach(Arc::clone(proxy));
+    }
+
+    /// Returns every route of the admin listener.
+    pub fn router(self: &Arc<Self>, admin: &Arc<Admin>) -> Router {
+        let metrics = Router::new().route("/metrics", get(metrics)).with_state(Arc::clone(self));
+        metrics.merge(self.probes.router()).merge(admin.router())
+    }
+}
+
+impl RequestPath for Proxy {
+    fn in_flight(&self) -> usize {
+        self.in_flight()
+    }
+
+    fn is_open(&self) -> bool {
+        self.is_open()
+    }
+
+    fn is_draining(&self) -> bool {
+        self.is_draining()
+    }
+}
+
+async fn metrics(State(operations): State<Arc<Operations>>) -> Response {
+    let mut text = String::new();
+    if let Some(proxy) = operations.proxy.get() {
+        proxy.observe(&operations.gauges);
+    }
+    match prometheus_client::encoding::text::encode(&mut text, &operations.registry.lock()) {
+        Ok(()) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
+        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    }
+}

@@ -1,0 +1,26 @@
+//! The reservation of one attempt, with what is needed to settle it.
+
+use super::estimates::AttemptSize;
+use crate::request::Permits;
+use quorate_dialect::openai::Workload;
+use quorate_domain::Tokens;
+use quorate_wallet::{Cost, Reservation};
+
+/// The budget and permits that an attempt holds. Dropping it charges it in full.
+pub(crate) struct AttemptReservation {
+    pub(crate) reservation: Reservation,
+    /// The most that the attempt can cost.
+    pub(crate) bound: Cost,
+    /// The output limit that the provider is sent, if the budget does not cover the client's own.
+    pub(crate) lowered_limit: Option<Tokens>,
+    /// Held until the attempt is settled.
+    pub(crate) permits: Permits,
+    /// One request of the target's rate limits, held until it is known whether the attempt is sent.
+    pub(crate) request_slot: Option<Reservation>,
+    /// The size of a request that is not a chat request.
+    pub(super) workload: Option<Workload>,
+    /// Whether the model searches the web unasked, which its usage does not report.
+    pub(super) always_searches: bool,
+    /// The size against which its usage is measured, to learn estimates.
+    pub(super) size: Option<AttemptSize>,
+}

@@ -1,0 +1,209 @@
+//! Reserves for an attempt: first on the request's own budgets, then on those of its target.
+
+use super::cost_bound::Size;
+use super::estimates::{AttemptSize, Estimates};
+use super::provider_capacity::ProviderCapacity;
+use super::queue::{BudgetQueue, NotReserved, Queued};
+use super::reservation::AttemptReservation;
+use super::sizing::{Sizer, needs_a_bound, size_of};
+use crate::admission::Admission;
+use crate::error::{Denial, RequestError};
+use crate::node::NodeContext;
+use crate::request::{Admitted, Charged, Client, FailedAttempt};
+use crate::targets::Target;
+use quorate_catalog::Model;
+use quorate_domain::{Span, Tokens, Unit};
+use quorate_routing::Cause;
+use quorate_wallet::{Cost, Need, Reservation};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Reserves the cost of attempts.
+pub(crate) struct Reserver {
+    pub(crate) queue: BudgetQueue,
+    pub(crate) sizer: Sizer,
+    pub(crate) capacity: ProviderCapacity,
+    node: Arc<NodeContext>,
+    admission: Arc<Admission>,
+    estimates: Arc<Estimates>,
+}
+
+impl Reserver {
+    pub(crate) fn new(
+        node: &Arc<NodeContext>,
+        admission: &Arc<Admission>,
+        estimates: &Arc<Estimates>,
+    ) -> Self {
+        Self {
+            queue: BudgetQueue::new(node, admission),
+            sizer: Sizer::new(node, &admission.keys, estimates),
+            capacity: ProviderCapacity::new(node, admission, estimates),
+            node: Arc::clone(node),
+            admission: Arc::clone(admission),
+            estimates: Arc::clone(estimates),
+        }
+    }
+
+    /// Reserves everything that an attempt needs. Queues at most `capacity_wait` for the target's own budgets.
+    ///
+    /// If a budget does not cover the whole response, a route with cheaper models falls back to them once before
+    /// the output limit is lowered or the request is rejected.
+    pub(crate) async fn reserve(
+        &self,
+        request: &mut Admitted,
+        target: &Target,
+        capacity_wait: Duration,
+        client: &mut Client,
+    ) -> Result<AttemptReservation, FailedAttempt> {
+        let error = match self.reserve_for_payer(request, target, client).await {
+            Ok(reserved) if reserved.lowered_limit.is_some() && request.has_cheaper_models() => {
+                self.node.funds.cancel(reserved.reservation);
+                return Err(fall_back_to_cheaper(request, RequestError::NoUsableProvider));
+            }
+            Ok(reserved) => {
+                return self.capacity.reserve(request, target, (reserved, capacity_wait), client).await;
+            }
+            Err(NotReserved::Refused(refusal)) => self.queue.reject(&refusal),
+            Err(NotReserved::Rejected(error)) => error,
+            Err(NotReserved::ClientGone) => {
+                return Err(FailedAttempt::Abandoned { charged: Charged::NOTHING });
+            }
+        };
+        // A cheaper model needs just as many requests and permits.
+        let is_too_costly =
+            matches!(error, RequestError::Denied(Denial { unit: Unit::Tokens | Unit::NanoUsd, .. }));
+        Err(if is_too_costly && request.has_cheaper_models() {
+            fall_back_to_cheaper(request, error)
+        } else {
+            error.into()
+        })
+    }
+
+    /// Reserves the attempt's bound or estimate, and the permits that the request does not hold yet.
+    async fn reserve_for_payer(
+        &self,
+        request: &mut Admitted,
+        target: &Target,
+        client: &mut Client,
+    ) -> Result<AttemptReservation, NotReserved> {
+        let model = &*target.model;
+        self.sizer.set_terms(request, target);
+        let size = size_of(request, &model.spec)?;
+        if size.is_none_or(|size| self.sizer.room_if_crowding(request, &model.spec, &size).is_none()) {
+            let need = self.need(request, model, size);
+            if let Some(reservation) = self.queue.try_reserve(&request.payer, &need) {
+                return Ok(self.hold(request, (model, size), reservation, (need.most, None)));
+            }
+        }
+        // Boxed, since few requests get here and its state is large.
+        Box::pin(self.count_and_queue(request, target, size, client)).await
+    }
+
+    /// Counts the prompt, limits the request to its fair share, and queues. One timeout covers both waits.
+    async fn count_and_queue(
+        &self,
+        request: &mut Admitted,
+        target: &Target,
+        by_bytes: Option<Size>,
+        client: &mut Client,
+    ) -> Result<AttemptReservation, NotReserved> {
+        let model = &*target.model;
+        if self.queue.may_overspend(&request.payer) {
+            return self.overspend(request, model).await;
+        }
+        let started = self.node.now();
+        let counted = match by_bytes {
+            Some(size) => tokio::select! {
+                biased;
+                () = client.gone() => return Err(NotReserved::ClientGone),
+                counted = self.sizer.counted(request, target, size) => Some(counted),
+            },
+            None => None,
+        };
+        let size = counted.map(|size| self.sizer.fair_share(request, &model.spec, size));
+        let need = self.need(request, model, size);
+        let deadline = started.plus(Span::of(request.options.budget_wait));
+        let queued = self.queue.wait(request.payer_and_model(), &need, deadline, client.gone()).await;
+        self.node.metrics.budget_wait(self.node.now().since(started));
+        match queued? {
+            Queued::Reserved(reservation) => {
+                Ok(self.fit_output_limit(request, (model, size), reservation, need.most)?)
+            }
+            Queued::MayOverspend => self.overspend(request, model).await,
+        }
+    }
+
+    async fn overspend(
+        &self,
+        request: &mut Admitted,
+        model: &Model,
+    ) -> Result<AttemptReservation, NotReserved> {
+        let (payer, name) = request.payer_and_model();
+        self.admission.readmit(payer, name).await?;
+        // A new budget may need a bound where the earlier ones did not.
+        let size = size_of(request, &model.spec)?;
+        let need = self.need(request, model, size);
+        let reservation = self.queue.overspend(&request.payer, &need).await?;
+        Ok(self.hold(request, (model, size), reservation, (need.most, None)))
+    }
+
+    /// Returns what a request of this size needs of its budgets. One without a size needs no tokens or money.
+    fn need(&self, request: &Admitted, model: &Model, size: Option<Size>) -> Need {
+        let Some(size) = size else { return Cost::NOTHING.into() };
+        let expected = self.estimates.for_budgets(&request.payer.budgets, model, &request.inference);
+        request.inference.need(&model.spec, &size, request.options.output_tokens_min, &expected)
+    }
+
+    /// Lowers the output limit to what the reservation covers, if that is less than the client's own limit.
+    fn fit_output_limit(
+        &self,
+        request: &mut Admitted,
+        (model, size): (&Model, Option<Size>),
+        mut reservation: Reservation,
+        most: Cost,
+    ) -> Result<AttemptReservation, RequestError> {
+        if size.is_none() && needs_a_bound(&request.payer.budgets) {
+            // The budget was created while the request queued, and nothing was reserved for its usage.
+            self.node.funds.cancel(reservation);
+            return Err(size_of(request, &model.spec).err().unwrap_or(RequestError::QuotaUnavailable));
+        }
+        let lowered = size.and_then(|size| request.inference.covered_limit(&model.spec, &size, &reservation));
+        if let Some((_, bound)) = &lowered {
+            self.node.funds.shrink(&mut reservation, bound);
+            self.node.metrics.output_limited();
+        }
+        let limited = lowered.map_or((most, None), |(limit, bound)| (bound, Some(limit)));
+        Ok(self.hold(request, (model, size), reservation, limited))
+    }
+
+    /// Moves the reservation's permits to the request, and packages the rest for the attempt.
+    fn hold(
+        &self,
+        request: &mut Admitted,
+        (model, size): (&Model, Option<Size>),
+        mut reservation: Reservation,
+        (bound, lowered_limit): (Cost, Option<Tokens>),
+    ) -> AttemptReservation {
+        request.payer.permits.take_from(&mut reservation, &self.node.funds);
+        reservation.estimated().inspect(|tokens| self.node.metrics.estimated(*tokens));
+        if size.is_some_and(|size| size.allowance.is_some()) {
+            self.node.metrics.admitted_by_allowance();
+        }
+        let inference = &request.inference;
+        AttemptReservation {
+            reservation,
+            bound,
+            lowered_limit,
+            permits: request.payer.permits.clone(),
+            request_slot: None,
+            workload: inference.workload(),
+            always_searches: inference.as_chat().is_some_and(|chat| chat.terms().rules.unasked_searches > 0),
+            size: size.and_then(|size| AttemptSize::of(inference, &model.spec, &size, lowered_limit)),
+        }
+    }
+}
+
+fn fall_back_to_cheaper(request: &mut Admitted, error: RequestError) -> FailedAttempt {
+    request.may_use_cheaper = false;
+    FailedAttempt::skipped(Cause::OverBudget, error)
+}

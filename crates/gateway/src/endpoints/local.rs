@@ -1,0 +1,33 @@
+//! Serves the requests that involve no provider: model lists, unknown URLs and unsupported methods.
+
+use crate::error::RequestError;
+use crate::pipeline::{Accepted, Services, accept, finish};
+use crate::request::{Exchange, Kind};
+use axum::extract::Request;
+use axum::response::Response;
+use quorate_dialect::Surface;
+
+/// Responds with the result of `handle`. An error is converted to the format of `api`, and a success is not.
+pub(super) async fn serve(
+    services: &Services,
+    api: Surface,
+    request: Request,
+    handle: impl FnOnce(&mut Exchange, Request) -> Result<Response, RequestError>,
+) -> Response {
+    let Accepted { mut exchange, mut responder, request } = accept(&services.node, Kind::Local, api, request);
+    let result = request.and_then(|request| handle(&mut exchange, request));
+    if result.is_ok() {
+        responder.api = Surface::OpenAi;
+    }
+    responder.respond(finish(exchange, result.into())).await
+}
+
+/// Responds with an error.
+pub(super) async fn reject(
+    services: &Services,
+    api: Surface,
+    request: Request,
+    error: RequestError,
+) -> Response {
+    serve(services, api, request, |_, _| Err(error)).await
+}

@@ -1,0 +1,79 @@
+//! The state that both directions of a realtime session share, and the settlement of its turns.
+
+use crate::billing::{AttemptReservation, WithoutUsage, chat_cost, provider_budgets};
+use crate::pipeline::Services;
+use crate::request::{Admitted, Charged};
+use crate::targets::Target;
+use axum::extract::ws::{Message, WebSocket};
+use futures_util::SinkExt;
+use futures_util::stream::SplitSink;
+use parking_lot::Mutex;
+use quorate_dialect::openai::ReportedUsage;
+use quorate_dialect::realtime::Conversation;
+use quorate_domain::{MonoTime, Unit};
+use quorate_wallet::Cost;
+use std::sync::Arc;
+use tokio::sync::{Mutex as AsyncMutex, Notify};
+
+/// What both directions of a session share.
+pub(super) struct Session {
+    pub(super) services: Arc<Services>,
+    pub(super) target: Arc<Target>,
+    pub(super) conversation: Mutex<Conversation>,
+    /// What is reserved for the answer that was asked for. There is one at a time: what it costs is known before the next begins.
+    pub(super) answering: Mutex<Option<AttemptReservation>>,
+    /// An answer was asked for, or has ended.
+    pub(super) changed: Notify,
+    /// Somebody has stopped speaking and is to be answered.
+    pub(super) spoken: Notify,
+    pub(super) client: AsyncMutex<SplitSink<WebSocket, Message>>,
+    pub(super) last_said: Mutex<MonoTime>,
+    /// The charges of all turns so far.
+    pub(super) charged: Mutex<Charged>,
+}
+
+impl Session {
+    /// Charges what an answer has cost. In a task of its own: the end of the session does not end it.
+    pub(super) async fn settle(&self, usage: ReportedUsage, otherwise: WithoutUsage) {
+        let stake = self.answering.lock().take();
+        let charged = match stake {
+            Some(stake) => {
+                let (services, target) = (Arc::clone(&self.services), Arc::clone(&self.target));
+                let settled = async move { services.settler.settle(stake, usage, &target, otherwise).await };
+                self.services.node.drain.spawn(settled).await.unwrap_or(Charged::NOTHING)
+            }
+            // The provider began it by itself, where no budget counts.
+            None => {
+                let reported =
+                    usage.found().map_or(Cost::NOTHING, |usage| chat_cost(&usage, &self.target.model.spec));
+                Charged { reported, assumed: None }
+            }
+        };
+        self.services.node.metrics.charged(&charged.reported, charged.assumed.as_ref());
+        self.add_charge(charged);
+        self.changed.notify_waiters();
+        let total = charged.total();
+        tracing::debug!(
+            request = self.target.label.request(),
+            tokens = total.tokens.get(),
+            nano_usd = total.money.get(),
+            "answer in a session settled"
+        );
+    }
+
+    /// Tells the client something. One that is gone does not hear it, and is missed where it is listened to.
+    pub(super) async fn tell(&self, event: String) {
+        drop(self.client.lock().await.send(Message::text(event)).await);
+    }
+
+    fn add_charge(&self, charged: Charged) {
+        let mut total = self.charged.lock();
+        *total = total.plus(charged);
+    }
+}
+
+/// Returns whether a budget of the key or of the target counts the responses of a session.
+pub(super) fn is_counted(services: &Services, request: &Admitted, target: &Target) -> bool {
+    let of_target = provider_budgets::of_target(&services.node, target);
+    request.payer.budgets.iter().chain(&of_target).any(|charge| charge.unit != Unit::Permits)
+}

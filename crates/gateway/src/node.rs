@@ -1,0 +1,70 @@
+//! The handles to the node that every layer of the request path shares.
+
+use crate::drain::Drain;
+use crate::telemetry::Metrics;
+use parking_lot::RwLockReadGuard;
+use quorate_catalog::Catalog;
+use quorate_domain::{Clock, MonoTime};
+use quorate_gateway_funds::Funds;
+use quorate_gateway_replica::Replica;
+use quorate_ledger::Ledger;
+use serde::Serialize;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The node's replica, funds, clock, metrics and drain state.
+pub struct NodeContext {
+    pub(crate) replica: Arc<dyn Replica>,
+    pub(crate) funds: Funds,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) drain: Drain,
+    next_request: AtomicU64,
+}
+
+impl NodeContext {
+    /// Creates the context of a node that accepts requests.
+    #[must_use]
+    pub fn new(
+        replica: Arc<dyn Replica>,
+        funds: Funds,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<Metrics>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            replica,
+            funds,
+            clock,
+            metrics,
+            drain: Drain::default(),
+            next_request: AtomicU64::new(0),
+        })
+    }
+
+    pub(crate) fn now(&self) -> MonoTime {
+        self.clock.mono()
+    }
+
+    /// Locks the local copy of the configuration. Hold the lock only briefly.
+    pub(crate) fn catalog(&self) -> RwLockReadGuard<'_, Catalog> {
+        self.replica.catalog().read()
+    }
+
+    /// Locks the local copy of the budgets. Hold the lock only briefly.
+    pub(crate) fn ledger(&self) -> RwLockReadGuard<'_, Ledger> {
+        self.replica.ledger().read()
+    }
+
+    /// Returns a number that no other request of this process has.
+    pub(crate) fn next_request_number(&self) -> u64 {
+        self.next_request.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Sends a message to all other nodes. Delivery is best effort.
+    pub(crate) fn gossip(&self, message: &impl Serialize) {
+        match serde_json::to_vec(message) {
+            Ok(bytes) => self.replica.tell(bytes),
+            Err(error) => tracing::error!(%error, "cannot encode a gossip message"),
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! The stages of a request. [`serve_inference`] calls all of them in order, and other endpoints call those they need.
+//!
+//! | Stage | Produces | Job |
+//! |---|---|---|
+//! | [`accept`] | [`Accepted`] | Assigns the request id, counts the request as in flight, checks for a drain |
+//! | [`authenticate`] | [`Authenticated`] | Checks the key, reads the body, checks the key again |
+//! | [`parse`] | [`Parsed`] | Decodes the options and the body |
+//! | [`authorize`] | `Admitted` | Finds the route, the attribution and the budgets |
+//! | [`deduplicate`] | `IdempotencyRecord` | Replays a duplicate, or claims its `Idempotency-Key` |
+//! | [`dispatch`] | `ProviderResponse` | Per target: reserves, sends, and awaits the first content |
+//! | [`relay`] | `Outcome` | Streams the response to the client and settles it |
+//! | [`finish`] | the response | Reports the request in metrics and the log |
+
+mod accept;
+mod authenticate;
+mod authorize;
+mod deduplicate;
+pub(crate) mod dispatch;
+mod finish;
+pub(crate) mod headers;
+mod parse;
+mod provider_response;
+mod relay;
+pub(crate) mod respond;
+mod services;
+
+pub(crate) use accept::{Accepted, accept};
+pub(crate) use authenticate::{Authenticated, authenticate};
+pub(crate) use authorize::authorize;
+pub(crate) use finish::{ExchangeGuard, finish};
+pub(crate) use parse::{Parsed, parse};
+pub(crate) use services::Services;
+
+use crate::drain::detach;
+use crate::request::{Client, Endpoint, Kind};
+use axum::extract::Request;
+use axum::response::Response;
+use deduplicate::deduplicate;
+use dispatch::dispatch;
+use relay::relay;
+use std::sync::Arc;
+
+/// Serves a request to a model, from its arrival to its response.
+pub(crate) async fn serve_inference(
+    services: Arc<Services>,
+    endpoint: Endpoint,
+    request: Request,
+) -> Response {
+    let Services { node, limits, admission, targets, .. } = &*services;
+    let Accepted { mut exchange, mut responder, request } =
+        accept(node, Kind::Inference(endpoint.operation), endpoint.api, request);
+    let admitted = async {
+        let request = authenticate(&admission.keys, limits, &mut exchange, request?).await?;
+        let request = parse(node, limits, &endpoint, &mut exchange, request)?;
+        authorize(admission, &targets.reasoning_origins, &mut exchange, request).await
+    };
+    let mut request = match admitted.await {
+        Ok(request) => request,
+        Err(error) => return responder.respond(finish(exchange, error.into())).await,
+    };
+    responder.enable_keep_alive(limits, &mut request);
+
+    // One task owns the reservation from here on. A client that disconnects must not cancel it, because the provider
+    // keeps billing.
+    let (mut client, response) = Client::new();
+    detach(async move {
+        let outcome = async {
+            let record =
+                deduplicate(&services.deduplicator, &mut exchange, &mut request, &mut client).await?;
+            let response = dispatch(&services, &mut exchange, request, &mut client).await;
+            Ok(relay(&services.relay(), &mut exchange, response, record, &mut client).await)
+        };
+        let (Ok(outcome) | Err(outcome)) = outcome.await;
+        client.respond(finish(exchange, outcome));
+    });
+    responder.respond_when_ready(response).await
+}

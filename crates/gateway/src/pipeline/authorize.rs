@@ -1,0 +1,98 @@
+//! The stage that finds a request's route, attribution and budgets, and checks that its key allows them.
+
+use super::parse::Parsed;
+use crate::admission::{Admission, Keys};
+use crate::error::RequestError;
+use crate::request::{Admitted, Exchange, IdempotencyKey, Inference, Kind, Payer, Preferences, attribution};
+use crate::targets::ReasoningOrigins;
+use http::HeaderMap;
+use http::header::CONTENT_TYPE;
+use quorate_catalog::{ApiKey, Route};
+use quorate_dialect::Operation;
+use quorate_domain::Name;
+use quorate_routing::Sort;
+use std::sync::Arc;
+
+/// Authorizes a request. Waits only if the budgets of a new end user must be created.
+///
+/// # Errors
+/// A model does not exist, the key does not allow the model, tags or end user, or a header is invalid.
+pub(crate) async fn authorize(
+    admission: &Admission,
+    reasoning_origins: &ReasoningOrigins,
+    exchange: &mut Exchange,
+    request: Parsed,
+) -> Result<Box<Admitted>, RequestError> {
+    let Parsed { key, head, body, options, inference, native, native_call, stored_at } = request;
+    let Routing { route, model_override, mut preferences } = Routing::of(&admission.keys, &key, &inference)?;
+    if let Some(provider) = stored_at {
+        preferences.get_or_insert_default().providers.keep_to(provider);
+    }
+    reasoning_origins.prefer_origin(exchange.api, &body, &route, &mut preferences);
+    exchange.label.route = Some(route.spec.name.clone());
+    let attribution = attribution::read(&head.headers, inference.end_user(), route.spec.name.clone())?;
+    exchange.attribution = Some(attribution.clone());
+    let operation = inference.operation();
+    let idempotency_key = if exchange.kind == Kind::Realtime {
+        None
+    } else {
+        let digest = || attribution::digest(&head.headers, &attribution);
+        IdempotencyKey::read(&head.headers, key.id, (operation, head.uri.path(), &body), digest)?
+    };
+    let budgets = match idempotency_key {
+        None => admission.budgets(&key, &attribution).await?,
+        Some(_) => admission.check_attribution(&key, &attribution).map(|()| Vec::new())?,
+    };
+    Ok(Box::new(Admitted {
+        forwarded_headers: forwarded_headers(operation, &head.headers),
+        payer: Payer::new(head.headers, key, attribution, budgets),
+        route,
+        inference,
+        native,
+        native_call,
+        options,
+        preferences,
+        idempotency_key,
+        model_override,
+        may_use_cheaper: true,
+        was_sent: false,
+    }))
+}
+
+/// The route that a request starts on, and its preferences.
+struct Routing {
+    route: Arc<Route>,
+    /// The model name without a sorting suffix such as `:floor`, if it had one.
+    model_override: Option<Name>,
+    preferences: Option<Box<Preferences>>,
+}
+
+impl Routing {
+    /// Reads the routing of a request, and checks that the key may use every route that it names.
+    fn of(keys: &Keys, key: &ApiKey, inference: &Inference) -> Result<Self, RequestError> {
+        let model = inference.model();
+        // A suffix that is part of a route's own name does not sort.
+        let (model_override, sort) = Sort::of_suffix(model)
+            .filter(|_| !keys.is_route_name(model))
+            .and_then(|(name, sort)| Some((Name::parse(name).ok()?, sort)))
+            .unzip();
+        let route = keys.route(key, model_override.as_ref().map_or(model, Name::as_str))?;
+        let mut preferences = Preferences::read(inference)?.map(Box::new);
+        for name in preferences.iter().flat_map(|preferences| &preferences.fallback_routes) {
+            keys.route(key, name.as_str())?;
+        }
+        if let Some(sort) = sort {
+            preferences.get_or_insert_default().providers.sort_by(sort);
+        }
+        Ok(Self { route, model_override, preferences })
+    }
+}
+
+/// Returns the headers that providers may see. A form also needs its content type, which holds the boundary.
+fn forwarded_headers(operation: Operation, headers: &HeaderMap) -> HeaderMap {
+    let mut forwarded = quorate_upstream::forwardable(headers);
+    if let Some(content_type) = headers.get(CONTENT_TYPE).filter(|_| operation.takes_form()) {
+        forwarded.insert(CONTENT_TYPE, content_type.clone());
+    }
+    forwarded
+}

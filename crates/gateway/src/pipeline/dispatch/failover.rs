@@ -1,0 +1,123 @@
+//! Follows a routing plan: tries one target after another, waits between retries, and moves on to fallback routes.
+
+use super::attempt::attempt;
+use super::no_target;
+use super::plan::plan;
+use super::state::DispatchState;
+use crate::error::{RequestError, discourage_retry};
+use crate::pipeline::provider_response::ProviderResponse;
+use crate::request::{Charged, FailedAttempt, Outcome};
+use axum::response::IntoResponse;
+use quorate_routing::{AttemptFailure, Cause, GiveUp, Plan, Step};
+
+/// Tries the plan's targets until one responds.
+///
+/// # Errors
+/// The outcome holds the last failure, a rejection, or the client's disconnect.
+pub(super) async fn try_targets(
+    state: &mut DispatchState<'_>,
+    plan: Plan,
+) -> Result<ProviderResponse, Outcome> {
+    follow(state, plan).await.map_err(|mut outcome| {
+        // An SDK's automatic retry could be billed a second time.
+        if state.exchange.charged != Charged::NOTHING {
+            discourage_retry(outcome.response.headers_mut());
+        }
+        outcome
+    })
+}
+
+async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<ProviderResponse, Outcome> {
+    let services = state.services;
+    // A failed decryption is reported only if no account that might decrypt the request is left.
+    let (mut last, mut undecryptable) = (None, None);
+    loop {
+        if state.client.is_gone() && state.request.was_sent {
+            // Another attempt would be billed, and its response discarded.
+            return Err(Outcome::client_gone());
+        }
+        let started = services.node.now();
+        match plan.next_step(&services.targets.retry_budget) {
+            Step::Send(index) => match attempt(state, index, plan.leisure()).await {
+                Ok(response) => return Ok(response),
+                Err(FailedAttempt::Target { failure, response, charged }) => {
+                    state.exchange.add_charge(charged);
+                    record_failure(state, &mut plan, failure);
+                    if failure.cause == Cause::OtherAccount {
+                        undecryptable.get_or_insert(response);
+                    } else if !failure.cause.refuses_us() {
+                        last = Some(response);
+                    }
+                    state.exchange.skip_wait();
+                }
+                Err(FailedAttempt::HeldBack(cooldown)) => {
+                    services.node.metrics.attempt_held_back();
+                    plan.waited(services.node.now().since(started));
+                    plan.held_back(cooldown);
+                }
+                Err(FailedAttempt::TakenByOtherLeg) => plan.put_off(),
+                Err(FailedAttempt::Rejected(error)) => return Err(error.into()),
+                Err(FailedAttempt::Abandoned { charged }) => {
+                    state.exchange.add_charge(charged);
+                    return Err(if state.client.is_gone() {
+                        Outcome::client_gone()
+                    } else {
+                        RequestError::CutOff.into()
+                    });
+                }
+            },
+            Step::Wait(pause) => tokio::select! {
+                () = tokio::time::sleep(pause.min(state.exchange.deadline.since(started))) => state.exchange.skip_wait(),
+                () = state.client.gone() => return Err(Outcome::client_gone()),
+            },
+            Step::GiveUp(reason) => {
+                if extend(state, &mut plan, reason).await {
+                    continue;
+                }
+                if state.leg.is_some() && state.client.is_gone() {
+                    return Err(Outcome::client_gone());
+                }
+                let last = last.or(undecryptable.filter(|_| reason == GiveUp::NoTarget));
+                let error =
+                    || no_target::error(&services.targets.models, state.request, reason).into_response();
+                return Err(last.unwrap_or_else(error).into());
+            }
+        }
+    }
+}
+
+/// Counts a target's failure, and reports it to the plan.
+pub(crate) fn record_failure(state: &DispatchState<'_>, plan: &mut Plan, failure: AttemptFailure) {
+    state.services.node.metrics.attempt_failed(failure.cause);
+    plan.failed(failure);
+    if !state.exchange.attempts.is_empty() && state.is_too_late_to_retry() {
+        plan.too_late();
+    }
+}
+
+/// Finds more to try for a plan that has given up: the client's next fallback route, or else the hedge's target.
+async fn extend(state: &mut DispatchState<'_>, current: &mut Plan, reason: GiveUp) -> bool {
+    if !matches!(reason, GiveUp::Useless(_)) && switch_to_next_route(state) {
+        *current = plan(state.services, state.request, state.exchange);
+        return true;
+    }
+    let Some(leg) = state.leg else { return false };
+    let resumes = leg.resume_with_hedge_target(current, state.client).await;
+    state.exchange.skip_wait();
+    resumes && !state.is_too_late_to_retry()
+}
+
+/// Moves to the next route in the request's `models`, skipping those that were deleted meanwhile.
+fn switch_to_next_route(state: &mut DispatchState<'_>) -> bool {
+    let request = &mut *state.request;
+    while let Some(name) =
+        request.preferences.as_mut().and_then(|preferences| preferences.fallback_routes.pop_front())
+    {
+        if let Ok(route) = state.services.admission.keys.route(&request.payer.key, name.as_str()) {
+            request.switch_route(name, route);
+            state.exchange.set_attribution(&request.payer.attribution);
+            return true;
+        }
+    }
+    false
+}

@@ -1,0 +1,32 @@
+//! The state that the attempts of one request share.
+
+use super::hedge_leg::HedgeLeg;
+use crate::pipeline::services::Services;
+use crate::request::{Admitted, Client, Exchange};
+use std::sync::Arc;
+
+/// A request while its targets are tried.
+pub(crate) struct DispatchState<'a> {
+    pub(crate) services: &'a Arc<Services>,
+    pub(crate) exchange: &'a mut Exchange,
+    pub(crate) request: &'a mut Admitted,
+    pub(crate) client: &'a mut Client,
+    /// Set if this is one of the two legs of a hedged request.
+    pub(super) leg: Option<&'a HedgeLeg>,
+}
+
+impl<'a> DispatchState<'a> {
+    pub(crate) const fn new(
+        services: &'a Arc<Services>,
+        exchange: &'a mut Exchange,
+        request: &'a mut Admitted,
+        client: &'a mut Client,
+    ) -> Self {
+        Self { services, exchange, request, client, leg: None }
+    }
+
+    /// Returns whether a retry would come too late. After a slow failure, it could make the client wait as long again.
+    pub(super) fn is_too_late_to_retry(&self) -> bool {
+        self.services.limits.retry_within.is_some_and(|within| self.exchange.elapsed() > within)
+    }
+}

@@ -1,0 +1,113 @@
+//! The last stage of every request: reports it in metrics and in the log, exactly once.
+
+use crate::node::NodeContext;
+use crate::request::{AttemptSummary, Ending, Exchange, Kind, Outcome};
+use crate::telemetry::{Metrics, RequestResult};
+use axum::response::Response;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+/// An exchange that counts as in flight until it is passed to [`finish`].
+///
+/// Dropping it reports a request whose client disconnected, since that cancels the handler.
+pub(crate) struct ExchangeGuard {
+    exchange: Exchange,
+    node: Arc<NodeContext>,
+    is_reported: bool,
+    _in_flight: TaskTrackerToken,
+}
+
+impl ExchangeGuard {
+    pub(super) fn new(node: &Arc<NodeContext>, exchange: Exchange) -> Self {
+        Self { exchange, node: Arc::clone(node), is_reported: false, _in_flight: node.drain.track() }
+    }
+
+    fn report(&mut self, outcome: &Outcome) {
+        self.is_reported = true;
+        let status = outcome.response.status().as_u16();
+        count(&self.node.metrics, &self.exchange, status, outcome.ending);
+        log(&self.exchange, status, outcome.ending);
+    }
+}
+
+/// Reports a request, and returns the response for its client.
+pub(crate) fn finish(mut exchange: ExchangeGuard, outcome: Outcome) -> Response {
+    exchange.report(&outcome);
+    outcome.response
+}
+
+fn count(metrics: &Metrics, exchange: &Exchange, status: u16, ending: Ending) {
+    if exchange.kind == Kind::Local {
+        return;
+    }
+    if !exchange.is_child {
+        metrics.request_ended(RequestResult::of(status), exchange.elapsed());
+    }
+    if !matches!(ending, Ending::Rejected(_)) {
+        metrics.overhead(&exchange.stopwatch);
+    }
+    // A realtime session can last for hours, so it counts each turn as it is settled.
+    if exchange.kind != Kind::Realtime {
+        metrics.charged(&exchange.charged.reported, exchange.charged.assumed.as_ref());
+    }
+}
+
+fn log(exchange: &Exchange, status: u16, ending: Ending) {
+    let Exchange { label, charged, usage, .. } = exchange;
+    let code = match ending {
+        Ending::Rejected(code) => Some(code.as_str()),
+        Ending::Completed | Ending::ClientGone => None,
+    };
+    if code.is_some() && exchange.kind != Kind::Local {
+        tracing::info!(
+            request = label.request(),
+            key = label.key(),
+            route = label.route(),
+            status,
+            code,
+            "request refused"
+        );
+        return;
+    }
+    tracing::debug!(
+        request = label.request(),
+        key = label.key(),
+        route = label.route(),
+        status,
+        code,
+        endpoint = ?exchange.kind,
+        api = ?exchange.api,
+        owner = exchange.key.as_ref().map(|key| tracing::field::debug(&key.spec.owner)),
+        tags = exchange.attribution.as_ref().map(|attribution| tracing::field::debug(&attribution.tags)),
+        attempts = exchange.attempts.iter().map(AttemptSummary::to_string).collect::<Vec<_>>().join("; "),
+        prompt_tokens = usage.as_ref().map(|usage| usage.prompt.get()),
+        tokens = charged.total().tokens.get(),
+        nano_usd = charged.total().money.get(),
+        assumed_tokens = charged.assumed.map(|assumed| assumed.tokens.get()),
+        took_us = u64::try_from(exchange.elapsed().as_micros()).unwrap_or(u64::MAX),
+        "request answered"
+    );
+}
+
+impl Drop for ExchangeGuard {
+    fn drop(&mut self) {
+        if !self.is_reported {
+            self.report(&Outcome::client_gone());
+        }
+    }
+}
+
+impl Deref for ExchangeGuard {
+    type Target = Exchange;
+
+    fn deref(&self) -> &Exchange {
+        &self.exchange
+    }
+}
+
+impl DerefMut for ExchangeGuard {
+    fn deref_mut(&mut self) -> &mut Exchange {
+        &mut self.exchange
+    }
+}

@@ -1,0 +1,67 @@
+//! The stage that decodes a request's options and body.
+
+use super::authenticate::Authenticated;
+use crate::error::RequestError;
+use crate::limits::Limits;
+use crate::node::NodeContext;
+use crate::request::{BodyFormat, Endpoint, Exchange, Inference, NativeCall, RequestOptions, stored_ids};
+use bytes::Bytes;
+use http::request::Parts;
+use quorate_catalog::ApiKey;
+use quorate_dialect::{Compaction, EmbedContent, Foreign, Operation, Surface};
+use quorate_domain::{Name, Tokens};
+use std::sync::Arc;
+
+/// A decoded request.
+pub(crate) struct Parsed {
+    pub(crate) key: Arc<ApiKey>,
+    pub(crate) head: Parts,
+    /// The client's body, with the provider's ids for stored objects.
+    pub(crate) body: Bytes,
+    pub(crate) options: RequestOptions,
+    pub(crate) inference: Inference,
+    pub(crate) native: Option<Box<Foreign>>,
+    pub(crate) native_call: Option<Box<NativeCall>>,
+    /// The provider that stores the objects that the request names, if it names any.
+    pub(crate) stored_at: Option<Name>,
+}
+
+/// Decodes a request to this endpoint, and sets its deadline.
+///
+/// # Errors
+/// An option header or the body is invalid, or the body names an unknown stored object.
+pub(crate) fn parse(
+    node: &NodeContext,
+    limits: &Limits,
+    endpoint: &Endpoint,
+    exchange: &mut Exchange,
+    Authenticated { key, head, body }: Authenticated,
+) -> Result<Parsed, RequestError> {
+    let Endpoint { api, operation, ref address, format } = *endpoint;
+    let mut options = RequestOptions::read(&head.headers, limits)?;
+    exchange.set_timeout(options.timeout);
+    let body =
+        if format == BodyFormat::GeminiCount { quorate_dialect::unwrap_count_request(body) } else { body };
+    // Image generation has its own stream events, but its requests name files as chat requests do.
+    let id_api = if operation == Operation::Images { Surface::OpenAi } else { api };
+    let (body, stored_at) = stored_ids::open_in_body(node, id_api, &key, body)?;
+    let decode = |api, body: &Bytes| Inference::decode(api, operation, (&head.headers, body, address));
+    // A native call is bounded and routed through a view of it as the ordinary operation.
+    let ((inference, native), native_call) = match format {
+        BodyFormat::Standard | BodyFormat::GeminiCount => (decode(api, &body)?, None),
+        BodyFormat::Compaction => {
+            let (view, call) = Compaction::parse(&body)?;
+            (decode(Surface::Responses, &view)?, Some(NativeCall::Compaction(call)))
+        }
+        BodyFormat::GeminiEmbed(method) => {
+            let (view, call) = EmbedContent::parse(method, &address.model, &body)?;
+            (decode(Surface::OpenAi, &view)?, Some(NativeCall::GeminiEmbed(call)))
+        }
+    };
+    if native_call.is_some() {
+        // These endpoints take no output limit, so the whole output must be covered.
+        options.output_tokens_min = Tokens::new(u64::MAX);
+    }
+    let (native, native_call) = (native.map(Box::new), native_call.map(Box::new));
+    Ok(Parsed { key, head, body, options, inference, native, native_call, stored_at })
+}

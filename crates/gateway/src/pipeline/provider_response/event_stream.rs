@@ -1,0 +1,140 @@
+//! A provider's event stream: reads it up to its first content, and works out what it has cost so far.
+
+use super::sent_attempt::SentAttempt;
+use crate::billing::chat_cost;
+use crate::request::{Client, OutputExtent, add_costs, max_costs};
+use bytes::{Bytes, BytesMut};
+use http::{HeaderMap, StatusCode};
+use quorate_dialect::Translator;
+use quorate_dialect::openai::{Covers, ReportedUsage, StreamReader, UsageChunk, without_comments};
+use quorate_domain::{Clock, PicoUsdPerToken, Tokens};
+use quorate_upstream::{AttemptError, UpstreamBody, UpstreamResponse};
+use quorate_wallet::Cost;
+
+/// The most that is buffered before the first content. A stream that sends more is relayed, and cannot fail over.
+const BUFFERED_BYTES_MAX: usize = 1 << 20;
+
+/// An open event stream.
+pub(in crate::pipeline) struct EventStream {
+    pub(in crate::pipeline) status: StatusCode,
+    pub(in crate::pipeline) headers: HeaderMap,
+    pub(in crate::pipeline) body: UpstreamBody,
+    pub(in crate::pipeline) reader: StreamReader,
+    pub(in crate::pipeline) attempt: SentAttempt,
+    pub(in crate::pipeline) extent: OutputExtent,
+    /// The events up to the first content, which the client has not received yet.
+    pub(in crate::pipeline) buffered: BytesMut,
+    /// The provider's final event, once it has arrived. It is held back until the attempt is settled.
+    pub(in crate::pipeline) final_event: Bytes,
+}
+
+/// Why a stream brought no content.
+pub(in crate::pipeline) enum NoContent {
+    /// The connection failed or timed out.
+    Connection(AttemptError),
+    /// The provider sent an error event.
+    ErrorEvent,
+    /// The model aborted, and the provider gave no reason.
+    Aborted,
+    /// The stream ended, or was not made of events.
+    Empty,
+    /// The client disconnected and the grace period has passed, or the node cut the attempt off.
+    Abandoned,
+}
+
+impl EventStream {
+    pub(in crate::pipeline) fn new(
+        response: UpstreamResponse,
+        mut attempt: SentAttempt,
+        extent: OutputExtent,
+        shows_usage: bool,
+    ) -> Self {
+        // A provider may stream although the client did not ask for it.
+        attempt.disconnect.limit(attempt.target.config.spec.when_client_leaves);
+        let usage_chunk = if shows_usage { UsageChunk::Show } else { UsageChunk::Hide };
+        Self {
+            status: response.status,
+            headers: response.headers,
+            body: response.body,
+            reader: StreamReader::new(usage_chunk, extent.choices, Translator::EVENT_BYTES_MAX),
+            attempt,
+            extent,
+            buffered: BytesMut::new(),
+            final_event: Bytes::new(),
+        }
+    }
+
+    /// Reads up to the first content. Earlier events, such as the role, are buffered so that failover stays possible.
+    pub(in crate::pipeline) async fn read_to_content(
+        &mut self,
+        client: &mut Client,
+        clock: &dyn Clock,
+    ) -> Result<(), NoContent> {
+        loop {
+            let chunk = tokio::select! {
+                biased;
+                chunk = self.body.piece_before_content() => chunk.map_err(NoContent::Connection)?,
+                () = self.attempt.disconnect.expired(client, clock) => return Err(NoContent::Abandoned),
+            };
+            let is_end = chunk.is_none();
+            let events = match chunk {
+                Some(chunk) => self.reader.feed(&chunk).map_err(|_| NoContent::Empty)?,
+                None => self.reader.close(),
+            };
+            self.buffered.extend_from_slice(&without_comments(&events.forward));
+            self.final_event = events.last;
+            let seen = self.reader.seen();
+            match (seen.has_content(), &seen.error) {
+                (true, _) => return Ok(()),
+                (false, Some(_)) => return Err(NoContent::ErrorEvent),
+                (false, None) if seen.is_broken_off && (is_end || seen.done) => {
+                    return Err(NoContent::Aborted);
+                }
+                (false, None) if is_end => return Err(NoContent::Empty),
+                (false, None) if self.buffered.len() > BUFFERED_BYTES_MAX => return Ok(()),
+                (false, None) => {}
+            }
+        }
+    }
+
+    /// Returns the usage if it covers the whole response. A running total of a truncated stream is not the final bill.
+    pub(in crate::pipeline) fn final_usage(&self, is_truncated: bool) -> ReportedUsage {
+        let seen = self.reader.seen();
+        let is_final = match seen.usage_covers {
+            Covers::All => true,
+            Covers::SoFar => (!is_truncated || seen.done) && !seen.is_broken_off && seen.error.is_none(),
+            Covers::Part => false,
+        };
+        if is_final { seen.usage } else { ReportedUsage::Absent }
+    }
+
+    /// Returns the charge for a stream without final usage: its bound plus any output beyond its limit, and at least
+    /// the provider's running total.
+    pub(in crate::pipeline) fn assumed_cost(&self) -> Cost {
+        let (seen, model) = (self.reader.seen(), &self.attempt.target.model.spec);
+        let excess = self.extent.excess(seen.least_tokens());
+        let running_total = seen.usage.found().map_or(Cost::NOTHING, |usage| chat_cost(&usage, model));
+        max_costs(
+            with_excess(self.attempt.reserved.bound, excess, model.price.dearest_output()),
+            running_total,
+        )
+    }
+}
+
+fn with_excess(bound: Cost, excess: Tokens, price: PicoUsdPerToken) -> Cost {
+    add_costs(bound, Cost { tokens: excess, money: PicoUsdPerToken::cost_of(&[(excess, price)]) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_domain::NanoUsd;
+
+    #[test]
+    fn output_beyond_the_limit_is_charged_on_top_of_the_bound() {
+        let of = |tokens, money| Cost { tokens: Tokens::new(tokens), money: NanoUsd::new(money) };
+        let price = PicoUsdPerToken::parse_usd_per_million("2").unwrap();
+        assert_eq!(with_excess(of(100, 500), Tokens::new(10), price), of(110, 20_500));
+        assert_eq!(with_excess(of(100, 500), Tokens::ZERO, price), of(100, 500));
+    }
+}

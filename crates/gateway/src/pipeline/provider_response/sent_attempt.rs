@@ -1,0 +1,35 @@
+//! An attempt that was sent to its provider and is not settled yet.
+
+use crate::admission::SendGuard;
+use crate::billing::AttemptReservation;
+use crate::error::RequestError;
+use crate::request::DisconnectPolicy;
+use crate::targets::{SentTo, Target};
+use quorate_upstream::AttemptError;
+use std::sync::Arc;
+
+/// Everything that an attempt holds while its response is read.
+pub(in crate::pipeline) struct SentAttempt {
+    pub(in crate::pipeline) target: Target,
+    pub(in crate::pipeline) sent_to: SentTo,
+    pub(in crate::pipeline) guard: Arc<SendGuard>,
+    pub(in crate::pipeline) reserved: AttemptReservation,
+    pub(in crate::pipeline) disconnect: DisconnectPolicy,
+}
+
+impl SentAttempt {
+    /// Resolves when an open stream must stop: its key is revoked and cuts streams, or the node cuts it off.
+    pub(in crate::pipeline) async fn interrupted(&self) -> RequestError {
+        tokio::select! {
+            biased;
+            reason = self.guard.revoked(), if self.guard.cuts_streams() => reason,
+            () = self.disconnect.cut_off() => RequestError::CutOff,
+        }
+    }
+
+    /// Logs a stream that broke or stalled after its first content.
+    pub(in crate::pipeline) fn log_broken_stream(&self, error: &AttemptError) {
+        let label = &self.target.label;
+        tracing::warn!(request = label.request(), key = label.key(), route = label.route(), %error, "stream broke");
+    }
+}

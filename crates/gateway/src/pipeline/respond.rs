@@ -1,0 +1,68 @@
+//! Prepares a finished response for the client's connection: request id, client format and keep-alive comments.
+//!
+//! This runs in the connection's task, outside the task that owns the reservation.
+
+pub(crate) mod encode;
+mod keep_alive;
+
+use crate::limits::Limits;
+use crate::node::NodeContext;
+use crate::request::{Admitted, Exchange, RequestId, X_REQUEST_ID};
+use axum::response::Response;
+use http::header::CONNECTION;
+use http::{HeaderValue, StatusCode, Version};
+use quorate_dialect::Surface;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The connection's side of a request.
+pub(crate) struct Responder {
+    /// The API whose format the response is converted to.
+    pub(crate) api: Surface,
+    node: Arc<NodeContext>,
+    id: RequestId,
+    is_http1: bool,
+    keep_alive: Option<Duration>,
+}
+
+impl Responder {
+    pub(super) fn new(node: &Arc<NodeContext>, exchange: &Exchange, version: Version) -> Self {
+        let (id, is_http1) = (exchange.label.id.clone(), version <= Version::HTTP_11);
+        Self { api: exchange.api, node: Arc::clone(node), id, is_http1, keep_alive: None }
+    }
+
+    /// Turns on keep-alive comments if the request streams and its API has them.
+    pub(super) fn enable_keep_alive(&mut self, limits: &Limits, request: &mut Admitted) {
+        let inference = &request.inference;
+        self.keep_alive = limits
+            .keep_alive
+            .filter(|_| inference.is_stream() && keep_alive::is_supported(self.api, inference.operation()));
+        if let Some(interval) = self.keep_alive {
+            // A duplicate must give up before the first comment, while it can still get a status of its own.
+            request.options.duplicate_wait = request.options.duplicate_wait.min(interval / 2);
+        }
+    }
+
+    /// Waits for the response of the request's task, and prepares it.
+    pub(crate) async fn respond_when_ready(self, response: oneshot::Receiver<Response>) -> Response {
+        let Some(interval) = self.keep_alive else {
+            return self.respond(keep_alive::received(response.await)).await;
+        };
+        let (api, (response, schedule)) = (self.api, keep_alive::wait(response, interval).await);
+        keep_alive::add_comments(self.respond(response).await, api, schedule)
+    }
+
+    /// Prepares a response.
+    pub(crate) async fn respond(self, mut response: Response) -> Response {
+        if self.is_http1
+            && self.node.drain.is_draining()
+            && response.status() != StatusCode::SWITCHING_PROTOCOLS
+        {
+            // The client's next request opens a new connection, which reaches another node.
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        response.headers_mut().insert(X_REQUEST_ID, self.id.header());
+        encode::for_client(self.api, response).await
+    }
+}

@@ -1,0 +1,78 @@
+//! Converts responses, streams and errors from the gateway's internal format to that of the client's API.
+
+use crate::request::{X_REQUEST_ID, is_event_stream};
+use axum::body::{Body, to_bytes};
+use axum::response::Response;
+use bytes::Bytes;
+use http::header::CONTENT_TYPE;
+use http::{HeaderName, HeaderValue};
+use http_body::{Body as HttpBody, Frame};
+use quorate_dialect::{Surface, Teller};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+/// The header in which Anthropic's SDKs expect the request id.
+const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
+
+/// Converts a response to the format of this API.
+pub(crate) async fn for_client(api: Surface, response: Response) -> Response {
+    let Some(encoder) = Teller::new(api) else { return response };
+    if api == Surface::OpenAiEvents && !is_event_stream(response.headers()) {
+        return response;
+    }
+    let (mut head, body) = response.into_parts();
+    if let (false, Some(id)) = (head.headers.contains_key(REQUEST_ID), head.headers.get(X_REQUEST_ID)) {
+        let id = id.clone();
+        head.headers.insert(REQUEST_ID, id);
+    }
+    if is_event_stream(&head.headers) {
+        return Response::from_parts(head, Body::new(EncodedStream { body, encoder }));
+    }
+    // Every body other than a stream is already in memory.
+    let body = to_bytes(body, usize::MAX).await.unwrap_or_default();
+    let encoded = api.answer(head.status.as_u16(), body);
+    Response::from_parts(head, encoded.into())
+}
+
+/// Frames a stream as one JSON array. Any other response is returned unchanged.
+pub(crate) fn as_json_array(mut response: Response) -> Response {
+    if !is_event_stream(response.headers()) {
+        return response;
+    }
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response.map(|body| Body::new(EncodedStream { body, encoder: Teller::json_array() }))
+}
+
+/// A stream whose events are converted as they pass.
+struct EncodedStream {
+    body: Body,
+    encoder: Teller,
+}
+
+impl HttpBody for EncodedStream {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        loop {
+            let frame = match std::task::ready!(Pin::new(&mut self.body).poll_frame(context)) {
+                Some(Ok(frame)) => frame,
+                Some(Err(error)) => return Poll::Ready(Some(Err(error))),
+                None => {
+                    // Some bodies must not be polled after their end.
+                    self.body = Body::empty();
+                    let last = Some(self.encoder.close()).filter(|last| !last.is_empty());
+                    return Poll::Ready(last.map(|last| Ok(Frame::data(last))));
+                }
+            };
+            let Ok(chunk) = frame.into_data() else { continue };
+            let encoded = self.encoder.feed(&chunk);
+            if !encoded.is_empty() {
+                return Poll::Ready(Some(Ok(Frame::data(encoded))));
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The services that stages and endpoints use, built once per node.
+
+use super::deduplicate::Deduplicator;
+use super::relay::RelayServices;
+use crate::admission::Admission;
+use crate::billing::{Estimates, Reserver, Settler};
+use crate::limits::Limits;
+use crate::node::NodeContext;
+use crate::targets::Targets;
+use quorate_upstream::Upstream;
+use std::sync::Arc;
+
+/// The services of the request path.
+pub(crate) struct Services {
+    pub(crate) node: Arc<NodeContext>,
+    pub(crate) limits: Limits,
+    /// Whether responses carry the `x-quorate-*` headers that describe how they were served.
+    pub(crate) shows_details: bool,
+    pub(crate) admission: Arc<Admission>,
+    pub(crate) targets: Targets,
+    pub(crate) estimates: Arc<Estimates>,
+    pub(crate) reserver: Reserver,
+    pub(crate) settler: Settler,
+    pub(super) deduplicator: Deduplicator,
+}
+
+impl Services {
+    pub(crate) fn new(
+        node: Arc<NodeContext>,
+        upstream: Upstream,
+        limits: Limits,
+        shows_details: bool,
+    ) -> Self {
+        let (admission, estimates) = (Arc::new(Admission::new(&node)), Arc::default());
+        Self {
+            targets: Targets::new(&node, upstream),
+            reserver: Reserver::new(&node, &admission, &estimates),
+            settler: Settler::new(&node, &estimates),
+            deduplicator: Deduplicator::new(&node, &admission, limits.idempotency),
+            node,
+            limits,
+            shows_details,
+            admission,
+            estimates,
+        }
+    }
+
+    pub(super) fn relay(&self) -> RelayServices<'_> {
+        let (settler, health) = (&self.settler, &self.targets.health);
+        RelayServices { node: &self.node, settler, health, shows_details: self.shows_details }
+    }
+}

@@ -1,0 +1,45 @@
+//! The types that describe a request, its client and its progress. All stages share them.
+
+mod admitted;
+mod attributes;
+pub(crate) mod attribution;
+mod charged;
+mod client;
+mod disconnect;
+mod endpoint;
+mod exchange;
+mod failed_attempt;
+mod id;
+mod idempotency_key;
+mod inference;
+mod native_call;
+mod options;
+mod outcome;
+mod output_limit;
+mod payer;
+mod permits;
+mod preferences;
+mod realtime_turn;
+pub(crate) mod stored_ids;
+mod upstream_body;
+
+pub(crate) use admitted::Admitted;
+pub(crate) use attributes::Attributes;
+pub use charged::Charged;
+pub(crate) use charged::{add_costs, max_costs};
+pub(crate) use client::{Client, StreamSender, is_event_stream, response_from};
+pub(crate) use disconnect::DisconnectPolicy;
+pub(crate) use endpoint::{BodyFormat, Endpoint};
+pub(crate) use exchange::{AttemptSummary, Exchange, Kind};
+pub(crate) use failed_attempt::FailedAttempt;
+pub(crate) use id::{Label, RequestId, X_REQUEST_ID};
+pub(crate) use idempotency_key::IdempotencyKey;
+pub(crate) use inference::{Inference, model_bounds};
+pub(crate) use native_call::NativeCall;
+pub(crate) use options::RequestOptions;
+pub(crate) use outcome::{Ending, Outcome};
+pub(crate) use output_limit::{OutputExtent, longest_output};
+pub use payer::Payer;
+pub use permits::Permits;
+pub(crate) use preferences::{EncryptedInput, Preferences};
+pub(crate) use realtime_turn::Turn;

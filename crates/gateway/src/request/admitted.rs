@@ -1,0 +1,148 @@
+//! A request that has passed authorization, with the state that its attempts change.
+
+use super::attributes::Attributes;
+use super::id::{Label, X_REQUEST_ID};
+use super::idempotency_key::IdempotencyKey;
+use super::inference::Inference;
+use super::native_call::NativeCall;
+use super::options::RequestOptions;
+use super::payer::Payer;
+use super::permits::Permits;
+use super::preferences::{EncryptedInput, Preferences};
+use bytes::Bytes;
+use http::HeaderMap;
+use quorate_catalog::{Ability, EndUser, Needs, Route};
+use quorate_dialect::{Dialect, Foreign, Wording};
+use quorate_domain::Name;
+use quorate_routing::{Affinity, Wishes};
+use std::sync::Arc;
+
+/// A request that may be served if its budgets allow.
+#[derive(Clone)]
+pub(crate) struct Admitted {
+    pub(crate) payer: Payer,
+    /// The version of the route that the request started with.
+    pub(crate) route: Arc<Route>,
+    pub(crate) inference: Inference,
+    /// The client's original request, if that is not in OpenAI's chat format.
+    pub(crate) native: Option<Box<Foreign>>,
+    /// The body to send instead, if the endpoint has a wire format of its own.
+    pub(crate) native_call: Option<Box<NativeCall>>,
+    pub(crate) options: RequestOptions,
+    pub(crate) preferences: Option<Box<Preferences>>,
+    pub(crate) idempotency_key: Option<IdempotencyKey>,
+    /// The client's headers that providers may see.
+    pub(crate) forwarded_headers: HeaderMap,
+    /// Replaces the model name in the body: that name without its suffix, or the next entry of `models`.
+    pub(crate) model_override: Option<Name>,
+    /// Whether the request may still fall back to cheaper models when a budget does not cover it.
+    pub(crate) may_use_cheaper: bool,
+    /// Whether an attempt was sent or the route has changed. The next attempt must then repeat admission.
+    pub(crate) was_sent: bool,
+}
+
+impl Admitted {
+    /// Copies the request for a hedge or a shadow. The copy holds no permits and stays on the current route.
+    pub(crate) fn child(&self) -> Self {
+        let mut child = self.clone();
+        child.payer.permits = Permits::default();
+        child.idempotency_key = None;
+        child.preferences.iter_mut().for_each(|preferences| preferences.fallback_routes.clear());
+        child
+    }
+
+    /// Returns the body as the client sent it.
+    pub(crate) fn client_body(&self) -> &Bytes {
+        self.native.as_ref().map_or(self.inference.body(), |native| native.body())
+    }
+
+    /// Returns the model name that the client asks for.
+    pub(crate) fn model(&self) -> &str {
+        self.model_override.as_ref().map_or_else(|| self.inference.model(), Name::as_str)
+    }
+
+    /// Returns the payer together with [`Self::model`], as admission needs them.
+    pub(crate) fn payer_and_model(&mut self) -> (&mut Payer, &str) {
+        (&mut self.payer, self.model_override.as_ref().map_or_else(|| self.inference.model(), Name::as_str))
+    }
+
+    /// Returns the name that a wildcard model stands for: the client's, without the route's prefix.
+    pub(crate) fn wildcard_name(&self) -> &str {
+        self.route.spec.rest_of(self.model()).unwrap_or_default()
+    }
+
+    /// Continues on another route. The next attempt repeats admission, and pays from that route's budgets.
+    pub(crate) fn switch_route(&mut self, model: Name, route: Arc<Route>) {
+        self.payer.attribution.route = route.spec.name.clone();
+        self.route = route;
+        (self.model_override, self.was_sent) = (Some(model), true);
+    }
+
+    /// Returns whether the route has cheaper models that the request may still fall back to.
+    pub(crate) fn has_cheaper_models(&self) -> bool {
+        self.may_use_cheaper && !self.route.spec.fallbacks.budget.is_empty()
+    }
+
+    /// Returns the provider preferences from the request's body.
+    pub(crate) fn provider_preferences(&self) -> Option<&Wishes> {
+        self.preferences.as_ref().map(|preferences| &preferences.providers)
+    }
+
+    pub(crate) fn encrypted_input(&self) -> Option<&EncryptedInput> {
+        self.preferences.as_ref()?.encrypted_input.as_ref()
+    }
+
+    /// Returns whether the request names a stored object or has its response stored. Either ties it to one account.
+    pub(crate) fn uses_stored_objects(&self) -> bool {
+        self.provider_preferences().is_some_and(Wishes::names_kept)
+            || self.native.as_deref().is_some_and(Foreign::is_kept)
+    }
+
+    pub(crate) fn is_compaction(&self) -> bool {
+        matches!(self.native_call.as_deref(), Some(NativeCall::Compaction(_)))
+    }
+
+    /// Returns the attributes that conditional targets match on.
+    pub(crate) fn attributes(&self) -> Attributes<'_> {
+        // Conditions name fields of the client's format, not all of which are translated.
+        Attributes::new(
+            &self.payer.key,
+            Some(&self.payer.attribution.tags),
+            self.payer.headers.expose(),
+            self.client_body(),
+        )
+    }
+
+    /// Returns what the request's content, key and preferences require of a model.
+    pub(crate) fn needs(&self) -> Needs<'_> {
+        let (preferences, of_key) = (self.provider_preferences(), Needs::of_key(&self.payer.key.spec));
+        Needs {
+            abilities: Ability::ALL.map(|ability| self.inference.needs(ability).then_some(ability)),
+            regions: [of_key.regions[0], preferences.and_then(Wishes::region)],
+            zero_retention: of_key.zero_retention || preferences.is_some_and(Wishes::zero_retention),
+        }
+    }
+
+    /// Returns the key for sticky routing: the request's session, or else its end user.
+    pub(crate) fn affinity(&self) -> Option<Affinity> {
+        let of_end_user = || match &self.payer.attribution.end_user {
+            EndUser::Is(id) => Some(Affinity::of(id.as_str().as_bytes())),
+            EndUser::Unsaid | EndUser::Unusable => None,
+        };
+        self.options.session.or_else(of_end_user)
+    }
+
+    /// Returns the headers for a provider that uses the client's API.
+    pub(crate) fn upstream_headers(&self, label: &Label) -> HeaderMap {
+        let mut headers = self.forwarded_headers.clone();
+        headers.insert(X_REQUEST_ID, label.id.header());
+        headers
+    }
+
+    /// Returns the headers to send with `body`. A translated request drops those that are specific to the client's API.
+    pub(crate) fn upstream_headers_for(&self, label: &Label, body: &Wording, dialect: Dialect) -> HeaderMap {
+        let headers = self.upstream_headers(label);
+        let is_same_api = body.own_path.is_some() || self.native.is_none() && dialect.is_openai();
+        if is_same_api { headers } else { quorate_upstream::forwardable_to_others(&headers) }
+    }
+}

@@ -1,0 +1,55 @@
+//! The amount that attempts were charged, and arithmetic on costs.
+
+use quorate_wallet::Cost;
+
+/// The charge of one attempt, or of all attempts of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Charged {
+    /// The cost of the usage that providers reported.
+    pub reported: Cost,
+    /// The cost that was assumed for attempts without usage. `None` if there were no such attempts.
+    pub assumed: Option<Cost>,
+}
+
+impl Charged {
+    pub(crate) const NOTHING: Self = Self { reported: Cost::NOTHING, assumed: None };
+
+    pub(crate) fn plus(self, more: Self) -> Self {
+        let assumed = match (self.assumed, more.assumed) {
+            (Some(one), Some(other)) => Some(add_costs(one, other)),
+            (one, other) => one.or(other),
+        };
+        Self { reported: add_costs(self.reported, more.reported), assumed }
+    }
+
+    pub(crate) fn total(&self) -> Cost {
+        add_costs(self.reported, self.assumed.unwrap_or(Cost::NOTHING))
+    }
+}
+
+pub(crate) fn add_costs(one: Cost, other: Cost) -> Cost {
+    Cost { tokens: one.tokens.saturating_add(other.tokens), money: one.money.saturating_add(other.money) }
+}
+
+/// Returns the larger token count and the larger amount of money.
+pub(crate) fn max_costs(one: Cost, other: Cost) -> Cost {
+    Cost { tokens: one.tokens.max(other.tokens), money: one.money.max(other.money) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_domain::{NanoUsd, Tokens};
+
+    #[test]
+    fn charges_add_up_and_keep_assumed_costs_apart() {
+        let of = |tokens| Cost { tokens: Tokens::new(tokens), money: NanoUsd::new(10 * tokens) };
+        let reported = Charged { reported: of(3), assumed: None };
+        let assumed = Charged { reported: Cost::NOTHING, assumed: Some(of(5)) };
+        let all = Charged::NOTHING.plus(assumed).plus(reported).plus(assumed);
+        assert_eq!(all, Charged { reported: of(3), assumed: Some(of(10)) });
+        assert_eq!(all.total(), of(13));
+        let unbounded = Charged { reported: Cost::NOTHING, assumed: Some(Cost::NOTHING) };
+        assert_ne!(Charged::NOTHING.plus(unbounded), Charged::NOTHING, "it may be billed all the same");
+    }
+}

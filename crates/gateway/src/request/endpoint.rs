@@ -1,0 +1,32 @@
+//! Describes the model endpoint that a client called, which decides how its body is decoded.
+
+use quorate_dialect::{Address, EmbedMethod, Operation, Surface};
+
+/// An endpoint that takes a request for a model.
+pub(crate) struct Endpoint {
+    pub(crate) api: Surface,
+    pub(crate) operation: Operation,
+    /// The model and streaming mode, for APIs that put them in the URL.
+    pub(crate) address: Address,
+    pub(crate) format: BodyFormat,
+}
+
+/// The format of an endpoint's request body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BodyFormat {
+    /// The API's usual format for the operation.
+    Standard,
+    /// Gemini's `:countTokens`, whose body may wrap the request to count.
+    GeminiCount,
+    /// A compaction of the Responses API.
+    Compaction,
+    /// Gemini's `:embedContent` or `:batchEmbedContents`.
+    GeminiEmbed(EmbedMethod),
+}
+
+impl Endpoint {
+    /// Describes an endpoint with a standard body that names its model.
+    pub(crate) fn new(api: Surface, operation: Operation) -> Self {
+        Self { api, operation, address: Address::default(), format: BodyFormat::Standard }
+    }
+}

@@ -1,0 +1,41 @@
+//! The key and the budgets that pay for a request.
+
+use super::permits::Permits;
+use http::HeaderMap;
+use quorate_catalog::{ApiKey, Claim};
+use quorate_domain::Secret;
+use quorate_wallet::Charge;
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// The key and budgets of a request. Admission refreshes both after every wait.
+#[derive(Clone)]
+pub struct Payer {
+    /// The client's headers, which hold the key's secret.
+    pub headers: Arc<Secret<HeaderMap>>,
+    /// The key as of the latest check.
+    pub key: Arc<ApiKey>,
+    /// The route, tags and end user, which select further budgets.
+    pub attribution: Claim,
+    /// The budgets to charge. They are empty for a request with an `Idempotency-Key` until it is known to be no
+    /// duplicate, because a duplicate spends nothing and must not create an end user's budgets.
+    pub budgets: Vec<Charge>,
+    /// The concurrency permits that the request holds of these budgets.
+    pub permits: Permits,
+    /// Whether the request is a shadow, which none of the client's budgets pays for.
+    pub is_shadow: bool,
+}
+
+impl Payer {
+    /// Creates the payer of a request that holds no permits yet.
+    #[must_use]
+    pub fn new(headers: HeaderMap, key: Arc<ApiKey>, attribution: Claim, budgets: Vec<Charge>) -> Self {
+        let headers = Arc::new(Secret::new(headers));
+        Self { headers, key, attribution, budgets, permits: Permits::default(), is_shadow: false }
+    }
+
+    /// Returns the budgets that the next attempt must reserve: all but those whose permit is already held.
+    pub(crate) fn budgets_to_reserve(&self) -> Cow<'_, [Charge]> {
+        self.permits.not_held(&self.budgets)
+    }
+}

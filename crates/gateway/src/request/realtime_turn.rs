@@ -1,0 +1,38 @@
+//! One response in a realtime session, described so that it can be bounded like any other request.
+
+use crate::error::RequestError;
+use bytes::Bytes;
+use quorate_catalog::ModelSpec;
+use quorate_dialect::openai::Unbounded;
+use quorate_dialect::realtime::Bound;
+use quorate_domain::Tokens;
+
+/// A response that the client of a realtime session asks for.
+#[derive(Clone, Debug)]
+pub(crate) struct Turn {
+    /// The client's name for the model.
+    pub(crate) model: String,
+    /// The bound of the prompt, which is the whole conversation.
+    pub(crate) bound: Bound,
+    /// The client's output limit, if it set one.
+    pub(crate) limit: Option<Tokens>,
+    /// Always empty.
+    pub(crate) body: Bytes,
+}
+
+impl Turn {
+    pub(crate) const fn new(model: String, bound: Bound, limit: Option<Tokens>) -> Self {
+        Self { model, bound, limit, body: Bytes::new() }
+    }
+
+    /// Returns the most tokens of the prompt. Providers drop what does not fit into the context window.
+    ///
+    /// # Errors
+    /// The model has no audio prices. Text prices would charge a small part of the real cost.
+    pub(crate) fn prompt(&self, model: &ModelSpec) -> Result<Tokens, RequestError> {
+        if model.price.audio_input.is_none() || model.price.audio_output.is_none() {
+            return Err(Unbounded::NoPriceOfSound.into());
+        }
+        Ok(self.bound.text.saturating_add(self.bound.sound).min(model.context_tokens))
+    }
+}

@@ -1,0 +1,78 @@
+//! Builds the body that a provider receives for a request.
+
+use super::inference::Inference;
+use super::output_limit::{adds_limit, stated_limit};
+use quorate_catalog::{ModelSpec, OutputLimitParameter};
+use quorate_dialect::openai::{OutputLimitField, Rewrite};
+use quorate_dialect::{Dialect, Foreign, Untranslatable, Wording};
+use quorate_domain::Tokens;
+
+/// The most that Gemini models generate without a limit. Vertex AI rejects a limit above a model's own maximum.
+const GEMINI_OUTPUT_MAX: Tokens = Tokens::new(65_535);
+
+impl Inference {
+    /// Returns the client's own bytes with the upstream model name, any lowered output limit, and a request for usage
+    /// in streams. Dialects that require an output limit always get one.
+    ///
+    /// # Errors
+    /// The provider's dialect cannot express something in the request.
+    pub(crate) fn upstream_body(
+        &self,
+        native: Option<&Foreign>,
+        model: &ModelSpec,
+        lowered_limit: Option<Tokens>,
+        dialect: Dialect,
+    ) -> Result<Wording, Untranslatable> {
+        let upstream_model = model.upstream_model.as_str();
+        let request = match self {
+            Self::Chat(request) => request,
+            Self::NonChat(request) if request.stream() && dialect.is_openai() => {
+                let path = request.operation().path();
+                return Ok(Wording::own(request.with_model(upstream_model), path.into()));
+            }
+            Self::NonChat(request) => return Ok(Wording::ours(request.with_model(upstream_model))),
+            Self::Turn(turn) => return Ok(Wording::ours(turn.body.clone())),
+            Self::Form(request) if dialect.is_openai() => {
+                let path = request.operation().path();
+                let form = Wording::in_pieces(request.with_model(upstream_model), path.into());
+                return Ok(Wording { form_model: Some(upstream_model.to_owned()), ..form });
+            }
+            Self::Form(request) => {
+                return Err(Untranslatable::Unsupported { field: request.operation().path() });
+            }
+        };
+        // A lowered limit may be above the client's own limit, where a field such as `n_predict` overrides that.
+        let stated = stated_limit(request, model);
+        let is_native = native.is_some_and(|native| native.own_bytes(dialect).is_some());
+        let google_stops_first = is_native
+            && dialect == Dialect::Gemini
+            && request.output_limit().is_none()
+            && stated >= GEMINI_OUTPUT_MAX;
+        let needs_limit = (dialect.wants_limit() && !google_stops_first) || adds_limit(request, model);
+        let limit = lowered_limit.map(|lowered| lowered.min(stated)).or(needs_limit.then_some(stated));
+        if limit == Some(Tokens::ZERO) && request.output_limit().is_none() {
+            return Err(Untranslatable::Missing { field: "max_tokens" });
+        }
+        let field = limit_field(model);
+        let changes = Rewrite {
+            model: Some(upstream_model),
+            output_limit: limit.map(|limit| (field, limit)),
+            include_usage: true,
+        };
+        let body = match native {
+            None => Wording::ours(request.rewrite(&changes)),
+            Some(native) => native.wording_for(dialect, request, &changes, field)?,
+        };
+        Ok(match lowered_limit {
+            Some(limit) => body.within_output_limit(limit),
+            None => body,
+        })
+    }
+}
+
+const fn limit_field(model: &ModelSpec) -> OutputLimitField {
+    match model.output_limit_parameter {
+        OutputLimitParameter::MaxTokens => OutputLimitField::MaxTokens,
+        OutputLimitParameter::MaxCompletionTokens => OutputLimitField::MaxCompletionTokens,
+    }
+}

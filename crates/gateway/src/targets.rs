@@ -1,0 +1,73 @@
+//! The targets of routes as this node sees them: models, provider connections, health and load.
+
+mod health;
+pub(crate) mod health_checks;
+mod load;
+mod models;
+mod providers;
+mod reasoning_origins;
+mod target;
+
+pub(crate) use health::TargetHealth;
+pub(crate) use models::Models;
+pub(crate) use providers::Providers;
+pub(crate) use reasoning_origins::ReasoningOrigins;
+pub(crate) use target::{CredentialChoice, SentTo, Target};
+
+use crate::node::NodeContext;
+use crate::request::{Admitted, Label};
+use load::Loads;
+use quorate_routing::Repeats;
+use std::sync::Arc;
+
+/// Everything that this node knows about targets.
+pub(crate) struct Targets {
+    pub(crate) models: Models,
+    pub(crate) providers: Providers,
+    pub(crate) health: TargetHealth,
+    pub(crate) loads: Loads,
+    pub(crate) reasoning_origins: Arc<ReasoningOrigins>,
+    /// Limits retries at the same target to a share of all requests.
+    pub(crate) retry_budget: Repeats,
+}
+
+impl Targets {
+    pub(crate) fn new(node: &Arc<NodeContext>, upstream: quorate_upstream::Upstream) -> Self {
+        Self {
+            models: Models::new(node),
+            providers: Providers::new(node, upstream),
+            health: TargetHealth::new(node),
+            loads: Loads::default(),
+            reasoning_origins: Arc::default(),
+            retry_budget: Repeats::default(),
+        }
+    }
+
+    /// Prepares the target at this index of the request's route. Returns `None` if this node cannot use it.
+    pub(crate) fn resolve(&self, request: &Admitted, index: usize, label: &Label) -> Option<Target> {
+        let name = request.route.spec.models().nth(index)?;
+        let (model, config) = self.models.with_provider(name)?;
+        // The key's requirements or the model may have changed since the plan was made.
+        if !request.needs().are_met_by(&model.spec) {
+            return None;
+        }
+        let model = self.models.complete_at(&model, &config, request.wildcard_name())?;
+        let provider = self.providers.prepare(&config).inspect_err(|unusable| {
+            tracing::error!(
+                request = label.request(),
+                key = label.key(),
+                route = label.route(),
+                %unusable,
+                "provider cannot be used from this node"
+            );
+        });
+        Some(Target {
+            model,
+            provider: provider.ok()?,
+            config,
+            credential: CredentialChoice::default(),
+            label: label.clone(),
+            in_flight: self.loads.enter(name, |name| self.models.stored(name).is_some()),
+        })
+    }
+}

@@ -1,0 +1,84 @@
+//! The model, provider and credential that one attempt uses.
+
+use super::load::{InFlight, Load};
+use crate::request::{Charged, FailedAttempt, Label};
+use axum::response::Response;
+use quorate_catalog::{Model, Provider as ProviderConfig};
+use quorate_dialect::Vendor;
+use quorate_domain::{CredentialId, MonoTime, Name};
+use quorate_routing::AttemptFailure;
+use quorate_upstream::Provider;
+use std::sync::Arc;
+
+/// A target, in the versions of model and provider that the attempt started with.
+pub(crate) struct Target {
+    pub(crate) model: Arc<Model>,
+    pub(crate) provider: Arc<Provider>,
+    /// The provider as the operator configured it.
+    pub(crate) config: Arc<ProviderConfig>,
+    pub(crate) credential: CredentialChoice,
+    pub(crate) label: Label,
+    pub(super) in_flight: InFlight,
+}
+
+/// The provider credential that an attempt uses.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CredentialChoice {
+    /// The index among the provider's credentials.
+    pub(crate) index: usize,
+    /// The number of credentials, from the first on, that the request may use.
+    pub(crate) eligible: usize,
+}
+
+/// The destination and time of a sent attempt, from which health and latency are learned.
+#[derive(Clone)]
+pub(crate) struct SentTo {
+    pub(crate) model: Arc<Model>,
+    pub(crate) provider: Arc<Provider>,
+    pub(crate) at: MonoTime,
+    pub(super) credential: CredentialChoice,
+    pub(super) load: Arc<Load>,
+    pub(super) is_stream: bool,
+}
+
+impl Target {
+    pub(crate) fn credential_id(&self) -> CredentialId {
+        self.provider.credentials()[self.credential.index]
+    }
+
+    pub(crate) fn vendor_name(&self) -> Option<&str> {
+        self.config.spec.vendor.as_ref().map(Name::as_str)
+    }
+
+    pub(crate) fn vendor(&self) -> Option<&'static Vendor> {
+        Vendor::named(self.vendor_name()?)
+    }
+
+    pub(crate) fn sent_at(&self, at: MonoTime, is_stream: bool) -> SentTo {
+        let (model, provider) = (Arc::clone(&self.model), Arc::clone(&self.provider));
+        SentTo { model, provider, at, credential: self.credential, load: self.in_flight.load(), is_stream }
+    }
+
+    /// Returns a failure of this target, and logs it if a retry may hide it from the client.
+    ///
+    /// The provider's message is not logged, because it may quote the prompt.
+    pub(crate) fn failed(
+        &self,
+        failure: AttemptFailure,
+        response: Response,
+        charged: Charged,
+    ) -> FailedAttempt {
+        if !failure.is_final() {
+            tracing::warn!(
+                request = self.label.request(),
+                key = self.label.key(),
+                route = self.label.route(),
+                provider = self.provider.name().as_str(),
+                model = self.model.spec.name.as_str(),
+                cause = ?failure.cause,
+                "provider returned an error"
+            );
+        }
+        FailedAttempt::Target { failure, response, charged }
+    }
+}
