@@ -113,7 +113,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "watermark-unsynced",
         why: "what is spent below a watermark that is not on the disk is given out again after a crash",
         edits: &[Edit {
-            file: "crates/gateway-funds/src/flusher.rs",
+            file: "crates/gateway-funds/src/journal_writer.rs",
             right: "shared.journal.write(marks.begun, marks.written()).await.map_err(JournalFailure)?;
         wallet.journalled(&marks, shared.clock.mono());",
             wrong: "wallet.journalled(&marks, shared.clock.mono());

@@ -1,6 +1,7 @@
 //! The flusher: keeps the journal's watermarks ahead of spending. It needs no other node.
 
-use super::{JournalFailure, Shared};
+use crate::error::JournalFailure;
+use crate::state::Shared;
 use quorate_wallet::Wallet;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -9,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 const PACE: Duration = Duration::from_millis(5);
 
 /// Raises watermarks whenever the wallet calls for it, until the node stops.
-pub(super) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(), JournalFailure> {
+pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(), JournalFailure> {
     let mut applied = shared.replica.applied();
     loop {
         let wallet = shared.wallet.load_full();
@@ -36,7 +37,7 @@ pub(super) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(),
 }
 
 /// Writes what the wallet wants written, and serves whoever waited for it.
-pub(super) async fn flush(shared: &Shared, wallet: &Wallet) -> Result<(), JournalFailure> {
+pub(crate) async fn flush(shared: &Shared, wallet: &Wallet) -> Result<(), JournalFailure> {
     let flushing = shared.flushing.lock().await;
     let marks = wallet.marks(shared.clock.mono());
     if !marks.is_empty() {

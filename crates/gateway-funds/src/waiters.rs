@@ -1,14 +1,13 @@
 //! The desk: where requests that stand in line leave an address, and are called to when their turn has come.
 
-use super::Refusal;
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, PlaceId, SessionId};
-use quorate_wallet::{Charge, Need, Reservation, Wallet};
+use quorate_wallet::{Charge, Need, Refusal, Reservation, Wallet};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-pub(super) struct Desk {
+pub(crate) struct Desk {
     /// Every wallet numbers its own line: the session tells them apart. In order, so that everyone is called in an order.
     called: Mutex<BTreeMap<Address, oneshot::Sender<Answer>>>,
     places_max: usize,
@@ -29,7 +28,7 @@ impl Drop for Parcel {
 }
 
 /// A request's place in line. Dropped, it is given up.
-pub(super) struct Place<'a> {
+pub(crate) struct Place<'a> {
     desk: &'a Desk,
     wallet: Arc<Wallet>,
     id: PlaceId,
@@ -37,12 +36,12 @@ pub(super) struct Place<'a> {
 }
 
 impl Desk {
-    pub(super) fn new(places_max: usize) -> Self {
+    pub(crate) fn new(places_max: usize) -> Self {
         Self { called: Mutex::default(), places_max }
     }
 
     /// Puts a request in line; `None` if the line is full or the session over.
-    pub(super) fn queue<'a>(&'a self, wallet: &Arc<Wallet>, ask: &Request<'_>) -> Option<Place<'a>> {
+    pub(crate) fn queue<'a>(&'a self, wallet: &Arc<Wallet>, ask: &Request<'_>) -> Option<Place<'a>> {
         let mut called = self.called.lock();
         // Whoever comes after everyone was turned away would stand in a line that nobody serves.
         if called.len() >= self.places_max || !wallet.is_open() {
@@ -56,20 +55,20 @@ impl Desk {
     }
 
     /// Calls everyone whose turn has come.
-    pub(super) fn serve(&self, wallet: &Wallet, now: MonoTime) {
+    pub(crate) fn serve(&self, wallet: &Wallet, now: MonoTime) {
         for (id, reservation) in wallet.serve(now) {
             self.call((wallet.session(), id), Ok(Parcel(Some(reservation))));
         }
     }
 
     /// Turns a request away.
-    pub(super) fn refuse(&self, wallet: &Wallet, id: PlaceId, refusal: Refusal) {
+    pub(crate) fn refuse(&self, wallet: &Wallet, id: PlaceId, refusal: Refusal) {
         wallet.leave(id);
         self.call((wallet.session(), id), Err(refusal));
     }
 
     /// Turns everyone away: the session is over.
-    pub(super) fn refuse_all(&self, wallet: &Wallet, refusal: Refusal) {
+    pub(crate) fn refuse_all(&self, wallet: &Wallet, refusal: Refusal) {
         let everyone: Vec<Address> = self.called.lock().keys().copied().collect();
         for (session, id) in everyone {
             if session == wallet.session() {
@@ -87,18 +86,18 @@ impl Desk {
 }
 
 /// What a request in line wants.
-pub(super) struct Request<'a> {
-    pub(super) path: &'a [Charge],
-    pub(super) need: &'a Need,
+pub(crate) struct Request<'a> {
+    pub(crate) path: &'a [Charge],
+    pub(crate) need: &'a Need,
     /// When it came.
-    pub(super) now: MonoTime,
+    pub(crate) now: MonoTime,
     /// Until when it may wait.
-    pub(super) deadline: MonoTime,
+    pub(crate) deadline: MonoTime,
 }
 
 impl Place<'_> {
     /// Resolves when the request is served or turned away.
-    pub(super) async fn called(mut self) -> Result<Reservation, Refusal> {
+    pub(crate) async fn called(mut self) -> Result<Reservation, Refusal> {
         match (&mut self.answer).await {
             Ok(answer) => answer.and_then(Parcel::open),
             Err(_closed) => Err(Refusal::Unavailable),

@@ -1,7 +1,10 @@
 //! The syncer: carries what the wallet says to the ledger and back, follows the replica, and turns away whom the wallet
 //! says. What is said and decided, and why, is the wallet's.
 
-use super::{JournalFailure, Shared, session};
+use crate::error::JournalFailure;
+use crate::session_open;
+use crate::state::Shared;
+use crate::timeouts::{EXCHANGE_LIMIT, SYNC_RETRY_DELAY};
 use quorate_domain::MonoTime;
 use quorate_ledger::{Command, Outcome, Sync};
 use quorate_wallet::{Speech, Wallet};
@@ -12,19 +15,11 @@ use tokio_util::sync::CancellationToken;
 const REPORT_EVERY: Duration = Duration::from_millis(250);
 /// How often the line is looked at when nothing happens.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// How long one exchange with the ledger may take before it is tried anew.
-pub(super) const EXCHANGE_LIMIT: Duration = Duration::from_secs(2);
-/// After so long without a lease it is known whether the ledger can be asked: the exchange that was under way has ended, and one
-/// that began after it.
-pub(super) const KNOWN_AFTER: Duration =
-    EXCHANGE_LIMIT.saturating_mul(2).saturating_add(PAUSE).saturating_add(PAUSE);
 /// How long the leader may take to say that this replica is not behind.
 const BARRIER_LIMIT: Duration = Duration::from_millis(500);
-/// Between two exchanges that failed.
-const PAUSE: Duration = Duration::from_millis(50);
 
 /// Reports and asks until the node stops.
-pub(super) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(), JournalFailure> {
+pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(), JournalFailure> {
     let mut applied = shared.replica.applied();
     loop {
         let Some(wallet) = shared.wallet.load_full() else { return Ok(()) };
@@ -37,7 +32,7 @@ pub(super) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(),
         }
         applied.borrow_and_update();
         if wallet.is_fenced() {
-            session::open(shared, stop).await?;
+            session_open::open(shared, stop).await?;
             continue;
         }
         exchange(shared, &wallet).await;
@@ -73,7 +68,7 @@ async fn exchange(shared: &Shared, wallet: &Wallet) {
         shared.flush.notify_one();
     }
     if said == Said::OutOfReach {
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(SYNC_RETRY_DELAY).await;
     }
 }
 
@@ -93,7 +88,7 @@ async fn while_turning_away<T>(shared: &Shared, wallet: &Wallet, talk: impl Futu
     }
 }
 
-pub(super) fn follow(shared: &Shared, wallet: &Wallet) -> bool {
+pub(crate) fn follow(shared: &Shared, wallet: &Wallet) -> bool {
     let is_urgent = wallet.follow(&shared.replica.ledger().read(), shared.clock.mono());
     if wallet.needs_flush() {
         shared.flush.notify_one();
@@ -176,7 +171,7 @@ async fn say(shared: &Shared, wallet: &Wallet, speech: &Speech) -> Said {
 
 /// How far everything is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reported {
+pub(crate) enum Reported {
     /// There is nothing more to be said.
     All,
     /// There is more to be said than fits into a message.
@@ -186,7 +181,7 @@ pub(super) enum Reported {
 }
 
 /// Reports of what is left to report as much as fits into a message.
-pub(super) async fn report(shared: &Shared, wallet: &Wallet) -> Reported {
+pub(crate) async fn report(shared: &Shared, wallet: &Wallet) -> Reported {
     follow(shared, wallet);
     let speech = wallet.speech(&shared.replica.ledger().read(), true, shared.clock.mono());
     match say_if_any(shared, wallet, speech.as_ref()).await {

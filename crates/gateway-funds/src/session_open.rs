@@ -1,21 +1,17 @@
-//! The session: opened with what the journal proves, closed when everything is reported and returned.
+//! Opens a session, giving the ledger the journal's evidence about this node's earlier sessions.
 
-use super::syncer::{self, Reported};
-use super::{JournalFailure, Shared, flusher};
+use crate::error::JournalFailure;
+use crate::state::Shared;
+use crate::timeouts::{ATTEMPT_LIMIT, SESSION_RETRY_DELAY};
 use quorate_domain::NodeId;
 use quorate_gateway_replica::Unavailable;
-use quorate_ledger::{Command, Evidence, Ledger, Mark, OpenSession, Outcome, Rejection, TellMarks};
+use quorate_ledger::{Command, Evidence, Ledger, Mark, OpenSession, Outcome, TellMarks};
 use quorate_wallet::{Overdrafts, Wallet};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// How long one attempt to open or close the session may take.
-const ATTEMPT_LIMIT: Duration = Duration::from_secs(5);
 /// So many marks fit into an entry of the log, with much to spare.
 const MARKS_AT_ONCE: usize = 8_000;
-/// Between two attempts while there is no quorum.
-const PAUSE: Duration = Duration::from_millis(200);
 
 /// What the journal says of earlier sessions.
 struct Journalled {
@@ -24,7 +20,7 @@ struct Journalled {
 }
 
 /// Opens a session, trying until it succeeds or the node stops (`None`).
-pub(super) async fn open(
+pub(crate) async fn open(
     shared: &Shared,
     stop: &CancellationToken,
 ) -> Result<Option<Arc<Wallet>>, JournalFailure> {
@@ -52,7 +48,7 @@ pub(super) async fn open(
             Err(unavailable) => tracing::debug!(%unavailable, "no session yet"),
         }
         tokio::select! {
-            () = tokio::time::sleep(PAUSE) => {}
+            () = tokio::time::sleep(SESSION_RETRY_DELAY) => {}
             () = stop.cancelled() => return Ok(None),
         }
     }
@@ -120,51 +116,6 @@ fn in_parts(marks: &[Mark]) -> (impl Iterator<Item = &[Mark]>, &[Mark]) {
 /// settled.
 fn relevant(journalled: &[Mark], node: NodeId, ledger: &Ledger) -> Vec<Mark> {
     journalled.iter().filter(|mark| ledger.may_learn_from(node, mark)).copied().collect()
-}
-
-/// Returns every grant, reports what was spent and closes the session, as far as that is possible within `grace`.
-/// What is not reported by then is settled by the journal at the next start.
-///
-/// # Errors
-/// When the journal cannot be written.
-pub(super) async fn close(shared: &Shared, grace: Duration) -> Result<(), JournalFailure> {
-    let Some(wallet) = shared.wallet.swap(None) else { return Ok(()) };
-    shared.drain(&wallet);
-    wallet.give_back_all();
-    // In case there is no time to report: what the journal holds is enough.
-    flusher::flush(shared, &wallet).await?;
-    let closing = async {
-        loop {
-            match syncer::report(shared, &wallet).await {
-                Reported::All => {}
-                Reported::Some => continue,
-                Reported::Nothing => {
-                    tokio::time::sleep(PAUSE).await;
-                    continue;
-                }
-            }
-            let close = Command::CloseSession { session: wallet.session() };
-            match shared.replica.propose_ledger(close, ATTEMPT_LIMIT).await {
-                // Something was granted in an answer that never came.
-                Ok(Outcome::Rejected(Rejection::StillHolding(_))) => {
-                    wallet.search_at_once();
-                    syncer::follow(shared, &wallet);
-                    wallet.give_back_all();
-                }
-                ended => break ended,
-            }
-        }
-    };
-    match tokio::time::timeout(grace, closing).await {
-        Ok(Ok(Outcome::Done)) => {
-            tracing::info!(session = wallet.session().get(), "session closed, all grants returned");
-        }
-        Ok(ended) => tracing::warn!(?ended, "session left open; the journal settles it at the next start"),
-        Err(_elapsed) => {
-            tracing::warn!("no time to return all grants; the journal settles them at the next start");
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]
