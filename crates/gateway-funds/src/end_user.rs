@@ -3,16 +3,16 @@
 use quorate_domain::{EndUserId, Name, Subject};
 use quorate_ledger::Ledger;
 
-/// An end user who has a budget by default that is not made yet.
+/// An end user for whom at least one of the organisation's default budgets has not been created yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unmet {
-    /// Whose end user.
+pub struct NewEndUser {
+    /// The organisation that the end user belongs to.
     pub organisation: Name,
-    /// What it calls him.
+    /// The organisation's id for the end user.
     pub end_user: EndUserId,
 }
 
-impl Unmet {
+impl NewEndUser {
     pub(crate) fn find(ledger: &Ledger, subject: &Subject) -> Option<Self> {
         let Subject::EndUser(organisation, end_user) = subject else { return None };
         ledger.unmet(organisation, end_user).next()?;

@@ -1,6 +1,6 @@
 //! The error that stops the funds worker.
 
-/// The journal could not be read or written.
+/// A failure to read or write the journal.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the watermark journal failed: {0}")]
 pub struct JournalFailure(pub String);

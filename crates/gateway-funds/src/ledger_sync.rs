@@ -1,32 +1,34 @@
-//! The syncer: carries what the wallet says to the ledger and back, follows the replica, and turns away whom the wallet
-//! says. What is said and decided, and why, is the wallet's.
+//! Syncs the wallet with the ledger: reports spending, requests grants and rejects queued requests.
+//!
+//! This module only does the I/O. The wallet decides what to send and which requests to reject.
 
 use crate::error::JournalFailure;
 use crate::session_open;
 use crate::state::Shared;
-use crate::timeouts::{EXCHANGE_LIMIT, SYNC_RETRY_DELAY};
+use crate::timeouts::{SYNC_RETRY_DELAY, SYNC_TIMEOUT};
 use quorate_domain::MonoTime;
 use quorate_ledger::{Command, Outcome, Sync};
 use quorate_wallet::{Speech, Wallet};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// How often spending is reported when nothing makes it urgent. Bounds how old the figures of the others are.
-const REPORT_EVERY: Duration = Duration::from_millis(250);
-/// How often the line is looked at when nothing happens.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// How long the leader may take to say that this replica is not behind.
-const BARRIER_LIMIT: Duration = Duration::from_millis(500);
+/// The interval between routine spending reports. It bounds how stale other nodes' figures are.
+const REPORT_INTERVAL: Duration = Duration::from_millis(250);
+/// The interval at which the queue is checked when nothing wakes the loop.
+const QUEUE_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// The timeout of the read barrier that confirms that this replica is up to date.
+const BARRIER_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Reports and asks until the node stops.
+/// Reports spending and requests grants until the node stops. Opens a new session if the current one is
+/// fenced.
 pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(), JournalFailure> {
     let mut applied = shared.replica.applied();
     loop {
         let Some(wallet) = shared.wallet.load_full() else { return Ok(()) };
         tokio::select! {
-            () = shared.sync.notified() => {}
-            () = tokio::time::sleep(time_to_look(shared, &wallet)) => {}
-            // The replica moved: a round may have begun, or what somebody here waits for may have been granted.
+            () = shared.wake_ledger_sync.notified() => {}
+            () = tokio::time::sleep(next_check_in(shared, &wallet)) => {}
+            // A new entry may have started a round or granted what a queued request needs.
             Ok(()) = applied.changed(), if wallet.has_line() || wallet.is_active() => {}
             () = stop.cancelled() => return Ok(()),
         }
@@ -35,159 +37,168 @@ pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(),
             session_open::open(shared, stop).await?;
             continue;
         }
-        exchange(shared, &wallet).await;
+        sync_once(shared, &wallet).await;
     }
 }
 
-/// Until somebody in line has waited long enough, or it is time to look anyway.
-fn time_to_look(shared: &Shared, wallet: &Wallet) -> Duration {
+/// Returns the time until the next queued request's deadline or the next periodic check, whichever is first.
+fn next_check_in(shared: &Shared, wallet: &Wallet) -> Duration {
     let now = shared.clock.mono();
     match wallet.next_deadline() {
-        Some(deadline) if deadline > now => deadline.since(now).min(LOOK_EVERY),
-        Some(_overdue) => LOOK_EVERY,
-        None => REPORT_EVERY,
+        Some(deadline) if deadline > now => deadline.since(now).min(QUEUE_CHECK_INTERVAL),
+        Some(_overdue) => QUEUE_CHECK_INTERVAL,
+        None => REPORT_INTERVAL,
     }
 }
 
-/// Follows the replica, turns away, says what there is to say and takes in the answer.
-async fn exchange(shared: &Shared, wallet: &Wallet) {
+/// Updates the wallet from the replica, rejects queued requests that cannot be served, then sends the
+/// wallet's sync message, if any, and applies the response.
+async fn sync_once(shared: &Shared, wallet: &Wallet) {
     let is_urgent = follow(shared, wallet);
-    turn_away(shared, wallet, None);
+    reject_queued(shared, wallet, None);
     let now = shared.clock.mono();
-    let is_due = is_urgent || wallet.is_report_due(now, REPORT_EVERY);
-    let speech = wallet.speech(&shared.replica.ledger().read(), is_due, now);
-    let said = {
-        let talk = async {
-            let (said, ()) =
-                tokio::join!(say_if_any(shared, wallet, speech.as_ref()), ask_whether_behind(shared, wallet));
-            said
+    let is_due = is_urgent || wallet.is_report_due(now, REPORT_INTERVAL);
+    let message = wallet.speech(&shared.replica.ledger().read(), is_due, now);
+    let result = {
+        let call = async {
+            let (result, ()) = tokio::join!(
+                send_if_any(shared, wallet, message.as_ref()),
+                read_barrier_if_needed(shared, wallet)
+            );
+            result
         };
-        while_turning_away(shared, wallet, talk).await
+        with_queue_checks(shared, wallet, call).await
     };
-    if speech.is_some() {
-        shared.flush.notify_one();
+    if message.is_some() {
+        shared.wake_journal_writer.notify_one();
     }
-    if said == Said::OutOfReach {
+    if result == SyncResult::Unreachable {
         tokio::time::sleep(SYNC_RETRY_DELAY).await;
     }
 }
 
-/// Nobody waits longer than need be because the ledger does not answer.
-async fn while_turning_away<T>(shared: &Shared, wallet: &Wallet, talk: impl Future<Output = T>) -> T {
-    tokio::pin!(talk);
+/// Awaits `call` while still rejecting queued requests on time, so that an unresponsive ledger does not
+/// prolong their wait.
+async fn with_queue_checks<T>(shared: &Shared, wallet: &Wallet, call: impl Future<Output = T>) -> T {
+    tokio::pin!(call);
     loop {
-        let look = async {
-            tokio::time::sleep(time_to_look(shared, wallet)).await;
-            turn_away(shared, wallet, None);
-            ask_whether_behind(shared, wallet).await;
+        let check = async {
+            tokio::time::sleep(next_check_in(shared, wallet)).await;
+            reject_queued(shared, wallet, None);
+            read_barrier_if_needed(shared, wallet).await;
         };
         tokio::select! {
-            said = &mut talk => return said,
-            () = look => {}
+            result = &mut call => return result,
+            () = check => {}
         }
     }
 }
 
+/// Updates the wallet from the replica. Returns whether a sync message is due at once.
 pub(crate) fn follow(shared: &Shared, wallet: &Wallet) -> bool {
     let is_urgent = wallet.follow(&shared.replica.ledger().read(), shared.clock.mono());
     if wallet.needs_flush() {
-        shared.flush.notify_one();
+        shared.wake_journal_writer.notify_one();
     }
     is_urgent
 }
 
-/// Turns away those for whom there is proof. `as_of`: the replica shows all that was agreed on before.
-fn turn_away(shared: &Shared, wallet: &Wallet, as_of: Option<MonoTime>) {
+/// Rejects the queued requests that the wallet has decided against (G2, L2).
+///
+/// If `as_of` is given, the replica contains everything that was committed before that instant.
+fn reject_queued(shared: &Shared, wallet: &Wallet, as_of: Option<MonoTime>) {
     if !wallet.has_line() {
         return;
     }
-    let refused = wallet.turn_away(&shared.replica.ledger().read(), as_of, shared.clock.mono());
-    for (id, refusal) in refused {
-        shared.desk.refuse(wallet, id, refusal);
+    let rejected = wallet.turn_away(&shared.replica.ledger().read(), as_of, shared.clock.mono());
+    for (id, refusal) in rejected {
+        shared.waiters.reject(wallet, id, refusal);
     }
 }
 
-/// Where a budget looks spent, the leader is asked whether this replica is behind; where the lease has ended and somebody waits,
-/// whether anybody is there. It costs no entry of the log, and one question serves everyone in line.
-async fn ask_whether_behind(shared: &Shared, wallet: &Wallet) {
+/// Runs a read barrier if a queued request depends on one.
+///
+/// If a budget looks spent, the barrier confirms that this replica is up to date. If the lease has expired,
+/// it tests whether the ledger is reachable. It adds no log entry, and one barrier serves the whole queue.
+async fn read_barrier_if_needed(shared: &Shared, wallet: &Wallet) {
     let since = shared.clock.mono();
-    let is_alone = wallet.has_line() && !shared.replica.lease().is_fresh(since);
-    if !is_alone && !wallet.needs_barrier(&shared.replica.ledger().read(), since) {
+    let may_be_cut_off = wallet.has_line() && !shared.replica.lease().is_fresh(since);
+    if !may_be_cut_off && !wallet.needs_barrier(&shared.replica.ledger().read(), since) {
         return;
     }
-    match shared.replica.read_barrier(BARRIER_LIMIT).await {
+    match shared.replica.read_barrier(BARRIER_TIMEOUT).await {
         Ok(()) => {
-            shared.was_answered();
-            turn_away(shared, wallet, Some(since));
+            shared.record_ledger_response();
+            reject_queued(shared, wallet, Some(since));
         }
         Err(unavailable) => {
-            shared.was_not_answered(since, BARRIER_LIMIT);
-            tracing::debug!(%unavailable, "nobody says whether this replica is behind");
+            shared.record_ledger_failure(since, BARRIER_TIMEOUT);
+            tracing::debug!(%unavailable, "read barrier failed");
         }
     }
 }
 
-/// What became of a speech.
+/// The result of sending a sync message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Said {
-    Heard,
-    SessionOver,
-    OutOfReach,
+enum SyncResult {
+    Accepted,
+    SessionEnded,
+    Unreachable,
 }
 
-async fn say_if_any(shared: &Shared, wallet: &Wallet, speech: Option<&Speech>) -> Said {
-    match speech {
-        Some(speech) => say(shared, wallet, speech).await,
-        None => Said::Heard,
+async fn send_if_any(shared: &Shared, wallet: &Wallet, message: Option<&Speech>) -> SyncResult {
+    match message {
+        Some(message) => send(shared, wallet, message).await,
+        None => SyncResult::Accepted,
     }
 }
 
-/// Sends one speech and takes the answers in.
-async fn say(shared: &Shared, wallet: &Wallet, speech: &Speech) -> Said {
+/// Sends one sync message and applies the ledger's response to the wallet.
+async fn send(shared: &Shared, wallet: &Wallet, message: &Speech) -> SyncResult {
     let sent = shared.clock.mono();
-    let sync = Sync { generation: shared.journal.generation(), ..speech.sync.clone() };
-    let answered = shared.replica.propose_ledger(Command::Sync(sync), EXCHANGE_LIMIT).await;
-    match &answered {
-        Ok(_) => shared.was_answered(),
-        Err(_) => shared.was_not_answered(sent, EXCHANGE_LIMIT),
+    let sync = Sync { generation: shared.journal.generation(), ..message.sync.clone() };
+    let response = shared.replica.propose_ledger(Command::Sync(sync), SYNC_TIMEOUT).await;
+    match &response {
+        Ok(_) => shared.record_ledger_response(),
+        Err(_) => shared.record_ledger_failure(sent, SYNC_TIMEOUT),
     }
-    match answered {
+    match response {
         Ok(Outcome::Synced { answers }) => {
-            wallet.heard(speech, &answers, sent, shared.clock.mono());
-            Said::Heard
+            wallet.heard(message, &answers, sent, shared.clock.mono());
+            SyncResult::Accepted
         }
         Ok(other) => {
-            tracing::error!(session = wallet.session().get(), ?other, "the session is over for the ledger");
+            tracing::error!(session = wallet.session().get(), ?other, "the ledger has ended this session");
             shared.fence(wallet);
-            Said::SessionOver
+            SyncResult::SessionEnded
         }
         Err(unavailable) => {
-            tracing::debug!(%unavailable, "the ledger is out of reach");
-            wallet.unheard(speech);
-            Said::OutOfReach
+            tracing::debug!(%unavailable, "the ledger is unreachable");
+            wallet.unheard(message);
+            SyncResult::Unreachable
         }
     }
 }
 
-/// How far everything is reported.
+/// The progress of the final report before a session closes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reported {
-    /// There is nothing more to be said.
+pub(crate) enum ReportProgress {
+    /// Nothing is left to report.
     All,
-    /// There is more to be said than fits into a message.
+    /// One message was accepted, and more is left to report.
     Some,
-    /// Nothing could be said now.
+    /// Nothing could be reported this time.
     Nothing,
 }
 
-/// Reports of what is left to report as much as fits into a message.
-pub(crate) async fn report(shared: &Shared, wallet: &Wallet) -> Reported {
+/// Reports as much of the unreported state as fits into one message.
+pub(crate) async fn report(shared: &Shared, wallet: &Wallet) -> ReportProgress {
     follow(shared, wallet);
-    let speech = wallet.speech(&shared.replica.ledger().read(), true, shared.clock.mono());
-    match say_if_any(shared, wallet, speech.as_ref()).await {
-        Said::SessionOver => Reported::All,
-        Said::Heard if wallet.is_at_rest() => Reported::All,
-        Said::Heard if speech.is_some() => Reported::Some,
-        Said::Heard | Said::OutOfReach => Reported::Nothing,
+    let message = wallet.speech(&shared.replica.ledger().read(), true, shared.clock.mono());
+    match send_if_any(shared, wallet, message.as_ref()).await {
+        SyncResult::SessionEnded => ReportProgress::All,
+        SyncResult::Accepted if wallet.is_at_rest() => ReportProgress::All,
+        SyncResult::Accepted if message.is_some() => ReportProgress::Some,
+        SyncResult::Accepted | SyncResult::Unreachable => ReportProgress::Nothing,
     }
 }

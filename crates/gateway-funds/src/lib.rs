@@ -1,9 +1,11 @@
-//! Funds: reserve before a request, settle after. The shell around the pure wallet.
+//! Budget reservation and settlement on one node: the I/O around the pure [`quorate_wallet::Wallet`].
 //!
-//! A request is nearly always served by [`Funds::try_reserve`]: a few atomic operations. Otherwise it stands in line
-//! while the two halves of the [`Treasurer`] work for it: the flusher raises watermarks in the journal, the syncer
-//! asks the ledger for grants. They are apart so that requests covered by a grant go on when there is no leader.
+//! [`Funds::try_reserve`] serves nearly every request with a few atomic operations. Any other request queues
+//! while the two loops of the [`FundsWorker`] obtain headroom for it: the journal writer raises watermarks,
+//! and the ledger sync requests grants. The loops are separate so that requests covered by a grant are still
+//! served when there is no leader.
 
+mod compat;
 mod end_user;
 mod error;
 mod funds;
@@ -17,8 +19,10 @@ mod timeouts;
 mod waiters;
 mod worker;
 
-pub use end_user::Unmet;
+#[doc(hidden)]
+pub use compat::{Treasurer, Unmet};
+pub use end_user::NewEndUser;
 pub use error::JournalFailure;
 pub use funds::Funds;
 pub use quorate_wallet::{Cause, Refusal};
-pub use worker::Treasurer;
+pub use worker::FundsWorker;

@@ -1,43 +1,45 @@
 //! Tracks failed ledger calls to decide when the ledger counts as unreachable.
 
-use crate::timeouts::EXCHANGE_LIMIT;
+use crate::timeouts::SYNC_TIMEOUT;
 use quorate_domain::MonoTime;
 use quorate_lease::Lease;
 use std::time::Duration;
 
-/// For so long it is believed that the ledger is out of reach. While there is anything to be said it is tried all the time.
-const OUT_OF_REACH_FOR: Duration = Duration::from_secs(10);
+/// How long a failure streak stays valid after its last failure. A node that has anything to sync retries
+/// continuously, which extends the streak.
+const FAILURE_STREAK_TTL: Duration = Duration::from_secs(10);
 
-/// Whoever notices so much too late that a question has waited long enough has stood still.
-pub(crate) const STANDSTILL: Duration = Duration::from_millis(250);
+/// A timeout noticed more than this late means that the process was stalled.
+pub(crate) const STALL_THRESHOLD: Duration = Duration::from_millis(250);
 
-/// Whether the ledger answers.
+/// The recent results of calls to the ledger.
 #[derive(Debug, Default)]
-pub(crate) struct Reach {
-    /// When it did so last.
-    pub(crate) answered: MonoTime,
-    /// What was asked since, by a node without a lease.
-    pub(crate) in_vain: Option<InVain>,
+pub(crate) struct Reachability {
+    /// When the ledger last responded.
+    pub(crate) last_response: MonoTime,
+    /// The calls that have failed since then while the node had no lease.
+    pub(crate) failures: Option<FailureStreak>,
 }
 
-/// The ledger was asked again and again, and did not answer.
+/// Consecutive calls to the ledger that got no response.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct InVain {
-    /// When the first question was put. The lease had ended.
+pub(crate) struct FailureStreak {
+    /// When the first call was sent. The lease had already expired.
     pub(crate) since: MonoTime,
-    /// When the last one had waited long enough.
+    /// When the last call failed.
     pub(crate) until: MonoTime,
-    pub(crate) questions: u32,
+    pub(crate) calls: u32,
 }
 
-impl InVain {
-    /// Whether it says anything still: no lease was had since, and it is not long ago.
-    pub(crate) fn goes_on(&self, now: MonoTime, lease: &Lease) -> bool {
-        !lease.is_fresh(self.since) && now.since(self.until) < OUT_OF_REACH_FOR
+impl FailureStreak {
+    /// Returns whether the streak is recent and the node has held no lease since it began.
+    pub(crate) fn is_current(&self, now: MonoTime, lease: &Lease) -> bool {
+        !lease.is_fresh(self.since) && now.since(self.until) < FAILURE_STREAK_TTL
     }
 
-    /// Whether it says that nobody can be asked. One question may have been lost by chance.
-    pub(crate) fn suffices(&self) -> bool {
-        self.questions > 1 && self.until.since(self.since) >= EXCHANGE_LIMIT
+    /// Returns whether the streak shows that the ledger is unreachable. One failure is not enough, because a
+    /// single call can be lost by chance.
+    pub(crate) fn is_conclusive(&self) -> bool {
+        self.calls > 1 && self.until.since(self.since) >= SYNC_TIMEOUT
     }
 }

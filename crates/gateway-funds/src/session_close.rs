@@ -2,36 +2,36 @@
 
 use crate::error::JournalFailure;
 use crate::journal_writer;
-use crate::ledger_sync::{self, Reported};
+use crate::ledger_sync::{self, ReportProgress};
 use crate::state::Shared;
-use crate::timeouts::{ATTEMPT_LIMIT, SESSION_RETRY_DELAY};
+use crate::timeouts::{SESSION_CALL_TIMEOUT, SESSION_RETRY_DELAY};
 use quorate_ledger::{Command, Outcome, Rejection};
 use std::time::Duration;
 
-/// Returns every grant, reports what was spent and closes the session, as far as that is possible within `grace`.
-/// What is not reported by then is settled by the journal at the next start.
+/// Returns every grant, reports all spending and closes the session, as far as `grace` allows. The next start
+/// settles anything unreported from the journal.
 ///
 /// # Errors
-/// When the journal cannot be written.
+/// [`JournalFailure`] if the journal cannot be written.
 pub(crate) async fn close(shared: &Shared, grace: Duration) -> Result<(), JournalFailure> {
     let Some(wallet) = shared.wallet.swap(None) else { return Ok(()) };
     shared.drain(&wallet);
     wallet.give_back_all();
-    // In case there is no time to report: what the journal holds is enough.
+    // Flush first: if there is no time to report, the journal is enough to settle the session.
     journal_writer::flush(shared, &wallet).await?;
     let closing = async {
         loop {
             match ledger_sync::report(shared, &wallet).await {
-                Reported::All => {}
-                Reported::Some => continue,
-                Reported::Nothing => {
+                ReportProgress::All => {}
+                ReportProgress::Some => continue,
+                ReportProgress::Nothing => {
                     tokio::time::sleep(SESSION_RETRY_DELAY).await;
                     continue;
                 }
             }
             let close = Command::CloseSession { session: wallet.session() };
-            match shared.replica.propose_ledger(close, ATTEMPT_LIMIT).await {
-                // Something was granted in an answer that never came.
+            match shared.replica.propose_ledger(close, SESSION_CALL_TIMEOUT).await {
+                // The ledger made a grant whose response never arrived.
                 Ok(Outcome::Rejected(Rejection::StillHolding(_))) => {
                     wallet.search_at_once();
                     ledger_sync::follow(shared, &wallet);
@@ -47,7 +47,7 @@ pub(crate) async fn close(shared: &Shared, grace: Duration) -> Result<(), Journa
         }
         Ok(ended) => tracing::warn!(?ended, "session left open; the journal settles it at the next start"),
         Err(_elapsed) => {
-            tracing::warn!("no time to return all grants; the journal settles them at the next start");
+            tracing::warn!("timed out returning grants; the journal settles them at the next start");
         }
     }
     Ok(())

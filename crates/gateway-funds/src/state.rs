@@ -1,7 +1,7 @@
 //! The state that request handlers and the funds worker share.
 
-use crate::reachability::{InVain, Reach, STANDSTILL};
-use crate::waiters::Desk;
+use crate::reachability::{FailureStreak, Reachability, STALL_THRESHOLD};
+use crate::waiters::Waiters;
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use quorate_domain::{Clock, MonoTime};
@@ -12,67 +12,75 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 
+/// The state behind [`Funds`](crate::Funds) and its worker.
 pub(crate) struct Shared {
     pub(crate) replica: Arc<dyn Replica>,
     pub(crate) journal: Arc<dyn Journal>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// `None` until the first session is open, and after the last one is closed.
+    /// The current session's wallet. `None` before the first session opens and after the last one closes.
     pub(crate) wallet: ArcSwapOption<Wallet>,
-    pub(crate) desk: Desk,
-    pub(crate) flush: Notify,
-    pub(crate) sync: Notify,
-    /// What this node has overspent; `None` until the first session is open. They outlive sessions.
+    pub(crate) waiters: Waiters,
+    pub(crate) wake_journal_writer: Notify,
+    pub(crate) wake_ledger_sync: Notify,
+    /// This node's overspend, which outlives sessions. `None` before the first session opens.
     pub(crate) overdrafts: Mutex<Option<Arc<Overdrafts>>>,
-    pub(crate) reach: Mutex<Reach>,
-    /// Whether anything was overspent since the ledger answered.
-    pub(crate) overspends: AtomicBool,
-    /// Held while a wallet's marks are on their way to the journal: who reads it knows then that nothing of an earlier session is still to come.
-    pub(crate) flushing: AsyncMutex<()>,
-    /// Changes whenever the journal was written, or a session ended.
-    pub(crate) written: watch::Sender<()>,
+    pub(crate) reachability: Mutex<Reachability>,
+    /// Whether a request has overspent since the ledger last responded.
+    pub(crate) is_overspending: AtomicBool,
+    /// Held while a wallet's marks are being written. A journal read under this lock therefore cannot miss a
+    /// pending write of an earlier session.
+    pub(crate) flush_lock: AsyncMutex<()>,
+    /// Signalled after each write of marks, and when a session ends.
+    pub(crate) journal_written: watch::Sender<()>,
 }
 
 impl Shared {
-    /// The ledger has answered.
-    pub(crate) fn was_answered(&self) {
-        *self.reach.lock() = Reach { answered: self.clock.mono(), in_vain: None };
-        if self.overspends.swap(false, Ordering::AcqRel) {
-            tracing::info!("a majority is reached again: nothing is overspent any more");
+    /// Records a response from the ledger, which ends any failure streak.
+    pub(crate) fn record_ledger_response(&self) {
+        *self.reachability.lock() = Reachability { last_response: self.clock.mono(), failures: None };
+        if self.is_overspending.swap(false, Ordering::AcqRel) {
+            tracing::info!("quorum restored: overspending has stopped");
         }
     }
 
-    /// The ledger was asked at `sent` and has not answered within `limit`. That says nothing if the node had a lease when it asked, if
-    /// another question was answered since, or if it took longer than that to notice: the process stood still.
-    pub(crate) fn was_not_answered(&self, sent: MonoTime, limit: Duration) {
+    /// Records that a call sent at `sent` got no response within `timeout`.
+    ///
+    /// The failure is ignored if the node had a lease at `sent`, if another call has succeeded since, or if
+    /// the timeout was noticed late because the process was stalled.
+    pub(crate) fn record_ledger_failure(&self, sent: MonoTime, timeout: Duration) {
         let (now, lease) = (self.clock.mono(), self.replica.lease());
-        let mut reach = self.reach.lock();
-        if lease.is_fresh(sent) || sent <= reach.answered || now.since(sent) > limit + STANDSTILL {
+        let mut reachability = self.reachability.lock();
+        if lease.is_fresh(sent)
+            || sent <= reachability.last_response
+            || now.since(sent) > timeout + STALL_THRESHOLD
+        {
             return;
         }
-        let earlier = reach.in_vain.filter(|earlier| earlier.goes_on(now, lease));
-        let (since, questions) = earlier.map_or((sent, 0), |earlier| (earlier.since, earlier.questions));
-        reach.in_vain = Some(InVain { since, until: now, questions: questions.saturating_add(1) });
+        let streak = reachability.failures.filter(|streak| streak.is_current(now, lease));
+        let (since, calls) = streak.map_or((sent, 0), |streak| (streak.since, streak.calls));
+        reachability.failures = Some(FailureStreak { since, until: now, calls: calls.saturating_add(1) });
     }
 
-    /// Ends a session on this node that is over for the ledger.
+    /// Ends the local side of a session that the ledger has already ended.
     pub(crate) fn fence(&self, wallet: &Wallet) {
         wallet.fence();
-        self.ended(wallet);
+        self.end_waits(wallet);
     }
 
-    /// The node leaves.
+    /// Stops new reservations because the node is draining.
     pub(crate) fn drain(&self, wallet: &Wallet) {
         wallet.drain();
-        self.ended(wallet);
+        self.end_waits(wallet);
     }
 
-    /// Nothing more is reserved in the name of a session: whoever waits is told.
-    fn ended(&self, wallet: &Wallet) {
-        self.desk.refuse_all(wallet, Refusal::Unavailable);
-        self.written.send_replace(());
+    /// Rejects the queued requests of an ended session, and wakes requests that wait for a journal write.
+    fn end_waits(&self, wallet: &Wallet) {
+        self.waiters.reject_all(wallet, Refusal::Unavailable);
+        self.journal_written.send_replace(());
     }
 
+    /// Wakes each queued request that the wallet can now serve.
     pub(crate) fn serve(&self, wallet: &Wallet) {
-        self.desk.serve(wallet, self.clock.mono());
+        self.waiters.serve(wallet, self.clock.mono());
     }
 }

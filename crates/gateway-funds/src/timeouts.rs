@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-/// How long one exchange with the ledger may take before it is tried anew.
-pub(crate) const EXCHANGE_LIMIT: Duration = Duration::from_secs(2);
-/// After so long without a lease it is known whether the ledger can be asked: the exchange that was under way has ended, and one
-/// that began after it.
-pub(crate) const KNOWN_AFTER: Duration =
-    EXCHANGE_LIMIT.saturating_mul(2).saturating_add(SYNC_RETRY_DELAY).saturating_add(SYNC_RETRY_DELAY);
-/// Between two exchanges that failed.
+/// The timeout of one sync with the ledger, after which it is retried.
+pub(crate) const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time without a lease after which the node knows whether the ledger is reachable. It covers the sync
+/// that was in flight when the lease expired, and one that began afterwards.
+pub(crate) const REACHABILITY_KNOWN_AFTER: Duration =
+    SYNC_TIMEOUT.saturating_mul(2).saturating_add(SYNC_RETRY_DELAY).saturating_add(SYNC_RETRY_DELAY);
+/// The delay after a failed sync.
 pub(crate) const SYNC_RETRY_DELAY: Duration = Duration::from_millis(50);
-/// How long one attempt to open or close the session may take.
-pub(crate) const ATTEMPT_LIMIT: Duration = Duration::from_secs(5);
-/// Between two attempts while there is no quorum.
+/// The timeout of each call that opens or closes a session.
+pub(crate) const SESSION_CALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The delay between attempts to open or close a session while there is no quorum.
 pub(crate) const SESSION_RETRY_DELAY: Duration = Duration::from_millis(200);

@@ -1,4 +1,4 @@
-//! The desk: where requests that stand in line leave an address, and are called to when their turn has come.
+//! Wakes queued requests when the wallet serves or rejects them.
 
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, PlaceId, SessionId};
@@ -7,19 +7,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-pub(crate) struct Desk {
-    /// Every wallet numbers its own line: the session tells them apart. In order, so that everyone is called in an order.
-    called: Mutex<BTreeMap<Address, oneshot::Sender<Answer>>>,
-    places_max: usize,
+/// The channels that wake queued requests. The queue itself is in the [`Wallet`].
+pub(crate) struct Waiters {
+    /// Keyed by session too, because each wallet numbers its own queue. The map is ordered so that waiters
+    /// are woken in a deterministic order.
+    senders: Mutex<BTreeMap<WaiterKey, oneshot::Sender<WaitResult>>>,
+    capacity: usize,
 }
 
-type Address = (SessionId, PlaceId);
-type Answer = Result<Parcel, Refusal>;
+type WaiterKey = (SessionId, PlaceId);
+type WaitResult = Result<ReservationGuard, Refusal>;
 
-/// A reservation on its way to the request. If the request is gone when it arrives, it costs nothing.
-struct Parcel(Option<Reservation>);
+/// A reservation in transit to its request. It is cancelled on drop, so a request that has gone away is
+/// charged nothing.
+struct ReservationGuard(Option<Reservation>);
 
-impl Drop for Parcel {
+impl Drop for ReservationGuard {
     fn drop(&mut self) {
         if let Some(reservation) = self.0.take() {
             reservation.cancel();
@@ -27,93 +30,97 @@ impl Drop for Parcel {
     }
 }
 
-/// A request's place in line. Dropped, it is given up.
-pub(crate) struct Place<'a> {
-    desk: &'a Desk,
+/// A request's place in the queue. Dropping it removes the request from the queue.
+pub(crate) struct Waiter<'a> {
+    waiters: &'a Waiters,
     wallet: Arc<Wallet>,
     id: PlaceId,
-    answer: oneshot::Receiver<Answer>,
+    receiver: oneshot::Receiver<WaitResult>,
 }
 
-impl Desk {
-    pub(crate) fn new(places_max: usize) -> Self {
-        Self { called: Mutex::default(), places_max }
+impl Waiters {
+    pub(crate) fn new(capacity: usize) -> Self {
+        Self { senders: Mutex::default(), capacity }
     }
 
-    /// Puts a request in line; `None` if the line is full or the session over.
-    pub(crate) fn queue<'a>(&'a self, wallet: &Arc<Wallet>, ask: &Request<'_>) -> Option<Place<'a>> {
-        let mut called = self.called.lock();
-        // Whoever comes after everyone was turned away would stand in a line that nobody serves.
-        if called.len() >= self.places_max || !wallet.is_open() {
+    /// Queues a request. Returns `None` if the queue is full or the session has ended.
+    pub(crate) fn queue<'a>(
+        &'a self,
+        wallet: &Arc<Wallet>,
+        request: &QueuedRequest<'_>,
+    ) -> Option<Waiter<'a>> {
+        let mut senders = self.senders.lock();
+        // A request that queued after `reject_all` would never be woken.
+        if senders.len() >= self.capacity || !wallet.is_open() {
             return None;
         }
-        let (sender, answer) = oneshot::channel();
-        // Under the lock, so that nobody can be called before the address is known.
-        let id = wallet.queue(ask.path.into(), *ask.need, ask.now, ask.deadline);
-        called.insert((wallet.session(), id), sender);
-        Some(Place { desk: self, wallet: Arc::clone(wallet), id, answer })
+        let (sender, receiver) = oneshot::channel();
+        // Queue under the lock, so that the request cannot be woken before its sender is registered.
+        let id = wallet.queue(request.budgets.into(), *request.need, request.now, request.deadline);
+        senders.insert((wallet.session(), id), sender);
+        Some(Waiter { waiters: self, wallet: Arc::clone(wallet), id, receiver })
     }
 
-    /// Calls everyone whose turn has come.
+    /// Wakes each request that the wallet can now serve.
     pub(crate) fn serve(&self, wallet: &Wallet, now: MonoTime) {
         for (id, reservation) in wallet.serve(now) {
-            self.call((wallet.session(), id), Ok(Parcel(Some(reservation))));
+            self.wake((wallet.session(), id), Ok(ReservationGuard(Some(reservation))));
         }
     }
 
-    /// Turns a request away.
-    pub(crate) fn refuse(&self, wallet: &Wallet, id: PlaceId, refusal: Refusal) {
+    /// Removes a request from the queue and wakes it with `refusal`.
+    pub(crate) fn reject(&self, wallet: &Wallet, id: PlaceId, refusal: Refusal) {
         wallet.leave(id);
-        self.call((wallet.session(), id), Err(refusal));
+        self.wake((wallet.session(), id), Err(refusal));
     }
 
-    /// Turns everyone away: the session is over.
-    pub(crate) fn refuse_all(&self, wallet: &Wallet, refusal: Refusal) {
-        let everyone: Vec<Address> = self.called.lock().keys().copied().collect();
-        for (session, id) in everyone {
+    /// Rejects all queued requests of the wallet's session, which has ended.
+    pub(crate) fn reject_all(&self, wallet: &Wallet, refusal: Refusal) {
+        let keys: Vec<WaiterKey> = self.senders.lock().keys().copied().collect();
+        for (session, id) in keys {
             if session == wallet.session() {
-                self.refuse(wallet, id, refusal);
+                self.reject(wallet, id, refusal);
             }
         }
     }
 
-    fn call(&self, address: Address, answer: Answer) {
-        if let Some(sender) = self.called.lock().remove(&address) {
-            // Whoever hung up meanwhile leaves a parcel that cancels itself.
-            drop(sender.send(answer));
+    fn wake(&self, key: WaiterKey, result: WaitResult) {
+        if let Some(sender) = self.senders.lock().remove(&key) {
+            // If the request has gone away, dropping the guard cancels its reservation.
+            drop(sender.send(result));
         }
     }
 }
 
-/// What a request in line wants.
-pub(crate) struct Request<'a> {
-    pub(crate) path: &'a [Charge],
+/// The parameters of a request that is about to queue.
+pub(crate) struct QueuedRequest<'a> {
+    pub(crate) budgets: &'a [Charge],
     pub(crate) need: &'a Need,
-    /// When it came.
+    /// When the request arrived.
     pub(crate) now: MonoTime,
-    /// Until when it may wait.
+    /// When its wait times out.
     pub(crate) deadline: MonoTime,
 }
 
-impl Place<'_> {
-    /// Resolves when the request is served or turned away.
-    pub(crate) async fn called(mut self) -> Result<Reservation, Refusal> {
-        match (&mut self.answer).await {
-            Ok(answer) => answer.and_then(Parcel::open),
+impl Waiter<'_> {
+    /// Waits until the request is served or rejected.
+    pub(crate) async fn wait(mut self) -> Result<Reservation, Refusal> {
+        match (&mut self.receiver).await {
+            Ok(result) => result.and_then(ReservationGuard::into_reservation),
             Err(_closed) => Err(Refusal::Unavailable),
         }
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         self.wallet.leave(self.id);
-        self.desk.called.lock().remove(&(self.wallet.session(), self.id));
+        self.waiters.senders.lock().remove(&(self.wallet.session(), self.id));
     }
 }
 
-impl Parcel {
-    fn open(mut self) -> Result<Reservation, Refusal> {
+impl ReservationGuard {
+    fn into_reservation(mut self) -> Result<Reservation, Refusal> {
         self.0.take().ok_or(Refusal::Unavailable)
     }
 }

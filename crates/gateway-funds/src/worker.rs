@@ -7,29 +7,32 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// The tasks that keep money flowing: opens the session, raises watermarks, reports, asks for grants, gives back.
-pub struct Treasurer {
+/// The background task behind [`Funds`](crate::Funds). It opens the session, raises watermarks, reports
+/// spending, and requests and returns grants.
+pub struct FundsWorker {
     pub(crate) shared: Arc<Shared>,
 }
 
-impl Treasurer {
-    /// Runs until `stop`, then returns all grants and closes the session if it can within `grace`.
+impl FundsWorker {
+    /// Runs until `stop` is cancelled, then tries for up to `grace` to return all grants and close the
+    /// session.
     ///
     /// # Errors
-    /// When the journal cannot be written: nothing may be spent any more, and the node must stop.
+    /// [`JournalFailure`] if the journal cannot be read or written. Nothing more may be spent then, and the
+    /// node must stop.
     pub async fn run(self, stop: CancellationToken, grace: Duration) -> Result<(), JournalFailure> {
         let shared = self.shared;
         if session_open::open(&shared, &stop).await?.is_none() {
             return Ok(());
         }
-        let ended = {
-            let (flusher, syncer) = (journal_writer::run(&shared, &stop), ledger_sync::run(&shared, &stop));
+        let result = {
+            let (writer, sync) = (journal_writer::run(&shared, &stop), ledger_sync::run(&shared, &stop));
             tokio::select! {
-                ended = flusher => ended,
-                ended = syncer => ended,
+                result = writer => result,
+                result = sync => result,
             }
         };
-        ended?;
+        result?;
         session_close::close(&shared, grace).await
     }
 }

@@ -1,7 +1,7 @@
-//! Three nodes' funds over one ledger that answers after a moment: nothing is overspent, and nothing that fits is
-//! turned away.
+//! Tests three nodes' funds against one ledger with simulated latency: the budget is never exceeded, and no
+//! request that fits is rejected.
 
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test that finds something else has failed")]
+#![expect(clippy::unwrap_used, clippy::panic, reason = "an unexpected value fails the test")]
 
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -12,7 +12,7 @@ use quorate_domain::{
 };
 use quorate_gateway_funds::{Cause, Funds, Refusal};
 use quorate_gateway_replica::{
-    ClusterStatus, Eventually, Journal, NotChanged, NotHandedOver, Replica, Unavailable,
+    BoxFuture, ClusterStatus, Journal, MembershipError, Replica, TransferError, Unavailable,
 };
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationBound, Standing};
@@ -29,12 +29,12 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 const BUDGET: BudgetId = BudgetId::new(1);
 
 static UNLIMITED: Lease = Lease::unlimited();
 
-/// One replicated ledger, seen by every node at once, a moment after it was asked.
+/// A replicated ledger whose commands apply after a short delay, on all nodes at once.
 struct Cluster {
     catalog: RwLock<Catalog>,
     ledger: RwLock<Ledger>,
@@ -42,26 +42,26 @@ struct Cluster {
     applied: watch::Sender<u64>,
     is_cut_off: AtomicBool,
     commands: AtomicU64,
-    /// On its way for long: it comes just before the next command.
-    late: parking_lot::Mutex<Option<Command>>,
+    /// A delayed command, applied just before the next one.
+    delayed: parking_lot::Mutex<Option<Command>>,
 }
 
-struct Seat {
+struct TestReplica {
     cluster: Arc<Cluster>,
-    /// Of a follower: what it has applied, which is what was agreed on before it asked last.
+    /// A follower's copy of the ledger, which catches up only at a read barrier.
     copy: Option<RwLock<Ledger>>,
-    journal: Arc<Memory>,
+    journal: Arc<MemoryJournal>,
     node: u64,
 }
 
 #[derive(Default)]
-struct Memory {
+struct MemoryJournal {
     marks: parking_lot::Mutex<Vec<Mark>>,
     overspent: parking_lot::Mutex<BTreeMap<BudgetId, Amount>>,
 }
 
-impl Memory {
-    /// The latest watermark that is written.
+impl MemoryJournal {
+    /// Returns the last watermark written.
     fn watermark(&self) -> Amount {
         self.marks.lock().last().map(|mark| mark.spent_bound).unwrap_or_default()
     }
@@ -94,9 +94,9 @@ impl Clock for TestClock {
     }
 }
 
-impl Seat {
-    /// What the ledger hears of never passes what the journal holds, which never passes what was granted.
-    fn check(&self) {
+impl TestReplica {
+    /// Checks I2: reported usage never exceeds the watermark, which never exceeds the grant.
+    fn check_watermark(&self) {
         let report = self.cluster.ledger.read().report(BUDGET).unwrap();
         let watermark = self.journal.watermark();
         for held in report.holdings.iter().filter(|holding| holding.node == self.node()) {
@@ -106,7 +106,7 @@ impl Seat {
     }
 }
 
-impl Replica for Seat {
+impl Replica for TestReplica {
     fn node(&self) -> NodeId {
         NodeId::new(self.node)
     }
@@ -126,27 +126,27 @@ impl Replica for Seat {
     fn propose_catalog(
         &self,
         _command: quorate_catalog::Command,
-        _limit: Duration,
-    ) -> Eventually<'_, Result<quorate_catalog::Outcome, Unavailable>> {
+        _timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_catalog::Outcome, Unavailable>> {
         Box::pin(async { Err(Unavailable::NoQuorum) })
     }
 
     fn propose_ledger(
         &self,
         command: Command,
-        limit: Duration,
-    ) -> Eventually<'_, Result<Outcome, Unavailable>> {
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<Outcome, Unavailable>> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(2)).await;
             if self.cluster.is_cut_off.load(Ordering::Acquire) {
-                tokio::time::sleep(limit).await;
+                tokio::time::sleep(timeout).await;
                 return Err(Unavailable::TimedOut);
             }
-            let late = self.cluster.late.lock().take();
+            let delayed = self.cluster.delayed.lock().take();
             let apply = |command| self.cluster.ledger.write().apply(LogTime::from_millis(1), command);
-            let outcome = late.into_iter().chain([command]).map(apply).last().unwrap();
+            let outcome = delayed.into_iter().chain([command]).map(apply).last().unwrap();
             self.cluster.ledger.read().validate().unwrap();
-            self.check();
+            self.check_watermark();
             self.cluster.commands.fetch_add(1, Ordering::Relaxed);
             self.cluster.applied.send_modify(|index| *index += 1);
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -155,14 +155,14 @@ impl Replica for Seat {
     }
 
     fn idempotency(&self) -> &RwLock<Records> {
-        panic!("nobody asks")
+        panic!("not used by these tests")
     }
 
     fn propose_idempotency(
         &self,
         _command: quorate_idempotency::Command,
-        _limit: Duration,
-    ) -> Eventually<'_, Result<quorate_idempotency::Outcome, Unavailable>> {
+        _timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_idempotency::Outcome, Unavailable>> {
         Box::pin(async { Err(Unavailable::NoQuorum) })
     }
 
@@ -173,8 +173,8 @@ impl Replica for Seat {
     fn propose_membership(
         &self,
         command: quorate_membership::Command,
-        _limit: Duration,
-    ) -> Eventually<'_, Result<quorate_membership::Outcome, Unavailable>> {
+        _timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_membership::Outcome, Unavailable>> {
         let outcome = self.cluster.members.write().apply(LogTime::default(), command);
         Box::pin(async move { Ok(outcome) })
     }
@@ -184,15 +184,15 @@ impl Replica for Seat {
         _ttl: Span,
         _uses: u32,
         _actor: String,
-    ) -> Eventually<'_, Result<JoinToken, NotChanged>> {
-        Box::pin(async { Err(NotChanged::Failed("nobody joins here".to_owned())) })
+    ) -> BoxFuture<'_, Result<JoinToken, MembershipError>> {
+        Box::pin(async { Err(MembershipError::Failed("joining is not supported".to_owned())) })
     }
 
-    fn rotate_root(&self, _brought: Option<BroughtRoot>) -> Eventually<'_, Result<(), NotChanged>> {
-        Box::pin(async { Err(NotChanged::Failed("nobody has a certificate here".to_owned())) })
+    fn rotate_root(&self, _supplied: Option<BroughtRoot>) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async { Err(MembershipError::Failed("certificates are not supported".to_owned())) })
     }
 
-    fn read_barrier(&self, _limit: Duration) -> Eventually<'_, Result<(), Unavailable>> {
+    fn read_barrier(&self, _timeout: Duration) -> BoxFuture<'_, Result<(), Unavailable>> {
         Box::pin(async {
             if let Some(copy) = &self.copy {
                 *copy.write() = self.cluster.ledger.read().clone();
@@ -213,33 +213,33 @@ impl Replica for Seat {
         RevocationBound::DEFAULT.span()
     }
 
-    fn everywhere(&self, _since: MonoTime) -> Eventually<'_, Standing> {
+    fn everywhere(&self, _since: MonoTime) -> BoxFuture<'_, Standing> {
         Box::pin(async { Standing::Acknowledged })
     }
 
-    fn snapshot(&self) -> Eventually<'_, Result<Vec<Bytes>, Unavailable>> {
+    fn snapshot(&self) -> BoxFuture<'_, Result<Vec<Bytes>, Unavailable>> {
         Box::pin(async { Err(Unavailable::NoQuorum) })
     }
 
     fn status(&self) -> ClusterStatus {
-        panic!("nobody asks")
+        panic!("not used by these tests")
     }
 
-    fn sight(&self, _limit: Duration) -> Eventually<'_, Result<Sight, Unavailable>> {
+    fn sight(&self, _timeout: Duration) -> BoxFuture<'_, Result<Sight, Unavailable>> {
         Box::pin(async { Err(Unavailable::NoQuorum) })
     }
 
-    fn transfer_leadership(&self, _to: Option<NodeId>) -> Eventually<'_, Result<NodeId, NotHandedOver>> {
-        Box::pin(async { Err(NotHandedOver::NoHeir) })
+    fn transfer_leadership(&self, _to: Option<NodeId>) -> BoxFuture<'_, Result<NodeId, TransferError>> {
+        Box::pin(async { Err(TransferError::NoHeir) })
     }
 }
 
-impl Journal for Memory {
+impl Journal for MemoryJournal {
     fn load_overspent(&self) -> Result<Vec<(BudgetId, Amount)>, String> {
         Ok(self.overspent.lock().iter().map(|(budget, bound)| (*budget, *bound)).collect())
     }
 
-    fn write_overspent(&self, bounds: Vec<(BudgetId, Amount)>) -> Eventually<'_, Result<(), String>> {
+    fn write_overspent(&self, bounds: Vec<(BudgetId, Amount)>) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_micros(500)).await;
             self.overspent.lock().extend(bounds);
@@ -247,7 +247,7 @@ impl Journal for Memory {
         })
     }
 
-    fn forget_overspent(&self, budgets: Vec<BudgetId>) -> Eventually<'_, Result<(), String>> {
+    fn forget_overspent(&self, budgets: Vec<BudgetId>) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             self.overspent.lock().retain(|budget, _| !budgets.contains(budget));
             Ok(())
@@ -266,7 +266,7 @@ impl Journal for Memory {
         Ok(false)
     }
 
-    fn write(&self, _begun: Begun, marks: Vec<Mark>) -> Eventually<'_, Result<(), String>> {
+    fn write(&self, _begun: Begun, marks: Vec<Mark>) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_micros(500)).await;
             self.marks.lock().extend(marks);
@@ -278,23 +278,27 @@ impl Journal for Memory {
         &self,
         _session: SessionId,
         _windows: Vec<(BudgetId, WindowId)>,
-    ) -> Eventually<'_, Result<(), String>> {
+    ) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
 
-    fn forget_before(&self, _session: SessionId, _heard: u64) -> Eventually<'_, Result<(), String>> {
+    fn forget_before(
+        &self,
+        _session: SessionId,
+        _ledger_generation: u64,
+    ) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
 }
 
-struct World {
+struct Fixture {
     cluster: Arc<Cluster>,
     nodes: Vec<Funds>,
     stop: CancellationToken,
     tasks: tokio::task::JoinSet<()>,
 }
 
-impl World {
+impl Fixture {
     async fn with_budget(limit: u64) -> Self {
         let cluster = Arc::new(Cluster {
             members: RwLock::default(),
@@ -303,7 +307,7 @@ impl World {
             applied: watch::Sender::new(0),
             is_cut_off: AtomicBool::new(false),
             commands: AtomicU64::new(0),
-            late: parking_lot::Mutex::default(),
+            delayed: parking_lot::Mutex::default(),
         });
         let subject = Subject::Team("search".parse().unwrap());
         let spec = BudgetSpec {
@@ -319,50 +323,55 @@ impl World {
             Command::PutBudget(PutBudget { spec, expected: Expected::Absent }),
         );
         let clock = Arc::new(TestClock::start());
-        let mut world = Self {
+        let mut fixture = Self {
             cluster,
             nodes: vec![],
             stop: CancellationToken::new(),
             tasks: tokio::task::JoinSet::new(),
         };
         for node in 1..=3 {
-            let journal = Arc::<Memory>::default();
-            let seat =
-                Seat { cluster: Arc::clone(&world.cluster), copy: None, journal: Arc::clone(&journal), node };
-            let (funds, treasurer) = Funds::new(Arc::new(seat), journal, clock.clone());
-            let stop = world.stop.clone();
-            world.tasks.spawn(async move { treasurer.run(stop, PATIENCE).await.unwrap() });
+            let journal = Arc::<MemoryJournal>::default();
+            let replica = TestReplica {
+                cluster: Arc::clone(&fixture.cluster),
+                copy: None,
+                journal: Arc::clone(&journal),
+                node,
+            };
+            let (funds, worker) = Funds::new(Arc::new(replica), journal, clock.clone());
+            let stop = fixture.stop.clone();
+            fixture.tasks.spawn(async move { worker.run(stop, WAIT_TIMEOUT).await.unwrap() });
             while !funds.is_open() {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            world.nodes.push(funds);
+            fixture.nodes.push(funds);
         }
-        world
+        fixture
     }
 
-    /// One request: reserves `bound`, takes a while, costs `real`. Says what it cost or why it was refused.
-    async fn request(funds: Funds, bound: u64, real: u64) -> Result<u64, Refusal> {
-        let path = funds.path_of(&[Subject::Team("search".parse().unwrap())]).unwrap();
+    /// Runs one request that reserves `bound`, takes 20 ms and costs `actual`. Returns the cost or the
+    /// rejection.
+    async fn request(funds: Funds, bound: u64, actual: u64) -> Result<u64, Refusal> {
+        let budgets = funds.budgets_of(&[Subject::Team("search".parse().unwrap())]).unwrap();
         let cost = |tokens| Cost { tokens: Tokens::new(tokens), money: NanoUsd::ZERO };
-        let reservation = funds.reserve(&path, &cost(bound).into(), PATIENCE).await?;
+        let reservation = funds.reserve(&budgets, &cost(bound).into(), WAIT_TIMEOUT).await?;
         tokio::time::sleep(Duration::from_millis(20)).await;
-        funds.settle(reservation, &cost(real)).await;
-        Ok(real)
+        funds.settle(reservation, &cost(actual)).await;
+        Ok(actual)
     }
 
-    /// So many requests at once, in turn over the nodes.
-    async fn requests(&self, count: usize, bound: u64, real: u64) -> Vec<Result<u64, Refusal>> {
+    /// Runs `count` concurrent requests, round-robin over the nodes.
+    async fn requests(&self, count: usize, bound: u64, actual: u64) -> Vec<Result<u64, Refusal>> {
         let mut running = tokio::task::JoinSet::new();
         for number in 0..count {
-            running.spawn(Self::request(self.nodes[number % 3].clone(), bound, real));
+            running.spawn(Self::request(self.nodes[number % 3].clone(), bound, actual));
         }
         running.join_all().await
     }
 
     async fn close(mut self) -> Arc<Cluster> {
         self.stop.cancel();
-        while let Some(ended) = self.tasks.join_next().await {
-            ended.unwrap();
+        while let Some(result) = self.tasks.join_next().await {
+            result.unwrap();
         }
         self.cluster
     }
@@ -374,24 +383,24 @@ fn admitted(results: &[Result<u64, Refusal>]) -> usize {
 
 #[tokio::test(start_paused = true)]
 async fn two_hundred_requests_on_a_budget_for_fifty_admit_fifty() {
-    let world = World::with_budget(5_000).await;
-    let results = world.requests(200, 100, 100).await;
+    let fixture = Fixture::with_budget(5_000).await;
+    let results = fixture.requests(200, 100, 100).await;
     assert_eq!(admitted(&results), 50);
     let denials = results.iter().filter_map(|result| result.as_ref().err());
     for denial in denials {
         assert!(matches!(denial, Refusal::Denied { cause: Cause::Spent | Cause::Held, .. }), "{denial:?}");
     }
-    let cluster = world.close().await;
+    let cluster = fixture.close().await;
     let report = cluster.ledger.read().report(BUDGET).unwrap();
     assert_eq!((report.used.get(), report.outstanding.get(), report.free.get()), (5_000, 0, 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_requests_do_not_use_goes_to_others_until_the_budget_is_gone() {
-    let world = World::with_budget(10_000).await;
+async fn unused_reservations_serve_other_requests_until_the_budget_is_spent() {
+    let fixture = Fixture::with_budget(10_000).await;
     let mut spent = 0;
     loop {
-        let results = world.requests(30, 300, 70).await;
+        let results = fixture.requests(30, 300, 70).await;
         let cost: u64 = results.iter().filter_map(|result| result.as_ref().ok()).sum();
         spent += cost;
         if cost == 0 {
@@ -399,137 +408,138 @@ async fn what_requests_do_not_use_goes_to_others_until_the_budget_is_gone() {
         }
     }
     assert!(10_000 - spent < 300, "{spent} spent: a request of 300 would still have fitted");
-    let cluster = world.close().await;
+    let cluster = fixture.close().await;
     assert_eq!(cluster.ledger.read().report(BUDGET).unwrap().used.get(), spent);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_storm_on_a_spent_budget_costs_the_log_next_to_nothing() {
-    let world = World::with_budget(1_000).await;
-    while admitted(&world.requests(3, 100, 100).await) > 0 {}
+async fn a_burst_of_requests_on_a_spent_budget_adds_few_log_entries() {
+    let fixture = Fixture::with_budget(1_000).await;
+    while admitted(&fixture.requests(3, 100, 100).await) > 0 {}
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let before = world.cluster.commands.load(Ordering::Relaxed);
-    assert_eq!(admitted(&world.requests(3_000, 100, 100).await), 0);
-    let commands = world.cluster.commands.load(Ordering::Relaxed) - before;
+    let before = fixture.cluster.commands.load(Ordering::Relaxed);
+    assert_eq!(admitted(&fixture.requests(3_000, 100, 100).await), 0);
+    let commands = fixture.cluster.commands.load(Ordering::Relaxed) - before;
     assert!(commands < 30, "{commands} entries for 3000 denials");
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_covered_by_a_grant_go_on_without_the_ledger_and_others_are_told_it_is_out_of_reach() {
-    let world = World::with_budget(1_000_000).await;
-    assert_eq!(admitted(&world.requests(3, 100, 100).await), 3);
-    world.cluster.is_cut_off.store(true, Ordering::Release);
-    assert_eq!(admitted(&world.requests(90, 100, 100).await), 90);
-    let too_much = World::request(world.nodes[0].clone(), 900_000, 1).await;
+async fn without_the_ledger_only_requests_covered_by_a_grant_are_served() {
+    let fixture = Fixture::with_budget(1_000_000).await;
+    assert_eq!(admitted(&fixture.requests(3, 100, 100).await), 3);
+    fixture.cluster.is_cut_off.store(true, Ordering::Release);
+    assert_eq!(admitted(&fixture.requests(90, 100, 100).await), 90);
+    let too_much = Fixture::request(fixture.nodes[0].clone(), 900_000, 1).await;
     assert_eq!(too_much, Err(Refusal::Unavailable));
-    world.cluster.is_cut_off.store(false, Ordering::Release);
-    world.close().await;
+    fixture.cluster.is_cut_off.store(false, Ordering::Release);
+    fixture.close().await;
 }
 
-/// Its disk is lost, and the last word of its earlier life is on its way while it opens its session.
+/// The node has lost its disk, and its previous session's last sync is in flight while the new session opens.
 #[tokio::test(start_paused = true)]
-async fn what_a_node_had_overspent_is_taken_up_from_what_was_told_until_its_session_was_opened() {
-    let mut world = World::with_budget(1_000_000).await;
-    let apply = |command| world.cluster.ledger.write().apply(LogTime::from_millis(1), command);
+async fn a_new_session_restores_all_overspend_reported_before_it_opened() {
+    let mut fixture = Fixture::with_budget(1_000_000).await;
+    let apply = |command| fixture.cluster.ledger.write().apply(LogTime::from_millis(1), command);
     let (node, boot, previous) = (NodeId::new(4), BootId::new(40), SessionId::default());
     let evidence = Evidence::Intact { generation: 1, marks: vec![] };
     let opened = apply(Command::OpenSession(OpenSession { node, boot, previous, evidence }));
     let Outcome::SessionOpened { session } = opened else { panic!("{opened:?}") };
-    let told = |sequence, total| {
+    let report_overspend = |sequence, total| {
         let overspent = vec![Overspent { budget: BUDGET, total: Amount::new(total) }];
         Command::Sync(Sync { session, sequence, generation: 1, reports: vec![], asks: vec![], overspent })
     };
-    apply(told(1, 40));
-    *world.cluster.late.lock() = Some(told(2, 100));
-    let journal = Arc::<Memory>::default();
+    apply(report_overspend(1, 40));
+    *fixture.cluster.delayed.lock() = Some(report_overspend(2, 100));
+    let journal = Arc::<MemoryJournal>::default();
     let copy = Some(RwLock::default());
-    let seat = Seat { cluster: Arc::clone(&world.cluster), copy, journal: Arc::clone(&journal), node: 4 };
-    let (funds, treasurer) = Funds::new(Arc::new(seat), journal, Arc::new(TestClock::start()));
-    let stop = world.stop.clone();
-    world.tasks.spawn(async move { treasurer.run(stop, PATIENCE).await.unwrap() });
+    let replica =
+        TestReplica { cluster: Arc::clone(&fixture.cluster), copy, journal: Arc::clone(&journal), node: 4 };
+    let (funds, worker) = Funds::new(Arc::new(replica), journal, Arc::new(TestClock::start()));
+    let stop = fixture.stop.clone();
+    fixture.tasks.spawn(async move { worker.run(stop, WAIT_TIMEOUT).await.unwrap() });
     while !funds.is_open() {
         tokio::time::sleep(Duration::from_micros(100)).await;
     }
     assert_eq!(funds.wallet().unwrap().overdrafts().settled(BUDGET), Amount::new(100));
-    world.close().await;
+    fixture.close().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_whose_session_was_declared_dead_reserves_and_overspends_nothing_until_it_has_another() {
-    let world = World::with_budget(1_000_000).await;
-    assert_eq!(admitted(&world.requests(3, 100, 100).await), 3);
-    let funds = &world.nodes[0];
+    let fixture = Fixture::with_budget(1_000_000).await;
+    assert_eq!(admitted(&fixture.requests(3, 100, 100).await), 3);
+    let funds = &fixture.nodes[0];
     let session = funds.wallet().unwrap().session();
     let dead = Command::ExpireSession { session };
-    world.cluster.ledger.write().apply(LogTime::from_millis(1), dead);
-    // It hears of it with its next report, and of nothing more.
-    assert_eq!(World::request(funds.clone(), 100, 100).await, Ok(100));
+    fixture.cluster.ledger.write().apply(LogTime::from_millis(1), dead);
+    // The node learns of the expiry from its next report, and is then cut off.
+    assert_eq!(Fixture::request(funds.clone(), 100, 100).await, Ok(100));
     while funds.is_open() {
         tokio::time::sleep(Duration::from_micros(100)).await;
     }
-    world.cluster.is_cut_off.store(true, Ordering::Release);
-    let path = funds.path_of(&[Subject::Team("search".parse().unwrap())]).unwrap();
+    fixture.cluster.is_cut_off.store(true, Ordering::Release);
+    let budgets = funds.budgets_of(&[Subject::Team("search".parse().unwrap())]).unwrap();
     let need = Cost { tokens: Tokens::new(100), money: NanoUsd::ZERO }.into();
     for _ in 0..30 {
         assert!(!funds.is_open());
-        assert_eq!(funds.reserve(&path, &need, PATIENCE).await.err(), Some(Refusal::Unavailable));
-        assert_eq!(funds.overspend(&path, &need).await.err(), Some(Refusal::Unavailable));
+        assert_eq!(funds.reserve(&budgets, &need, WAIT_TIMEOUT).await.err(), Some(Refusal::Unavailable));
+        assert_eq!(funds.overspend(&budgets, &need).await.err(), Some(Refusal::Unavailable));
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    world.cluster.is_cut_off.store(false, Ordering::Release);
+    fixture.cluster.is_cut_off.store(false, Ordering::Release);
     while !funds.is_open() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert!(funds.wallet().unwrap().session() > session);
-    assert_eq!(World::request(funds.clone(), 100, 100).await, Ok(100));
-    world.close().await;
+    assert_eq!(Fixture::request(funds.clone(), 100, 100).await, Ok(100));
+    fixture.close().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_was_drained_holds_nothing_and_spends_again_when_that_is_taken_back() {
-    let mut world = World::with_budget(1_000_000).await;
-    assert_eq!(admitted(&world.requests(3, 100, 100).await), 3);
-    let funds = world.nodes.clone();
-    world.stop.cancel();
-    while let Some(ended) = world.tasks.join_next().await {
-        ended.unwrap();
+async fn a_drained_node_holds_no_grants_and_serves_again_with_a_new_worker() {
+    let mut fixture = Fixture::with_budget(1_000_000).await;
+    assert_eq!(admitted(&fixture.requests(3, 100, 100).await), 3);
+    let funds = fixture.nodes.clone();
+    fixture.stop.cancel();
+    while let Some(result) = fixture.tasks.join_next().await {
+        result.unwrap();
     }
-    let report = world.cluster.ledger.read().report(BUDGET).unwrap();
+    let report = fixture.cluster.ledger.read().report(BUDGET).unwrap();
     assert_eq!((report.used.get(), report.outstanding.get()), (300, 0));
-    assert_eq!(World::request(funds[0].clone(), 100, 100).await, Err(Refusal::Unavailable));
-    world.stop = CancellationToken::new();
+    assert_eq!(Fixture::request(funds[0].clone(), 100, 100).await, Err(Refusal::Unavailable));
+    fixture.stop = CancellationToken::new();
     for funds in &funds {
-        let (treasurer, stop) = (funds.treasurer(), world.stop.clone());
-        world.tasks.spawn(async move { treasurer.run(stop, PATIENCE).await.unwrap() });
+        let (worker, stop) = (funds.worker(), fixture.stop.clone());
+        fixture.tasks.spawn(async move { worker.run(stop, WAIT_TIMEOUT).await.unwrap() });
     }
     while !funds.iter().all(Funds::is_open) {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    assert_eq!(admitted(&world.requests(3, 100, 100).await), 3);
-    let report = world.close().await.ledger.read().report(BUDGET).unwrap();
+    assert_eq!(admitted(&fixture.requests(3, 100, 100).await), 3);
+    let report = fixture.close().await.ledger.read().report(BUDGET).unwrap();
     assert_eq!((report.used.get(), report.outstanding.get()), (600, 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_larger_than_the_whole_budget_is_told_so_at_once() {
-    let world = World::with_budget(1_000).await;
-    let refusal = World::request(world.nodes[0].clone(), 1_001, 1).await.unwrap_err();
+async fn a_request_larger_than_the_whole_budget_is_rejected_as_too_big() {
+    let fixture = Fixture::with_budget(1_000).await;
+    let refusal = Fixture::request(fixture.nodes[0].clone(), 1_001, 1).await.unwrap_err();
     assert!(matches!(refusal, Refusal::Denied { cause: Cause::TooBig, .. }), "{refusal:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_caller_that_hangs_up_in_line_takes_nothing_along() {
-    let world = World::with_budget(1_000).await;
-    let path = world.nodes[0].path_of(&[Subject::Team("search".parse().unwrap())]).unwrap();
+async fn a_request_dropped_while_queued_leaks_no_budget() {
+    let fixture = Fixture::with_budget(1_000).await;
+    let budgets = fixture.nodes[0].budgets_of(&[Subject::Team("search".parse().unwrap())]).unwrap();
     let cost = Cost { tokens: Tokens::new(100), money: NanoUsd::ZERO };
     for micros in (0..8_000).step_by(100) {
         let need = cost.into();
-        let reserve = world.nodes[0].reserve(&path, &need, PATIENCE);
+        let reserve = fixture.nodes[0].reserve(&budgets, &need, WAIT_TIMEOUT);
         if let Ok(Ok(reservation)) = tokio::time::timeout(Duration::from_micros(micros), reserve).await {
             reservation.cancel();
         }
     }
-    let cluster = world.close().await;
+    let cluster = fixture.close().await;
     let report = cluster.ledger.read().report(BUDGET).unwrap();
     assert_eq!((report.used.get(), report.outstanding.get()), (0, 0));
 }

@@ -2,55 +2,55 @@
 
 use quorate_membership::{Rejection, Unsuitable};
 
-/// Why something could not be agreed on.
+/// The reason why a consensus operation did not complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
-    /// No leader was found, or no quorum answered; nothing was changed.
-    #[error("no quorum of the cluster could be reached")]
+    /// No leader was found, or no quorum responded. Nothing was changed.
+    #[error("cannot reach a quorum of the cluster")]
     NoQuorum,
-    /// Time ran out. It may have been applied, or may still be.
-    #[error("the cluster did not answer in time; the change may still take effect")]
+    /// The operation timed out. The change may have been applied, or may still be.
+    #[error("timed out waiting for the cluster; the change may still take effect")]
     TimedOut,
-    /// This node is stopping.
+    /// This node is shutting down.
     #[error("this node is stopping")]
     Stopped,
 }
 
-/// Why the membership was not changed.
+/// The reason why a membership change failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotChanged {
-    /// It could not be agreed on.
+pub enum MembershipError {
+    /// Consensus was unavailable.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
-    /// The cluster does not take it.
+    /// The cluster rejected the change.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// The cluster does not write this yet.
-    #[error("the cluster is at level {level}, and this needs level {needs}")]
+    /// The cluster's format level is too low for the change.
+    #[error("this change needs format level {needs}, but the cluster is at level {level}")]
     Level {
-        /// The cluster's.
+        /// The cluster's format level.
         level: u32,
-        /// The lowest at which it is written.
+        /// The lowest format level that supports the change.
         needs: u32,
     },
-    /// A root was brought that cannot be one of the cluster.
+    /// The supplied root certificate cannot serve as the cluster's root.
     #[error(transparent)]
     Unsuitable(#[from] Unsuitable),
-    /// Nodes that have to call each other anew would refuse.
-    #[error("the cluster's authority has ended")]
+    /// The cluster's certificate authority has expired, so nodes would reject each other on reconnecting.
+    #[error("the cluster's certificate authority has expired")]
     AuthorityEnded,
-    /// The machine could not make what is needed for it.
+    /// Any other failure, such as being unable to generate a token or a certificate.
     #[error("{0}")]
     Failed(String),
 }
 
-/// Why leadership did not go where it was to go.
+/// The reason why a leadership transfer failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotHandedOver {
-    /// Against all others as much speaks as against the leader.
-    #[error("no other node should lead instead")]
+pub enum TransferError {
+    /// There is no transfer target: no other voter is better suited than the leader.
+    #[error("no other node is better suited to lead")]
     NoHeir,
-    /// It was tried, or could not be.
+    /// The transfer failed or could not be started.
     #[error("{0}")]
     Failed(String),
 }

@@ -1,14 +1,19 @@
-//! What the gateway needs of consensus and of the journal. The traits are the seam between the three worlds: real
-//! Raft in production, a simulated cluster, a single in-memory replica in tests.
+//! The traits through which the gateway reaches consensus and the journal.
+//!
+//! They are implemented over Raft in production, over a simulated cluster in the simulator, and by a single
+//! in-memory replica in tests.
 
+mod compat;
 mod error;
 mod future;
 mod journal;
 mod replica;
 mod status;
 
-pub use error::{NotChanged, NotHandedOver, Unavailable};
-pub use future::Eventually;
+#[doc(hidden)]
+pub use compat::{Eventually, NotChanged, NotHandedOver};
+pub use error::{MembershipError, TransferError, Unavailable};
+pub use future::BoxFuture;
 pub use journal::Journal;
 pub use replica::{Replica, log_time};
 pub use status::{ClusterStatus, HistoryStatus, MemberStatus};

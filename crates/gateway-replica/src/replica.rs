@@ -1,7 +1,7 @@
 //! The gateway's interface to the replicated state: local reads, proposals, barriers and gossip.
 
-use crate::error::{NotChanged, NotHandedOver, Unavailable};
-use crate::future::Eventually;
+use crate::error::{MembershipError, TransferError, Unavailable};
+use crate::future::BoxFuture;
 use crate::status::ClusterStatus;
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -14,105 +14,113 @@ use quorate_membership::{BroughtRoot, JoinToken, Membership, Sight};
 use std::time::Duration;
 use tokio::sync::{broadcast, watch};
 
-/// The replicated state of the cluster, as one node sees it.
+/// One node's view of the cluster's replicated state.
 pub trait Replica: Send + Sync + 'static {
-    /// This node.
+    /// Returns this node's id.
     fn node(&self) -> NodeId;
 
-    /// This start of its process.
+    /// Returns the id of this run of the node's process.
     fn boot(&self) -> BootId;
 
-    /// The local copy of the configuration. Hold the lock for moments only.
+    /// Returns the local copy of the catalogue. Hold the lock only briefly.
     fn catalog(&self) -> &RwLock<Catalog>;
 
-    /// The local copy of the budgets. Hold the lock for moments only.
+    /// Returns the local copy of the ledger. Hold the lock only briefly.
     fn ledger(&self) -> &RwLock<Ledger>;
 
-    /// Agrees on a change of the configuration; returns once it is applied here or, on a follower, at the leader.
+    /// Proposes a catalogue command. Returns once it is applied on this node or, if this node is a follower,
+    /// on the leader.
     fn propose_catalog(
         &self,
         command: quorate_catalog::Command,
-        limit: Duration,
-    ) -> Eventually<'_, Result<quorate_catalog::Outcome, Unavailable>>;
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_catalog::Outcome, Unavailable>>;
 
-    /// Agrees on a command to the ledger.
+    /// Proposes a ledger command and returns its outcome.
     fn propose_ledger(
         &self,
         command: quorate_ledger::Command,
-        limit: Duration,
-    ) -> Eventually<'_, Result<quorate_ledger::Outcome, Unavailable>>;
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_ledger::Outcome, Unavailable>>;
 
-    /// The local copy of the records of requests with an `Idempotency-Key`. Hold the lock for moments only; who needs the
-    /// ledger too locks the ledger first.
+    /// Returns the local copy of the `Idempotency-Key` records. Hold the lock only briefly. A caller that
+    /// also needs the ledger must lock the ledger first.
     fn idempotency(&self) -> &RwLock<Records>;
 
-    /// Agrees on a change of the records.
+    /// Proposes a change to the idempotency records and returns its outcome.
     fn propose_idempotency(
         &self,
         command: quorate_idempotency::Command,
-        limit: Duration,
-    ) -> Eventually<'_, Result<quorate_idempotency::Outcome, Unavailable>>;
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_idempotency::Outcome, Unavailable>>;
 
-    /// Who belongs to the cluster. Hold the lock for moments only.
+    /// Returns the local copy of the membership table. Hold the lock only briefly.
     fn membership(&self) -> &RwLock<Membership>;
 
-    /// Agrees on a change of who belongs to the cluster.
+    /// Proposes a membership command and returns its outcome.
     fn propose_membership(
         &self,
         command: quorate_membership::Command,
-        limit: Duration,
-    ) -> Eventually<'_, Result<quorate_membership::Outcome, Unavailable>>;
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_membership::Outcome, Unavailable>>;
 
-    /// Makes a join token that is good for so long and so many nodes.
+    /// Creates a join token that is valid for `ttl` and admits up to `uses` nodes.
     fn create_token(
         &self,
         ttl: Span,
         uses: u32,
         actor: String,
-    ) -> Eventually<'_, Result<JoinToken, NotChanged>>;
+    ) -> BoxFuture<'_, Result<JoinToken, MembershipError>>;
 
-    /// Begins to replace the root of the cluster's authority, by one that was brought or else by a made one.
-    fn rotate_root(&self, brought: Option<BroughtRoot>) -> Eventually<'_, Result<(), NotChanged>>;
+    /// Starts rotating the cluster's root certificate, to `supplied` or else to a generated one.
+    fn rotate_root(&self, supplied: Option<BroughtRoot>) -> BoxFuture<'_, Result<(), MembershipError>>;
 
-    /// Returns once the local copies hold everything that was acknowledged anywhere before the call.
-    fn read_barrier(&self, limit: Duration) -> Eventually<'_, Result<(), Unavailable>>;
+    /// Waits until the local copies contain everything that any node acknowledged before the call.
+    fn read_barrier(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Unavailable>>;
 
-    /// The index of the latest applied entry; changes with each.
+    /// Subscribes to the index of the last applied entry, which changes with every entry.
     fn applied(&self) -> watch::Receiver<u64>;
 
-    /// Until when this node may admit requests by its local copy of the keys.
+    /// Returns the lease, which says until when this node may admit requests by its local copy of the keys.
     fn lease(&self) -> &Lease;
 
-    /// How long a lease lasts at most, and with it a key that was revoked.
+    /// Returns the maximum length of a lease, which bounds how long a revoked key is still admitted (G3).
     fn revocation_bound(&self) -> Span;
 
-    /// Waits until no node goes by what was withdrawn from the configuration any more: every member has applied the
-    /// change, or its lease has ended. It was committed at `since` or before, and the local copy has it.
-    fn everywhere(&self, since: MonoTime) -> Eventually<'_, Standing>;
+    /// Runs the revocation barrier: waits until every member has applied a catalogue change or its lease has
+    /// expired, so that no node still uses what the change removed.
+    ///
+    /// The change must have been committed at or before `since`, and the local copy must contain it.
+    fn everywhere(&self, since: MonoTime) -> BoxFuture<'_, Standing>;
 
-    /// All of the state as the local copy has it, as the bytes of a file. It holds every secret of the cluster.
-    fn snapshot(&self) -> Eventually<'_, Result<Vec<Bytes>, Unavailable>>;
+    /// Returns the whole local state as the chunks of a snapshot file. It contains every secret of the
+    /// cluster.
+    fn snapshot(&self) -> BoxFuture<'_, Result<Vec<Bytes>, Unavailable>>;
 
-    /// How the cluster looks from here, for people.
+    /// Returns this node's view of the cluster, for display to operators.
     fn status(&self) -> ClusterStatus;
 
-    /// What the leader sees of the members.
-    fn sight(&self, limit: Duration) -> Eventually<'_, Result<Sight, Unavailable>>;
+    /// Fetches the leader's view of the members.
+    fn sight(&self, timeout: Duration) -> BoxFuture<'_, Result<Sight, Unavailable>>;
 
-    /// Tells all other nodes something that is soon out of date. Nothing may depend on it: some may not hear it. A replica without others has nobody
-    /// to tell.
-    fn tell(&self, _news: Vec<u8>) {}
+    /// Gossips a short-lived message to all other nodes.
+    ///
+    /// Delivery is best effort, so correctness must not depend on it. The default does nothing, which suits a
+    /// replica without peers.
+    fn tell(&self, _message: Vec<u8>) {}
 
-    /// What other nodes tell from now on.
+    /// Subscribes to the gossip that other nodes send with [`Replica::tell`] from now on.
     fn news(&self) -> broadcast::Receiver<Vec<u8>> {
         broadcast::channel(1).1
     }
 
-    /// Has leadership handed over, whoever has it: to this node, or to one that is better suited than the leader. Says who leads then.
-    fn transfer_leadership(&self, to: Option<NodeId>) -> Eventually<'_, Result<NodeId, NotHandedOver>>;
+    /// Asks the current leader to transfer leadership to `to`, or else to a node that is better suited than
+    /// itself. Returns the new leader.
+    fn transfer_leadership(&self, to: Option<NodeId>) -> BoxFuture<'_, Result<NodeId, TransferError>>;
 }
 
-/// What the expiry of keys is judged by: log time, which goes on by the node's own clock where its lease has ended.
+/// Returns the log time against which key expiry is checked. Once the lease has expired, it advances by the
+/// node's monotonic clock.
 #[must_use]
 pub fn log_time(replica: &dyn Replica, clock: &dyn Clock) -> LogTime {
     let applied = replica.ledger().read().time();

@@ -3,83 +3,87 @@
 use quorate_domain::NodeId;
 use quorate_membership::{DiskUse, Membership, Presence, SILENT, Strength, Unfit};
 
-/// How the cluster looks from one node.
+/// The cluster's status as seen by one node.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct ClusterStatus {
-    /// The cluster, as a hexadecimal number.
+    /// The cluster id, in hexadecimal.
     pub cluster: String,
-    /// The node that answers.
+    /// The reporting node.
     pub node: NodeId,
-    /// The leader it knows of.
+    /// The leader, if the node knows one.
     pub leader: Option<NodeId>,
-    /// Its Raft term.
+    /// The node's Raft term.
     pub term: u64,
-    /// The last entry in its log.
+    /// The index of the last entry in the node's log.
     pub last_log: Option<u64>,
-    /// The last entry it knows to be committed.
+    /// The index of the last entry that the node knows to be committed.
     pub committed: Option<u64>,
-    /// The last entry it has applied.
+    /// The index of the last entry that the node has applied.
     pub applied: Option<u64>,
-    /// The last entry in its newest snapshot.
+    /// The index of the last entry in the node's newest snapshot.
     pub snapshot: Option<u64>,
-    /// The digest of all that it has applied and of what came of it; none before the first entry.
+    /// The digest of the applied entries and their outcomes. `None` before the first entry.
     pub history: Option<HistoryStatus>,
-    /// Voters on which the same log had other outcomes, also those that are silent since.
+    /// The voters that got different outcomes from the same log, including any that have since gone silent.
     pub differs_from: Vec<NodeId>,
-    /// Whether it takes part: not before the others know of its start, if its directory was copied or moved.
+    /// Whether the node participates in consensus. If its data directory was copied or moved, it waits until
+    /// the other nodes know that it has started.
     pub takes_part: bool,
-    /// Why it should not lead while another one can.
+    /// The reason why the node should not lead while another node can.
     pub unfit: Option<Unfit>,
-    /// How full its disk is.
+    /// The node's disk usage.
     pub disk: Option<DiskUse>,
-    /// By how many milliseconds its clock is ahead of most others'. None without a majority.
+    /// How far the node's clock is ahead of most other nodes' clocks, in milliseconds. `None` without a
+    /// majority.
     pub clock_skew_ms: Option<i64>,
     /// All members.
     pub members: Vec<MemberStatus>,
 }
 
 impl ClusterStatus {
-    /// How the voters stand, as far as the node that answers hears them.
+    /// Counts the voters by presence, judged by whether the reporting node has heard from them recently.
     #[must_use]
     pub fn strength(&self, table: &Membership) -> Strength {
-        let is_heard = |member: &MemberStatus| {
+        let is_reachable = |member: &MemberStatus| {
             member.node == self.node || member.silent_ms.is_some_and(|silent| silent < SILENT.millis())
         };
         let voters = self.members.iter().filter(|member| member.is_voter);
-        voters.map(|member| Presence::of(table, member.node, |_| is_heard(member))).collect()
+        voters.map(|member| Presence::of(table, member.node, |_| is_reachable(member))).collect()
     }
 }
 
-/// How far a node has come and what came of it: at the same index the same on every node.
+/// The digest of a node's applied log. It is the same on every node at the same index (I9).
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct HistoryStatus {
-    /// The last applied entry.
+    /// The index of the last applied entry.
     pub applied: u64,
-    /// SHA-256, hexadecimal.
+    /// The SHA-256 digest, in hexadecimal.
     pub sha256: String,
 }
 
-/// One member of the cluster, as another sees it.
+/// One member's status as seen by the reporting node.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct MemberStatus {
-    /// Its id.
+    /// The member's node id.
     pub node: NodeId,
-    /// Where its peers reach it.
+    /// The address at which peers reach the member.
     pub peer_address: String,
-    /// Whether it votes; a learner follows without a vote.
+    /// Whether the member votes. A learner replicates the log without voting.
     pub is_voter: bool,
-    /// How many entries it is behind. Only the leader knows.
+    /// The number of entries by which the member lags. Only the leader knows this.
     pub lag: Option<u64>,
-    /// Up to which entry its history was last found equal to that of the node that answers. None while it never was.
+    /// The index at which the member's applied-log digest last matched the reporting node's. `None` if it has
+    /// never matched.
     pub equal_at: Option<u64>,
-    /// For how many milliseconds the node that answers has heard nothing of it. None of itself, and while it never did.
+    /// Milliseconds since the reporting node last heard from the member. `None` for the reporting node
+    /// itself, and for a member that it has never heard from.
     pub silent_ms: Option<u64>,
-    /// By how many milliseconds its clock is ahead of that of the node that answers.
+    /// How far the member's clock is ahead of the reporting node's, in milliseconds.
     pub clock_ahead_ms: Option<i64>,
-    /// Why it says that it should not lead.
+    /// The reason that the member gives why it should not lead.
     pub unfit: Option<Unfit>,
-    /// How full it says that its disk is.
+    /// The disk usage that the member reports.
     pub disk: Option<DiskUse>,
-    /// How many requests it says are under way there.
+    /// The number of requests in flight that the member reports.
     pub requests: Option<u64>,
 }
