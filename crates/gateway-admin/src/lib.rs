@@ -3,36 +3,65 @@
 //! Every request but `init` and `join` of a node without a cluster needs an admin key. Start with [`Admin`], then
 //! `resource` for what providers, models, routes and tenants have in common.
 
+#[path = "cluster/certificate_authority.rs"]
 mod authority;
+#[path = "cluster/autopilot.rs"]
 mod autopilot;
+#[path = "budgets/crud.rs"]
 mod budget;
+#[path = "budgets/window.rs"]
 mod calendar;
+#[path = "auth/extractors.rs"]
 mod caller;
+#[path = "cluster/status.rs"]
 mod cluster;
+#[path = "catalog/apply_document.rs"]
 mod document;
 mod error;
+#[path = "budgets/explain.rs"]
 mod explain;
+#[path = "health/checks.rs"]
 mod health;
+#[path = "request/body.rs"]
 mod input;
+#[path = "catalog/keys.rs"]
 mod key;
+#[path = "log_filter.rs"]
 mod log;
+#[path = "cluster/diagnostics.rs"]
 mod machine;
+#[path = "cluster/nodes.rs"]
 mod nodes;
+#[path = "cluster/node_changes.rs"]
 mod plans;
+#[path = "catalog/prices.rs"]
 mod prices;
+#[path = "health/probes.rs"]
 mod probes;
+#[path = "catalog/providers.rs"]
 mod provider;
+#[path = "request/query.rs"]
 mod query;
+#[path = "budgets/resolve.rs"]
 mod resolve;
+#[path = "catalog/crud.rs"]
 mod resource;
+#[path = "commit/disk_check.rs"]
 mod room;
+#[path = "budgets/expire_session.rs"]
 mod session;
+#[path = "node_traits/cluster_setup.rs"]
 mod setup;
+#[path = "cluster/snapshot.rs"]
 mod snapshot;
 pub mod time_zones;
+#[path = "cluster/join_tokens.rs"]
 mod token;
+#[path = "cluster/upgrade.rs"]
 mod upgrade;
+#[path = "json_response.rs"]
 mod view;
+#[path = "budgets/enum_names.rs"]
 mod words;
 
 #[cfg(test)]

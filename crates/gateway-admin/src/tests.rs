@@ -1,10 +1,14 @@
 //! The admin API over a replica of one, asked as a client would ask.
 
+#[path = "tests/fake_replica.rs"]
 mod alone;
+#[path = "tests/in_doubt.rs"]
 mod doubts;
 mod lease;
 mod nodes;
+#[path = "tests/errors.rs"]
 mod refusals;
+#[path = "tests/time_zones.rs"]
 mod zones;
 
 use super::{Admin, Initialised, LogLevel, Setup, SetupError};
