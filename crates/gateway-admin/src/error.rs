@@ -1,6 +1,6 @@
-//! Why the admin API refused, as people and scripts read it: a status, a stable code, what is wrong, what to do next.
+//! Admin API errors, and the table that gives each an HTTP status, a stable code and a hint.
 
-use super::SetupError;
+use crate::node_traits::cluster_setup::SetupError;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use quorate_catalog::Rejection;
@@ -9,235 +9,246 @@ use quorate_gateway_replica::{NotChanged, NotHandedOver, Unavailable};
 use quorate_membership::{Rejection as Membership, Unsuitable};
 use serde_json::json;
 
-/// Why the admin API refused a request.
+/// An error of the admin API.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AdminError {
-    /// The node belongs to no cluster.
-    #[error("this node belongs to no cluster yet")]
+    /// The node is not in a cluster.
+    #[error("this node is not in a cluster yet")]
     NotInitialised,
-    /// No key, or none that opens anything.
-    #[error("the request carries no valid admin key")]
+    /// The key is missing or invalid.
+    #[error("the admin key is missing or invalid")]
     Unauthenticated,
-    /// A key for requests to models.
+    /// The key is a client key.
     #[error("this key is not an admin key")]
     NotAdmin,
-    /// No such path.
-    #[error("there is nothing at this path")]
+    /// The path does not exist.
+    #[error("the admin API has no such path")]
     UnknownPath,
-    /// No such method here.
-    #[error("this path does not know the method")]
+    /// The path does not accept the method.
+    #[error("this path does not accept this HTTP method")]
     WrongMethod,
-    /// The body is not what the path takes.
-    #[error("the request body is not understood: {0}")]
+    /// The body is invalid.
+    #[error("invalid request body: {0}")]
     Body(String),
-    /// The body is larger than any that makes sense.
+    /// The body exceeds the size limit.
     #[error("the request body is too large")]
     BodyTooLarge,
-    /// The query, the path or a header is not understood.
-    #[error("the request is not understood: {0}")]
+    /// The query, a path segment or a header is invalid.
+    #[error("invalid request: {0}")]
     Request(String),
-    /// The object asked for does not exist.
-    #[error("there is no {0}")]
+    /// The requested object does not exist.
+    #[error("{0} does not exist")]
     Missing(String),
-    /// A budget for nobody.
-    #[error("{0} does not exist, so a budget would limit nobody")]
+    /// The subject of a new budget does not exist.
+    #[error("the budget's subject {0} does not exist")]
     NoSubject(String),
-    /// The catalogue refused the change.
+    /// The catalogue rejected the change.
     #[error("{0}")]
     Catalog(Rejection),
-    /// The ledger refused the change.
+    /// The ledger rejected the change.
     #[error("{0}")]
     Ledger(quorate_ledger::Rejection),
-    /// A dead session cannot have spent that.
-    #[error("session {session} spent from {least} to {most} {unit}, and neither less nor more")]
+    /// The amount to resolve is outside the range that the dead session can have spent.
+    #[error("session {session} can only have spent from {least} to {most} {unit}")]
     ImpossibleSpending {
-        /// The session.
+        /// The dead session.
         session: SessionId,
-        /// It reported as much.
+        /// The amount that it reported.
         least: String,
-        /// It had no more.
+        /// The amount that it held.
         most: String,
-        /// Of what.
+        /// The unit of both amounts.
         unit: &'static str,
     },
-    /// The cluster gave no answer.
+    /// The cluster is unavailable.
     #[error(transparent)]
     Replica(#[from] Unavailable),
-    /// There would soon be no room for what serves requests.
+    /// A disk is almost full. The remaining space is kept for serving requests.
     #[error("the disk of node {0} is almost full")]
     DiskAlmostFull(NodeId),
-    /// The membership refused.
+    /// The membership state machine rejected the change.
     #[error(transparent)]
     Membership(Membership),
-    /// The cluster does not write this yet.
-    #[error("the cluster is at level {level}, and this needs level {needs}")]
+    /// The change needs a higher format level.
+    #[error("the cluster is at level {level}, but this change needs format level {needs}")]
     Level {
-        /// The cluster's.
+        /// The cluster's level.
         level: u32,
-        /// The lowest at which it is written.
+        /// The lowest level that can store the change.
         needs: u32,
     },
-    /// What a plan's checks forbid.
+    /// A safety check of a membership plan failed.
     #[error("{0}")]
     Unsafe(String),
-    /// Other nodes would vote than in the plan that was seen.
+    /// The planned voters differ from those that the client reviewed.
     #[error("the plan has changed: {0}")]
     OtherPlan(String),
-    /// Nobody else took the lead.
-    #[error("leadership was not handed over: {0}")]
+    /// The leadership transfer failed.
+    #[error("the leadership transfer failed: {0}")]
     NotHandedOver(#[from] NotHandedOver),
-    /// A certificate authority was brought that cannot be the cluster's.
+    /// The supplied certificate authority does not meet the requirements.
     #[error("nothing was changed: {0}")]
     Unsuitable(Unsuitable),
-    /// It is too late to replace the certificate authority while all runs.
+    /// The certificate authority has expired, so it cannot be rotated without downtime.
     #[error(
-        "nothing was changed: the cluster's authority has ended, and nodes that call each other anew would refuse"
+        "nothing was changed: the certificate authority has expired, so nodes would reject \
+         each other when they reconnect"
     )]
     AuthorityEnded,
-    /// A recovery has left a node behind that may still come back.
+    /// A node that a forced recovery left behind may still return.
     #[error(
-        "nothing was changed: node {0} was left behind by a recovery, and under another authority nobody could tell it so if it came back"
+        "nothing was changed: node {0} was left behind by a recovery, and only the current \
+         certificate authority can fence it off if it returns"
     )]
     LeftBehind(NodeId),
-    /// The machine could not make what was needed.
+    /// An internal operation failed.
     #[error("{0}")]
     Failed(String),
-    /// The node did not become part of a cluster.
+    /// The node could not found or join a cluster.
     #[error(transparent)]
     Setup(#[from] SetupError),
-    /// The machine gave no random bytes.
-    #[error("the operating system gave no random bytes")]
+    /// The operating system supplied no random bytes.
+    #[error("the operating system supplied no random bytes")]
     NoRandomness,
 }
 
 const FOUND_OR_JOIN: &str = "run `quorate cluster init` on one node, and start the others with a join token";
-const HOW_TO_BRING: &str = "bring the certificate and the key of an authority that is for this cluster alone: \
-                            docs/operations/certificates.md shows how to make one";
-const CLOCKS_BACK: &str =
-    "stop no node; set the clocks of all machines back first: docs/operations/certificates.md";
+const SUPPLY_AUTHORITY: &str = "supply the certificate and key of a certificate authority used only for this \
+     cluster; see docs/operations/certificates.md";
+const SET_CLOCKS_BACK: &str = "do not stop any node; first set the clocks of all machines back, \
+                               as described in docs/operations/certificates.md";
 const CONFIRM_OFF: &str =
-    "make sure that it never starts again, say so by `quorate node confirm-off ID`, then try again";
-const LOOK_AND_TRY: &str = "look at the node's log, then try again";
+    "make sure that the node never starts again, run `quorate node confirm-off ID`, then try again";
+const CHECK_NAME: &str = "check the name or id against the list of existing objects";
+const CHECK_LOG: &str = "check the node's log, then try again";
 
-/// How an error is told: status, stable code, and what to do next.
-type Told = (StatusCode, &'static str, &'static str);
+/// An error's HTTP status, stable code and hint. The hint is the response's `next` field.
+type ErrorInfo = (StatusCode, &'static str, &'static str);
 
-const UNSAFE_PLAN: Told = (
+const UNAUTHENTICATED: ErrorInfo = (
+    StatusCode::UNAUTHORIZED,
+    "unauthenticated",
+    "send `Authorization: Bearer <admin key>`, or set QUORATE_TOKEN or \
+     QUORATE_TOKEN_FILE; `quorate cluster init` prints the first key, and the founding \
+     node writes it to admin-token in its data directory",
+);
+const TRANSFER_FAILED: ErrorInfo = (
+    StatusCode::CONFLICT,
+    "not_handed_over",
+    "check the current leader with `quorate cluster status`, then try again",
+);
+const UNSAFE_PLAN: ErrorInfo = (
     StatusCode::CONFLICT,
     "unsafe_change",
-    "nothing was changed; `quorate cluster status` says what is missing",
+    "nothing was changed; check the nodes with `quorate cluster status`",
 );
-const OTHER_PLAN: Told =
-    (StatusCode::PRECONDITION_FAILED, "revision_conflict", "look at the new plan, and say yes to that");
+const PLAN_CHANGED: ErrorInfo =
+    (StatusCode::PRECONDITION_FAILED, "revision_conflict", "review the new plan and confirm it");
 
 impl AdminError {
-    /// The stable code, by which scripts tell errors apart.
+    /// Returns the stable code that scripts can match on.
     #[must_use]
     pub fn code(&self) -> &'static str {
-        self.told().1
+        self.info().1
     }
 
-    fn told(&self) -> Told {
+    fn info(&self) -> ErrorInfo {
         match self {
             Self::NotInitialised => (StatusCode::SERVICE_UNAVAILABLE, "not_initialised", FOUND_OR_JOIN),
-            Self::Unauthenticated => (
-                StatusCode::UNAUTHORIZED,
-                "unauthenticated",
-                "send `Authorization: Bearer <admin key>`, or set QUORATE_TOKEN or QUORATE_TOKEN_FILE; the first key was \
-                 shown by `quorate cluster init`, and is in the file admin-token of the founder's data directory",
-            ),
+            Self::Unauthenticated => UNAUTHENTICATED,
             Self::NotAdmin => (
                 StatusCode::FORBIDDEN,
                 "not_admin",
                 "use an admin key; client keys are for /v1 on the client address",
             ),
             Self::UnknownPath => {
-                (StatusCode::NOT_FOUND, "unknown_path", "compare the path with docs/admin-api.md")
+                (StatusCode::NOT_FOUND, "unknown_path", "see docs/admin-api.md for the paths")
             }
-            Self::WrongMethod => {
-                (StatusCode::METHOD_NOT_ALLOWED, "wrong_method", "compare the method with docs/admin-api.md")
-            }
+            Self::WrongMethod => (
+                StatusCode::METHOD_NOT_ALLOWED,
+                "wrong_method",
+                "see docs/admin-api.md for the methods of this path",
+            ),
             Self::Body(_) => {
-                (StatusCode::BAD_REQUEST, "invalid_body", "correct the field that is named and send it again")
+                (StatusCode::BAD_REQUEST, "invalid_body", "correct the body and send the request again")
             }
             Self::BodyTooLarge => (
                 StatusCode::PAYLOAD_TOO_LARGE,
                 "body_too_large",
-                "split the document; 4 MiB are the most at once",
+                "split the document; the limit is 4 MiB per request",
             ),
-            Self::Request(_) => (StatusCode::BAD_REQUEST, "invalid_request", "correct what is named"),
-            Self::Missing(_) => {
-                (StatusCode::NOT_FOUND, "not_found", "list what there is, and compare the spelling")
+            Self::Request(_) => {
+                (StatusCode::BAD_REQUEST, "invalid_request", "correct the path, query parameter or header")
             }
+            Self::Missing(_) => (StatusCode::NOT_FOUND, "not_found", CHECK_NAME),
             Self::NoSubject(_) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "missing_reference",
                 "create the subject first, or correct its name",
             ),
-            Self::Catalog(rejection) => told_of_catalog(rejection),
-            Self::Ledger(rejection) => told_of_ledger(rejection),
+            Self::Catalog(rejection) => catalog_info(rejection),
+            Self::Ledger(rejection) => ledger_info(rejection),
             Self::ImpossibleSpending { .. } => {
-                (StatusCode::UNPROCESSABLE_ENTITY, "invalid_object", "say an amount between the two")
+                (StatusCode::UNPROCESSABLE_ENTITY, "invalid_object", "give an amount within that range")
             }
-            Self::Replica(error) => told_of_replica(*error),
+            Self::Replica(error) => replica_info(*error),
             Self::DiskAlmostFull(_) => (
                 StatusCode::INSUFFICIENT_STORAGE,
                 "disk_almost_full",
-                "make room on that machine; nothing was changed. Keys can be revoked all the same",
+                "nothing was changed; free disk space on that machine. Key revocation still works",
             ),
-            Self::Membership(rejection) => told_of_membership(rejection),
+            Self::Membership(rejection) => membership_info(rejection),
             Self::Level { .. } => (
                 StatusCode::CONFLICT,
                 "level_too_low",
-                "run `quorate upgrade finalize` once all nodes run the new release and all is well",
+                "run `quorate upgrade finalize` once all nodes run the new release and you do not \
+                 need to roll back",
             ),
             Self::Unsafe(_) => UNSAFE_PLAN,
-            Self::OtherPlan(_) => OTHER_PLAN,
-            Self::NotHandedOver(_) => (
-                StatusCode::CONFLICT,
-                "not_handed_over",
-                "look who leads now, then try again: `quorate cluster status`",
-            ),
-            Self::Unsuitable(_) => (StatusCode::UNPROCESSABLE_ENTITY, "unsuitable_authority", HOW_TO_BRING),
-            Self::AuthorityEnded => (StatusCode::CONFLICT, "authority_ended", CLOCKS_BACK),
+            Self::OtherPlan(_) => PLAN_CHANGED,
+            Self::NotHandedOver(_) => TRANSFER_FAILED,
+            Self::Unsuitable(_) => {
+                (StatusCode::UNPROCESSABLE_ENTITY, "unsuitable_authority", SUPPLY_AUTHORITY)
+            }
+            Self::AuthorityEnded => (StatusCode::CONFLICT, "authority_ended", SET_CLOCKS_BACK),
             Self::LeftBehind(_) => (StatusCode::CONFLICT, "left_behind", CONFIRM_OFF),
-            Self::Failed(_) => (StatusCode::INTERNAL_SERVER_ERROR, "failed", LOOK_AND_TRY),
-            Self::Setup(error) => told_of_setup(error),
-            Self::NoRandomness => (StatusCode::INTERNAL_SERVER_ERROR, "no_randomness", LOOK_AND_TRY),
+            Self::Failed(_) => (StatusCode::INTERNAL_SERVER_ERROR, "failed", CHECK_LOG),
+            Self::Setup(error) => setup_info(error),
+            Self::NoRandomness => (StatusCode::INTERNAL_SERVER_ERROR, "no_randomness", CHECK_LOG),
         }
     }
 }
 
-fn told_of_catalog(rejection: &Rejection) -> Told {
+fn catalog_info(rejection: &Rejection) -> ErrorInfo {
     match rejection {
         Rejection::NotFounded => (StatusCode::SERVICE_UNAVAILABLE, "not_initialised", FOUND_OR_JOIN),
-        Rejection::AlreadyFounded { .. } => {
-            (StatusCode::CONFLICT, "already_initialised", "use the admin key that was shown then")
-        }
-        Rejection::Missing { .. } => {
-            (StatusCode::NOT_FOUND, "not_found", "list what there is, and compare the spelling")
-        }
+        Rejection::AlreadyFounded { .. } => (
+            StatusCode::CONFLICT,
+            "already_initialised",
+            "use the admin key that was created with the cluster",
+        ),
+        Rejection::Missing { .. } => (StatusCode::NOT_FOUND, "not_found", CHECK_NAME),
         Rejection::AlreadyExists { .. } => {
-            (StatusCode::CONFLICT, "already_exists", "choose another name, or change the one that exists")
+            (StatusCode::CONFLICT, "already_exists", "choose another name, or update the existing object")
         }
         Rejection::Changed { .. } => (
             StatusCode::PRECONDITION_FAILED,
             "revision_conflict",
-            "read it again, look at what changed, and repeat your change on the new revision",
+            "read the object again, review what changed, and repeat your change with the new revision",
         ),
         Rejection::Dangling { .. } => (
             StatusCode::UNPROCESSABLE_ENTITY,
             "missing_reference",
-            "create what is named first, or correct the name",
+            "create the referenced object first, or correct its name",
         ),
         Rejection::StillUsed { .. } => (
             StatusCode::CONFLICT,
             "still_used",
-            "change or delete what uses it first, or both in one document",
+            "first change or delete the object that uses it, or change both in one document",
         ),
         Rejection::KeyRevoked { .. } => (StatusCode::CONFLICT, "key_revoked", "create a new key"),
         Rejection::LastAdminKey { .. } => {
-            (StatusCode::CONFLICT, "last_admin_key", "create another admin key that does not expire first")
+            (StatusCode::CONFLICT, "last_admin_key", "first create another admin key that does not expire")
         }
         Rejection::TooManyChanges { .. }
         | Rejection::TwoOrganisations { .. }
@@ -251,102 +262,114 @@ fn told_of_catalog(rejection: &Rejection) -> Told {
         | Rejection::NoWeight { .. }
         | Rejection::ShadowPercent { .. }
         | Rejection::ExpiredAtBirth { .. }
-        | Rejection::OverlapTooLong { .. } => {
-            (StatusCode::UNPROCESSABLE_ENTITY, "invalid_object", "correct what is named and send it again")
-        }
+        | Rejection::OverlapTooLong { .. } => (
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "invalid_object",
+            "correct the object and send the request again",
+        ),
     }
 }
 
-fn told_of_ledger(rejection: &quorate_ledger::Rejection) -> Told {
+fn ledger_info(rejection: &quorate_ledger::Rejection) -> ErrorInfo {
     match rejection {
         quorate_ledger::Rejection::UnknownBudget(_) | quorate_ledger::Rejection::BudgetAbsent => {
-            (StatusCode::NOT_FOUND, "not_found", "list what there is with `quorate budget list`")
+            (StatusCode::NOT_FOUND, "not_found", "list the budgets with `quorate budget list`")
         }
         quorate_ledger::Rejection::UnknownSession(_) | quorate_ledger::Rejection::NothingHeld(_) => (
             StatusCode::NOT_FOUND,
             "not_found",
-            "look at `quorate budget explain`: only what is in doubt there can be resolved",
+            "run `quorate budget explain`; only amounts in doubt can be resolved",
         ),
         quorate_ledger::Rejection::SpentOutOfRange { .. } => {
-            (StatusCode::UNPROCESSABLE_ENTITY, "invalid_object", "say an amount between the two")
+            (StatusCode::UNPROCESSABLE_ENTITY, "invalid_object", "give an amount within that range")
         }
         quorate_ledger::Rejection::MaySpendYet { .. } => (
             StatusCode::CONFLICT,
             "may_spend_yet",
-            "wait until then, or until it is taken as spent by itself",
+            "wait until then; the amount is then counted as spent automatically",
         ),
         quorate_ledger::Rejection::UnknownTimeZone(_) => (
             StatusCode::UNPROCESSABLE_ENTITY,
             "missing_reference",
-            "ask a node whose program knows this time zone",
+            "send the request to a node whose binary includes this time zone",
         ),
         quorate_ledger::Rejection::BudgetExists(_) => {
-            (StatusCode::CONFLICT, "already_exists", "change the limit of the budget that exists")
+            (StatusCode::CONFLICT, "already_exists", "update the limit of the existing budget")
         }
         quorate_ledger::Rejection::RevisionMismatch { .. } => (
             StatusCode::PRECONDITION_FAILED,
             "revision_conflict",
-            "read it again, look at what changed, and repeat your change on the new revision",
+            "read the object again, review what changed, and repeat your change with the new revision",
         ),
-        // No administrator asks for what is refused by it: who does is told by the request path.
+        // Only the request path can cause this rejection, and it reports it to the client itself.
         quorate_ledger::Rejection::TooManyEndUsers { .. } => {
             (StatusCode::CONFLICT, "refused", "raise end_users_max of that budget")
         }
         quorate_ledger::Rejection::SessionAlive(_) => (
             StatusCode::CONFLICT,
             "refused",
-            "a live node reports by itself; if it will not come back, run `quorate cluster expire` first",
+            "a running node reports its own usage; if the node will not return, run `quorate \
+             cluster expire` first",
         ),
         quorate_ledger::Rejection::StillHolding(_)
         | quorate_ledger::Rejection::LaterSession { .. }
         | quorate_ledger::Rejection::Inconsistent { .. } => {
-            (StatusCode::CONFLICT, "refused", "look at `quorate budget explain`")
+            (StatusCode::CONFLICT, "refused", "check the nodes' grants with `quorate budget explain`")
         }
     }
 }
 
-fn told_of_replica(error: Unavailable) -> Told {
+fn replica_info(error: Unavailable) -> ErrorInfo {
     match error {
         Unavailable::NoQuorum => (
             StatusCode::SERVICE_UNAVAILABLE,
             "unavailable",
-            "nothing was changed; look at `quorate cluster status`, then try again",
+            "nothing was changed; check `quorate cluster status`, then try again",
         ),
         Unavailable::TimedOut => (
             StatusCode::GATEWAY_TIMEOUT,
             "timed_out",
-            "read the object to see whether the change was made, before trying again",
+            "the change may have been applied; read the object before you retry",
         ),
-        Unavailable::Stopped => (StatusCode::SERVICE_UNAVAILABLE, "stopping", "ask another node"),
+        Unavailable::Stopped => {
+            (StatusCode::SERVICE_UNAVAILABLE, "stopping", "send the request to another node")
+        }
     }
 }
 
-fn told_of_membership(rejection: &Membership) -> Told {
+fn membership_info(rejection: &Membership) -> ErrorInfo {
     match rejection {
         Membership::NotFounded => (
             StatusCode::SERVICE_UNAVAILABLE,
             "not_initialised",
             "found the cluster first: `quorate cluster init`",
         ),
-        Membership::Unknown(_) | Membership::TokenUnknown => {
-            (StatusCode::NOT_FOUND, "not_found", "list what there is")
-        }
+        Membership::Unknown(_) | Membership::TokenUnknown => (
+            StatusCode::NOT_FOUND,
+            "not_found",
+            "check the name or id against the list of nodes or join tokens",
+        ),
         Membership::TooManyTokens(_) => {
-            (StatusCode::CONFLICT, "too_many_tokens", "withdraw some: `quorate token delete ID`")
+            (StatusCode::CONFLICT, "too_many_tokens", "delete unused tokens with `quorate token delete ID`")
         }
-        Membership::LevelMoved { .. } | Membership::LevelSkipped { .. } => {
-            (StatusCode::PRECONDITION_FAILED, "level_moved", "look again: `quorate upgrade status`")
-        }
-        Membership::LevelUnknown { .. } => {
-            (StatusCode::CONFLICT, "level_unknown", "upgrade that node first: `quorate upgrade status`")
-        }
+        Membership::LevelMoved { .. } | Membership::LevelSkipped { .. } => (
+            StatusCode::PRECONDITION_FAILED,
+            "level_moved",
+            "check the current level with `quorate upgrade status`",
+        ),
+        Membership::LevelUnknown { .. } => (
+            StatusCode::CONFLICT,
+            "level_unknown",
+            "upgrade or remove that node first; see `quorate upgrade status`",
+        ),
         Membership::RotationUnderWay => (
             StatusCode::CONFLICT,
             "rotation_under_way",
-            "wait: `quorate authority show` says who is waited for",
+            "wait for the rotation to finish; `quorate authority show` lists the nodes that it \
+             waits for",
         ),
-        Membership::Conflict { .. } | Membership::OtherLeader(_) => OTHER_PLAN,
-        // Said to nodes, never to operators.
+        Membership::Conflict { .. } | Membership::OtherLeader(_) => PLAN_CHANGED,
+        // Only nodes receive these rejections, never operators.
         Membership::Removed
         | Membership::AddressTaken(_)
         | Membership::Voters(..)
@@ -358,7 +381,7 @@ fn told_of_membership(rejection: &Membership) -> Told {
         | Membership::NameTaken(_)
         | Membership::OtherKey(_)
         | Membership::Level { .. } => {
-            (StatusCode::CONFLICT, "membership_refused", "look at `quorate cluster status`")
+            (StatusCode::CONFLICT, "membership_refused", "check `quorate cluster status`")
         }
     }
 }
@@ -376,23 +399,21 @@ impl From<NotChanged> for AdminError {
     }
 }
 
-fn told_of_setup(error: &SetupError) -> Told {
+fn setup_info(error: &SetupError) -> ErrorInfo {
     match error {
         SetupError::AlreadyMember => (
             StatusCode::CONFLICT,
             "already_initialised",
-            "look at `quorate cluster status`; there is nothing to do",
+            "no action is needed; `quorate cluster status` shows the cluster",
         ),
         SetupError::NoAnswer { cause: _, next } => (StatusCode::BAD_GATEWAY, "no_answer", next),
-        SetupError::Failed(_) => {
-            (StatusCode::INTERNAL_SERVER_ERROR, "setup_failed", "look at the node's log")
-        }
+        SetupError::Failed(_) => (StatusCode::INTERNAL_SERVER_ERROR, "setup_failed", "check the node's log"),
     }
 }
 
 impl IntoResponse for AdminError {
     fn into_response(self) -> Response {
-        let (status, code, next) = self.told();
+        let (status, code, next) = self.info();
         let body = json!({ "error": { "code": code, "message": self.to_string(), "next": next } });
         let mut response = (status, axum::Json(body)).into_response();
         if status == StatusCode::UNAUTHORIZED {

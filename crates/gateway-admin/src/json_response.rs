@@ -1,4 +1,4 @@
-//! How objects look to people: times as RFC 3339, money as dollars, versions as entity tags, secrets not at all.
+//! JSON response formatting: times as RFC 3339, money as dollars and revisions as entity tags.
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -7,8 +7,8 @@ use quorate_domain::{Amount, LogTime, NanoUsd, Revision, Unit, UtcOffset};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// One object with its version, which is its entity tag too.
-pub(super) fn versioned(status: StatusCode, revision: Revision, object: Value) -> Response {
+/// Builds the response for one object, with its revision as the `ETag`.
+pub(crate) fn with_etag(status: StatusCode, revision: Revision, object: Value) -> Response {
     let mut response = (status, Json(object)).into_response();
     if let Ok(tag) = HeaderValue::from_str(&format!("\"{revision}\"")) {
         response.headers_mut().insert(header::ETAG, tag);
@@ -16,18 +16,23 @@ pub(super) fn versioned(status: StatusCode, revision: Revision, object: Value) -
     response
 }
 
-/// Many objects.
-pub(super) fn listed(items: &[Value]) -> Json<Value> {
+/// Builds the response for a list of objects.
+pub(crate) fn list(items: &[Value]) -> Json<Value> {
     Json(json!({ "items": items }))
 }
 
-/// A specification as JSON.
-pub(super) fn plain<T: Serialize>(value: &T) -> Value {
+/// Serialises a value, or returns null if that fails.
+pub(crate) fn to_json<T: Serialize>(value: &T) -> Value {
     serde_json::to_value(value).unwrap_or(Value::Null)
 }
 
-/// Adds the version and the times of an object to what people wrote about it.
-pub(super) fn with_version(mut spec: Value, revision: Revision, created: LogTime, updated: LogTime) -> Value {
+/// Adds an object's revision and timestamps to its specification.
+pub(crate) fn with_metadata(
+    mut spec: Value,
+    revision: Revision,
+    created: LogTime,
+    updated: LogTime,
+) -> Value {
     if let Value::Object(fields) = &mut spec {
         fields.insert("revision".to_owned(), json!(revision));
         fields.insert("created_at".to_owned(), time(created));
@@ -36,22 +41,22 @@ pub(super) fn with_version(mut spec: Value, revision: Revision, created: LogTime
     spec
 }
 
-/// Log time as RFC 3339.
-pub(super) fn time(at: LogTime) -> Value {
+/// Formats log time as RFC 3339 in UTC.
+pub(crate) fn time(at: LogTime) -> Value {
     let millis = i64::try_from(at.millis()).ok();
-    let shown = millis.and_then(|millis| jiff::Timestamp::from_millisecond(millis).ok());
-    shown.map_or(Value::Null, |at| Value::String(at.to_string()))
+    let timestamp = millis.and_then(|millis| jiff::Timestamp::from_millisecond(millis).ok());
+    timestamp.map_or(Value::Null, |at| Value::String(at.to_string()))
 }
 
-/// Log time as local clocks show it, RFC 3339.
-pub(super) fn local_time(at: LogTime, offset: UtcOffset) -> Option<String> {
+/// Formats log time as RFC 3339 with a UTC offset.
+pub(crate) fn local_time(at: LogTime, offset: UtcOffset) -> Option<String> {
     let at = jiff::Timestamp::from_millisecond(i64::try_from(at.millis()).ok()?).ok()?;
     let offset = jiff::tz::Offset::from_seconds(offset.seconds()).ok()?;
     Some(at.display_with_offset(offset).to_string())
 }
 
-/// An amount: dollars as exact text, everything else as a number.
-pub(super) fn amount(unit: Unit, amount: Amount) -> Value {
+/// Formats dollars as an exact string, and every other unit as a number.
+pub(crate) fn amount(unit: Unit, amount: Amount) -> Value {
     match unit {
         Unit::NanoUsd => Value::String(NanoUsd::new(amount.get()).to_string()),
         Unit::Tokens | Unit::Requests | Unit::Permits => json!(amount),

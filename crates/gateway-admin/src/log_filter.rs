@@ -1,42 +1,31 @@
-//! How much this node logs: shown, and changed while it runs.
+//! `GET` and `PUT /log`: shows and changes this node's log filter at run time.
 
-use super::caller::Attendant;
-use super::input::Body;
-use super::{Admin, AdminError};
+use crate::auth::extractors::LocalAdmin;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// How much the node logs, changeable while it runs.
-pub trait LogLevel: Send + Sync + 'static {
-    /// Puts another filter in force.
-    ///
-    /// # Errors
-    /// When the text is no filter.
-    fn set(&self, level: &str) -> Result<(), String>;
-
-    /// The filter in force.
-    fn get(&self) -> String;
-}
-
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Level {
+pub(crate) struct LogFilter {
     level: String,
 }
 
-pub(super) async fn show(State(admin): State<Arc<Admin>>, _: Attendant) -> Json<Level> {
-    Json(Level { level: admin.log.get() })
+pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Json<LogFilter> {
+    Json(LogFilter { level: admin.log.get() })
 }
 
-pub(super) async fn set(
+pub(crate) async fn set(
     State(admin): State<Arc<Admin>>,
-    Attendant(by): Attendant,
-    body: Body,
-) -> Result<Json<Level>, AdminError> {
-    let level: Level = body.read()?;
+    LocalAdmin(caller): LocalAdmin,
+    body: JsonBody,
+) -> Result<Json<LogFilter>, AdminError> {
+    let level: LogFilter = body.read()?;
     admin.log.set(&level.level).map_err(|error| AdminError::Body(format!("level: {error}")))?;
-    by.note(&format!("set the log of this node to {}", level.level));
+    caller.log_change(&format!("set this node's log filter to {}", level.level));
     Ok(Json(level))
 }

@@ -1,4 +1,4 @@
-//! The words for units, windows and weekdays: said once, for reading what people write and for writing what they read.
+//! The API's names for units, windows, refills and weekdays, shared by parsing and formatting.
 
 use quorate_domain::{Amount, NanoUsd, Period, Refill, Span, Unit, Weekday};
 use quorate_ledger::{AutoResolve, Kind, Reserve};
@@ -6,7 +6,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 const UNITS: [Unit; 4] = [Unit::Tokens, Unit::NanoUsd, Unit::Requests, Unit::Permits];
-/// None is the window that never ends.
+/// All windows. `None` is `lifetime`.
 const WINDOWS: [Option<Period>; 6] = [
     None,
     Some(Period::Minute),
@@ -27,26 +27,28 @@ const WEEKDAYS: [Weekday; 7] = [
     Weekday::Sunday,
 ];
 
-/// What becomes of doubt, as people write it and read it.
+/// The JSON form of [`AutoResolve`].
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(tag = "rule", rename_all = "snake_case", deny_unknown_fields)]
-pub(super) enum Rule {
+pub(super) enum AutoResolveRule {
     Never,
     AsSpent { after_ms: Span },
     AsReportedMayOverspend { after_ms: Span },
 }
 
-impl From<Rule> for AutoResolve {
-    fn from(rule: Rule) -> Self {
+impl From<AutoResolveRule> for AutoResolve {
+    fn from(rule: AutoResolveRule) -> Self {
         match rule {
-            Rule::Never => Self::Never,
-            Rule::AsSpent { after_ms: after } => Self::AsSpent { after },
-            Rule::AsReportedMayOverspend { after_ms: after } => Self::AsReportedMayOverspend { after },
+            AutoResolveRule::Never => Self::Never,
+            AutoResolveRule::AsSpent { after_ms: after } => Self::AsSpent { after },
+            AutoResolveRule::AsReportedMayOverspend { after_ms: after } => {
+                Self::AsReportedMayOverspend { after }
+            }
         }
     }
 }
 
-impl From<AutoResolve> for Rule {
+impl From<AutoResolve> for AutoResolveRule {
     fn from(rule: AutoResolve) -> Self {
         match rule {
             AutoResolve::Never => Self::Never,
@@ -58,15 +60,15 @@ impl From<AutoResolve> for Rule {
     }
 }
 
-/// An amount in a sentence, without its unit.
-pub(super) fn amount(unit: Unit, amount: Amount) -> String {
+/// Formats an amount for a message, without the unit's name.
+pub(super) fn format_amount(unit: Unit, amount: Amount) -> String {
     match unit {
         Unit::NanoUsd => format!("${}", NanoUsd::new(amount.get())),
         Unit::Tokens | Unit::Requests | Unit::Permits => amount.to_string(),
     }
 }
 
-pub(super) const fn of_unit(unit: Unit) -> &'static str {
+pub(super) const fn unit_name(unit: Unit) -> &'static str {
     match unit {
         Unit::Tokens => "tokens",
         Unit::NanoUsd => "usd",
@@ -75,22 +77,22 @@ pub(super) const fn of_unit(unit: Unit) -> &'static str {
     }
 }
 
-/// The word of its window; a bucket has none.
-pub(super) const fn of_window(kind: &Kind) -> Option<&'static str> {
+/// Returns the name of a budget's window, or `None` for a rate limit.
+pub(super) const fn window_name(kind: &Kind) -> Option<&'static str> {
     match kind {
         Kind::Lifetime => Some("lifetime"),
-        Kind::Fixed(period) => Some(of_period(*period)),
-        Kind::Local(calendar) => Some(of_period(calendar.period())),
+        Kind::Fixed(period) => Some(period_name(*period)),
+        Kind::Local(calendar) => Some(period_name(calendar.period())),
         Kind::Bucket(_) => None,
     }
 }
 
-/// The word of its refill, if it is a bucket.
-pub(super) fn of_bucket(kind: &Kind) -> Option<&'static str> {
-    kind.refill().map(of_refill)
+/// Returns the name of a rate limit's refill period, or `None` for other budgets.
+pub(super) fn bucket_name(kind: &Kind) -> Option<&'static str> {
+    kind.refill().map(refill_name)
 }
 
-const fn of_refill(refill: Refill) -> &'static str {
+const fn refill_name(refill: Refill) -> &'static str {
     match refill {
         Refill::Second => "second",
         Refill::Minute => "minute",
@@ -99,14 +101,14 @@ const fn of_refill(refill: Refill) -> &'static str {
     }
 }
 
-pub(super) const fn of_reserve(reserve: Reserve) -> &'static str {
+pub(super) const fn reserve_name(reserve: Reserve) -> &'static str {
     match reserve {
         Reserve::Bound => "bound",
         Reserve::Estimate => "estimate",
     }
 }
 
-pub(super) const fn of_period(period: Period) -> &'static str {
+pub(super) const fn period_name(period: Period) -> &'static str {
     match period {
         Period::Minute => "minute",
         Period::Hour => "hour",
@@ -116,7 +118,7 @@ pub(super) const fn of_period(period: Period) -> &'static str {
     }
 }
 
-pub(super) const fn of_weekday(day: Weekday) -> &'static str {
+pub(super) const fn weekday_name(day: Weekday) -> &'static str {
     match day {
         Weekday::Monday => "monday",
         Weekday::Tuesday => "tuesday",
@@ -128,40 +130,40 @@ pub(super) const fn of_weekday(day: Weekday) -> &'static str {
     }
 }
 
-/// Reads the word of a unit; for `#[serde(deserialize_with)]`.
-pub(super) fn unit<'de, D: Deserializer<'de>>(input: D) -> Result<Unit, D::Error> {
-    one_of(UNITS, of_unit, input)
+/// Deserialises a unit from its name.
+pub(super) fn parse_unit<'de, D: Deserializer<'de>>(input: D) -> Result<Unit, D::Error> {
+    parse_one_of(UNITS, unit_name, input)
 }
 
-/// Reads the word of a window; for `#[serde(deserialize_with)]`.
-pub(super) fn window<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Period>, D::Error> {
-    one_of(WINDOWS, |window| window.map_or("lifetime", of_period), input)
+/// Deserialises a window from its name.
+pub(super) fn parse_window<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Period>, D::Error> {
+    parse_one_of(WINDOWS, |window| window.map_or("lifetime", period_name), input)
 }
 
-/// Reads the word of a refill; for `#[serde(deserialize_with)]`.
-pub(super) fn refill<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Refill>, D::Error> {
-    one_of(REFILLS, of_refill, input).map(Some)
+/// Deserialises a refill period from its name.
+pub(super) fn parse_refill<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Refill>, D::Error> {
+    parse_one_of(REFILLS, refill_name, input).map(Some)
 }
 
-/// Reads the word of what is reserved; for `#[serde(deserialize_with)]`.
-pub(super) fn reserve<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Reserve>, D::Error> {
-    one_of(RESERVES, of_reserve, input).map(Some)
+/// Deserialises a reservation mode from its name.
+pub(super) fn parse_reserve<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Reserve>, D::Error> {
+    parse_one_of(RESERVES, reserve_name, input).map(Some)
 }
 
-/// Reads the word of a weekday; for `#[serde(deserialize_with)]`.
-pub(super) fn weekday<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Weekday>, D::Error> {
-    one_of(WEEKDAYS, of_weekday, input).map(Some)
+/// Deserialises a weekday from its name.
+pub(super) fn parse_weekday<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Weekday>, D::Error> {
+    parse_one_of(WEEKDAYS, weekday_name, input).map(Some)
 }
 
-fn one_of<'de, D: Deserializer<'de>, T: Copy, const N: usize>(
+fn parse_one_of<'de, D: Deserializer<'de>, T: Copy, const N: usize>(
     all: [T; N],
-    word: fn(T) -> &'static str,
+    name: fn(T) -> &'static str,
     input: D,
 ) -> Result<T, D::Error> {
     let text = String::deserialize(input)?;
     all.into_iter()
-        .find(|one| word(*one) == text)
-        .ok_or_else(|| D::Error::custom(format!("{text:?} is none of {}", all.map(word).join(", "))))
+        .find(|value| name(*value) == text)
+        .ok_or_else(|| D::Error::custom(format!("{text:?} is not one of {}", all.map(name).join(", "))))
 }
 
 #[cfg(test)]
@@ -170,19 +172,28 @@ mod tests {
     use serde_json::{Value, json};
 
     #[test]
-    fn what_is_written_is_read_as_the_same() {
-        assert_eq!(UNITS.map(|one| unit(Value::from(of_unit(one))).unwrap()), UNITS);
-        assert_eq!(WEEKDAYS.map(|one| weekday(Value::from(of_weekday(one))).unwrap()), WEEKDAYS.map(Some));
-        assert_eq!(window(json!("lifetime")).unwrap(), None);
-        REFILLS.iter().for_each(|one| assert_eq!(refill(json!(of_refill(*one))).unwrap(), Some(*one)));
-        RESERVES.iter().for_each(|one| assert_eq!(reserve(json!(of_reserve(*one))).unwrap(), Some(*one)));
+    fn names_round_trip() {
+        assert_eq!(UNITS.map(|value| parse_unit(Value::from(unit_name(value))).unwrap()), UNITS);
+        assert_eq!(
+            WEEKDAYS.map(|value| parse_weekday(Value::from(weekday_name(value))).unwrap()),
+            WEEKDAYS.map(Some)
+        );
+        assert_eq!(parse_window(json!("lifetime")).unwrap(), None);
+        REFILLS
+            .iter()
+            .for_each(|value| assert_eq!(parse_refill(json!(refill_name(*value))).unwrap(), Some(*value)));
+        RESERVES
+            .iter()
+            .for_each(|value| assert_eq!(parse_reserve(json!(reserve_name(*value))).unwrap(), Some(*value)));
         let periods = WINDOWS.into_iter().flatten();
-        periods.for_each(|one| assert_eq!(window(Value::from(of_period(one))).unwrap(), Some(one)));
+        periods.for_each(|value| {
+            assert_eq!(parse_window(Value::from(period_name(value))).unwrap(), Some(value));
+        });
     }
 
     #[test]
-    fn another_word_is_told_which_there_are() {
-        let error = unit(json!("euro")).unwrap_err().to_string();
-        assert_eq!(error, r#""euro" is none of tokens, usd, requests, permits"#);
+    fn the_error_for_an_unknown_name_lists_the_valid_ones() {
+        let error = parse_unit(json!("euro")).unwrap_err().to_string();
+        assert_eq!(error, r#""euro" is not one of tokens, usd, requests, permits"#);
     }
 }

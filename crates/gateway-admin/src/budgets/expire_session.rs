@@ -1,8 +1,10 @@
-//! Sessions of nodes that will not come back: `POST /sessions/ID/expire`.
+//! `POST /sessions/ID/expire`: ends the ledger session of a node that will not return.
 
-use super::caller::Administrator;
-use super::input::{Body, Numbered};
-use super::{Admin, AdminError};
+use crate::auth::extractors::Administrator;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathId;
+use crate::state::Admin;
 use axum::extract::State;
 use http::StatusCode;
 use quorate_domain::SessionId;
@@ -12,18 +14,19 @@ use std::sync::Arc;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Nothing {}
+struct EmptyBody {}
 
-/// Declares a session dead. What it holds is in doubt from then on; a node that lives after all opens another one.
-pub(super) async fn expire(
+/// Declares a session dead, which puts its grants in doubt. If the node is still running, it opens a new
+/// session.
+pub(crate) async fn expire(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    Numbered(id): Numbered,
-    body: Body,
+    caller: Administrator,
+    PathId(id): PathId,
+    body: JsonBody,
 ) -> Result<StatusCode, AdminError> {
-    let Nothing {} = body.read()?;
-    by.why()?;
-    let told = format!("declare session {id} dead");
-    admin.change_ledger(&by, told, Command::ExpireSession { session: SessionId::new(id) }).await?;
+    let EmptyBody {} = body.read()?;
+    caller.required_reason()?;
+    let description = format!("declare session {id} dead");
+    admin.commit_ledger(&caller, description, Command::ExpireSession { session: SessionId::new(id) }).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,8 +1,13 @@
-//! Where every unit of a budget is, in numbers and in one sentence: spent, with which node, in doubt, free.
+//! `GET /budgets/ID/explain`: how much of a budget is spent, granted to each node, in doubt and free.
 
-use super::caller::Reader;
-use super::input::Numbered;
-use super::{Admin, AdminError, budget, calendar, view, words};
+use crate::auth::extractors::ConsistentReader;
+use crate::budgets::enum_names;
+use crate::budgets::report_json::{budget_json, window_end};
+use crate::budgets::window;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::path_params::PathId;
+use crate::state::Admin;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
@@ -16,64 +21,64 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// One budget, as one replica shows it at one instant.
+/// A consistent view of one budget on this replica.
 struct Explanation {
-    open: BudgetReport,
+    current: BudgetReport,
     earlier: Vec<BudgetReport>,
     resolutions: Vec<Resolution>,
-    /// What this node knows of its own requests, by window.
-    own: Option<(SessionId, BTreeMap<WindowId, Amount>)>,
+    /// This node's session and its reservations by window.
+    own_reservations: Option<(SessionId, BTreeMap<WindowId, Amount>)>,
 }
 
-pub(super) async fn explain(
+pub(crate) async fn explain(
     State(admin): State<Arc<Admin>>,
-    _: Reader,
-    Numbered(id): Numbered,
+    _: ConsistentReader,
+    PathId(id): PathId,
 ) -> Result<Response, AdminError> {
-    answer(&admin, BudgetId::new(id))
+    respond(&admin, BudgetId::new(id))
 }
 
-/// The explanation of a budget.
-pub(super) fn answer(admin: &Admin, id: BudgetId) -> Result<Response, AdminError> {
+/// Builds the response that explains a budget.
+pub(super) fn respond(admin: &Admin, id: BudgetId) -> Result<Response, AdminError> {
     let wallet = admin.funds.get().and_then(Funds::wallet);
-    let explanation = Explanation::of(&admin.replica()?.ledger().read(), wallet.as_deref(), id);
+    let explanation = Explanation::new(&admin.replica()?.ledger().read(), wallet.as_deref(), id);
     let explanation = explanation.ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
-    Ok(view::versioned(StatusCode::OK, explanation.open.revision, explanation.shown()))
+    Ok(json_response::with_etag(StatusCode::OK, explanation.current.revision, explanation.to_json()))
 }
 
 impl Explanation {
-    fn of(ledger: &Ledger, wallet: Option<&Wallet>, id: BudgetId) -> Option<Self> {
-        let (open, earlier) = (ledger.report(id)?, ledger.earlier_reports(id));
-        let own = wallet.map(|wallet| {
-            let windows = std::iter::once(&open).chain(&earlier).map(|report| report.window.id);
+    fn new(ledger: &Ledger, wallet: Option<&Wallet>, id: BudgetId) -> Option<Self> {
+        let (current, earlier) = (ledger.report(id)?, ledger.earlier_reports(id));
+        let own_reservations = wallet.map(|wallet| {
+            let windows = std::iter::once(&current).chain(&earlier).map(|report| report.window.id);
             (wallet.session(), windows.map(|window| (window, wallet.reserved(id, window))).collect())
         });
-        Some(Self { open, earlier, resolutions: ledger.resolutions(id), own })
+        Some(Self { current, earlier, resolutions: ledger.resolutions(id), own_reservations })
     }
 
-    fn shown(&self) -> Value {
-        let unit = self.open.spec.unit;
-        let resolutions = self.resolutions.iter().map(|resolution| resolved(unit, resolution));
-        let window = |report| self.window(report);
-        let mut object = window(&self.open);
+    fn to_json(&self) -> Value {
+        let unit = self.current.spec.unit;
+        let resolutions = self.resolutions.iter().map(|resolution| resolution_json(unit, resolution));
+        let render = |report| self.window_json(report);
+        let mut object = render(&self.current);
         if let Value::Object(fields) = &mut object {
-            let earlier = self.earlier.iter().rev().map(window).collect();
+            let earlier = self.earlier.iter().rev().map(render).collect();
             fields.insert("earlier_windows".to_owned(), Value::Array(earlier));
             fields.insert("resolutions".to_owned(), Value::Array(resolutions.collect()));
-            fields.insert("explanation".to_owned(), json!(sentence(&self.open)));
+            fields.insert("explanation".to_owned(), json!(summary(&self.current)));
         }
         object
     }
 
-    /// Where every unit of one window is.
-    fn window(&self, report: &BudgetReport) -> Value {
-        let amount = |value| view::amount(report.spec.unit, value);
+    /// Renders the breakdown of one window.
+    fn window_json(&self, report: &BudgetReport) -> Value {
+        let amount = |value| json_response::amount(report.spec.unit, value);
         let holdings = report
             .holdings
             .iter()
-            .map(|holding| held(report, holding, self.reserved(report, holding)))
+            .map(|holding| holding_json(report, holding, self.reserved(report, holding)))
             .collect();
-        let mut object = budget::shown(report);
+        let mut object = budget_json(report);
         let Value::Object(fields) = &mut object else { return object };
         fields.insert("mode".to_owned(), json!(if report.is_central { "central" } else { "grant" }));
         fields.insert("waiting".to_owned(), json!(report.waiting));
@@ -87,20 +92,21 @@ impl Explanation {
         object
     }
 
-    /// What requests under way have reserved in a session; `None` if it is another node's, which alone knows.
+    /// Returns the amount reserved by a session's requests in flight. Returns `None` for another node's
+    /// session, because only that node knows it.
     fn reserved(&self, report: &BudgetReport, holding: &HoldingReport) -> Option<Amount> {
-        let (session, reserved) = self.own.as_ref()?;
+        let (session, reserved) = self.own_reservations.as_ref()?;
         (*session == holding.session).then(|| reserved.get(&report.window.id).copied().unwrap_or_default())
     }
 }
 
-fn held(report: &BudgetReport, holding: &HoldingReport, reserved: Option<Amount>) -> Value {
-    let amount = |value| view::amount(report.spec.unit, value);
+fn holding_json(report: &BudgetReport, holding: &HoldingReport, reserved: Option<Amount>) -> Value {
+    let amount = |value| json_response::amount(report.spec.unit, value);
     json!({
         "node": holding.node,
         "session": holding.session,
         "state": holding.state,
-        "since": view::time(holding.since),
+        "since": json_response::time(holding.since),
         "granted": amount(holding.granted),
         "used": amount(holding.used),
         "returned": amount(holding.returned),
@@ -111,24 +117,25 @@ fn held(report: &BudgetReport, holding: &HoldingReport, reserved: Option<Amount>
     })
 }
 
-fn resolved(unit: Unit, resolution: &Resolution) -> Value {
+fn resolution_json(unit: Unit, resolution: &Resolution) -> Value {
     json!({
-        "at": view::time(resolution.at),
+        "at": json_response::time(resolution.at),
         "session": resolution.session,
         "node": resolution.node,
-        "spent": view::amount(unit, resolution.spent),
-        "released": view::amount(unit, resolution.released),
+        "spent": json_response::amount(unit, resolution.spent),
+        "released": json_response::amount(unit, resolution.released),
         "actor": resolution.actor,
         "reason": resolution.reason,
     })
 }
 
-/// When doubt ends by itself; `None` if there is none, or if somebody has to end it.
+/// Returns when an amount in doubt is resolved automatically. Returns `None` if nothing is in doubt, or if an
+/// operator must resolve it.
 fn doubt_ends(report: &BudgetReport, holding: &HoldingReport) -> Option<Value> {
     match holding.state {
         HolderState::Live | HolderState::Silent => None,
-        HolderState::Frozen => report.window.end.map(view::time),
-        HolderState::InDoubt => ends_at(report, holding.since).map(view::time),
+        HolderState::Frozen => report.window.end.map(json_response::time),
+        HolderState::InDoubt => ends_at(report, holding.since).map(json_response::time),
     }
 }
 
@@ -142,57 +149,55 @@ fn ends_at(report: &BudgetReport, since: LogTime) -> Option<LogTime> {
     report.window.end.or(by_rule)
 }
 
-fn sentence(report: &BudgetReport) -> String {
+fn summary(report: &BudgetReport) -> String {
     if let Some(EndUsers { count, most }) = report.end_users {
         let unit = report.spec.unit;
         return format!(
-            "each end user of the organisation has {} {} ({}) of his own; {count} have it now, and no more than {most} may",
-            words::amount(unit, report.spec.limit),
-            words::of_unit(unit),
-            calendar::in_words(&report.spec.kind),
+            "each end user of the organisation gets a separate budget of {} {} ({}); {count} of \
+             at most {most} end users have one",
+            enum_names::format_amount(unit, report.spec.limit),
+            enum_names::unit_name(unit),
+            window::describe(&report.spec.kind),
         );
     }
     let unit = report.spec.unit;
-    let shown = |amount: Amount| words::amount(unit, amount);
+    let amount_text = |amount: Amount| enum_names::format_amount(unit, amount);
     let doubt = if report.in_doubt.is_zero() {
         String::new()
     } else {
-        let ends = ending(report);
-        format!(
-            ", of which {} with nodes that are gone and may have spent it ({ends})",
-            shown(report.in_doubt)
-        )
+        let ends = doubt_end_condition(report);
+        format!(" ({} of it in doubt {ends})", amount_text(report.in_doubt))
     };
-    let end = match budget::window_end(report) {
+    let end = match window_end(report) {
         Some(end) => format!("; the window ends at {end}"),
         None if report.debt().is_zero() => String::new(),
-        None => format!("; a debt of {} has to leak before anything is granted", shown(report.debt())),
+        None => format!("; a debt of {} must refill before new grants", amount_text(report.debt())),
     };
     let overspent = if report.overspend.is_zero() {
         String::new()
     } else {
-        format!(", of which {} were overspent without a quorum", shown(report.overspend))
+        format!(" ({} of it overspent without a quorum)", amount_text(report.overspend))
     };
     format!(
-        "of {} {} ({}) {} are spent{overspent}, {} are granted to {} node sessions{doubt}, and {} are free{end}",
-        shown(report.spec.limit),
-        words::of_unit(unit),
-        calendar::in_words(&report.spec.kind),
-        shown(report.used.saturating_add(report.overrun).saturating_add(report.overspend)),
-        shown(report.outstanding),
+        "limit {} {} ({}): {} spent{overspent}, {} granted to {} node sessions{doubt}, {} free{end}",
+        amount_text(report.spec.limit),
+        enum_names::unit_name(unit),
+        window::describe(&report.spec.kind),
+        amount_text(report.used.saturating_add(report.overrun).saturating_add(report.overspend)),
+        amount_text(report.outstanding),
         report.holdings.len(),
-        shown(report.free),
+        amount_text(report.free),
     )
 }
 
-fn ending(report: &BudgetReport) -> &'static str {
+fn doubt_end_condition(report: &BudgetReport) -> &'static str {
     match (&report.spec.kind, report.spec.unit, report.spec.auto_resolve) {
         (Kind::Fixed(_) | Kind::Local(_), ..) => "until the window ends",
-        (Kind::Bucket(_), ..) => "until it is taken as spent, one refill after its node's end",
-        (Kind::Lifetime, Unit::Permits, _) => "until they start again",
+        (Kind::Bucket(_), ..) => "until it counts as spent, one refill period after its session ended",
+        (Kind::Lifetime, Unit::Permits, _) => "until the dead nodes restart",
         (Kind::Lifetime, _, AutoResolve::Never) => "until it is resolved",
         (Kind::Lifetime, _, AutoResolve::AsSpent { .. } | AutoResolve::AsReportedMayOverspend { .. }) => {
-            "until the budget's rule resolves it"
+            "until the auto_resolve rule resolves it"
         }
     }
 }

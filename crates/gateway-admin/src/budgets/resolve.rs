@@ -1,9 +1,13 @@
-//! What dead nodes spent, by an operator's word: `POST /budgets/ID/resolve`.
+//! `POST /budgets/ID/resolve`: an operator states how much dead sessions spent.
 
-use super::budget::Number;
-use super::caller::Administrator;
-use super::input::{Body, Numbered};
-use super::{AGREEMENT_LIMIT, Admin, AdminError, explain, words};
+use crate::auth::extractors::Administrator;
+use crate::budgets::definition::AmountInput;
+use crate::budgets::enum_names;
+use crate::budgets::explain;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathId;
+use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use axum::extract::State;
 use axum::response::Response;
 use quorate_domain::{Amount, BudgetId, SessionId, Unit, WindowId};
@@ -11,74 +15,81 @@ use quorate_ledger::{BudgetSpec, Command, Doubt, Rejection, Resolve};
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// One session and what it spent, or one word for all that are in doubt.
+/// The request body: one session and its spending, or one rule for all sessions in doubt.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Input {
+struct ResolveRequest {
     session: Option<u64>,
-    spent: Option<Number>,
-    all: Option<All>,
+    spent: Option<AmountInput>,
+    all: Option<ResolveAll>,
 }
 
-/// What is taken as spent of all doubt.
+/// The rule for resolving all sessions in doubt.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum All {
+enum ResolveAll {
     AsSpent,
     AsReported,
 }
 
-/// One session, the window in which it holds something, and what it spent.
-type Word = (SessionId, WindowId, Amount);
+/// A session, the window in which it holds a grant, and the amount that it spent.
+type SessionSpending = (SessionId, WindowId, Amount);
 
-/// Answers with the budget as it is then. A repeated request changes nothing.
-pub(super) async fn resolve(
+/// Resolves the sessions and responds with the budget's explanation. A repeated request changes nothing.
+pub(crate) async fn resolve(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    Numbered(id): Numbered,
-    body: Body,
+    caller: Administrator,
+    PathId(id): PathId,
+    body: JsonBody,
 ) -> Result<Response, AdminError> {
-    let input: Input = body.read()?;
-    let reason = by.why()?.to_owned();
-    admin.replica()?.read_barrier(AGREEMENT_LIMIT).await?;
+    let input: ResolveRequest = body.read()?;
+    let reason = caller.required_reason()?.to_owned();
+    admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
     let budget = BudgetId::new(id);
-    let (spec, words) = said(&admin, budget, &input)?;
-    for (session, window, spent) in words {
-        let told = told(&spec, budget, session, spent);
-        let (actor, reason) = (format!("key:{}", by.key), reason.clone());
+    let (spec, spendings) = requested_spending(&admin, budget, &input)?;
+    for (session, window, spent) in spendings {
+        let description = describe(&spec, budget, session, spent);
+        let (actor, reason) = (format!("key:{}", caller.key), reason.clone());
         let command = Command::Resolve(Resolve { session, budget, window, spent, actor, reason });
-        admin.change_ledger(&by, told, command).await.map_err(|error| in_unit(error, spec.unit))?;
+        admin
+            .commit_ledger(&caller, description, command)
+            .await
+            .map_err(|error| with_display_unit(error, spec.unit))?;
     }
-    explain::answer(&admin, budget)
+    explain::respond(&admin, budget)
 }
 
-fn told(spec: &BudgetSpec, budget: BudgetId, session: SessionId, spent: Amount) -> String {
-    let (spent, unit) = (words::amount(spec.unit, spent), words::of_unit(spec.unit));
+fn describe(spec: &BudgetSpec, budget: BudgetId, session: SessionId, spent: Amount) -> String {
+    let (spent, unit) = (enum_names::format_amount(spec.unit, spent), enum_names::unit_name(spec.unit));
     format!("resolve budget {budget} of {}: session {session} spent {spent} {unit}", spec.subject)
 }
 
-/// What the request says of which sessions.
-fn said(admin: &Admin, id: BudgetId, input: &Input) -> Result<(BudgetSpec, Vec<Word>), AdminError> {
+/// Returns the budget's specification and the spending to record for each session.
+fn requested_spending(
+    admin: &Admin,
+    id: BudgetId,
+    input: &ResolveRequest,
+) -> Result<(BudgetSpec, Vec<SessionSpending>), AdminError> {
     let ledger = admin.replica()?.ledger().read();
     let report = ledger.report(id).ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
-    let words = match input {
-        Input { session: Some(session), spent: Some(spent), all: None } => {
+    let spendings = match input {
+        ResolveRequest { session: Some(session), spent: Some(spent), all: None } => {
             let spent = spent.amount(report.spec.unit, "spent").map_err(AdminError::Body)?;
             vec![(SessionId::new(*session), report.window.id, spent)]
         }
-        Input { session: None, spent: None, all: Some(all) } => {
-            ledger.doubts().filter(|doubt| doubt.budget == id).map(|doubt| all.of(&doubt)).collect()
+        ResolveRequest { session: None, spent: None, all: Some(all) } => {
+            ledger.doubts().filter(|doubt| doubt.budget == id).map(|doubt| all.spending(&doubt)).collect()
         }
-        Input { .. } => {
-            let wanted = "give session and spent, or all (\"as_spent\" or \"as_reported\")";
-            return Err(AdminError::Body(wanted.to_owned()));
+        ResolveRequest { .. } => {
+            let message = "give session and spent, or all (\"as_spent\" or \"as_reported\")";
+            return Err(AdminError::Body(message.to_owned()));
         }
     };
-    Ok((report.spec, words))
+    Ok((report.spec, spendings))
 }
 
-impl All {
-    const fn of(self, doubt: &Doubt) -> Word {
+impl ResolveAll {
+    const fn spending(self, doubt: &Doubt) -> SessionSpending {
         let spent = match self {
             Self::AsSpent => doubt.most,
             Self::AsReported => doubt.least,
@@ -87,9 +98,9 @@ impl All {
     }
 }
 
-/// The ledger counts dollars in billionths; people do not.
-fn in_unit(error: AdminError, unit: Unit) -> AdminError {
+/// Restates an out-of-range rejection in the budget's display unit. The ledger counts nanodollars.
+fn with_display_unit(error: AdminError, unit: Unit) -> AdminError {
     let AdminError::Ledger(Rejection::SpentOutOfRange { session, least, most }) = error else { return error };
-    let [least, most] = [least, most].map(|amount| words::amount(unit, amount));
-    AdminError::ImpossibleSpending { session, least, most, unit: words::of_unit(unit) }
+    let [least, most] = [least, most].map(|amount| enum_names::format_amount(unit, amount));
+    AdminError::ImpossibleSpending { session, least, most, unit: enum_names::unit_name(unit) }
 }

@@ -1,36 +1,40 @@
-//! When a budget starts anew, as people write it: a window, perhaps a time zone, and perhaps the day on which weeks begin; or
-//! the refill of a bucket.
+//! Parses and describes how a budget resets: by a calendar window, by continuous refill, or never.
 
-use super::words;
+use crate::budgets::enum_names;
 use crate::time_zones;
 use quorate_domain::{Calendar, Period, Refill, Weekday, ZoneName};
 use quorate_ledger::Kind;
 
-/// The fields as they were written; `window` is missing in a budget for ever.
+/// The input fields that select a budget's [`Kind`]. A lifetime budget has neither `window` nor `bucket`.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Written<'a> {
+pub(super) struct WindowInput<'a> {
     pub(super) window: Option<Period>,
     pub(super) bucket: Option<Refill>,
     pub(super) time_zone: Option<&'a str>,
     pub(super) week_starts: Option<Weekday>,
 }
 
-impl Written<'_> {
-    /// The kind they ask for.
+impl WindowInput<'_> {
+    /// Returns the kind that the fields select.
     ///
     /// # Errors
-    /// Says which field is wrong.
+    /// The message names the invalid field.
     pub(super) fn kind(self) -> Result<Kind, String> {
         let period = match (self.window, self.bucket) {
-            (None, None) => return self.no_calendar("a lifetime budget").map(|()| Kind::Lifetime),
-            (None, Some(refill)) => return self.no_calendar("a bucket").map(|()| Kind::Bucket(refill)),
+            (None, None) => return self.reject_calendar_fields("a lifetime budget").map(|()| Kind::Lifetime),
+            (None, Some(refill)) => {
+                return self.reject_calendar_fields("a rate limit").map(|()| Kind::Bucket(refill));
+            }
             (Some(_), Some(_)) => {
-                return Err("bucket: a bucket has no window; give one of the two".to_owned());
+                return Err("bucket: give either bucket or window, not both".to_owned());
             }
             (Some(period), None) => period,
         };
         if self.week_starts.is_some() && period != Period::Week {
-            return Err(format!("week_starts: a window of a {} has no week", words::of_period(period)));
+            return Err(format!(
+                "week_starts: requires window \"week\", not \"{}\"",
+                enum_names::period_name(period)
+            ));
         }
         let zone = match self.time_zone {
             Some(text) => time_zones::named(text).map_err(|error| format!("time_zone: {error}"))?,
@@ -39,18 +43,18 @@ impl Written<'_> {
         Ok(Kind::windowed(Calendar::new(period, zone, self.week_starts.unwrap_or_default())))
     }
 
-    fn no_calendar(self, kind: &str) -> Result<(), String> {
-        let without = |field| Err(format!("{field}: {kind} has no windows"));
+    fn reject_calendar_fields(self, kind: &str) -> Result<(), String> {
+        let reject = |field| Err(format!("{field}: not allowed for {kind}, which has no window"));
         match (self.time_zone, self.week_starts) {
-            (Some(_), _) => without("time_zone"),
-            (None, Some(_)) => without("week_starts"),
+            (Some(_), _) => reject("time_zone"),
+            (None, Some(_)) => reject("week_starts"),
             (None, None) => Ok(()),
         }
     }
 }
 
-/// The calendar that a kind follows; `None` for ever.
-pub(super) fn of(kind: &Kind) -> Option<Calendar> {
+/// Returns the calendar of a windowed budget, or `None` for a lifetime budget or a rate limit.
+pub(super) fn calendar(kind: &Kind) -> Option<Calendar> {
     match kind {
         Kind::Lifetime | Kind::Bucket(_) => None,
         Kind::Fixed(period) => Some(Calendar::new(*period, ZoneName::utc(), Weekday::Monday)),
@@ -58,21 +62,23 @@ pub(super) fn of(kind: &Kind) -> Option<Calendar> {
     }
 }
 
-/// The kind in a few words: `lifetime`, `day`, `week from sunday in Europe/Berlin`, `bucket that fills in a minute`.
-pub(super) fn in_words(kind: &Kind) -> String {
+/// Describes a kind: `lifetime`, `day`, `week from sunday in Europe/Berlin` or `rate limit per minute`.
+pub(super) fn describe(kind: &Kind) -> String {
     let calendar = match kind {
-        Kind::Lifetime | Kind::Fixed(_) => return words::of_window(kind).unwrap_or_default().to_owned(),
+        Kind::Lifetime | Kind::Fixed(_) => {
+            return enum_names::window_name(kind).unwrap_or_default().to_owned();
+        }
         Kind::Bucket(_) => {
-            return format!("bucket that fills in a {}", words::of_bucket(kind).unwrap_or_default());
+            return format!("rate limit per {}", enum_names::bucket_name(kind).unwrap_or_default());
         }
         Kind::Local(calendar) => calendar,
     };
-    let (period, zone, first) =
-        (words::of_period(calendar.period()), calendar.zone(), calendar.week_starts());
-    if first == Weekday::default() {
+    let (period, zone, first_day) =
+        (enum_names::period_name(calendar.period()), calendar.zone(), calendar.week_starts());
+    if first_day == Weekday::default() {
         return format!("{period} in {zone}");
     }
-    format!("{period} from {} in {zone}", words::of_weekday(first))
+    format!("{period} from {} in {zone}", enum_names::weekday_name(first_day))
 }
 
 #[cfg(test)]
@@ -84,11 +90,11 @@ mod tests {
         time_zone: Option<&str>,
         week_starts: Option<Weekday>,
     ) -> Result<Kind, String> {
-        Written { window, time_zone, week_starts, ..Written::default() }.kind()
+        WindowInput { window, time_zone, week_starts, ..WindowInput::default() }.kind()
     }
 
     #[test]
-    fn what_is_not_written_is_utc_and_weeks_from_monday() {
+    fn the_defaults_are_utc_and_weeks_from_monday() {
         assert_eq!(kind(None, None, None), Ok(Kind::Lifetime));
         assert_eq!(kind(Some(Period::Day), None, None), Ok(Kind::Fixed(Period::Day)));
         assert_eq!(
@@ -98,45 +104,54 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_has_a_refill_and_nothing_else() {
-        let bucket = Written { bucket: Some(Refill::Minute), ..Written::default() };
+    fn a_rate_limit_takes_no_window_or_time_zone() {
+        let bucket = WindowInput { bucket: Some(Refill::Minute), ..WindowInput::default() };
         assert_eq!(bucket.kind(), Ok(Kind::Bucket(Refill::Minute)));
-        assert_eq!(in_words(&bucket.kind().unwrap()), "bucket that fills in a minute");
-        let refused = |written: Written<'_>| written.kind().unwrap_err();
+        assert_eq!(describe(&bucket.kind().unwrap()), "rate limit per minute");
+        let error_of = |input: WindowInput<'_>| input.kind().unwrap_err();
         assert_eq!(
-            refused(Written { window: Some(Period::Day), ..bucket }),
-            "bucket: a bucket has no window; give one of the two"
+            error_of(WindowInput { window: Some(Period::Day), ..bucket }),
+            "bucket: give either bucket or window, not both"
         );
         assert_eq!(
-            refused(Written { time_zone: Some("UTC"), ..bucket }),
-            "time_zone: a bucket has no windows"
+            error_of(WindowInput { time_zone: Some("UTC"), ..bucket }),
+            "time_zone: not allowed for a rate limit, which has no window"
         );
     }
 
     #[test]
-    fn a_kind_is_told_in_words() {
-        let told = |window, zone, week_starts| in_words(&kind(Some(window), zone, week_starts).unwrap());
-        assert_eq!(in_words(&Kind::Lifetime), "lifetime");
-        assert_eq!(told(Period::Day, None, None), "day");
-        assert_eq!(told(Period::Day, Some("europe/berlin"), None), "day in Europe/Berlin");
+    fn a_kind_is_described_with_its_calendar() {
+        let described = |window, zone, week_starts| describe(&kind(Some(window), zone, week_starts).unwrap());
+        assert_eq!(describe(&Kind::Lifetime), "lifetime");
+        assert_eq!(described(Period::Day, None, None), "day");
+        assert_eq!(described(Period::Day, Some("europe/berlin"), None), "day in Europe/Berlin");
         let sunday = Some(Weekday::Sunday);
         assert_eq!(
-            told(Period::Week, Some("America/New_York"), sunday),
+            described(Period::Week, Some("America/New_York"), sunday),
             "week from sunday in America/New_York"
         );
     }
 
     #[test]
-    fn a_field_that_means_nothing_is_refused_by_name() {
-        let refused = |window, zone, week_starts| kind(window, zone, week_starts).unwrap_err();
+    fn an_inapplicable_field_is_rejected_by_name() {
+        let error_of = |window, zone, week_starts| kind(window, zone, week_starts).unwrap_err();
         let sunday = Some(Weekday::Sunday);
-        assert_eq!(refused(None, Some("UTC"), None), "time_zone: a lifetime budget has no windows");
-        assert_eq!(refused(None, None, sunday), "week_starts: a lifetime budget has no windows");
-        assert_eq!(refused(Some(Period::Day), None, sunday), "week_starts: a window of a day has no week");
-        let told = refused(Some(Period::Day), Some("Europe/Belin"), None);
+        assert_eq!(
+            error_of(None, Some("UTC"), None),
+            "time_zone: not allowed for a lifetime budget, which has no window"
+        );
+        assert_eq!(
+            error_of(None, None, sunday),
+            "week_starts: not allowed for a lifetime budget, which has no window"
+        );
+        assert_eq!(
+            error_of(Some(Period::Day), None, sunday),
+            "week_starts: requires window \"week\", not \"day\""
+        );
+        let message = error_of(Some(Period::Day), Some("Europe/Belin"), None);
         assert!(
-            told.starts_with("time_zone: \"Europe/Belin\" is no time zone of the IANA database (20"),
-            "{told}"
+            message.starts_with("time_zone: \"Europe/Belin\" is not a time zone in the IANA database (20"),
+            "{message}"
         );
     }
 }

@@ -1,8 +1,10 @@
-//! A document of many objects, applied whole or not at all, in whatever order they are written.
+//! `POST /apply`: writes many objects atomically, in any order.
 
-use super::caller::Administrator;
-use super::input::Body;
-use super::{Admin, AdminError};
+use crate::auth::extractors::Administrator;
+use crate::catalog::prices::complete_and_commit;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_catalog::{
@@ -12,12 +14,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Objects as a configuration file or `POST /admin/v1/apply` names them. What is not mentioned stays as it is.
+/// The objects of a configuration file or of `POST /admin/v1/apply`. Other objects are left unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Document {
     /// Providers.
-    #[serde(deserialize_with = "super::providers")]
+    #[serde(deserialize_with = "crate::catalog::providers::deserialize_providers")]
     pub providers: Vec<ProviderSpec>,
     /// Models.
     #[serde(deserialize_with = "quorate_prices::read_models")]
@@ -34,7 +36,8 @@ pub struct Document {
 }
 
 impl Document {
-    /// The changes that bring the catalogue to what the document says. Objects that are so already do not change.
+    /// Returns the changes that make the catalogue match the document. Objects that already match do not
+    /// change.
     #[must_use]
     pub fn changes(self) -> Vec<Change> {
         let expected = Expected::Any;
@@ -49,12 +52,12 @@ impl Document {
     }
 }
 
-pub(super) async fn apply(
+pub(crate) async fn apply(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    body: Body,
+    caller: Administrator,
+    body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
     let document: Document = body.read()?;
-    let revision = admin.complete_and_change(&by, document.changes()).await?;
+    let revision = complete_and_commit(&admin, &caller, document.changes()).await?;
     Ok(Json(json!({ "revision": revision })))
 }

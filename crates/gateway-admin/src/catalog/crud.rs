@@ -1,8 +1,14 @@
-//! What providers, models, routes, organisations, teams and users have in common: list, create, show, set, delete.
+//! The list, create, show, update and delete handlers shared by providers, models, routes, organisations,
+//! teams and users.
 
-use super::caller::{Administrator, Editor, Reader};
-use super::input::{Body, Named};
-use super::{Admin, AdminError, provider, view};
+use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
+use crate::catalog::prices::complete_and_commit;
+use crate::catalog::providers::ResolvedProvider;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathName;
+use crate::state::Admin;
 use axum::Router;
 use axum::extract::State;
 use axum::response::IntoResponse;
@@ -19,9 +25,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A kind of named object, as the API sees it.
-pub(super) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
-    /// What one of it is called.
+/// A kind of named catalogue object.
+pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
+    /// The kind's name in error messages.
     const KIND: &'static str;
 
     fn name(&self) -> &Name;
@@ -29,19 +35,19 @@ pub(super) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 
     fn put(expected: Expected, spec: Self) -> Change;
     fn delete(expected: Expected, name: Name) -> Change;
 
-    /// Reads one as people write it.
-    fn read(body: Body) -> Result<Self, AdminError> {
+    /// Parses an object from a request body.
+    fn read(body: JsonBody) -> Result<Self, AdminError> {
         body.read()
     }
 
-    /// What people may see of it.
-    fn shown(&self, _catalog: &Catalog, _now: LogTime) -> Value {
-        view::plain(self)
+    /// Renders the object without its secrets.
+    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
+        json_response::to_json(self)
     }
 }
 
 macro_rules! resource {
-    ($spec:ty, $kind:literal, $table:ident, $put:ident, $delete:ident $(, $own:item)*) => {
+    ($spec:ty, $kind:literal, $table:ident, $put:ident, $delete:ident $(, $overrides:item)*) => {
         impl Resource for $spec {
             const KIND: &'static str = $kind;
 
@@ -61,7 +67,7 @@ macro_rules! resource {
                 Change::$delete { expected, name }
             }
 
-            $($own)*
+            $($overrides)*
         }
     };
 }
@@ -72,11 +78,11 @@ resource!(
     providers,
     PutProvider,
     DeleteProvider,
-    fn read(body: Body) -> Result<Self, AdminError> {
-        body.read().map(|provider::Completed(spec)| spec)
+    fn read(body: JsonBody) -> Result<Self, AdminError> {
+        body.read().map(|ResolvedProvider(spec)| spec)
     },
-    fn shown(&self, _catalog: &Catalog, _now: LogTime) -> Value {
-        view::plain(&self.masked())
+    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
+        json_response::to_json(&self.masked())
     }
 );
 resource!(
@@ -85,10 +91,10 @@ resource!(
     models,
     PutModel,
     DeleteModel,
-    fn read(body: Body) -> Result<Self, AdminError> {
+    fn read(body: JsonBody) -> Result<Self, AdminError> {
         quorate_prices::read_model(body.read()?).map_err(AdminError::Body)
     },
-    fn shown(&self, catalog: &Catalog, now: LogTime) -> Value {
+    fn to_json(&self, catalog: &Catalog, now: LogTime) -> Value {
         let provider = catalog.providers().get(&self.provider);
         quorate_prices::show(self, provider.map(|provider| &provider.spec), now)
     }
@@ -99,7 +105,7 @@ resource!(
     routes,
     PutRoute,
     DeleteRoute,
-    fn read(body: Body) -> Result<Self, AdminError> {
+    fn read(body: JsonBody) -> Result<Self, AdminError> {
         quorate_prices::read_route(body.read()?).map_err(AdminError::Body)
     }
 );
@@ -107,8 +113,8 @@ resource!(OrganisationSpec, "organisation", organisations, PutOrganisation, Dele
 resource!(TeamSpec, "team", teams, PutTeam, DeleteTeam);
 resource!(UserSpec, "user", users, PutUser, DeleteUser);
 
-/// The paths of one kind.
-pub(super) fn resource<R: Resource>(path: &str) -> Router<Arc<Admin>> {
+/// Returns the routes of one kind of object.
+pub(crate) fn routes<R: Resource>(path: &str) -> Router<Arc<Admin>> {
     Router::new()
         .route(path, get(list::<R>).post(create::<R>))
         .route(&format!("{path}/{{*name}}"), get(show::<R>).put(set::<R>).delete(remove::<R>))
@@ -116,53 +122,53 @@ pub(super) fn resource<R: Resource>(path: &str) -> Router<Arc<Admin>> {
 
 async fn list<R: Resource>(
     State(admin): State<Arc<Admin>>,
-    _: Reader,
+    _: ConsistentReader,
 ) -> Result<impl IntoResponse, AdminError> {
     let catalog = admin.replica()?.catalog().read();
-    let objects = R::table(&catalog).values().map(|object| shown(object, &catalog, admin.clock.wall()));
-    Ok(view::listed(&objects.collect::<Vec<_>>()))
+    let objects = R::table(&catalog).values().map(|object| object_json(object, &catalog, admin.clock.wall()));
+    Ok(json_response::list(&objects.collect::<Vec<_>>()))
 }
 
 async fn show<R: Resource>(
     State(admin): State<Arc<Admin>>,
-    _: Reader,
-    Named(name): Named,
+    _: ConsistentReader,
+    PathName(name): PathName,
 ) -> Result<impl IntoResponse, AdminError> {
-    answer::<R>(&admin, StatusCode::OK, &name)
+    respond::<R>(&admin, StatusCode::OK, &name)
 }
 
 async fn create<R: Resource>(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    body: Body,
+    caller: Administrator,
+    body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
     let spec = R::read(body)?;
     let name = spec.name().clone();
-    admin.complete_and_change(&by, vec![R::put(Expected::Absent, spec)]).await?;
-    answer::<R>(&admin, StatusCode::CREATED, &name)
+    complete_and_commit(&admin, &caller, vec![R::put(Expected::Absent, spec)]).await?;
+    respond::<R>(&admin, StatusCode::CREATED, &name)
 }
 
 async fn set<R: Resource>(
     State(admin): State<Arc<Admin>>,
-    Editor { by, precondition }: Editor,
-    Named(name): Named,
-    body: Body,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathName(name): PathName,
+    body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
-    let spec = R::read(body.named(&name)?)?;
-    admin.complete_and_change(&by, vec![R::put(precondition.into(), spec)]).await?;
-    answer::<R>(&admin, StatusCode::OK, &name)
+    let spec = R::read(body.with_name(&name)?)?;
+    complete_and_commit(&admin, &caller, vec![R::put(precondition.into(), spec)]).await?;
+    respond::<R>(&admin, StatusCode::OK, &name)
 }
 
 async fn remove<R: Resource>(
     State(admin): State<Arc<Admin>>,
-    Editor { by, precondition }: Editor,
-    Named(name): Named,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathName(name): PathName,
 ) -> Result<impl IntoResponse, AdminError> {
-    admin.change(&by, vec![R::delete(precondition.into(), name)]).await?;
+    admin.commit_catalog(&caller, vec![R::delete(precondition.into(), name)]).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn answer<R: Resource>(
+fn respond<R: Resource>(
     admin: &Admin,
     status: StatusCode,
     name: &Name,
@@ -170,9 +176,14 @@ fn answer<R: Resource>(
     let catalog = admin.replica()?.catalog().read();
     let object = R::table(&catalog).get(name);
     let object = object.ok_or_else(|| AdminError::Missing(format!("{} {name}", R::KIND)))?;
-    Ok(view::versioned(status, object.revision, shown(object, &catalog, admin.clock.wall())))
+    Ok(json_response::with_etag(status, object.revision, object_json(object, &catalog, admin.clock.wall())))
 }
 
-fn shown<R: Resource>(object: &Object<R>, catalog: &Catalog, now: LogTime) -> Value {
-    view::with_version(object.spec.shown(catalog, now), object.revision, object.created_at, object.updated_at)
+fn object_json<R: Resource>(object: &Object<R>, catalog: &Catalog, now: LogTime) -> Value {
+    json_response::with_metadata(
+        object.spec.to_json(catalog, now),
+        object.revision,
+        object.created_at,
+        object.updated_at,
+    )
 }

@@ -1,257 +1,125 @@
-//! API keys: create, list, show, set, rotate, revoke. A secret is in exactly one answer and nowhere else.
+//! Virtual keys: create, list, show, update, rotate and revoke. A secret appears in exactly one response.
 
-use super::budget::NewBudget;
-use super::caller::{Administrator, Editor, Reader};
-use super::input::{Body, Numbered};
-use super::{Admin, AdminError, budget, view};
+use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
+use crate::budgets::crud::{remove_key_budgets, store_key_budgets};
+use crate::catalog::key_requests::{KeyInput, NewKeyInput, RotateRequest};
+use crate::catalog::revocation_barrier::await_revocation;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathId;
+use crate::state::Admin;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use quorate_catalog::{
-    AllowedModels, ApiKey, ApiKeyText, BoundPolicy, Change, Digest, EndUserPolicy, KeySpec, KeyState, NewKey,
-    ObjectId, OnRevocation, Owner, Rejection, Role, Text, WithoutQuorum,
+    AllowedModels, ApiKey, ApiKeyText, Change, Digest, KeyState, NewKey, ObjectId, Rejection,
 };
-use quorate_domain::{KeyId, LogTime, Name, Span, Subject, Tags};
-use serde::Deserialize;
+use quorate_domain::{KeyId, LogTime, Subject};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A key as people write it.
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct KeyInput {
-    label: Option<Text>,
-    owner: Owner,
-    allowed_models: Allowed,
-    /// RFC 3339.
-    expires_at: Option<String>,
-    /// Instead of `expires_at`: from now on.
-    expires_in_ms: Option<Span>,
-    without_quorum: WithoutQuorum,
-    on_revocation: OnRevocation,
-    tags: Tags,
-    request_tags: Tags,
-    end_user: EndUserPolicy,
-    passthrough: BTreeSet<Name>,
-    region: Option<Name>,
-    zero_retention: bool,
-    bounds: BoundPolicy,
-}
-
-/// A new key as people write it.
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct NewKeyInput {
-    role: Role,
-    label: Option<Text>,
-    owner: Owner,
-    allowed_models: Allowed,
-    expires_at: Option<String>,
-    expires_in_ms: Option<Span>,
-    without_quorum: WithoutQuorum,
-    on_revocation: OnRevocation,
-    tags: Tags,
-    request_tags: Tags,
-    end_user: EndUserPolicy,
-    passthrough: BTreeSet<Name>,
-    region: Option<Name>,
-    zero_retention: bool,
-    bounds: BoundPolicy,
-    /// Budgets of the key itself, in force before the key is.
-    budgets: Vec<NewBudget>,
-}
-
-/// `"all"`, or the names of routes.
-#[derive(Deserialize)]
-#[serde(untagged, expecting = "allowed_models: write \"all\" or a list of route names")]
-enum Allowed {
-    Word(AllWord),
-    Only(BTreeSet<Name>),
-}
-
-#[derive(Clone, Copy, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum AllWord {
-    All,
-}
-
-#[derive(Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Rotation {
-    overlap_ms: Span,
-}
-
-impl Default for Allowed {
-    fn default() -> Self {
-        Self::Word(AllWord::All)
-    }
-}
-
-/// Without a word about it, the secret before stops at once.
-impl Default for Rotation {
-    fn default() -> Self {
-        Self { overlap_ms: Span::from_millis(0) }
-    }
-}
-
-impl KeyInput {
-    fn spec(self, now: LogTime) -> Result<KeySpec, AdminError> {
-        let allowed_models = match self.allowed_models {
-            Allowed::Word(AllWord::All) => AllowedModels::All,
-            Allowed::Only(routes) => AllowedModels::Only(routes),
-        };
-        let expires_at = match (self.expires_at, self.expires_in_ms) {
-            (None, None) => None,
-            (None, Some(span)) => Some(now.plus(span)),
-            (Some(at), None) => Some(log_time(&at)?),
-            (Some(_), Some(_)) => {
-                return Err(AdminError::Body("give expires_at or expires_in_ms, not both".to_owned()));
-            }
-        };
-        Ok(KeySpec {
-            label: self.label,
-            owner: self.owner,
-            allowed_models,
-            expires_at,
-            without_quorum: self.without_quorum,
-            on_revocation: self.on_revocation,
-            tags: self.tags,
-            request_tags: self.request_tags,
-            end_user: self.end_user,
-            passthrough: self.passthrough,
-            region: self.region,
-            zero_retention: self.zero_retention,
-            bounds: self.bounds,
-        })
-    }
-}
-
-impl NewKeyInput {
-    fn split(self) -> (Role, KeyInput, Vec<NewBudget>) {
-        let Self { role, label, owner, allowed_models, expires_at, expires_in_ms, budgets, .. } = self;
-        let (without_quorum, on_revocation) = (self.without_quorum, self.on_revocation);
-        let input = KeyInput {
-            label,
-            owner,
-            allowed_models,
-            expires_at,
-            expires_in_ms,
-            without_quorum,
-            on_revocation,
-            tags: self.tags,
-            request_tags: self.request_tags,
-            end_user: self.end_user,
-            passthrough: self.passthrough,
-            region: self.region,
-            zero_retention: self.zero_retention,
-            bounds: self.bounds,
-        };
-        (role, input, budgets)
-    }
-}
-
-fn log_time(text: &str) -> Result<LogTime, AdminError> {
-    let wrong =
-        || AdminError::Body(format!("expires_at: {text:?} is not a time such as 2030-01-31T12:00:00Z"));
-    let at: jiff::Timestamp = text.parse().map_err(|_| wrong())?;
-    u64::try_from(at.as_millisecond()).map(LogTime::from_millis).map_err(|_| wrong())
-}
-
-pub(super) async fn list(
+pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    _: Reader,
+    _: ConsistentReader,
 ) -> Result<impl IntoResponse, AdminError> {
     let keys: Vec<Arc<ApiKey>> = admin.replica()?.catalog().read().keys().values().cloned().collect();
     let now = admin.clock.wall();
-    Ok(view::listed(&keys.iter().map(|key| shown(key, now)).collect::<Vec<_>>()))
+    Ok(json_response::list(&keys.iter().map(|key| to_json(key, now)).collect::<Vec<_>>()))
 }
 
-pub(super) async fn show(
+pub(crate) async fn show(
     State(admin): State<Arc<Admin>>,
-    _: Reader,
-    Numbered(id): Numbered,
+    _: ConsistentReader,
+    PathId(id): PathId,
 ) -> Result<Response, AdminError> {
-    answer(&admin, StatusCode::OK, KeyId::new(id), Told::default())
+    respond(&admin, StatusCode::OK, KeyId::new(id), OneTimeFields::default())
 }
 
-pub(super) async fn create(
+pub(crate) async fn create(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    body: Body,
+    caller: Administrator,
+    body: JsonBody,
 ) -> Result<Response, AdminError> {
     let (role, input, budgets) = body.read::<NewKeyInput>()?.split();
-    let spec = input.spec(admin.clock.wall())?;
+    let spec = input.into_spec(admin.clock.wall())?;
     loop {
-        let (id, text, digest) = drawn(&admin)?;
+        let (id, text, digest) = generate_key(&admin)?;
         let subject = Subject::Key(id);
         let budgets =
             budgets.iter().map(|budget| budget.spec_for(subject.clone())).collect::<Result<Vec<_>, _>>()?;
-        budget::store_all(&admin, &by, budgets).await?;
+        store_key_budgets(&admin, &caller, budgets).await?;
         let new = NewKey { id, role, spec: spec.clone(), digest };
-        match admin.change(&by, vec![Change::CreateKey(new)]).await {
+        match admin.commit_catalog(&caller, vec![Change::CreateKey(new)]).await {
             Ok(_) => {
-                return answer(
+                return respond(
                     &admin,
                     StatusCode::CREATED,
                     id,
-                    Told { secret: Some(&text), withdrawn: None },
+                    OneTimeFields { secret: Some(&text), withdrawn: None },
                 );
             }
-            // One draw in a hundred million among a million keys: draw again.
+            // The id is taken, which happens once in 100 million with a million keys. Try another.
             Err(AdminError::Catalog(Rejection::AlreadyExists { object: ObjectId::Key(taken) }))
                 if taken == id => {}
             Err(error) => {
-                budget::remove_all(&admin, &by, &subject).await;
+                remove_key_budgets(&admin, &caller, &subject).await;
                 return Err(error);
             }
         }
     }
 }
 
-pub(super) async fn set(
+pub(crate) async fn set(
     State(admin): State<Arc<Admin>>,
-    Editor { by, precondition }: Editor,
-    Numbered(id): Numbered,
-    body: Body,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathId(id): PathId,
+    body: JsonBody,
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
-    let spec = body.read::<KeyInput>()?.spec(admin.clock.wall())?;
-    admin.change(&by, vec![Change::UpdateKey { id, expected: precondition.into(), spec }]).await?;
-    answer(&admin, StatusCode::OK, id, Told::default())
+    let spec = body.read::<KeyInput>()?.into_spec(admin.clock.wall())?;
+    admin
+        .commit_catalog(&caller, vec![Change::UpdateKey { id, expected: precondition.into(), spec }])
+        .await?;
+    respond(&admin, StatusCode::OK, id, OneTimeFields::default())
 }
 
-pub(super) async fn rotate(
+pub(crate) async fn rotate(
     State(admin): State<Arc<Admin>>,
-    Editor { by, precondition }: Editor,
-    Numbered(id): Numbered,
-    body: Body,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathId(id): PathId,
+    body: JsonBody,
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
-    let Rotation { overlap_ms: overlap } = body.read()?;
+    let RotateRequest { overlap_ms: overlap } = body.read()?;
     let text = ApiKeyText::mint(id, &random()?);
     let digest = digest(&admin, &text)?;
-    admin.change(&by, vec![Change::RotateKey { id, expected: precondition.into(), digest, overlap }]).await?;
+    admin
+        .commit_catalog(
+            &caller,
+            vec![Change::RotateKey { id, expected: precondition.into(), digest, overlap }],
+        )
+        .await?;
     let withdrawn = match overlap.millis() {
-        0 => Some(admin.withdrawn(id).await?),
+        0 => Some(await_revocation(&admin, id).await?),
         _ => None,
     };
-    answer(&admin, StatusCode::OK, id, Told { secret: Some(&text), withdrawn })
+    respond(&admin, StatusCode::OK, id, OneTimeFields { secret: Some(&text), withdrawn })
 }
 
-pub(super) async fn revoke(
+pub(crate) async fn revoke(
     State(admin): State<Arc<Admin>>,
-    Editor { by, precondition }: Editor,
-    Numbered(id): Numbered,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathId(id): PathId,
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
-    admin.change(&by, vec![Change::RevokeKey { id, expected: precondition.into() }]).await?;
-    let withdrawn = Some(admin.withdrawn(id).await?);
-    answer(&admin, StatusCode::OK, id, Told { secret: None, withdrawn })
+    admin.commit_catalog(&caller, vec![Change::RevokeKey { id, expected: precondition.into() }]).await?;
+    let withdrawn = Some(await_revocation(&admin, id).await?);
+    respond(&admin, StatusCode::OK, id, OneTimeFields { secret: None, withdrawn })
 }
 
-/// A fresh id that is free here, a text and its digest.
-fn drawn(admin: &Admin) -> Result<(KeyId, ApiKeyText, Digest), AdminError> {
+/// Generates an id that is unused on this replica, a secret and the secret's digest.
+fn generate_key(admin: &Admin) -> Result<(KeyId, ApiKeyText, Digest), AdminError> {
     loop {
         let id = ApiKeyText::draw_id(u64::from_le_bytes(random()?));
         if admin.replica()?.catalog().read().key(id).is_none() {
@@ -272,31 +140,36 @@ fn random<const N: usize>() -> Result<[u8; N], AdminError> {
     Ok(bytes)
 }
 
-/// What an answer says once, besides the key.
+/// The fields that appear only in the response to a creation, rotation or revocation.
 #[derive(Default)]
-struct Told<'a> {
+struct OneTimeFields<'a> {
     secret: Option<&'a ApiKeyText>,
-    /// How it is known that nothing opens by the text before any more, or where something may.
+    /// The result of waiting until no node accepts the old secret.
     withdrawn: Option<Value>,
 }
 
-fn answer(admin: &Admin, status: StatusCode, id: KeyId, told: Told<'_>) -> Result<Response, AdminError> {
+fn respond(
+    admin: &Admin,
+    status: StatusCode,
+    id: KeyId,
+    extra: OneTimeFields<'_>,
+) -> Result<Response, AdminError> {
     let key = admin
         .replica()?
         .catalog()
         .read()
         .key(id)
         .ok_or_else(|| AdminError::Missing(ObjectId::Key(id).to_string()))?;
-    let mut body = shown(&key, admin.clock.wall());
+    let mut body = to_json(&key, admin.clock.wall());
     if let Value::Object(fields) = &mut body {
-        fields.extend(told.secret.map(|text| ("secret".to_owned(), json!(text.expose()))));
-        fields.extend(told.withdrawn.map(|how| ("withdrawn".to_owned(), how)));
+        fields.extend(extra.secret.map(|text| ("secret".to_owned(), json!(text.expose()))));
+        fields.extend(extra.withdrawn.map(|barrier| ("withdrawn".to_owned(), barrier)));
     }
-    Ok(view::versioned(status, key.revision, body))
+    Ok(json_response::with_etag(status, key.revision, body))
 }
 
-/// A key as people see it: everything but what opens it.
-fn shown(key: &ApiKey, now: LogTime) -> Value {
+/// Renders a key without its secret or digest.
+fn to_json(key: &ApiKey, now: LogTime) -> Value {
     let (state, until, revoked_at) = match key.state {
         KeyState::Revoked { at } => ("revoked", None, Some(at)),
         KeyState::Active | KeyState::Rotating { .. } if key.has_expired_at(now) => ("expired", None, None),
@@ -314,7 +187,7 @@ fn shown(key: &ApiKey, now: LogTime) -> Value {
         "owner": key.spec.owner,
         "allowed_models": allowed,
         "state": state,
-        "expires_at": key.spec.expires_at.map(view::time),
+        "expires_at": key.spec.expires_at.map(json_response::time),
         "without_quorum": key.spec.without_quorum,
         "on_revocation": key.spec.on_revocation,
         "tags": key.spec.tags,
@@ -324,8 +197,8 @@ fn shown(key: &ApiKey, now: LogTime) -> Value {
         "region": key.spec.region,
         "zero_retention": key.spec.zero_retention,
         "bounds": key.spec.bounds,
-        "old_secret_valid_until": until.map(view::time),
-        "revoked_at": revoked_at.map(view::time),
+        "old_secret_valid_until": until.map(json_response::time),
+        "revoked_at": revoked_at.map(json_response::time),
     });
-    view::with_version(object, key.revision, key.created_at, key.updated_at)
+    json_response::with_metadata(object, key.revision, key.created_at, key.updated_at)
 }

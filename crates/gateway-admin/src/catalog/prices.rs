@@ -1,8 +1,10 @@
-//! The model catalogue in the admin API: completing models as they are written, and `POST /prices/update`.
+//! Model prices: fills in written models from the model catalogue, and serves `POST /prices/update`.
 
-use super::caller::Administrator;
-use super::input::Body;
-use super::{AGREEMENT_LIMIT, Admin, AdminError, view};
+use crate::auth::extractors::Administrator;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use axum::Json;
 use axum::extract::State;
 use quorate_catalog::{Change, Date};
@@ -14,7 +16,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The largest body of an update. LiteLLM's price file has about 6 MB as a JSON string.
-pub(super) const BODY_BYTES_MAX: usize = 32 << 20;
+pub(crate) const BODY_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -24,33 +26,31 @@ struct UpdateRequest {
     dry_run: bool,
 }
 
-impl Admin {
-    /// Completes the models among the changes, adds those that routes imply, and has everything agreed on.
-    pub(super) async fn complete_and_change(
-        &self,
-        by: &Administrator,
-        changes: Vec<Change>,
-    ) -> Result<Revision, AdminError> {
-        if !changes.iter().any(|change| matches!(change, Change::PutModel { .. } | Change::PutRoute { .. })) {
-            return self.change(by, changes).await;
-        }
-        let replica = self.replica()?;
-        // The provider may have been written through another node a moment ago.
-        replica.read_barrier(AGREEMENT_LIMIT).await?;
-        let level = replica.membership().read().level();
-        let changes = quorate_prices::prepare(&replica.catalog().read(), &changes, level);
-        self.change(by, changes.map_err(|error| AdminError::Body(error.to_string()))?).await
+/// Completes the models among the changes, adds those that routes imply, and commits the result.
+pub(super) async fn complete_and_commit(
+    admin: &Admin,
+    caller: &Administrator,
+    changes: Vec<Change>,
+) -> Result<Revision, AdminError> {
+    if !changes.iter().any(|change| matches!(change, Change::PutModel { .. } | Change::PutRoute { .. })) {
+        return admin.commit_catalog(caller, changes).await;
     }
+    let replica = admin.replica()?;
+    // The provider may have been written through another node a moment ago.
+    replica.read_barrier(CONSENSUS_TIMEOUT).await?;
+    let level = replica.membership().read().level();
+    let changes = quorate_prices::prepare(&replica.catalog().read(), &changes, level);
+    admin.commit_catalog(caller, changes.map_err(|error| AdminError::Body(error.to_string()))?).await
 }
 
-pub(super) async fn update(
+pub(crate) async fn update(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    body: Body,
+    caller: Administrator,
+    body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
     let UpdateRequest { file, dry_run } = body.read()?;
     let replica = admin.replica()?;
-    replica.read_barrier(AGREEMENT_LIMIT).await?;
+    replica.read_barrier(CONSENSUS_TIMEOUT).await?;
     let (catalog, now) = (replica.catalog().read().clone(), admin.clock.wall());
     let planned = tokio::task::spawn_blocking(move || {
         let file = file.map(|text| read_file(&text, now)).transpose()?;
@@ -59,7 +59,11 @@ pub(super) async fn update(
     });
     let update = planned.await.map_err(|error| AdminError::Failed(error.to_string()))??;
     let models = update.changes.len();
-    let revision = if dry_run || models == 0 { None } else { Some(admin.change(&by, update.changes).await?) };
+    let revision = if dry_run || models == 0 {
+        None
+    } else {
+        Some(admin.commit_catalog(&caller, update.changes).await?)
+    };
     let (differences, incomplete) = (update.differences, update.incomplete);
     Ok(Json(
         json!({ "differences": differences, "incomplete": incomplete, "models": models, "revision": revision }),
@@ -67,15 +71,15 @@ pub(super) async fn update(
 }
 
 fn read_file(text: &str, now: LogTime) -> Result<PriceFile, AdminError> {
-    let today: Option<Date> = view::time(now).as_str().and_then(|time| time.get(..10)?.parse().ok());
+    let today: Option<Date> = json_response::time(now).as_str().and_then(|time| time.get(..10)?.parse().ok());
     let today =
-        today.ok_or_else(|| AdminError::Failed("this node's clock shows no valid date".to_owned()))?;
-    let wrong = |problem: String| AdminError::Body(format!("price file: {problem}"));
-    let file = PriceFile::parse(text, today).map_err(|error| wrong(error.to_string()))?;
+        today.ok_or_else(|| AdminError::Failed("this node's clock has an invalid date".to_owned()))?;
+    let invalid = |problem: String| AdminError::Body(format!("price file: {problem}"));
+    let file = PriceFile::parse(text, today).map_err(|error| invalid(error.to_string()))?;
     if let Some(listing) = file.listings().find(|listing| Vendor::named(listing.vendor.as_str()).is_none()) {
         let (vendor, name) = (&listing.vendor, &listing.name);
-        return Err(wrong(format!(
-            "entry {vendor}/{name}: there is no vendor {vendor}; `quorate vendors` lists them"
+        return Err(invalid(format!(
+            "entry {vendor}/{name}: unknown vendor {vendor}; `quorate vendors` lists the vendors"
         )));
     }
     Ok(file)

@@ -1,7 +1,7 @@
-//! Providers as people write them: what they leave out is as their vendor has it.
+//! Provider definitions, with omitted fields filled in from the vendor's preset, and `GET /vendors`.
 
-use super::caller::Reader;
-use super::view;
+use crate::auth::extractors::ConsistentReader;
+use crate::json_response;
 use axum::response::IntoResponse;
 use quorate_catalog::{
     Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, ProviderSpec, RetryRules,
@@ -13,15 +13,15 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// A provider with all that was not said of it.
+/// A provider with its vendor's defaults filled in.
 #[derive(Deserialize)]
-#[serde(try_from = "Written")]
-pub(super) struct Completed(pub(super) ProviderSpec);
+#[serde(try_from = "ProviderInput")]
+pub(crate) struct ResolvedProvider(pub(crate) ProviderSpec);
 
-/// A provider as it is written.
+/// A provider as written in a request or a configuration file.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct ProviderInput {
     name: Name,
     #[serde(default)]
     vendor: Option<Name>,
@@ -47,65 +47,74 @@ struct Written {
     http1_only: bool,
 }
 
-/// Why a provider cannot be completed.
+/// An error in applying a vendor's defaults.
 #[derive(Debug, thiserror::Error)]
-enum Incomplete {
-    #[error("missing field `base_url`: where {0} is reached, unless its `vendor` says so")]
-    NoAddress(Name),
-    #[error("missing field `base_url`: {vendor} is reached at an address of your own, such as {address}")]
-    OwnAddress { vendor: &'static str, address: &'static str },
-    #[error("there is no vendor {vendor:?}: known are {}; of others, say the `base_url`", known())]
+enum ProviderError {
+    #[error("missing field `base_url`: provider {0} needs a `base_url` or a `vendor`")]
+    MissingUrl(Name),
+    #[error(
+        "missing field `base_url`: vendor {vendor} needs the URL of your deployment, such as \
+         {address}"
+    )]
+    MissingDeploymentUrl { vendor: &'static str, address: &'static str },
+    #[error(
+        "unknown vendor {vendor:?}: expected one of {}; for any other provider, omit `vendor` \
+         and set `base_url`",
+        vendor_names()
+    )]
     UnknownVendor { vendor: String },
-    #[error("vendor {vendor} speaks another `dialect` than the one that is given: leave out one of the two")]
-    OtherDialect { vendor: &'static str },
+    #[error("vendor {vendor} uses a different `dialect`: omit either `vendor` or `dialect`")]
+    DialectMismatch { vendor: &'static str },
 }
 
-/// Reads a list of providers as people write them.
+/// Deserialises a list of providers and fills in their vendors' defaults.
 ///
 /// # Errors
-/// One is none, or names a vendor that nobody knows.
-pub fn providers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<ProviderSpec>, D::Error> {
-    let completed = Vec::<Completed>::deserialize(deserializer)?;
-    Ok(completed.into_iter().map(|Completed(spec)| spec).collect())
+/// Fails if a provider is invalid or names an unknown vendor.
+pub fn deserialize_providers<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<ProviderSpec>, D::Error> {
+    let resolved = Vec::<ResolvedProvider>::deserialize(deserializer)?;
+    Ok(resolved.into_iter().map(|ResolvedProvider(spec)| spec).collect())
 }
 
-impl TryFrom<Written> for Completed {
-    type Error = Incomplete;
+impl TryFrom<ProviderInput> for ResolvedProvider {
+    type Error = ProviderError;
 
-    fn try_from(written: Written) -> Result<Self, Incomplete> {
-        let vendor = written.vendor.as_ref().map(vendor).transpose()?;
+    fn try_from(input: ProviderInput) -> Result<Self, ProviderError> {
+        let vendor = input.vendor.as_ref().map(vendor).transpose()?;
         let dialect = vendor.map(dialect);
-        if let (Some(vendor), Some(given)) = (vendor, written.dialect)
+        if let (Some(vendor), Some(given)) = (vendor, input.dialect)
             && dialect != Some(given)
         {
-            return Err(Incomplete::OtherDialect { vendor: vendor.name });
+            return Err(ProviderError::DialectMismatch { vendor: vendor.name });
         }
-        let base_url = match written.base_url {
+        let base_url = match input.base_url {
             Some(base_url) => base_url,
-            None => base_url(&written.name, vendor)?,
+            None => base_url(&input.name, vendor)?,
         };
         Ok(Self(ProviderSpec {
-            name: written.name,
-            vendor: written.vendor,
-            dialect: written.dialect.or(dialect).unwrap_or_default(),
+            name: input.name,
+            vendor: input.vendor,
+            dialect: input.dialect.or(dialect).unwrap_or_default(),
             base_url,
-            credential: written.credential,
-            auth: written.auth,
-            headers: written.headers,
-            timeouts: written.timeouts,
-            when_client_leaves: written.when_client_leaves,
-            retry: written.retry,
-            health_check: written.health_check,
-            http1_only: written.http1_only,
+            credential: input.credential,
+            auth: input.auth,
+            headers: input.headers,
+            timeouts: input.timeouts,
+            when_client_leaves: input.when_client_leaves,
+            retry: input.retry,
+            health_check: input.health_check,
+            http1_only: input.http1_only,
         }))
     }
 }
 
-fn vendor(name: &Name) -> Result<&'static Vendor, Incomplete> {
-    Vendor::named(name.as_str()).ok_or_else(|| Incomplete::UnknownVendor { vendor: name.to_string() })
+fn vendor(name: &Name) -> Result<&'static Vendor, ProviderError> {
+    Vendor::named(name.as_str()).ok_or_else(|| ProviderError::UnknownVendor { vendor: name.to_string() })
 }
 
-fn known() -> String {
+fn vendor_names() -> String {
     Vendor::all().map(|vendor| vendor.name).collect::<Vec<_>>().join(", ")
 }
 
@@ -119,18 +128,19 @@ const fn dialect(vendor: &'static Vendor) -> Dialect {
     }
 }
 
-fn base_url(provider: &Name, vendor: Option<&'static Vendor>) -> Result<BaseUrl, Incomplete> {
-    let Some(vendor) = vendor else { return Err(Incomplete::NoAddress(provider.clone())) };
-    let own = || Incomplete::OwnAddress { vendor: vendor.name, address: vendor.address };
-    Ok(BaseUrl::parse(vendor.base_url().ok_or_else(own)?).expect("a test reads the addresses of all vendors"))
+fn base_url(provider: &Name, vendor: Option<&'static Vendor>) -> Result<BaseUrl, ProviderError> {
+    let Some(vendor) = vendor else { return Err(ProviderError::MissingUrl(provider.clone())) };
+    let missing = || ProviderError::MissingDeploymentUrl { vendor: vendor.name, address: vendor.address };
+    Ok(BaseUrl::parse(vendor.base_url().ok_or_else(missing)?)
+        .expect("a test reads the addresses of all vendors"))
 }
 
-/// All vendors that a provider can name.
-pub(super) async fn vendors(_: Reader) -> impl IntoResponse {
-    view::listed(&Vendor::all().map(shown).collect::<Vec<_>>())
+/// Lists the vendors that a provider can name.
+pub(crate) async fn vendors(_: ConsistentReader) -> impl IntoResponse {
+    json_response::list(&Vendor::all().map(vendor_json).collect::<Vec<_>>())
 }
 
-fn shown(vendor: &'static Vendor) -> Value {
+fn vendor_json(vendor: &'static Vendor) -> Value {
     json!({
         "name": vendor.name,
         "dialect": dialect(vendor),
@@ -145,32 +155,34 @@ mod tests {
     use super::*;
     use expect_test::{Expect, expect};
 
-    fn completed(written: Value) -> Result<Value, String> {
-        let completed: Result<Completed, _> = serde_json::from_value(written);
-        completed.map(|Completed(spec)| view::plain(&spec)).map_err(|error| error.to_string())
+    fn resolved(input: Value) -> Result<Value, String> {
+        let resolved: Result<ResolvedProvider, _> = serde_json::from_value(input);
+        resolved
+            .map(|ResolvedProvider(spec)| json_response::to_json(&spec))
+            .map_err(|error| error.to_string())
     }
 
-    fn check(written: Value, expected: &Expect) {
-        expected.assert_eq(&completed(written).unwrap_err());
+    fn check(input: Value, expected: &Expect) {
+        expected.assert_eq(&resolved(input).unwrap_err());
     }
 
     #[test]
-    fn the_name_of_a_vendor_is_enough() {
+    fn a_vendor_supplies_the_defaults() {
         for vendor in Vendor::all() {
             let address = vendor.address.replace(['{', '}'], "");
-            let mut written = json!({ "name": "mine", "vendor": vendor.name });
+            let mut input = json!({ "name": "mine", "vendor": vendor.name });
             if vendor.base_url().is_none() {
-                written["base_url"] = json!(address);
+                input["base_url"] = json!(address);
             }
-            let spec = completed(written).unwrap();
+            let spec = resolved(input).unwrap();
             assert_eq!((&spec["base_url"], &spec["vendor"]), (&json!(address), &json!(vendor.name)));
-            assert_eq!(completed(spec.clone()), Ok(spec), "what is shown can be written back");
+            assert_eq!(resolved(spec.clone()), Ok(spec), "the output is valid input");
         }
     }
 
     #[test]
-    fn what_the_operator_says_wins() {
-        let spec = completed(json!({
+    fn explicit_fields_override_the_vendors_defaults() {
+        let spec = resolved(json!({
             "name": "mine", "vendor": "deepseek", "base_url": "http://proxy:1/x",
             "when_client_leaves": { "read_on_ms": 7 },
         }));
@@ -180,26 +192,24 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_completed_says_what_to_write() {
+    fn the_error_for_an_invalid_provider_suggests_a_fix() {
         check(
             json!({ "name": "p" }),
-            &expect!["missing field `base_url`: where p is reached, unless its `vendor` says so"],
+            &expect!["missing field `base_url`: provider p needs a `base_url` or a `vendor`"],
         );
         check(
             json!({ "name": "p", "vendor": "azure" }),
             &expect![
-                "missing field `base_url`: azure is reached at an address of your own, such as https://{resource}.openai.azure.com/openai/v1"
+                "missing field `base_url`: vendor azure needs the URL of your deployment, such as https://{resource}.openai.azure.com/openai/v1"
             ],
         );
         check(
             json!({ "name": "p", "vendor": "anthropic", "dialect": "openai" }),
-            &expect![
-                "vendor anthropic speaks another `dialect` than the one that is given: leave out one of the two"
-            ],
+            &expect!["vendor anthropic uses a different `dialect`: omit either `vendor` or `dialect`"],
         );
-        let unknown = completed(json!({ "name": "p", "vendor": "grok" })).unwrap_err();
+        let unknown = resolved(json!({ "name": "p", "vendor": "grok" })).unwrap_err();
         assert!(
-            unknown.starts_with(r#"there is no vendor "grok": known are ai21, anthropic, azure, "#),
+            unknown.starts_with(r#"unknown vendor "grok": expected one of ai21, anthropic, azure, "#),
             "{unknown}"
         );
     }

@@ -1,8 +1,10 @@
-//! The certificate authority of the cluster: `GET /authority`, `POST /authority/rotate`.
+//! The cluster's certificate authority: `GET /authority` and `POST /authority/rotate`.
 
-use super::caller::{Administrator, Reader};
-use super::input::Body;
-use super::{Admin, AdminError, view};
+use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
@@ -13,36 +15,39 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// What the root is replaced by: an authority that is brought, as PEM, or without one a made root.
+/// The body of a rotation: the operator's own CA as PEM, or no fields to generate a new root.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Rotation {
+struct RotateRequest {
     certificate: Option<String>,
     key: Option<Secret<String>>,
 }
 
-impl Rotation {
-    fn brought(self) -> Result<Option<BroughtRoot>, AdminError> {
+impl RotateRequest {
+    fn supplied_root(self) -> Result<Option<BroughtRoot>, AdminError> {
         match (self.certificate, self.key) {
             (None, None) => Ok(None),
             (Some(certificate), Some(key)) => Ok(Some(BroughtRoot { certificate, key })),
             (Some(_), None) | (None, Some(_)) => {
-                Err(AdminError::Body("certificate and key come together".to_owned()))
+                Err(AdminError::Body("give both certificate and key, or neither".to_owned()))
             }
         }
     }
 }
 
-/// Shows the roots, how far a rotation is and whom it waits for, and every node's certificate.
-pub(super) async fn show(State(admin): State<Arc<Admin>>, _: Reader) -> Result<Json<Value>, AdminError> {
+/// Shows the roots, the rotation's phase, the nodes that it waits for, and each node's certificate.
+pub(crate) async fn show(
+    State(admin): State<Arc<Admin>>,
+    _: ConsistentReader,
+) -> Result<Json<Value>, AdminError> {
     let members = admin.replica()?.membership().read();
     let authority = members.authority().ok_or(AdminError::NotInitialised)?;
     let nodes = members.iter().map(|(id, node)| {
         let certificate = node.certificate.map(|certificate| {
             json!({
                 "root": certificate.root.to_string(),
-                "since": view::time(certificate.since),
-                "until": view::time(certificate.until),
+                "since": json_response::time(certificate.since),
+                "until": json_response::time(certificate.until),
             })
         });
         json!({
@@ -53,26 +58,29 @@ pub(super) async fn show(State(admin): State<Arc<Admin>>, _: Reader) -> Result<J
         })
     });
     let nodes: Vec<Value> = nodes.collect();
-    Ok(Json(json!({ "roots": roots(authority), "rotation": rotation(authority), "nodes": nodes })))
+    Ok(Json(json!({ "roots": roots(authority), "rotation": rotation_phase(authority), "nodes": nodes })))
 }
 
-/// Begins to replace the root. Nodes follow by themselves; nothing is interrupted.
-pub(super) async fn rotate(
+/// Starts a rotation of the root. The nodes complete it automatically, without downtime.
+pub(crate) async fn rotate(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    body: Body,
+    caller: Administrator,
+    body: JsonBody,
 ) -> Result<StatusCode, AdminError> {
-    let brought = body.read::<Rotation>()?.brought()?;
-    by.why()?;
-    nobody_is_left_behind(&admin.replica()?.membership().read())?;
-    admin.replica()?.rotate_root(brought).await?;
-    by.note("rotate the certificate authority");
-    admin.wait_to_show().await?;
+    let supplied_root = body.read::<RotateRequest>()?.supplied_root()?;
+    caller.required_reason()?;
+    ensure_none_left_behind(&admin.replica()?.membership().read())?;
+    admin.replica()?.rotate_root(supplied_root).await?;
+    caller.log_change("rotate the certificate authority");
+    admin.wait_until_applied().await?;
     Ok(StatusCode::ACCEPTED)
 }
 
-/// Who was left behind by a recovery believes only this authority that it was. Two that come back and are not told go on as the cluster (G1, G3).
-fn nobody_is_left_behind(members: &Membership) -> Result<(), AdminError> {
+/// Rejects a rotation while a node that a forced recovery left behind may still run.
+///
+/// Such a node trusts only the current CA, so no other can fence it. Two unfenced nodes that return would
+/// continue as the old cluster (G1, G3).
+fn ensure_none_left_behind(members: &Membership) -> Result<(), AdminError> {
     let mut may_run = members.left_unheard(LogTime::default());
     may_run
         .find(|node| members.fence().nodes().contains_key(node))
@@ -82,18 +90,18 @@ fn nobody_is_left_behind(members: &Membership) -> Result<(), AdminError> {
 
 fn roots(authority: &Authority) -> Vec<Value> {
     let signer = authority.signer().id();
-    let shown = |root: &Root| {
+    let root_json = |root: &Root| {
         json!({
             "id": root.id().to_string(),
-            "since": view::time(root.since),
-            "until": view::time(root.until),
+            "since": json_response::time(root.since),
+            "until": json_response::time(root.until),
             "signs": root.id() == signer,
         })
     };
-    authority.trusted().map(shown).collect()
+    authority.trusted().map(root_json).collect()
 }
 
-fn rotation(authority: &Authority) -> Option<&'static str> {
+fn rotation_phase(authority: &Authority) -> Option<&'static str> {
     authority.next().map(|next| match next.phase {
         Phase::Trusting => "trusting",
         Phase::Signing => "signing",

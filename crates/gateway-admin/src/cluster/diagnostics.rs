@@ -1,21 +1,24 @@
-//! The machines of the cluster, as one node sees them: `GET /machines`. For `quorate doctor` and for bundles; answers without a leader.
+//! `GET /machines`: disk, clock and certificate diagnostics for `quorate doctor` and support bundles. Works
+//! without a leader.
 
-use super::caller::Attendant;
-use super::{Admin, AdminError, view};
+use crate::auth::extractors::LocalAdmin;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_ledger::SessionState;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Shows what this node knows of itself and hears of the others.
-pub(super) async fn show(State(admin): State<Arc<Admin>>, _: Attendant) -> Result<Json<Value>, AdminError> {
+/// Reports this node's own state and what its peers last reported.
+pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
     let replica = admin.replica()?;
     let status = replica.status();
     let members = replica.membership().read();
-    let others = status.members.iter().map(|member| {
-        let mut shown = view::plain(member);
-        if let (Value::Object(fields), Some(record)) = (&mut shown, members.get(member.node)) {
+    let member_objects = status.members.iter().map(|member| {
+        let mut object = json_response::to_json(member);
+        if let (Value::Object(fields), Some(record)) = (&mut object, members.get(member.node)) {
             let profile = &record.profile;
             let certificate = record.certificate.map(|certificate| {
                 json!({ "since": certificate.since.millis(), "until": certificate.until.millis() })
@@ -27,9 +30,9 @@ pub(super) async fn show(State(admin): State<Arc<Admin>>, _: Attendant) -> Resul
             fields.insert("admin_address".to_owned(), json!(profile.admin_address));
             fields.insert("certificate".to_owned(), json!(certificate));
         }
-        shown
+        object
     });
-    let others: Vec<Value> = others.collect();
+    let member_objects: Vec<Value> = member_objects.collect();
     let authority = members.authority().map(quorate_membership::Authority::signer);
     let ledger = replica.ledger().read();
     let in_doubt = ledger.sessions().filter(|(_, session)| session.state != SessionState::Live).count();
@@ -46,6 +49,6 @@ pub(super) async fn show(State(admin): State<Arc<Admin>>, _: Attendant) -> Resul
         "time_ms": admin.clock.wall().millis(),
         "sessions_in_doubt": in_doubt,
         "authority_until_ms": authority.map(|root| root.until.millis()),
-        "members": others,
+        "members": member_objects,
     })))
 }

@@ -1,104 +1,91 @@
-//! Join tokens: `GET`, `POST /tokens`, `DELETE /tokens/ID`.
+//! Join tokens: `GET` and `POST /tokens`, and `DELETE /tokens/ID`.
 
-use super::caller::{Administrator, Reader};
-use super::input::{Body, Named};
-use super::{AGREEMENT_LIMIT, Admin, AdminError};
+use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathName;
+use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use axum::response::IntoResponse;
 use http::StatusCode;
-use quorate_domain::{LogTime, Span};
-use quorate_membership::{Command, Outcome, Rejection, Token, TokenId};
+use quorate_domain::Span;
+use quorate_membership::{Command, Rejection, Token, TokenId};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Long enough to bring a token to some machines.
+/// The default lifetime, long enough to copy a token to a few machines.
 const TTL_DEFAULT: Span = Span::from_millis(30 * 60 * 1_000);
-/// What is good for longer lies around.
+/// The longest lifetime, which limits the risk from a forgotten token.
 const TTL_MAX: Span = Span::from_millis(30 * 24 * 60 * 60 * 1_000);
 const USES_MAX: u32 = 1_000;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct NewToken {
-    /// For how long it is good.
+struct CreateRequest {
+    /// The token's lifetime.
     #[serde(default)]
     ttl_ms: Option<u64>,
-    /// How many nodes it lets in.
+    /// The number of nodes that can join with it.
     #[serde(default)]
     uses: Option<u32>,
 }
 
-/// Shows the text of the token, this once.
-pub(super) async fn create(
+/// Creates a token. Only this response contains its secret.
+pub(crate) async fn create(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    body: Body,
+    caller: Administrator,
+    body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
-    let NewToken { ttl_ms, uses } = body.read()?;
+    let CreateRequest { ttl_ms, uses } = body.read()?;
     let (ttl, uses) = (ttl_ms.map_or(TTL_DEFAULT, Span::from_millis), uses.unwrap_or(1));
     if ttl.millis() == 0 || ttl > TTL_MAX {
-        return Err(AdminError::Body(format!("ttl_ms: give 1 to {}", TTL_MAX.millis())));
+        return Err(AdminError::Body(format!("ttl_ms: must be from 1 to {}", TTL_MAX.millis())));
     }
     if uses == 0 || uses > USES_MAX {
-        return Err(AdminError::Body(format!("uses: give 1 to {USES_MAX}")));
+        return Err(AdminError::Body(format!("uses: must be from 1 to {USES_MAX}")));
     }
     let replica = admin.replica()?;
-    let token = replica.create_token(ttl, uses, format!("key {}", by.key)).await?;
-    by.note(&format!("create join token {}", token.id));
-    admin.wait_to_show().await?;
-    let shown = replica.membership().read().tokens().iter().find(|(id, _)| *id == token.id).map(view);
-    let mut answer = shown.unwrap_or_else(|| json!({ "id": token.id.to_string() }));
-    answer["token"] = json!(token.expose());
-    Ok((StatusCode::CREATED, Json(answer)))
+    let token = replica.create_token(ttl, uses, format!("key {}", caller.key)).await?;
+    caller.log_change(&format!("create join token {}", token.id));
+    admin.wait_until_applied().await?;
+    let stored = replica.membership().read().tokens().iter().find(|(id, _)| *id == token.id).map(token_json);
+    let mut response = stored.unwrap_or_else(|| json!({ "id": token.id.to_string() }));
+    response["token"] = json!(token.expose());
+    Ok((StatusCode::CREATED, Json(response)))
 }
 
-/// Shows what there is, without any secret.
-pub(super) async fn list(State(admin): State<Arc<Admin>>, _: Reader) -> Result<Json<Value>, AdminError> {
-    let members = admin.replica()?.membership().read();
-    let tokens: Vec<Value> = members.tokens().iter().map(view).collect();
-    Ok(super::view::listed(&tokens))
-}
-
-/// Takes a token back: it lets nobody in any more. Whoever it let in stays.
-pub(super) async fn withdraw(
+/// Lists the tokens without their secrets.
+pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    Named(id): Named,
+    _: ConsistentReader,
+) -> Result<Json<Value>, AdminError> {
+    let members = admin.replica()?.membership().read();
+    let tokens: Vec<Value> = members.tokens().iter().map(token_json).collect();
+    Ok(json_response::list(&tokens))
+}
+
+/// Withdraws a token. Nodes that have joined with it stay.
+pub(crate) async fn withdraw(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    PathName(id): PathName,
 ) -> Result<StatusCode, AdminError> {
     let token: TokenId = id.as_str().parse().map_err(|_| AdminError::Membership(Rejection::TokenUnknown))?;
     admin
-        .change_membership(&by, format!("withdraw join token {token}"), Command::WithdrawToken { token })
+        .commit_membership(&caller, format!("withdraw join token {token}"), Command::WithdrawToken { token })
         .await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn view((id, token): (TokenId, &Token)) -> Value {
-    let shown = |time: LogTime| super::view::time(time);
+fn token_json((id, token): (TokenId, &Token)) -> Value {
     json!({
         "id": id.to_string(),
         "uses_left": token.uses_left,
-        "created_at": shown(token.since),
-        "expires_at": shown(token.until),
+        "created_at": json_response::time(token.since),
+        "expires_at": json_response::time(token.until),
         "created_by": token.actor,
     })
-}
-
-impl Admin {
-    /// Has a change of who belongs to the cluster agreed on, and waits until it shows on this node.
-    pub(super) async fn change_membership(
-        &self,
-        by: &Administrator,
-        told: String,
-        command: Command,
-    ) -> Result<(), AdminError> {
-        match self.replica()?.propose_membership(command, AGREEMENT_LIMIT).await? {
-            Outcome::Rejected(rejection) => Err(AdminError::Membership(rejection)),
-            Outcome::Founded(_) | Outcome::Admitted(_) | Outcome::Done => {
-                by.note(&told);
-                self.wait_to_show().await
-            }
-        }
-    }
 }

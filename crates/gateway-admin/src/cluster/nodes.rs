@@ -1,8 +1,11 @@
-//! The nodes: `GET /nodes`, `GET /nodes/NODE`, where NODE is a name, an id, or `self`. Answers without a leader too; what only a leader
-//! sees is null then.
+//! `GET /nodes` and `GET /nodes/NODE`, where NODE is a name, an id or `self`.
+//!
+//! Both work without a leader. The fields that only a leader knows are then null.
 
-use super::caller::Attendant;
-use super::{Admin, AdminError, view};
+use crate::auth::extractors::LocalAdmin;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::state::Admin;
 use axum::Json;
 use axum::extract::{Path, State};
 use quorate_domain::NodeId;
@@ -14,53 +17,53 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the leader may take to say what it sees. Without one, that is what is waited in vain.
-const SIGHT_LIMIT: Duration = Duration::from_millis(500);
+/// The timeout for fetching the leader's view. Without a leader, a request waits this long.
+const LEADER_VIEW_TIMEOUT: Duration = Duration::from_millis(500);
 
-pub(super) async fn list(State(admin): State<Arc<Admin>>, _: Attendant) -> Result<Json<Value>, AdminError> {
+pub(crate) async fn list(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
     let replica = admin.replica()?;
-    Ok(Json(json!({ "items": all(&**replica).await })))
+    Ok(Json(json!({ "items": all_nodes_json(&**replica).await })))
 }
 
-pub(super) async fn show(
+pub(crate) async fn show(
     State(admin): State<Arc<Admin>>,
-    _: Attendant,
+    _: LocalAdmin,
     Path(name): Path<String>,
 ) -> Result<Json<Value>, AdminError> {
     let replica = admin.replica()?;
     let node = find(&**replica, &name)?;
-    let shown = all(&**replica).await.into_iter().find(|shown| shown["id"] == json!(node));
-    shown.map(Json).ok_or_else(|| AdminError::Missing(format!("node {name}")))
+    let object = all_nodes_json(&**replica).await.into_iter().find(|object| object["id"] == json!(node));
+    object.map(Json).ok_or_else(|| AdminError::Missing(format!("node {name}")))
 }
 
-/// The node that is meant by a name, an id, or `self`. A name that looks like an id is a name first.
+/// Finds a node by name, id or `self`. A name takes precedence over an id.
 pub(super) fn find(replica: &dyn Replica, text: &str) -> Result<NodeId, AdminError> {
     if text == "self" {
         return Ok(replica.node());
     }
-    let table = replica.membership().read();
-    let by_id = || text.parse().ok().map(NodeId::new).filter(|id| table.get(*id).is_some());
-    table.by_name(text).or_else(by_id).ok_or_else(|| AdminError::Missing(format!("node {text}")))
+    let members = replica.membership().read();
+    let by_id = || text.parse().ok().map(NodeId::new).filter(|id| members.get(*id).is_some());
+    members.by_name(text).or_else(by_id).ok_or_else(|| AdminError::Missing(format!("node {text}")))
 }
 
-/// All nodes, as this one sees them.
-pub(super) async fn all(replica: &dyn Replica) -> Vec<Value> {
-    let sight = replica.sight(SIGHT_LIMIT).await.ok();
+/// Renders all nodes as this node sees them.
+async fn all_nodes_json(replica: &dyn Replica) -> Vec<Value> {
+    let leader_view = replica.sight(LEADER_VIEW_TIMEOUT).await.ok();
     let status = replica.status();
-    let held = held(&replica.ledger().read());
-    let table = replica.membership().read();
-    let shown = |(id, record): (NodeId, &NodeRecord)| {
-        let mut shown = about(&table, id, record);
-        shown["role"] = json!(role(&status, id));
-        shown["budgets_held"] = json!(held.get(&id).copied().unwrap_or(0));
-        see(&mut shown, sight.as_ref(), id);
-        shown
+    let held = budgets_held(&replica.ledger().read());
+    let members = replica.membership().read();
+    let render = |(id, record): (NodeId, &NodeRecord)| {
+        let mut object = record_json(&members, id, record);
+        object["role"] = json!(role(&status, id));
+        object["budgets_held"] = json!(held.get(&id).copied().unwrap_or(0));
+        add_leader_view(&mut object, leader_view.as_ref(), id);
+        object
     };
-    table.iter().map(shown).collect()
+    members.iter().map(render).collect()
 }
 
-/// What the table says.
-fn about(table: &Membership, id: NodeId, record: &NodeRecord) -> Value {
+/// Renders a node's membership record.
+fn record_json(members: &Membership, id: NodeId, record: &NodeRecord) -> Value {
     let profile = &record.profile;
     json!({
         "id": id,
@@ -69,49 +72,51 @@ fn about(table: &Membership, id: NodeId, record: &NodeRecord) -> Value {
         "peer_address": profile.peer_address,
         "admin_address": profile.admin_address,
         "release": profile.release,
-        "since": view::time(record.since),
+        "since": json_response::time(record.since),
         "starts": record.starts,
-        "has_seat": table.voters().contains(&id),
+        "has_seat": members.voters().contains(&id),
         "may_vote": record.ballot == Ballot::Free,
-        "standing": standing(&record.standing),
+        "standing": node_state_json(&record.standing),
         "is_to_be_replaced": record.replaced.is_some(),
         "replaces": record.replaces,
-        "certificate_until": record.certificate.map(|certificate| view::time(certificate.until)),
+        "certificate_until": record.certificate.map(|certificate| json_response::time(certificate.until)),
     })
 }
 
-/// What the leader sees, if there is one.
-fn see(shown: &mut Value, sight: Option<&Sight>, id: NodeId) {
-    let seen = sight.and_then(|sight| sight.nodes.get(&id));
-    shown["is_reachable"] = json!(seen.map(quorate_membership::Seen::is_reachable));
-    shown["lag"] = json!(seen.and_then(|seen| seen.lag));
-    shown["silent_ms"] = json!(seen.map(|seen| seen.silent));
-    shown["caught_up_ms"] = json!(seen.and_then(|seen| seen.caught_up));
+/// Adds the leader's view of the node, or nulls if there is no leader.
+fn add_leader_view(object: &mut Value, leader_view: Option<&Sight>, id: NodeId) {
+    let observed = leader_view.and_then(|view| view.nodes.get(&id));
+    object["is_reachable"] = json!(observed.map(quorate_membership::Seen::is_reachable));
+    object["lag"] = json!(observed.and_then(|observed| observed.lag));
+    object["silent_ms"] = json!(observed.map(|observed| observed.silent));
+    object["caught_up_ms"] = json!(observed.and_then(|observed| observed.caught_up));
 }
 
 fn role(status: &ClusterStatus, id: NodeId) -> &'static str {
-    let votes = status.members.iter().any(|member| member.node == id && member.is_voter);
-    match (status.leader == Some(id), votes) {
+    let is_voter = status.members.iter().any(|member| member.node == id && member.is_voter);
+    match (status.leader == Some(id), is_voter) {
         (true, _) => "leader",
         (false, true) => "voter",
         (false, false) => "learner",
     }
 }
 
-fn standing(standing: &Standing) -> Value {
-    let word = standing.word();
+fn node_state_json(standing: &Standing) -> Value {
+    let state = standing.word();
     match standing {
-        Standing::Serving => json!({ "state": word }),
+        Standing::Serving => json!({ "state": state }),
         Standing::Draining(Drain { since, deadline, by, progress }) => {
             let (phase, requests) = phase(*progress);
             json!({
-                "state": word, "since": view::time(*since), "deadline": deadline.map(view::time),
+                "state": state, "since": json_response::time(*since),
+                "deadline": deadline.map(json_response::time),
                 "by": by.actor, "reason": by.reason,
                 "progress": phase, "requests": requests, "sentence": progress.to_string(),
             })
         }
         Standing::Drained { since, by, cut } => json!({
-            "state": word, "since": view::time(*since), "by": by.actor, "reason": by.reason, "cut_off": cut,
+            "state": state, "since": json_response::time(*since), "by": by.actor, "reason": by.reason,
+            "cut_off": cut,
         }),
     }
 }
@@ -126,16 +131,17 @@ const fn phase(progress: Progress) -> (&'static str, Option<u64>) {
     }
 }
 
-/// What a node has to end before it can be stopped: requests, as it told its peers a moment ago, and budgets of which it holds grants.
+/// Renders the work that a node must finish before it stops: the requests that it last reported to its peers,
+/// and the number of budgets in which it holds grants.
 pub(super) fn in_flight(replica: &dyn Replica, node: NodeId) -> Value {
     let members = replica.status().members;
     let requests = members.iter().find(|member| member.node == node).and_then(|member| member.requests);
-    let budgets = held(&replica.ledger().read()).get(&node).copied().unwrap_or(0);
+    let budgets = budgets_held(&replica.ledger().read()).get(&node).copied().unwrap_or(0);
     json!({ "requests": requests, "budgets": budgets })
 }
 
-/// Of how many budgets each node holds grants.
-fn held(ledger: &Ledger) -> BTreeMap<NodeId, u64> {
+/// Counts, for each node, the budgets in which it holds grants.
+fn budgets_held(ledger: &Ledger) -> BTreeMap<NodeId, u64> {
     let mut held = BTreeMap::new();
     for (_, budget) in ledger.budgets() {
         for (session, holding) in budget.current().holdings() {

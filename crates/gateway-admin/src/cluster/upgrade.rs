@@ -1,11 +1,11 @@
-//! The level of what the cluster writes: `GET /upgrade`, `POST /upgrade/finalize` (docs/adr/0025-levels.md).
+//! The cluster's format level: `GET /upgrade` and `POST /upgrade/finalize` (docs/adr/0025-levels.md).
 
-use super::caller::{Administrator, Reader};
-use super::input::Body;
-use super::{Admin, AdminError};
+use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use quorate_catalog::Change;
 use quorate_membership::{Command, Membership};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -13,36 +13,34 @@ use std::sync::Arc;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Finalize {
-    /// The level that whoever asks has seen.
+struct FinalizeRequest {
+    /// The level that the client expects the cluster to have.
     from: u32,
 }
 
-/// Shows the level, what each node knows, and whether the level can be raised.
-pub(super) async fn show(State(admin): State<Arc<Admin>>, _: Reader) -> Result<Json<Value>, AdminError> {
-    Ok(Json(view(&admin.replica()?.membership().read())))
+/// Shows the level, the levels that each node supports, and whether the level can be raised.
+pub(crate) async fn show(
+    State(admin): State<Arc<Admin>>,
+    _: ConsistentReader,
+) -> Result<Json<Value>, AdminError> {
+    Ok(Json(to_json(&admin.replica()?.membership().read())))
 }
 
 /// Raises the level by one. Needs a reason; cannot be undone.
-pub(super) async fn finalize(
+pub(crate) async fn finalize(
     State(admin): State<Arc<Admin>>,
-    by: Administrator,
-    body: Body,
+    caller: Administrator,
+    body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
-    let Finalize { from } = body.read()?;
-    let (actor, reason, to) = (format!("key {}", by.key), Some(by.why()?.to_owned()), from.saturating_add(1));
+    let FinalizeRequest { from } = body.read()?;
+    let (actor, reason, to) =
+        (format!("key {}", caller.key), Some(caller.required_reason()?.to_owned()), from.saturating_add(1));
     let raise = Command::Raise { from, to, actor, reason };
-    admin.change_membership(&by, format!("raise the level from {from} to {to}"), raise).await?;
-    Ok(Json(view(&admin.replica()?.membership().read())))
+    admin.commit_membership(&caller, format!("raise the level from {from} to {to}"), raise).await?;
+    Ok(Json(to_json(&admin.replica()?.membership().read())))
 }
 
-/// Refuses changes that the cluster cannot store before `upgrade finalize`.
-pub(super) fn check_level(members: &Membership, changes: &[Change]) -> Result<(), AdminError> {
-    let (level, needs) = (members.level(), changes.iter().map(Change::level).max().unwrap_or(1));
-    if needs > level { Err(AdminError::Level { level, needs }) } else { Ok(()) }
-}
-
-fn view(members: &Membership) -> Value {
+fn to_json(members: &Membership) -> Value {
     let (level, next) = (members.level(), members.level() + 1);
     let nodes = members.iter().map(|(id, node)| {
         let levels = node.profile.levels;
@@ -55,10 +53,10 @@ fn view(members: &Membership) -> Value {
         })
     });
     let nodes: Vec<Value> = nodes.collect();
-    let knows = |node: &Value| node["knows_next"] == true;
-    let state = match nodes.iter().filter(|node| knows(node)).count() {
+    let supports_next = |node: &Value| node["knows_next"] == true;
+    let state = match nodes.iter().filter(|node| supports_next(node)).count() {
         0 => "final",
-        some if some == nodes.len() => "can_finalize",
+        count if count == nodes.len() => "can_finalize",
         _ => "mixed",
     };
     json!({ "level": level, "state": state, "nodes": nodes })

@@ -1,12 +1,13 @@
-//! Whether there is room for what operators change. What requests need goes on while there is any.
+//! Rejects admin changes when a disk is almost full, which keeps the remaining space for serving requests.
 
-use super::AdminError;
+use crate::error::AdminError;
 use quorate_domain::NodeId;
 use quorate_gateway_replica::ClusterStatus;
 use quorate_membership::{DiskUse, Fill};
 
-/// Refuses while this node's disk is almost full, or the leader's, of which a leader without an heir can be the only one.
-pub(super) fn for_changes(status: &ClusterStatus) -> Result<(), AdminError> {
+/// Fails if this node's or the leader's disk is almost full. Such a leader keeps leading only if no other
+/// voter can take over.
+pub(super) fn ensure_space(status: &ClusterStatus) -> Result<(), AdminError> {
     let is_full = |disk: Option<DiskUse>| disk.is_some_and(|disk| disk.fill == Fill::ReadOnly);
     let leader = status.members.iter().find(|member| Some(member.node) == status.leader);
     let full: Option<NodeId> = if is_full(status.disk) {

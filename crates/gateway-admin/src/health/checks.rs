@@ -1,100 +1,100 @@
-//! How healthy a node is, as probes and people ask: one check a line. What is seen comes in, verdicts go out.
+//! The health checks behind the probes, as pure functions of a [`NodeHealth`].
 
 use quorate_gateway_replica::ClusterStatus;
 use quorate_membership::{Fill, Strength, Unfit};
 use serde::Serialize;
 use std::time::Duration;
 
-/// What a node sees of itself and of its cluster at one moment.
+/// A node's view of itself and its cluster at one moment.
 #[derive(Clone, Debug)]
-pub(crate) struct Sight {
+pub(crate) struct NodeHealth {
     pub(crate) status: ClusterStatus,
     pub(crate) strength: Strength,
-    /// How much of its lease is left: it is confirmed by a majority.
+    /// The time left on the lease, which a majority has confirmed.
     pub(crate) lease_left: Duration,
-    /// For how long the lease has been over; `None` if there never was one.
-    pub(crate) lease_over: Option<Duration>,
+    /// The time since the lease expired. `None` if it is valid, or if the node never had one.
+    pub(crate) lease_expired_for: Option<Duration>,
     pub(crate) session: Session,
     pub(crate) is_draining: bool,
 }
 
-/// Whether the node may spend.
+/// The state of the ledger session that a node needs to spend budgets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Session {
     Open,
     Missing,
 }
 
-/// How one check ended.
+/// The result of one check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum State {
+pub(crate) enum CheckState {
     Ok,
-    /// Worth a look, no reason to turn anybody away.
+    /// The check needs attention, but the probe still passes.
     Degraded,
     Failed,
 }
 
-/// One check.
+/// A named check with its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Check {
     name: &'static str,
-    state: State,
+    state: CheckState,
     detail: String,
 }
 
-/// The answer of one probe.
+/// The checks of one probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Report(Vec<Check>);
 
-/// What decides about `/clusterz`, and is told with `GET /cluster`.
+/// The cluster's quorum and failure tolerance, as reported by `/clusterz` and `GET /cluster`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Quorum {
     pub(crate) verdict: &'static str,
     pub(crate) voters: usize,
     pub(crate) voters_heard: usize,
-    /// How many more may fail, by [`Strength::tolerance`].
+    /// The number of further voters that may fail; see [`Strength::tolerance`].
     pub(crate) tolerance: i64,
     pub(crate) leader: Option<u64>,
 }
 
 impl Check {
-    pub(crate) fn new(name: &'static str, state: State, detail: impl Into<String>) -> Self {
+    pub(crate) fn new(name: &'static str, state: CheckState, detail: impl Into<String>) -> Self {
         Self { name, state, detail: detail.into() }
     }
 }
 
 impl Report {
-    /// The worst of its checks.
-    pub(crate) fn state(&self) -> State {
-        self.0.iter().map(|check| check.state).max().unwrap_or(State::Ok)
+    /// Returns the worst state among the checks.
+    pub(crate) fn state(&self) -> CheckState {
+        self.0.iter().map(|check| check.state).max().unwrap_or(CheckState::Ok)
     }
 
     pub(crate) fn checks(&self) -> &[Check] {
         &self.0
     }
 
-    /// All checks, or those alone that failed, one a line.
+    /// Formats one check per line: all of them, or only the failed ones.
     pub(crate) fn lines(&self, all: bool) -> String {
-        let shown = self.0.iter().filter(|check| all || check.state == State::Failed);
-        shown.map(Check::line).collect()
+        let listed = self.0.iter().filter(|check| all || check.state == CheckState::Failed);
+        listed.map(Check::line).collect()
     }
 }
 
 impl Check {
     fn line(&self) -> String {
         let mark = match self.state {
-            State::Ok => '+',
-            State::Degraded => '!',
-            State::Failed => '-',
+            CheckState::Ok => '+',
+            CheckState::Degraded => '!',
+            CheckState::Failed => '-',
         };
         format!("[{mark}] {} {}\n", self.name, self.detail)
     }
 }
 
 impl Quorum {
-    /// `lease_left`: for how long a majority has confirmed what this node knows.
-    pub(crate) fn of(status: &ClusterStatus, strength: Strength, lease_left: Duration) -> Self {
+    /// Computes the verdict. `lease_left` is the time left on this node's lease.
+    pub(crate) fn new(status: &ClusterStatus, strength: Strength, lease_left: Duration) -> Self {
         let Strength { voters, reachable: voters_heard, .. } = strength;
         let tolerance = strength.tolerance();
         let verdict = match status.leader {
@@ -116,119 +116,126 @@ impl From<Vec<Check>> for Report {
     }
 }
 
-/// Of a node that belongs to no cluster.
-pub(crate) fn no_member() -> Report {
-    Report(vec![Check::new("member", State::Failed, "this node belongs to no cluster yet")])
+/// Returns the report of a node that is not in a cluster.
+pub(crate) fn not_a_member() -> Report {
+    Report(vec![Check::new("member", CheckState::Failed, "this node is not in a cluster yet")])
 }
 
-/// The process answers, and its runtime runs what it is given.
+/// Returns the liveness report. It always passes: a response proves that the runtime still runs tasks.
 pub(crate) fn live() -> Report {
-    Report(vec![Check::new("process", State::Ok, "answers")])
+    Report(vec![Check::new("process", CheckState::Ok, "responding")])
 }
 
-impl Sight {
-    /// Whether the node has caught up with the log after its start.
+impl NodeHealth {
+    /// Checks that the node has caught up with the log since it started.
     pub(crate) fn startup(&self) -> Report {
         let applied = self.status.applied.unwrap_or(0);
-        let caught_up = if self.lease_over.is_some() || !self.lease_left.is_zero() {
-            Check::new("caught_up", State::Ok, format!("applied {applied}"))
+        let caught_up = if self.lease_expired_for.is_some() || !self.lease_left.is_zero() {
+            Check::new("caught_up", CheckState::Ok, format!("applied {applied}"))
         } else {
             let known = self.status.last_log.unwrap_or(0).max(self.status.committed.unwrap_or(0));
-            let why = match self.status.leader {
+            let reason = match self.status.leader {
                 _ if !self.status.takes_part => {
-                    "its directory was copied or moved here: it takes no part before most others know"
+                    "its data directory was copied or moved here: it stays out of Raft until most other \
+                     nodes know"
                         .to_owned()
                 }
-                Some(leader) => format!("node {leader} leads"),
-                None => "no leader yet, so nobody says how far the log is".to_owned(),
+                Some(leader) => format!("node {leader} is the leader"),
+                None => "no leader yet, so the commit index is unknown".to_owned(),
             };
-            Check::new("caught_up", State::Failed, format!("applied {applied} of {known} known; {why}"))
+            Check::new(
+                "caught_up",
+                CheckState::Failed,
+                format!("applied {applied} of {known} known; {reason}"),
+            )
         };
-        Report(vec![Check::new("member", State::Ok, format!("node {}", self.status.node)), caught_up])
+        Report(vec![Check::new("member", CheckState::Ok, format!("node {}", self.status.node)), caught_up])
     }
 
-    /// Whether a load balancer should send requests here rather than elsewhere: not when a majority has not been heard of for as long as
-    /// this node may go on, for others may have heard (docs/adr/0029-what-ready-means.md).
+    /// Checks whether a load balancer should send requests here.
+    ///
+    /// Fails once the lease has expired, because other nodes may still reach a majority
+    /// (docs/adr/0029-what-ready-means.md).
     pub(crate) fn ready(&self) -> Report {
         let draining = if self.is_draining {
-            Check::new("draining", State::Failed, "this node is leaving")
+            Check::new("draining", CheckState::Failed, "this node is draining")
         } else {
-            Check::new("draining", State::Ok, "no")
+            Check::new("draining", CheckState::Ok, "no")
         };
         let session = match self.session {
-            Session::Open => Check::new("session", State::Ok, "open"),
-            Session::Missing => Check::new("session", State::Failed, "no session with the ledger yet"),
+            Session::Open => Check::new("session", CheckState::Ok, "open"),
+            Session::Missing => Check::new("session", CheckState::Failed, "no ledger session yet"),
         };
-        let lease = self.confirmed("lease");
-        Report(vec![draining, session, lease, self.leader(State::Degraded), self.clock(), self.stall()])
+        let lease = self.lease_check("lease");
+        Report(vec![draining, session, lease, self.leader(CheckState::Degraded), self.clock(), self.stall()])
     }
 
-    /// Whether changes through the admin API would be made.
+    /// Checks whether admin changes would be accepted.
     pub(crate) fn admin(&self) -> Report {
-        let confirmed = self.confirmed("confirmed");
+        let confirmed = self.lease_check("confirmed");
         let disk = match self.status.disk {
-            None => Check::new("disk", State::Ok, "not looked at yet"),
+            None => Check::new("disk", CheckState::Ok, "not checked yet"),
             Some(disk) => {
                 let used = format!("{} % used", disk.used_permille / 10);
                 match disk.fill {
-                    Fill::Ample => Check::new("disk", State::Ok, used),
-                    Fill::Filling | Fill::Scarce => Check::new("disk", State::Degraded, used),
+                    Fill::Ample => Check::new("disk", CheckState::Ok, used),
+                    Fill::Filling | Fill::Scarce => Check::new("disk", CheckState::Degraded, used),
                     Fill::ReadOnly => Check::new(
                         "disk",
-                        State::Failed,
-                        format!("{used}: operators can change nothing here"),
+                        CheckState::Failed,
+                        format!("{used}: this node rejects admin changes"),
                     ),
                 }
             }
         };
-        Report(vec![self.leader(State::Failed), confirmed, disk, self.clock()])
+        Report(vec![self.leader(CheckState::Failed), confirmed, disk, self.clock()])
     }
 
-    /// Whether the cluster has a quorum, and keeps it when one more voter fails.
+    /// Checks that the cluster has a quorum and would keep it if one more voter failed.
     pub(crate) fn cluster(&self) -> (Quorum, Report) {
-        let quorum = Quorum::of(&self.status, self.strength, self.lease_left);
-        let lead = self.leader(State::Failed);
-        let confirmed = self.confirmed("quorum");
-        let state = if quorum.tolerance > 0 { State::Ok } else { State::Failed };
-        let differs = match self.status.differs_from.as_slice() {
-            [] => Check::new("replicas", State::Ok, "equal, as far as they were compared"),
-            some => Check::new("replicas", State::Failed, format!("other outcomes on nodes {some:?}")),
+        let quorum = Quorum::new(&self.status, self.strength, self.lease_left);
+        let leader = self.leader(CheckState::Failed);
+        let confirmed = self.lease_check("quorum");
+        let state = if quorum.tolerance > 0 { CheckState::Ok } else { CheckState::Failed };
+        let replicas = match self.status.differs_from.as_slice() {
+            [] => Check::new("replicas", CheckState::Ok, "no divergence found"),
+            nodes => Check::new("replicas", CheckState::Failed, format!("state differs on nodes {nodes:?}")),
         };
         (
             quorum,
             Report(vec![
-                lead,
+                leader,
                 confirmed,
-                Check::new("tolerance", state, self.strength.sentence("heard")),
-                differs,
+                Check::new("tolerance", state, self.strength.sentence("reachable")),
+                replicas,
             ]),
         )
     }
 
-    fn leader(&self, without: State) -> Check {
+    fn leader(&self, state_if_missing: CheckState) -> Check {
         match self.status.leader {
-            Some(leader) => Check::new("leader", State::Ok, format!("node {leader}")),
-            None => Check::new("leader", without, "none is known"),
+            Some(leader) => Check::new("leader", CheckState::Ok, format!("node {leader}")),
+            None => Check::new("leader", state_if_missing, "unknown"),
         }
     }
 
-    fn confirmed(&self, name: &'static str) -> Check {
-        match self.lease() {
-            Ok(detail) => Check::new(name, State::Ok, detail),
-            Err(detail) => Check::new(name, State::Failed, detail),
+    fn lease_check(&self, name: &'static str) -> Check {
+        match self.describe_lease() {
+            Ok(detail) => Check::new(name, CheckState::Ok, detail),
+            Err(detail) => Check::new(name, CheckState::Failed, detail),
         }
     }
 
-    fn lease(&self) -> Result<String, String> {
+    fn describe_lease(&self) -> Result<String, String> {
         if !self.lease_left.is_zero() {
             return Ok(format!(
-                "a majority has confirmed what this node knows, for {} ms more",
+                "confirmed by a majority, valid for another {} ms",
                 self.lease_left.as_millis()
             ));
         }
-        Err(match self.lease_over {
-            Some(over) => format!("ended {} s ago: no majority was heard since", over.as_secs()),
-            None => "no majority has confirmed yet what this node knows".to_owned(),
+        Err(match self.lease_expired_for {
+            Some(elapsed) => format!("expired {} s ago: no contact with a majority since", elapsed.as_secs()),
+            None => "not confirmed by a majority yet".to_owned(),
         })
     }
 
@@ -236,18 +243,20 @@ impl Sight {
         match (self.status.clock_skew_ms, self.status.unfit) {
             (Some(ms), Some(Unfit::Clock)) => Check::new(
                 "clock",
-                State::Degraded,
-                format!("{ms} ms ahead of most others: this node should not lead"),
+                CheckState::Degraded,
+                format!("{ms} ms ahead of most other nodes: this node should not lead"),
             ),
-            (Some(ms), _) => Check::new("clock", State::Ok, format!("{ms} ms ahead of most others")),
-            (None, _) => Check::new("clock", State::Ok, "not compared with a majority"),
+            (Some(ms), _) => {
+                Check::new("clock", CheckState::Ok, format!("{ms} ms ahead of most other nodes"))
+            }
+            (None, _) => Check::new("clock", CheckState::Ok, "not compared with a majority"),
         }
     }
 
     fn stall(&self) -> Check {
         match self.status.unfit {
-            Some(unfit @ Unfit::Stall) => Check::new("writes", State::Degraded, unfit.to_string()),
-            Some(Unfit::Disk | Unfit::Clock) | None => Check::new("writes", State::Ok, "prompt"),
+            Some(unfit @ Unfit::Stall) => Check::new("writes", CheckState::Degraded, unfit.to_string()),
+            Some(Unfit::Disk | Unfit::Clock) | None => Check::new("writes", CheckState::Ok, "not stalled"),
         }
     }
 }
@@ -275,7 +284,7 @@ mod tests {
         }
     }
 
-    fn sight(others: [Presence; 2]) -> Sight {
+    fn health(others: [Presence; 2]) -> NodeHealth {
         let status = ClusterStatus {
             cluster: String::new(),
             node: NodeId::new(1),
@@ -293,52 +302,52 @@ mod tests {
             clock_skew_ms: None,
             members: Vec::new(),
         };
-        Sight {
+        NodeHealth {
             status,
             strength: [Staying].into_iter().chain(others).collect(),
             lease_left: Duration::from_secs(1),
-            lease_over: None,
+            lease_expired_for: None,
             session: Session::Open,
             is_draining: false,
         }
     }
 
-    fn cut_off() -> Sight {
-        let mut sight = sight([Missing, Missing]);
-        sight.status.leader = None;
-        sight.lease_left = Duration::ZERO;
-        sight.lease_over = Some(Duration::from_secs(3));
-        sight
+    fn partitioned() -> NodeHealth {
+        let mut health = health([Missing, Missing]);
+        health.status.leader = None;
+        health.lease_left = Duration::ZERO;
+        health.lease_expired_for = Some(Duration::from_secs(3));
+        health
     }
 
     #[test]
-    fn a_cluster_tolerates_as_many_more_failures_as_it_hears_voters_beyond_a_majority() {
-        let of = |others| {
-            let (quorum, report) = sight(others).cluster();
+    fn tolerance_is_the_number_of_reachable_voters_beyond_a_majority() {
+        let assess = |others| {
+            let (quorum, report) = health(others).cluster();
             (quorum.verdict, quorum.tolerance, report.state())
         };
-        assert_eq!(of([Staying, Staying]), ("healthy", 1, State::Ok));
-        assert_eq!(of([Staying, Missing]), ("no_tolerance", 0, State::Failed));
-        assert_eq!(of([Staying, Leaving]), ("no_tolerance", 0, State::Failed));
-        let said = sight([Staying, Leaving]).cluster().1.lines(false);
+        assert_eq!(assess([Staying, Staying]), ("healthy", 1, CheckState::Ok));
+        assert_eq!(assess([Staying, Missing]), ("no_tolerance", 0, CheckState::Failed));
+        assert_eq!(assess([Staying, Leaving]), ("no_tolerance", 0, CheckState::Failed));
+        let lines = health([Staying, Leaving]).cluster().1.lines(false);
         assert_eq!(
-            said,
-            "[-] tolerance 3 of 3 voters heard, 1 of them about to be stopped; 0 more may fail\n"
+            lines,
+            "[-] tolerance 3 of 3 voters reachable, 1 of them about to be stopped; 0 more may fail\n"
         );
-        let (quorum, report) = cut_off().cluster();
-        assert_eq!((quorum.verdict, report.state()), ("no_quorum", State::Failed));
+        let (quorum, report) = partitioned().cluster();
+        assert_eq!((quorum.verdict, report.state()), ("no_quorum", CheckState::Failed));
     }
 
     #[test]
-    fn replicas_that_differ_are_told_before_what_may_fail() {
-        let mut sight = sight([Staying, Missing]);
-        sight.status.differs_from = vec![NodeId::new(3)];
-        assert_eq!(sight.cluster().0.verdict, "replicas_differ");
+    fn divergence_takes_precedence_over_low_tolerance() {
+        let mut health = health([Staying, Missing]);
+        health.status.differs_from = vec![NodeId::new(3)];
+        assert_eq!(health.cluster().0.verdict, "replicas_differ");
     }
 
     #[test]
-    fn a_voter_is_heard_until_it_was_silent_for_five_seconds() {
-        let mut status = sight([Staying, Staying]).status;
+    fn a_voter_is_unreachable_after_five_seconds_of_silence() {
+        let mut status = health([Staying, Staying]).status;
         status.members =
             vec![member(1, None), member(2, Some(4_999)), member(3, Some(5_000)), member(4, None)];
         let strength = status.strength(&Membership::default());
@@ -347,42 +356,51 @@ mod tests {
 
     #[test]
     fn without_a_leader_a_node_is_degraded_until_its_lease_ends_and_then_unready() {
-        let mut sight = cut_off();
-        assert_eq!(sight.ready().lines(false), "[-] lease ended 3 s ago: no majority was heard since\n");
-        assert_eq!(sight.admin().state(), State::Failed);
-        (sight.lease_left, sight.lease_over) = (Duration::from_millis(700), None);
-        assert_eq!((sight.ready().state(), sight.ready().lines(false)), (State::Degraded, String::new()));
-    }
-
-    #[test]
-    fn a_node_has_started_once_it_was_told_how_far_the_log_is_and_stays_so() {
-        let mut sight = cut_off();
-        assert_eq!(sight.startup().state(), State::Ok);
-        sight.lease_over = None;
-        let said = sight.startup().lines(false);
+        let mut health = partitioned();
         assert_eq!(
-            said,
-            "[-] caught_up applied 8 of 9 known; no leader yet, so nobody says how far the log is\n"
+            health.ready().lines(false),
+            "[-] lease expired 3 s ago: no contact with a majority since\n"
         );
-        sight.status.takes_part = false;
-        assert!(sight.startup().lines(false).contains("copied or moved"));
+        assert_eq!(health.admin().state(), CheckState::Failed);
+        (health.lease_left, health.lease_expired_for) = (Duration::from_millis(700), None);
+        assert_eq!(
+            (health.ready().state(), health.ready().lines(false)),
+            (CheckState::Degraded, String::new())
+        );
     }
 
     #[test]
-    fn a_disk_that_is_almost_full_keeps_operators_out_and_clients_in() {
-        let mut sight = sight([Staying, Staying]);
-        sight.status.disk = Some(DiskUse { used_permille: 975, fill: Fill::ReadOnly });
-        sight.status.unfit = Some(Unfit::Disk);
-        assert_eq!((sight.admin().state(), sight.ready().state()), (State::Failed, State::Ok));
+    fn startup_passes_once_the_node_has_ever_held_a_lease() {
+        let mut health = partitioned();
+        assert_eq!(health.startup().state(), CheckState::Ok);
+        health.lease_expired_for = None;
+        let lines = health.startup().lines(false);
+        assert_eq!(
+            lines,
+            "[-] caught_up applied 8 of 9 known; no leader yet, so the commit index is unknown\n"
+        );
+        health.status.takes_part = false;
+        assert!(health.startup().lines(false).contains("copied or moved"));
     }
 
     #[test]
-    fn a_clock_that_is_off_is_told_and_turns_nobody_away() {
-        let mut sight = sight([Staying, Staying]);
-        sight.status.clock_skew_ms = Some(3_000);
-        sight.status.unfit = Some(Unfit::Clock);
-        let clock = "[!] clock 3000 ms ahead of most others: this node should not lead\n";
-        assert!(sight.admin().lines(true).contains(clock) && sight.ready().lines(true).contains(clock));
-        assert_eq!((sight.admin().state(), sight.ready().state()), (State::Degraded, State::Degraded));
+    fn an_almost_full_disk_fails_admin_readiness_but_not_client_readiness() {
+        let mut health = health([Staying, Staying]);
+        health.status.disk = Some(DiskUse { used_permille: 975, fill: Fill::ReadOnly });
+        health.status.unfit = Some(Unfit::Disk);
+        assert_eq!((health.admin().state(), health.ready().state()), (CheckState::Failed, CheckState::Ok));
+    }
+
+    #[test]
+    fn clock_skew_degrades_the_probes_without_failing_them() {
+        let mut health = health([Staying, Staying]);
+        health.status.clock_skew_ms = Some(3_000);
+        health.status.unfit = Some(Unfit::Clock);
+        let clock = "[!] clock 3000 ms ahead of most other nodes: this node should not lead\n";
+        assert!(health.admin().lines(true).contains(clock) && health.ready().lines(true).contains(clock));
+        assert_eq!(
+            (health.admin().state(), health.ready().state()),
+            (CheckState::Degraded, CheckState::Degraded)
+        );
     }
 }

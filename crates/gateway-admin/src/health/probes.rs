@@ -1,6 +1,7 @@
 //! The health probes, which need no key: `/livez`, `/startupz`, `/readyz` and `/clusterz`.
 
-use crate::health::{self, Quorum, Report, Session, Sight, State as Health};
+use crate::health::checks::{self, CheckState, NodeHealth, Quorum, Report, Session};
+use crate::node_traits::request_path::RequestPath;
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
@@ -13,34 +14,22 @@ use serde::Deserialize;
 use serde_json::json;
 use std::sync::{Arc, OnceLock};
 
-/// The state of a node's request path, as the probes and the admin API report it.
-pub trait RequestPath: Send + Sync + 'static {
-    /// Returns the number of requests in flight.
-    fn in_flight(&self) -> usize;
-
-    /// Returns whether the node has a ledger session, and can therefore spend budgets.
-    fn is_open(&self) -> bool;
-
-    /// Returns whether the node has begun to drain.
-    fn is_draining(&self) -> bool;
-}
-
 /// The health probes of a node.
 pub struct Probes {
     clock: Arc<dyn Clock>,
     replica: OnceLock<Arc<dyn Replica>>,
-    proxy: OnceLock<Arc<dyn RequestPath>>,
+    request_path: OnceLock<Arc<dyn RequestPath>>,
 }
 
-/// What may stand behind the `?` of a probe.
+/// The query parameters of a probe.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Asked {
+struct ProbeQuery {
     verbose: Option<Flag>,
     format: Option<Format>,
 }
 
-/// A parameter that is there or not; it may say so.
+/// A flag parameter, written as `?name` or `?name=true`.
 #[derive(Deserialize)]
 enum Flag {
     #[serde(rename = "")]
@@ -56,23 +45,23 @@ enum Format {
     Json,
 }
 
-type Parameters = Result<Query<Asked>, QueryRejection>;
+type Parameters = Result<Query<ProbeQuery>, QueryRejection>;
 
 impl Probes {
     /// Creates the probes of a node that does not serve yet.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, replica: OnceLock::new(), proxy: OnceLock::new() }
+        Self { clock, replica: OnceLock::new(), request_path: OnceLock::new() }
     }
 
-    /// Makes known that the node belongs to a cluster. Only the first call counts.
+    /// Attaches the replica once the node is in a cluster. Later calls have no effect.
     pub fn attach_replica(&self, replica: Arc<dyn Replica>) {
         self.replica.get_or_init(|| replica);
     }
 
-    /// Makes known what decides whether the node is ready. Only the first call counts.
-    pub fn attach(&self, proxy: Arc<impl RequestPath>) {
-        self.proxy.get_or_init(|| proxy);
+    /// Attaches the request path, which readiness depends on. Later calls have no effect.
+    pub fn attach(&self, request_path: Arc<impl RequestPath>) {
+        self.request_path.get_or_init(|| request_path);
     }
 
     /// Returns the routes of the probes.
@@ -86,75 +75,75 @@ impl Probes {
             .with_state(Arc::clone(self))
     }
 
-    /// What the node sees now; nothing before it belongs to a cluster.
-    fn sight(&self) -> Option<Sight> {
+    /// Collects the node's current state. Returns `None` until the node is in a cluster.
+    fn node_health(&self) -> Option<NodeHealth> {
         let replica = self.replica.get()?;
-        let (now, lease, proxy) = (self.clock.mono(), replica.lease(), self.proxy.get());
-        let is_over = lease.end() > MonoTime::default() && !lease.is_fresh(now);
+        let (now, lease, request_path) = (self.clock.mono(), replica.lease(), self.request_path.get());
+        let has_expired = lease.end() > MonoTime::default() && !lease.is_fresh(now);
         let status = replica.status();
-        Some(Sight {
+        Some(NodeHealth {
             strength: status.strength(&replica.membership().read()),
             status,
             lease_left: lease.left(now),
-            lease_over: is_over.then(|| now.since(lease.end())),
-            session: if proxy.is_some_and(|proxy| proxy.is_open()) {
+            lease_expired_for: has_expired.then(|| now.since(lease.end())),
+            session: if request_path.is_some_and(|request_path| request_path.is_open()) {
                 Session::Open
             } else {
                 Session::Missing
             },
-            is_draining: proxy.is_some_and(|proxy| proxy.is_draining()),
+            is_draining: request_path.is_some_and(|request_path| request_path.is_draining()),
         })
     }
 
-    fn report(&self, of: impl FnOnce(&Sight) -> Report) -> Report {
-        self.sight().as_ref().map_or_else(health::no_member, of)
+    fn report(&self, run_checks: impl FnOnce(&NodeHealth) -> Report) -> Report {
+        self.node_health().as_ref().map_or_else(checks::not_a_member, run_checks)
     }
 }
 
-/// For whoever restarts the process.
-async fn live(asked: Parameters) -> Response {
-    answer(asked, &health::live(), None)
+/// Reports liveness, for the supervisor that restarts the process.
+async fn live(query: Parameters) -> Response {
+    respond(query, &checks::live(), None)
 }
 
-/// For whoever waits until a node that was started has caught up.
-async fn startup(State(probes): State<Arc<Probes>>, asked: Parameters) -> Response {
-    answer(asked, &probes.report(Sight::startup), None)
+/// Reports whether the node has caught up since it started.
+async fn startup(State(probes): State<Arc<Probes>>, query: Parameters) -> Response {
+    respond(query, &probes.report(NodeHealth::startup), None)
 }
 
-/// Whether a load balancer should send requests here. A node without a quorum goes on by what it holds and knows until its
-/// lease ends.
-async fn ready(State(probes): State<Arc<Probes>>, asked: Parameters) -> Response {
-    answer(asked, &probes.report(Sight::ready), None)
+/// Reports whether a load balancer should send requests here. Without a quorum, a node serves from its grants
+/// and its copy of the keys until its lease expires.
+async fn ready(State(probes): State<Arc<Probes>>, query: Parameters) -> Response {
+    respond(query, &probes.report(NodeHealth::ready), None)
 }
 
-/// Whether changes through the admin API would be made.
-async fn ready_for_admin(State(probes): State<Arc<Probes>>, asked: Parameters) -> Response {
-    answer(asked, &probes.report(Sight::admin), None)
+/// Reports whether admin changes would be accepted.
+async fn ready_for_admin(State(probes): State<Arc<Probes>>, query: Parameters) -> Response {
+    respond(query, &probes.report(NodeHealth::admin), None)
 }
 
-/// Whether the cluster would survive the next failure, as this node sees it.
-async fn cluster(State(probes): State<Arc<Probes>>, asked: Parameters) -> Response {
-    match probes.sight() {
-        Some(sight) => {
-            let (quorum, report) = sight.cluster();
-            answer(asked, &report, Some(&quorum))
+/// Reports whether the cluster would survive one more failure, as this node sees it.
+async fn cluster(State(probes): State<Arc<Probes>>, query: Parameters) -> Response {
+    match probes.node_health() {
+        Some(node_health) => {
+            let (quorum, report) = node_health.cluster();
+            respond(query, &report, Some(&quorum))
         }
-        None => answer(asked, &health::no_member(), None),
+        None => respond(query, &checks::not_a_member(), None),
     }
 }
 
-fn answer(asked: Parameters, report: &Report, quorum: Option<&Quorum>) -> Response {
-    let Asked { verbose, format } = match asked {
-        Ok(Query(asked)) => asked,
+fn respond(query: Parameters, report: &Report, quorum: Option<&Quorum>) -> Response {
+    let ProbeQuery { verbose, format } = match query {
+        Ok(Query(query)) => query,
         Err(rejection) => {
-            let said = format!("{}\n", rejection.body_text());
-            return (StatusCode::BAD_REQUEST, said).into_response();
+            let message = format!("{}\n", rejection.body_text());
+            return (StatusCode::BAD_REQUEST, message).into_response();
         }
     };
     let state = report.state();
     let status = match state {
-        Health::Ok | Health::Degraded => StatusCode::OK,
-        Health::Failed => StatusCode::SERVICE_UNAVAILABLE,
+        CheckState::Ok | CheckState::Degraded => StatusCode::OK,
+        CheckState::Failed => StatusCode::SERVICE_UNAVAILABLE,
     };
     if format == Some(Format::Json) {
         let body = match quorum {

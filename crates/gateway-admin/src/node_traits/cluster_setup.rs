@@ -1,12 +1,12 @@
-//! How a node with an empty data directory becomes part of a cluster. `node` implements it.
+//! The interface through which a node with an empty data directory founds or joins a cluster.
 
 use quorate_domain::{ClusterId, NodeId, Secret};
 use quorate_gateway_replica::Eventually;
 use quorate_membership::JoinToken;
 
-/// Founds a cluster or joins one. Called only while the node belongs to none.
+/// The bootstrap operations of a node. They are called only while it is not in a cluster.
 pub trait Setup: Send + Sync + 'static {
-    /// Founds a cluster of this node alone.
+    /// Founds a cluster with this node as its only member.
     fn init(&self) -> Eventually<'_, Result<Initialised, SetupError>>;
 
     /// Joins the cluster that the token names.
@@ -16,26 +16,26 @@ pub trait Setup: Send + Sync + 'static {
 /// A cluster that has just been founded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Initialised {
-    /// Its id.
+    /// The cluster's id.
     pub cluster: ClusterId,
     /// The node that founded it.
     pub node: NodeId,
-    /// The text of the first admin key: to be shown once.
+    /// The first admin key, which is shown only once.
     pub admin_token: Secret<String>,
 }
 
-/// Why a node did not become part of a cluster.
+/// An error in founding or joining a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SetupError {
-    /// It is part of one already.
+    /// The node is already in a cluster.
     #[error("this node already belongs to a cluster")]
     AlreadyMember,
-    /// None of the addresses led into a cluster.
-    #[error("no cluster was joined: {cause}")]
+    /// The node could not join through any seed address.
+    #[error("could not join a cluster: {cause}")]
     NoAnswer {
-        /// Why not.
+        /// The reason for the failure.
         cause: String,
-        /// What to do about that.
+        /// A hint for the operator.
         next: &'static str,
     },
     /// The node could not start.

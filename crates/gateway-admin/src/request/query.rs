@@ -1,62 +1,62 @@
-//! What may stand behind the `?` of a path. What a path does not take is refused by name: a mistyped
-//! `expected_revision` would otherwise turn a guarded change into an unguarded one.
+//! Query parameters. Unknown ones are rejected by name: otherwise a mistyped `expected_revision` would make a
+//! conditional change unconditional.
 
-use super::AdminError;
+use crate::error::AdminError;
 use axum::extract::{FromRequestParts, Query};
 use http::request::Parts;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-/// The query of a path that takes none.
+/// The query of an endpoint without parameters.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct NoQuery {}
+pub(crate) struct NoQuery {}
 
-/// The query of a path that only shows.
+/// The query of a read.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Fresh {
-    pub(super) consistency: Option<Consistency>,
+pub(crate) struct ReadQuery {
+    pub(crate) consistency: Option<Consistency>,
 }
 
-/// The query of a path that shows what belongs to a subject.
+/// The query of a read that can be filtered by subject.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct OfSubject {
-    pub(super) subject: Option<String>,
-    pub(super) consistency: Option<Consistency>,
+pub(crate) struct SubjectQuery {
+    pub(crate) subject: Option<String>,
+    pub(crate) consistency: Option<Consistency>,
 }
 
-/// The query of a path that changes something.
+/// The query of a conditional change.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Guarded {
-    pub(super) expected_revision: Option<String>,
+pub(crate) struct RevisionQuery {
+    pub(crate) expected_revision: Option<String>,
 }
 
-/// The query of a path that plans a change of the membership.
+/// The query of a membership change.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Planned {
+pub(crate) struct PlanQuery {
     #[serde(default)]
-    pub(super) dry_run: bool,
-    pub(super) expected_revision: Option<u64>,
-    /// Ids, with commas.
-    pub(super) expected_voters: Option<String>,
+    pub(crate) dry_run: bool,
+    pub(crate) expected_revision: Option<u64>,
+    /// Comma-separated node ids.
+    pub(crate) expected_voters: Option<String>,
 }
 
-/// Which state is shown, if not one that holds every change acknowledged before.
+/// A weaker read consistency. By default, a read sees every change acknowledged before it.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Consistency {
-    /// What this node has.
+pub(crate) enum Consistency {
+    /// This node's own copy, which may be stale.
     Local,
 }
 
-/// Reads the query as what the path takes.
-pub(super) fn read<T: DeserializeOwned>(parts: &Parts) -> Result<T, AdminError> {
-    let read = Query::try_from_uri(&parts.uri);
-    read.map(|Query(asked)| asked).map_err(|error| AdminError::Request(error.body_text()))
+/// Deserialises the query as the endpoint's parameter type.
+pub(crate) fn read<T: DeserializeOwned>(parts: &Parts) -> Result<T, AdminError> {
+    let parsed = Query::try_from_uri(&parts.uri);
+    parsed.map(|Query(query)| query).map_err(|error| AdminError::Request(error.body_text()))
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for NoQuery {

@@ -1,10 +1,9 @@
-//! A replica of one.
+//! A fake single-node replica.
 
-use super::NOW;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use quorate_catalog::{Catalog, Command};
-use quorate_domain::{BootId, MonoTime, NodeId, Span};
+use quorate_domain::{BootId, LogTime, MonoTime, NodeId, Span};
 use quorate_gateway_replica::{ClusterStatus, Eventually, NotChanged, NotHandedOver, Replica, Unavailable};
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationBound, Standing};
@@ -14,19 +13,22 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Agrees with itself at once.
-pub(super) struct Alone {
+/// The time of every log entry and of the test clock.
+pub(super) const NOW: LogTime = LogTime::from_millis(1_700_000_000_000);
+
+/// A replica that commits every proposal at once.
+pub(super) struct FakeReplica {
     pub(super) catalog: RwLock<Catalog>,
     pub(super) ledger: RwLock<Ledger>,
     pub(super) idempotency: RwLock<Records>,
     pub(super) members: RwLock<Membership>,
     pub(super) outage: Option<Unavailable>,
     pub(super) lease: Lease,
-    /// What the cluster has agreed on and this replica has not heard of.
-    pub(super) unheard: Mutex<Option<Command>>,
+    /// A committed command that this replica applies at its next read barrier.
+    pub(super) unapplied: Mutex<Option<Command>>,
 }
 
-impl Replica for Alone {
+impl Replica for FakeReplica {
     fn node(&self) -> NodeId {
         NodeId::new(1)
     }
@@ -95,21 +97,21 @@ impl Replica for Alone {
         _uses: u32,
         _actor: String,
     ) -> Eventually<'_, Result<JoinToken, NotChanged>> {
-        Box::pin(async { Err(NotChanged::Failed("nobody joins here".to_owned())) })
+        Box::pin(async { Err(NotChanged::Failed("the fake creates no tokens".to_owned())) })
     }
 
-    fn rotate_root(&self, brought: Option<BroughtRoot>) -> Eventually<'_, Result<(), NotChanged>> {
-        let answer = match brought {
+    fn rotate_root(&self, supplied: Option<BroughtRoot>) -> Eventually<'_, Result<(), NotChanged>> {
+        let error = match supplied {
             Some(_) => NotChanged::Unsuitable(Unsuitable::OtherKey),
-            None => NotChanged::Failed("nobody has a certificate here".to_owned()),
+            None => NotChanged::Failed("the fake has no certificates".to_owned()),
         };
-        Box::pin(async { Err(answer) })
+        Box::pin(async { Err(error) })
     }
 
     fn read_barrier(&self, _limit: Duration) -> Eventually<'_, Result<(), Unavailable>> {
         Box::pin(async move {
             self.outage.map_or(Ok(()), Err)?;
-            if let Some(command) = self.unheard.lock().take() {
+            if let Some(command) = self.unapplied.lock().take() {
                 self.catalog.write().apply(NOW, command);
             }
             Ok(())
@@ -158,14 +160,14 @@ impl Replica for Alone {
 
     fn sight(&self, _limit: Duration) -> Eventually<'_, Result<Sight, Unavailable>> {
         let table = self.members.read();
-        let well = Seen { lag: Some(0), silent: Span::default(), caught_up: Some(Span::default()) };
-        let nodes = table.iter().map(|(node, _)| (node, well)).collect();
+        let healthy = Seen { lag: Some(0), silent: Span::default(), caught_up: Some(Span::default()) };
+        let nodes = table.iter().map(|(node, _)| (node, healthy)).collect();
         let sight =
             Sight { leader: self.node(), voters: table.voters().clone(), nodes, unfit: BTreeMap::new() };
         Box::pin(async move { self.outage.map_or(Ok(sight), Err) })
     }
 
     fn transfer_leadership(&self, _to: Option<NodeId>) -> Eventually<'_, Result<NodeId, NotHandedOver>> {
-        Box::pin(async { Err(NotHandedOver::Failed("alone".to_owned())) })
+        Box::pin(async { Err(NotHandedOver::Failed("there is no other voter".to_owned())) })
     }
 }

@@ -1,6 +1,6 @@
-//! What dead nodes may have spent: shown, declared and resolved.
+//! Tests of showing and resolving amounts in doubt, and of expiring sessions.
 
-use super::{Alone, Client, NOW, founded, refused};
+use super::{Client, FakeReplica, NOW, api_error, founded};
 use http::{Request, StatusCode};
 use quorate_domain::{Amount, BootId, BudgetId, NodeId, SessionId, Unit, WindowId};
 use quorate_ledger::*;
@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 
 const BUDGET: BudgetId = BudgetId::new(1);
 
-/// A budget of a hundred dollars; node 3 was granted sixty of them and said that it spent ten.
-fn holder() -> Alone {
-    let alone = founded(true);
+/// Returns a replica with a $100 budget, of which node 3 was granted $60 and reported $10 as spent.
+fn replica_with_grant() -> FakeReplica {
+    let replica = founded(true);
     let dollars = |count: u64| Amount::new(count * 1_000_000_000);
-    let apply = |command| alone.ledger.write().apply(NOW, command);
+    let apply = |command| replica.ledger.write().apply(NOW, command);
     let spec = BudgetSpec {
         subject: "key:1".parse().unwrap(),
         unit: Unit::NanoUsd,
@@ -62,26 +62,26 @@ fn holder() -> Alone {
         asks: vec![],
         overspent: vec![],
     }));
-    alone
+    replica
 }
 
-/// A client of a cluster in which the session of node 3 was declared dead.
-async fn doubtful() -> Client {
-    let client = Client::of(Some(holder()));
-    let (status, told) = because(&client, "/sessions/1/expire", json!({})).await;
-    assert_eq!(status, StatusCode::NO_CONTENT, "{told}");
+/// Returns a client of a cluster in which the session of node 3 was declared dead.
+async fn client_with_dead_session() -> Client {
+    let client = Client::new(Some(replica_with_grant()));
+    let (status, response) = post_with_reason(&client, "/sessions/1/expire", json!({})).await;
+    assert_eq!(status, StatusCode::NO_CONTENT, "{response}");
     client
 }
 
-/// Posts with a reason.
-async fn because(client: &Client, path: &str, body: Value) -> (StatusCode, Value) {
+/// Sends a POST request with a reason.
+async fn post_with_reason(client: &Client, path: &str, body: Value) -> (StatusCode, Value) {
     let request = Request::builder().method("POST").uri(format!("/admin/v1{path}"));
     client.send(request.header("x-quorate-reason", "the bill says so"), body.to_string()).await
 }
 
 #[tokio::test]
-async fn doubt_is_shown_with_its_session_and_the_most_that_can_have_been_spent() {
-    let explained = doubtful().await.get("/budgets/1/explain").await;
+async fn an_amount_in_doubt_is_shown_with_its_session_and_upper_bound() {
+    let explained = client_with_dead_session().await.get("/budgets/1/explain").await;
     assert_eq!((&explained["used"], &explained["in_doubt"]), (&json!("10"), &json!("50")));
     assert_eq!((&explained["free"], &explained["spent_at_most"]), (&json!("40"), &json!("60")));
     let holding = &explained["holdings"][0];
@@ -95,11 +95,11 @@ async fn doubt_is_shown_with_its_session_and_the_most_that_can_have_been_spent()
 }
 
 #[tokio::test]
-async fn doubt_is_resolved_by_an_operators_word_which_is_kept_with_its_reason() {
-    let client = doubtful().await;
-    let word = json!({ "session": 1, "spent": "12.5" });
+async fn a_resolution_is_stored_with_its_actor_and_reason() {
+    let client = client_with_dead_session().await;
+    let request = json!({ "session": 1, "spent": "12.5" });
     for _ in ["the first time", "a retry"] {
-        let (status, explained) = because(&client, "/budgets/1/resolve", word.clone()).await;
+        let (status, explained) = post_with_reason(&client, "/budgets/1/resolve", request.clone()).await;
         assert_eq!(status, StatusCode::OK, "{explained}");
         assert_eq!((&explained["used"], &explained["in_doubt"]), (&json!("12.5"), &json!("0")));
         let [resolution] = &explained["resolutions"].as_array().unwrap()[..] else { panic!("{explained}") };
@@ -109,79 +109,85 @@ async fn doubt_is_resolved_by_an_operators_word_which_is_kept_with_its_reason() 
             (&json!("key:1"), &json!("the bill says so"))
         );
     }
-    let (status, told) = because(&client, "/budgets/1/resolve", json!({ "session": 1, "spent": "13" })).await;
-    assert_eq!((status.as_u16(), &told["error"]["code"]), (404, &json!("not_found")));
+    let (status, response) =
+        post_with_reason(&client, "/budgets/1/resolve", json!({ "session": 1, "spent": "13" })).await;
+    assert_eq!((status.as_u16(), &response["error"]["code"]), (404, &json!("not_found")));
 }
 
 #[tokio::test]
-async fn all_doubt_is_resolved_with_one_word() {
-    for (word, used) in [("as_spent", "60"), ("as_reported", "10")] {
-        let client = doubtful().await;
+async fn one_request_resolves_all_sessions_in_doubt() {
+    for (rule, used) in [("as_spent", "60"), ("as_reported", "10")] {
+        let client = client_with_dead_session().await;
         for _ in ["the first time", "a retry"] {
-            let (_, explained) = because(&client, "/budgets/1/resolve", json!({ "all": word })).await;
-            assert_eq!((&explained["used"], &explained["in_doubt"]), (&json!(used), &json!("0")), "{word}");
+            let (_, explained) =
+                post_with_reason(&client, "/budgets/1/resolve", json!({ "all": rule })).await;
+            assert_eq!((&explained["used"], &explained["in_doubt"]), (&json!(used), &json!("0")), "{rule}");
         }
     }
 }
 
 #[tokio::test]
-async fn what_cannot_be_so_is_refused_with_what_can() {
-    let client = doubtful().await;
+async fn an_invalid_resolution_is_rejected_with_the_valid_values() {
+    let client = client_with_dead_session().await;
     for spent in ["9", "60.000000001"] {
-        let (status, told) =
-            because(&client, "/budgets/1/resolve", json!({ "session": 1, "spent": spent })).await;
-        assert_eq!((status.as_u16(), &told["error"]["code"]), (422, &json!("invalid_object")));
-        assert!(told["error"]["message"].as_str().unwrap().contains("from $10 to $60 usd"), "{told}");
+        let (status, response) =
+            post_with_reason(&client, "/budgets/1/resolve", json!({ "session": 1, "spent": spent })).await;
+        assert_eq!((status.as_u16(), &response["error"]["code"]), (422, &json!("invalid_object")));
+        assert!(response["error"]["message"].as_str().unwrap().contains("from $10 to $60 usd"), "{response}");
     }
-    for (body, said) in [
+    for (body, fragment) in [
         (json!({ "session": 1, "spent": "much" }), "spent: "),
         (json!({ "session": 1 }), "session and spent"),
         (json!({ "session": 1, "spent": "10", "all": "as_spent" }), "session and spent"),
         (json!({ "all": "as_wished" }), "as_wished"),
     ] {
-        let (status, told) = because(&client, "/budgets/1/resolve", body.clone()).await;
-        assert_eq!((status.as_u16(), &told["error"]["code"]), (400, &json!("invalid_body")), "{body}");
-        assert!(told["error"]["message"].as_str().unwrap().contains(said), "{told}");
+        let (status, response) = post_with_reason(&client, "/budgets/1/resolve", body.clone()).await;
+        assert_eq!((status.as_u16(), &response["error"]["code"]), (400, &json!("invalid_body")), "{body}");
+        assert!(response["error"]["message"].as_str().unwrap().contains(fragment), "{response}");
     }
-    let (status, _) = because(&client, "/budgets/9/resolve", json!({ "all": "as_spent" })).await;
+    let (status, _) = post_with_reason(&client, "/budgets/9/resolve", json!({ "all": "as_spent" })).await;
     assert_eq!(status, StatusCode::NOT_FOUND);
 }
 
 #[tokio::test]
-async fn nobody_resolves_without_a_reason_or_for_a_node_that_lives() {
-    let client = Client::of(Some(holder()));
-    let word = json!({ "session": 1, "spent": "12.5" });
-    let (status, told) = because(&client, "/budgets/1/resolve", word.clone()).await;
-    assert_eq!((status.as_u16(), &told["error"]["code"]), (409, &json!("refused")));
-    assert!(told["error"]["message"].as_str().unwrap().contains("session 1 is alive"), "{told}");
-    for (path, body) in [("/budgets/1/resolve", word), ("/sessions/1/expire", json!({}))] {
-        assert_eq!(client.refusal("POST", path, body).await, refused(400, "invalid_request"), "{path}");
+async fn a_resolution_needs_a_reason_and_a_dead_session() {
+    let client = Client::new(Some(replica_with_grant()));
+    let request = json!({ "session": 1, "spent": "12.5" });
+    let (status, response) = post_with_reason(&client, "/budgets/1/resolve", request.clone()).await;
+    assert_eq!((status.as_u16(), &response["error"]["code"]), (409, &json!("refused")));
+    assert!(response["error"]["message"].as_str().unwrap().contains("session 1 is alive"), "{response}");
+    for (path, body) in [("/budgets/1/resolve", request), ("/sessions/1/expire", json!({}))] {
+        assert_eq!(client.error_of("POST", path, body).await, api_error(400, "invalid_request"), "{path}");
     }
-    let unknown = because(&client, "/sessions/7/expire", json!({})).await.0;
+    let unknown = post_with_reason(&client, "/sessions/7/expire", json!({})).await.0;
     assert_eq!(unknown, StatusCode::NOT_FOUND);
     assert_eq!(client.get("/budgets/1/explain").await["holdings"][0]["state"], json!("live"));
 }
 
 #[tokio::test]
-async fn a_rule_is_for_budgets_whose_doubt_does_not_end_by_itself() {
+async fn auto_resolve_is_only_for_lifetime_budgets_other_than_permits() {
     let client = Client::founded();
     let rule = json!({ "rule": "as_spent", "after_ms": 60_000 });
-    let wish = |unit: &str, window: &str| json!({ "subject": "key:1", "unit": unit, "window": window, "limit": 5, "auto_resolve": rule });
-    let created = client.post("/budgets", wish("tokens", "lifetime")).await;
+    let input = |unit: &str, window: &str| json!({ "subject": "key:1", "unit": unit, "window": window, "limit": 5, "auto_resolve": rule });
+    let created = client.post("/budgets", input("tokens", "lifetime")).await;
     assert_eq!(created["auto_resolve"], rule);
     for (unit, window) in [("tokens", "day"), ("permits", "lifetime")] {
         assert_eq!(
-            client.refusal("POST", "/budgets", wish(unit, window)).await,
-            refused(400, "invalid_body")
+            client.error_of("POST", "/budgets", input(unit, window)).await,
+            api_error(400, "invalid_body")
         );
     }
     let path = format!("/budgets/{}", created["id"]);
-    let (_, limited) = client.ask("PUT", &path, json!({ "limit": 7 })).await;
-    assert_eq!((&limited["limit"], &limited["auto_resolve"]), (&json!(7), &rule), "what is left out stays");
+    let (_, limited) = client.call("PUT", &path, json!({ "limit": 7 })).await;
+    assert_eq!(
+        (&limited["limit"], &limited["auto_resolve"]),
+        (&json!(7), &rule),
+        "omitted fields keep their values"
+    );
     let never = json!({ "rule": "never" });
-    let (_, changed) = client.ask("PUT", &path, json!({ "auto_resolve": never })).await;
+    let (_, changed) = client.call("PUT", &path, json!({ "auto_resolve": never })).await;
     assert_eq!((&changed["limit"], &changed["auto_resolve"]), (&json!(7), &never));
-    assert_eq!(client.refusal("PUT", &path, json!({})).await, refused(400, "invalid_body"));
+    assert_eq!(client.error_of("PUT", &path, json!({})).await, api_error(400, "invalid_body"));
     let unknown = json!({ "auto_resolve": { "rule": "as_reported", "after_ms": 1 } });
-    assert_eq!(client.refusal("PUT", &path, unknown).await, refused(400, "invalid_body"));
+    assert_eq!(client.error_of("PUT", &path, unknown).await, api_error(400, "invalid_body"));
 }

@@ -1,6 +1,6 @@
-//! The nodes: shown, planned for, changed; what the checks forbid and what was planned for another state is refused.
+//! Tests of node listings and membership plans, including unsafe and outdated plans.
 
-use super::{Alone, Client, NOW, founded, refused};
+use super::{Client, FakeReplica, NOW, api_error, founded};
 use quorate_domain::{BootId, ClusterId, LogTime, NodeId, Secret};
 use quorate_membership::{
     Admission, By, Change, Command, Founding, Levels, NewToken, Order, Outcome, Profile, Root, StorageId,
@@ -19,10 +19,10 @@ fn profile(number: u64) -> Profile {
     }
 }
 
-/// One voter and a learner.
-fn two_nodes(quorum: bool) -> Alone {
-    let alone = founded(quorum);
-    let apply = |command| alone.members.write().apply(NOW, command);
+/// Returns a cluster of one voter and one learner.
+fn two_nodes(quorum: bool) -> FakeReplica {
+    let replica = founded(quorum);
+    let apply = |command| replica.members.write().apply(NOW, command);
     let root = Root { certificate: vec![1], key: Secret::new(vec![1; 32]), since: NOW, until: NOW };
     let (cluster, storage, boot, trusted) = (ClusterId::new(9), StorageId::new(1), BootId::new(1), root.id());
     let founding = Founding { cluster, storage, profile: profile(1), root, starts: 1, boot };
@@ -31,12 +31,12 @@ fn two_nodes(quorum: bool) -> Alone {
     apply(Command::CreateToken(NewToken { token, digest: [0; 32], until, uses: 9, actor, root: trusted }));
     let admission = Admission { token, storage: StorageId::new(2), profile: profile(2), key: [0; 32] };
     assert!(matches!(apply(Command::Admit(admission)), Outcome::Admitted(_)));
-    alone
+    replica
 }
 
 #[tokio::test]
-async fn nodes_are_shown_with_what_they_are_for_and_what_the_leader_sees() {
-    let client = Client::of(Some(two_nodes(true)));
+async fn nodes_are_listed_with_their_role_and_the_leaders_view() {
+    let client = Client::new(Some(two_nodes(true)));
     let nodes = client.get("/nodes").await;
     let second = &nodes["items"][1];
     assert_eq!(
@@ -47,14 +47,14 @@ async fn nodes_are_shown_with_what_they_are_for_and_what_the_leader_sees() {
     assert_eq!(client.get("/nodes/gw-2").await, *second);
     assert_eq!(client.get("/nodes/2").await, *second);
     assert_eq!(client.get("/nodes/self").await["id"], 1);
-    assert_eq!(client.refusal("GET", "/nodes/gw-9", Value::Null).await, refused(404, "not_found"));
-    let alone = Client::of(Some(two_nodes(false)));
-    assert_eq!(alone.get("/nodes/gw-2").await["is_reachable"], Value::Null, "nobody leads");
+    assert_eq!(client.error_of("GET", "/nodes/gw-9", Value::Null).await, api_error(404, "not_found"));
+    let leaderless = Client::new(Some(two_nodes(false)));
+    assert_eq!(leaderless.get("/nodes/gw-2").await["is_reachable"], Value::Null, "there is no leader");
 }
 
 #[tokio::test]
-async fn a_plan_changes_nothing_and_what_is_applied_is_what_was_planned() {
-    let client = Client::of(Some(two_nodes(true)));
+async fn a_dry_run_changes_nothing_and_only_the_reviewed_plan_is_applied() {
+    let client = Client::new(Some(two_nodes(true)));
     let planned = client.post("/nodes/gw-2/drain?dry_run=true", json!({ "deadline_ms": 600_000 })).await;
     assert_eq!((&planned["result"], &planned["plan"]["is_refused"]), (&json!("planned"), &json!(false)));
     assert_eq!(planned["plan"]["in_flight"], json!({ "requests": null, "budgets": 0 }));
@@ -63,19 +63,19 @@ async fn a_plan_changes_nothing_and_what_is_applied_is_what_was_planned() {
     let drain = format!("/nodes/gw-2/drain?expected_revision={revision}");
     assert_eq!(client.post(&drain, Value::Null).await["result"], "applied");
     assert_eq!(client.get("/nodes/gw-2").await["standing"]["state"], "draining");
-    assert_eq!(client.refusal("POST", &drain, Value::Null).await, refused(412, "revision_conflict"));
+    assert_eq!(client.error_of("POST", &drain, Value::Null).await, api_error(412, "revision_conflict"));
     let voters = |ids: &str| format!("/nodes/gw-2/undrain?expected_voters={ids}");
-    let other = client.refusal("POST", &voters("1,2"), Value::Null).await;
+    let other = client.error_of("POST", &voters("1,2"), Value::Null).await;
     assert_eq!(
         other,
-        refused(412, "revision_conflict"),
-        "who can vote has changed since, and the revision has not"
+        api_error(412, "revision_conflict"),
+        "the planned voters differ, although the revision is the same"
     );
-    assert_eq!(client.refusal("POST", &voters("a"), Value::Null).await, refused(400, "invalid_request"));
+    assert_eq!(client.error_of("POST", &voters("a"), Value::Null).await, api_error(400, "invalid_request"));
     assert_eq!(
         client.post("/nodes/gw-2/drain", Value::Null).await["result"],
         "unchanged",
-        "it drains already"
+        "the node is already draining"
     );
     assert_eq!(client.post(&voters("1"), Value::Null).await["result"], "applied");
     let events = client.get("/cluster/events").await;
@@ -86,44 +86,44 @@ async fn a_plan_changes_nothing_and_what_is_applied_is_what_was_planned() {
 }
 
 #[tokio::test]
-async fn what_the_checks_forbid_is_planned_and_not_done() {
-    let client = Client::of(Some(two_nodes(true)));
+async fn an_unsafe_change_is_planned_but_not_applied() {
+    let client = Client::new(Some(two_nodes(true)));
     let planned = client.post("/nodes/gw-2/remove?dry_run=true", Value::Null).await;
     assert_eq!(planned["plan"]["is_refused"], true);
     assert_eq!(
-        client.refusal("POST", "/nodes/gw-2/remove", Value::Null).await,
-        refused(409, "unsafe_change")
+        client.error_of("POST", "/nodes/gw-2/remove", Value::Null).await,
+        api_error(409, "unsafe_change")
     );
-    let foreign = client.refusal("POST", "/nodes/gw-2/remove", json!({ "deadline_ms": 1 })).await;
-    assert_eq!(foreign, refused(400, "invalid_body"));
+    let inapplicable = client.error_of("POST", "/nodes/gw-2/remove", json!({ "deadline_ms": 1 })).await;
+    assert_eq!(inapplicable, api_error(400, "invalid_body"));
     assert_eq!(
-        client.refusal("POST", "/nodes/gw-2/explode", Value::Null).await,
-        refused(400, "invalid_request")
+        client.error_of("POST", "/nodes/gw-2/explode", Value::Null).await,
+        api_error(400, "invalid_request")
     );
-    let nobody = client.refusal("POST", "/cluster/transfer-leader", json!({ "to": "gw-2" })).await;
-    assert_eq!(nobody, refused(409, "unsafe_change"), "it does not vote");
+    let learner = client.error_of("POST", "/cluster/transfer-leader", json!({ "to": "gw-2" })).await;
+    assert_eq!(learner, api_error(409, "unsafe_change"), "a learner cannot lead");
 }
 
 #[tokio::test]
-async fn a_hand_over_is_planned_for_who_leads_and_is_an_event_before_it_is_tried() {
-    let alone = two_nodes(true);
+async fn a_leadership_transfer_checks_the_leader_and_is_recorded_before_it_is_tried() {
+    let replica = two_nodes(true);
     {
-        let mut members = alone.members.write();
+        let mut members = replica.members.write();
         let by = By { actor: "ann".to_owned(), reason: None };
         let change = Change::Seat { voters: [1, 2].map(NodeId::new).into() };
         let order = Order { expected: members.revision(), by, change };
         assert_eq!(members.apply(NOW, Command::Change(order)), Outcome::Done);
     }
-    let client = Client::of(Some(alone));
+    let client = Client::new(Some(replica));
     let path = "/cluster/transfer-leader";
     let planned = client.post(&format!("{path}?dry_run=true"), json!({})).await;
     assert_eq!(planned["plan"]["hand_over"], json!({ "from": 1, "to": 2 }));
     assert_eq!(planned["plan"]["sentence"], "leader 1 → 2");
-    let late = client.refusal("POST", path, json!({ "from": "gw-2", "to": "gw-1" })).await;
-    assert_eq!(late, refused(412, "revision_conflict"), "another one leads than was shown");
+    let late = client.error_of("POST", path, json!({ "from": "gw-2", "to": "gw-1" })).await;
+    assert_eq!(late, api_error(412, "revision_conflict"), "`from` is not the leader");
     assert_eq!(client.post(path, json!({ "to": "gw-1" })).await["result"], "unchanged");
-    let failed = client.refusal("POST", path, json!({ "from": "gw-1", "to": "gw-2" })).await;
-    assert_eq!(failed, refused(409, "not_handed_over"));
+    let failed = client.error_of("POST", path, json!({ "from": "gw-1", "to": "gw-2" })).await;
+    assert_eq!(failed, api_error(409, "not_handed_over"));
     let events = client.get("/cluster/events").await;
     assert_eq!(
         (&events["items"][0]["kind"], &events["items"][0]["by"]),
@@ -132,26 +132,26 @@ async fn a_hand_over_is_planned_for_who_leads_and_is_an_event_before_it_is_tried
 }
 
 #[tokio::test]
-async fn a_replacement_is_taken_back() {
-    let client = Client::of(Some(two_nodes(true)));
+async fn a_replacement_can_be_cancelled() {
+    let client = Client::new(Some(two_nodes(true)));
     assert_eq!(client.post("/nodes/gw-2/replace", json!({ "by_anyone": true })).await["result"], "applied");
     assert_eq!(client.get("/nodes/gw-2").await["is_to_be_replaced"], true);
     assert_eq!(client.post("/nodes/gw-2/replace", json!({ "undo": true })).await["result"], "applied");
     assert_eq!(client.get("/nodes/gw-2").await["is_to_be_replaced"], false);
     assert_eq!(client.get("/cluster/events").await["items"][0]["kind"], "stays");
     let both =
-        client.refusal("POST", "/nodes/gw-2/replace", json!({ "undo": true, "by_anyone": true })).await;
-    assert_eq!(both, refused(400, "invalid_body"));
+        client.error_of("POST", "/nodes/gw-2/replace", json!({ "undo": true, "by_anyone": true })).await;
+    assert_eq!(both, api_error(400, "invalid_body"));
 }
 
 #[tokio::test]
-async fn the_autopilot_is_set_part_by_part() {
-    let client = Client::of(Some(two_nodes(true)));
+async fn an_autopilot_update_keeps_omitted_settings() {
+    let client = Client::new(Some(two_nodes(true)));
     assert_eq!(client.get("/autopilot").await["target"], 5);
-    let (status, set) = client.ask("PUT", "/autopilot", json!({ "paused": true, "target": 3 })).await;
+    let (status, set) = client.call("PUT", "/autopilot", json!({ "paused": true, "target": 3 })).await;
     assert!(status.is_success());
     assert_eq!((&set["autopilot"]["paused"], &set["autopilot"]["target"]), (&json!(true), &json!(3)));
     assert_eq!(set["autopilot"]["stable_ms"], 10_000);
-    let even = client.refusal("PUT", "/autopilot", json!({ "target": 4 })).await;
-    assert_eq!(even, refused(400, "invalid_body"));
+    let even = client.error_of("PUT", "/autopilot", json!({ "target": 4 })).await;
+    assert_eq!(even, api_error(400, "invalid_body"));
 }

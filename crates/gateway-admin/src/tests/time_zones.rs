@@ -1,24 +1,24 @@
-//! Rules of time zones: who tells the ledger of them, and when.
+//! Tests of when a node stores time zone rules in the ledger.
 
-use super::{Alone, NOW, StoppedClock, founded};
-use crate::time_zones::{edition, named, refresh, tell};
+use super::{FakeReplica, NOW, StoppedClock, founded};
+use crate::time_zones::{edition, named, propose_rules, refresh};
 use quorate_domain::{Calendar, LogTime, Offsets, Period, TimeZone, Weekday};
 use quorate_gateway_replica::Replica;
 use quorate_ledger::{Command, Kind, Outcome};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A cluster that was told of Berlin by a program with this edition of the database, which knew nothing of summer time.
-fn told_by(edition: &str) -> Arc<Alone> {
-    let alone = founded(true);
+/// Returns a replica with rules for Berlin from the given edition, without daylight saving.
+fn replica_with_rules(edition: &str) -> Arc<FakeReplica> {
+    let replica = founded(true);
     let (name, known_until) = (named("Europe/Berlin").unwrap(), LogTime::from_millis(u64::MAX));
     let zone = TimeZone { name, edition: edition.to_owned(), known_until, offsets: Offsets::UTC };
-    assert_eq!(alone.ledger.write().apply(NOW, Command::PutTimeZone(zone)), Outcome::Done);
-    Arc::new(alone)
+    assert_eq!(replica.ledger.write().apply(NOW, Command::PutTimeZone(zone)), Outcome::Done);
+    Arc::new(replica)
 }
 
-/// Each zone the ledger knows, and by which edition.
-fn known(replica: &Alone) -> Vec<(String, String)> {
+/// Returns each stored zone with its edition.
+fn stored_zones(replica: &FakeReplica) -> Vec<(String, String)> {
     let ledger = replica.ledger.read();
     ledger.time_zones().map(|zone| (zone.name.to_string(), zone.edition.clone())).collect()
 }
@@ -27,43 +27,43 @@ fn berlin_of(edition: &str) -> Vec<(String, String)> {
     vec![("Europe/Berlin".to_owned(), edition.to_owned())]
 }
 
-async fn start(replica: &Arc<Alone>) {
-    let replica: Arc<dyn Replica> = Arc::<Alone>::clone(replica);
+async fn start(replica: &Arc<FakeReplica>) {
+    let replica: Arc<dyn Replica> = Arc::<FakeReplica>::clone(replica);
     refresh(replica, Arc::new(StoppedClock)).await;
 }
 
 #[tokio::test]
-async fn a_node_that_starts_renews_the_rules_of_zones_in_use_and_tells_of_no_others() {
-    let replica = told_by("2000a");
+async fn a_starting_node_updates_only_the_zones_in_use() {
+    let replica = replica_with_rules("2000a");
     start(&replica).await;
-    assert_eq!(known(&replica), berlin_of(edition()));
+    assert_eq!(stored_zones(&replica), berlin_of(edition()));
 }
 
 #[tokio::test]
 async fn a_node_with_an_older_database_leaves_the_rules_as_they_are() {
-    let replica = told_by("2999z");
+    let replica = replica_with_rules("2999z");
     start(&replica).await;
-    assert_eq!(known(&replica), berlin_of("2999z"));
+    assert_eq!(stored_zones(&replica), berlin_of("2999z"));
 }
 
 #[tokio::test]
-async fn the_next_budget_in_a_zone_renews_its_rules() {
-    let replica = told_by("2000a");
+async fn a_new_budget_updates_the_rules_of_its_zone() {
+    let replica = replica_with_rules("2000a");
     let day_in = |zone| Kind::windowed(Calendar::new(Period::Day, named(zone).unwrap(), Weekday::Monday));
-    tell(&*replica, &Kind::Fixed(Period::Day), NOW, Duration::ZERO).await.unwrap();
-    assert_eq!(known(&replica), berlin_of("2000a"), "a budget in UTC needs no rules");
-    tell(&*replica, &day_in("Europe/Berlin"), NOW, Duration::ZERO).await.unwrap();
-    assert_eq!(known(&replica), berlin_of(edition()));
+    propose_rules(&*replica, &Kind::Fixed(Period::Day), NOW, Duration::ZERO).await.unwrap();
+    assert_eq!(stored_zones(&replica), berlin_of("2000a"), "a budget in UTC needs no rules");
+    propose_rules(&*replica, &day_in("Europe/Berlin"), NOW, Duration::ZERO).await.unwrap();
+    assert_eq!(stored_zones(&replica), berlin_of(edition()));
 }
 
 #[tokio::test]
-async fn a_node_whose_clock_is_years_ahead_tells_the_rules_of_the_time_that_was_agreed_on() {
-    let replica = told_by("2000a");
+async fn a_node_with_a_skewed_clock_proposes_the_rules_for_log_time() {
+    let replica = replica_with_rules("2000a");
     let berlin = Kind::windowed(Calendar::new(Period::Day, named("Europe/Berlin").unwrap(), Weekday::Monday));
     let in_years = LogTime::from_millis(NOW.millis() + 20 * 365 * 86_400_000);
-    tell(&*replica, &berlin, in_years, Duration::ZERO).await.unwrap();
-    let by_a_wrong_clock = replica.ledger.read().time_zones().next().cloned();
-    let right = told_by("2000a");
-    tell(&*right, &berlin, NOW, Duration::ZERO).await.unwrap();
-    assert_eq!(by_a_wrong_clock, right.ledger.read().time_zones().next().cloned());
+    propose_rules(&*replica, &berlin, in_years, Duration::ZERO).await.unwrap();
+    let from_skewed_clock = replica.ledger.read().time_zones().next().cloned();
+    let reference = replica_with_rules("2000a");
+    propose_rules(&*reference, &berlin, NOW, Duration::ZERO).await.unwrap();
+    assert_eq!(from_skewed_clock, reference.ledger.read().time_zones().next().cloned());
 }

@@ -1,0 +1,4 @@
+//! Authentication of admin requests.
+
+mod admin_key;
+pub(crate) mod extractors;

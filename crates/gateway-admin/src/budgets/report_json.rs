@@ -1,0 +1,75 @@
+//! Renders a budget and its usage as JSON.
+
+use crate::budgets::enum_names;
+use crate::budgets::window;
+use crate::json_response;
+use quorate_domain::Period;
+use quorate_ledger::{BudgetReport, Kind};
+use serde_json::{Value, json};
+
+/// Renders a budget. Usage is as last reported by the nodes.
+pub(super) fn budget_json(report: &BudgetReport) -> Value {
+    let unit = report.spec.unit;
+    let amount = |value| json_response::amount(unit, value);
+    json!({
+        "id": report.budget,
+        "subject": report.spec.subject.to_string(),
+        "unit": enum_names::unit_name(unit),
+        "window": enum_names::window_name(&report.spec.kind),
+        "bucket": enum_names::bucket_name(&report.spec.kind),
+        "time_zone": time_zone(report),
+        "week_starts": week_starts(report),
+        "limit": amount(report.spec.limit),
+        "used": amount(report.used),
+        "overspend": amount(report.overspend),
+        "granted": amount(report.outstanding),
+        "free": amount(report.free),
+        "window_start": window_start(report),
+        "window_end": report.window.end.map(json_response::time),
+        "window_end_local": window_end(report),
+        "auto_resolve": enum_names::AutoResolveRule::from(report.spec.auto_resolve),
+        "reserve": enum_names::reserve_name(report.spec.reserve),
+        "made_from": report.made_from,
+        "end_users": report.end_users.map(|end_users| end_users.count),
+        "end_users_max": report.end_users.map(|end_users| end_users.most),
+        "revision": report.revision,
+    })
+}
+
+pub(super) fn usage_json(report: &BudgetReport) -> Value {
+    let unit = report.spec.unit;
+    json!({
+        "subject": report.spec.subject.to_string(),
+        "unit": enum_names::unit_name(unit),
+        "window": enum_names::window_name(&report.spec.kind),
+        "bucket": enum_names::bucket_name(&report.spec.kind),
+        "time_zone": time_zone(report),
+        "window_start": window_start(report),
+        "used": json_response::amount(unit, report.used),
+        "overspend": json_response::amount(unit, report.overspend),
+        "limit": json_response::amount(unit, report.spec.limit),
+        "budget": report.budget,
+    })
+}
+
+fn window_start(report: &BudgetReport) -> Value {
+    match report.spec.kind {
+        Kind::Lifetime | Kind::Bucket(_) => Value::Null,
+        Kind::Fixed(_) | Kind::Local(_) => json_response::time(report.window.id.start()),
+    }
+}
+
+/// Formats the end of the window in the budget's time zone.
+pub(super) fn window_end(report: &BudgetReport) -> Option<String> {
+    json_response::local_time(report.window.end?, report.offset_at_end)
+}
+
+fn time_zone(report: &BudgetReport) -> Option<String> {
+    window::calendar(&report.spec.kind).map(|calendar| calendar.zone().to_string())
+}
+
+fn week_starts(report: &BudgetReport) -> Option<&'static str> {
+    let calendar =
+        window::calendar(&report.spec.kind).filter(|calendar| calendar.period() == Period::Week)?;
+    Some(enum_names::weekday_name(calendar.week_starts()))
+}

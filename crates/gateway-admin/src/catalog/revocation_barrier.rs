@@ -1,0 +1,40 @@
+//! Waits until a key's revocation or rotation has taken effect on all nodes.
+
+use crate::error::AdminError;
+use crate::state::Admin;
+use quorate_domain::KeyId;
+use quorate_gateway_replica::Unavailable;
+use quorate_lease::Standing;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// Waits until no node accepts the key's old secret, and returns the response's `withdrawn` field.
+///
+/// If the key works without a quorum, the result lists the nodes that may still accept it. This node must
+/// already have applied the revocation or rotation.
+pub(super) async fn await_revocation(admin: &Admin, id: KeyId) -> Result<Value, AdminError> {
+    let since = admin.clock.mono();
+    let replica = admin.replica()?;
+    let standing = replica.everywhere(since).await;
+    let waited_ms = u64::try_from(admin.clock.mono().since(since).as_millis()).unwrap_or(u64::MAX);
+    let (is_acknowledged, mut silent) = match standing {
+        Standing::Acknowledged => (true, BTreeSet::new()),
+        Standing::WaitedOut(silent) => (false, silent),
+        Standing::Open(_) => return Err(AdminError::Replica(Unavailable::TimedOut)),
+    };
+    // Lease expiry does not stop a key that works without a quorum. Nodes that were removed while
+    // unreachable never receive the change either.
+    let without_quorum_since = {
+        let catalog = replica.catalog().read();
+        catalog.key(id).filter(|key| key.may_go_on_without_quorum()).map(|key| key.created_at)
+    };
+    if let Some(since) = without_quorum_since {
+        silent.extend(replica.membership().read().left_unheard(since));
+    }
+    let how = match without_quorum_since {
+        Some(_) if !silent.is_empty() => "may_go_on",
+        Some(_) | None if is_acknowledged => "acknowledged",
+        Some(_) | None => "waited_out",
+    };
+    Ok(json!({ "by": how, "waited_ms": waited_ms, "silent_nodes": silent }))
+}

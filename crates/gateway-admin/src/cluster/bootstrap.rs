@@ -1,0 +1,59 @@
+//! `POST /cluster/init` and `POST /cluster/join`: a new node founds or joins a cluster.
+
+use crate::error::AdminError;
+use crate::node_traits::cluster_setup::SetupError;
+use crate::request::body::JsonBody;
+use crate::request::query::NoQuery;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use axum::response::IntoResponse;
+use http::StatusCode;
+use quorate_domain::Secret;
+use quorate_membership::JoinToken;
+use serde::Deserialize;
+use serde_json::json;
+use std::sync::Arc;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct JoinRequest {
+    /// A join token of the cluster.
+    token: Secret<String>,
+}
+
+/// Founds a cluster. Needs no key, because none exists yet. Fails if the node is already in a cluster.
+pub(crate) async fn init(
+    State(admin): State<Arc<Admin>>,
+    _: NoQuery,
+) -> Result<impl IntoResponse, AdminError> {
+    ensure_not_a_member(&admin)?;
+    let initialised = admin.setup.init().await?;
+    let body = json!({
+        "cluster": initialised.cluster,
+        "node": initialised.node,
+        "admin_token": initialised.admin_token.expose(),
+    });
+    Ok((StatusCode::CREATED, Json(body)))
+}
+
+/// Joins a cluster. Needs no key, because the cluster admits the node by its join token.
+pub(crate) async fn join(
+    State(admin): State<Arc<Admin>>,
+    _: NoQuery,
+    body: JsonBody,
+) -> Result<impl IntoResponse, AdminError> {
+    ensure_not_a_member(&admin)?;
+    let JoinRequest { token } = body.read()?;
+    let token =
+        JoinToken::parse(token.expose()).map_err(|error| AdminError::Body(format!("token: {error}")))?;
+    let node = admin.setup.join(token).await?;
+    Ok((StatusCode::CREATED, Json(json!({ "node": node }))))
+}
+
+fn ensure_not_a_member(admin: &Admin) -> Result<(), AdminError> {
+    match admin.replica.get() {
+        Some(_) => Err(AdminError::Setup(SetupError::AlreadyMember)),
+        None => Ok(()),
+    }
+}

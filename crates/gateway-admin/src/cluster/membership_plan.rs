@@ -1,0 +1,84 @@
+//! Plans and applies membership changes.
+//!
+//! Every change returns its plan, and `?dry_run=true` stops there. A compare-and-set ensures that the applied
+//! change is the planned one.
+
+use crate::auth::extractors::{Administrator, PlanRequest};
+use crate::error::AdminError;
+use crate::json_response;
+use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use quorate_membership::{Ask, By, Command, HandOver, Outcome, Plan, Rejection};
+use serde_json::{Value, json};
+
+/// The number of times that a change is planned while concurrent changes conflict with it. A client that
+/// sends `expected_revision` gets no retry.
+const ATTEMPTS: usize = 5;
+
+/// Plans a change and applies it, unless this is a dry run or a safety check fails.
+pub(super) async fn plan_and_apply(
+    admin: &Admin,
+    request: &PlanRequest,
+    change: &Ask,
+    description: &str,
+) -> Result<Value, AdminError> {
+    for _ in 0..ATTEMPTS {
+        let plan = make_plan(admin, change).await?;
+        if let Some(expected) = request.expected_revision.filter(|expected| *expected != plan.revision) {
+            return Err(AdminError::Membership(Rejection::Conflict { expected, revision: plan.revision }));
+        }
+        // The revision does not cover reachability or lag, so compare the voters too.
+        if request.expected_voters.as_ref().is_some_and(|expected| *expected != plan.voters_after) {
+            return Err(AdminError::OtherPlan(plan.to_string()));
+        }
+        if request.is_dry_run {
+            return Ok(plan_json(&plan, "planned"));
+        }
+        let failed_checks: Vec<&str> = plan.refusals().collect();
+        if !failed_checks.is_empty() {
+            return Err(AdminError::Unsafe(failed_checks.join("; ")));
+        }
+        match apply(admin, &request.caller, &plan, description).await {
+            Err(AdminError::Membership(Rejection::Conflict { .. }))
+                if request.expected_revision.is_none() => {}
+            result => return result.map(|result| plan_json(&plan, result)),
+        }
+    }
+    Err(AdminError::Replica(quorate_gateway_replica::Unavailable::NoQuorum))
+}
+
+async fn make_plan(admin: &Admin, change: &Ask) -> Result<Plan, AdminError> {
+    let replica = admin.replica()?;
+    let leader_view = replica.sight(CONSENSUS_TIMEOUT).await?;
+    replica.read_barrier(CONSENSUS_TIMEOUT).await?;
+    let plan = Plan::of(&replica.membership().read(), &leader_view, change);
+    plan.map_err(AdminError::Membership)
+}
+
+async fn apply(
+    admin: &Admin,
+    caller: &Administrator,
+    plan: &Plan,
+    description: &str,
+) -> Result<&'static str, AdminError> {
+    let author = By { actor: format!("key {}", caller.key), reason: caller.reason.clone() };
+    let Some(order) = plan.order(author) else { return Ok("unchanged") };
+    match admin.replica()?.propose_membership(Command::Change(order), CONSENSUS_TIMEOUT).await? {
+        Outcome::Rejected(rejection) => Err(AdminError::Membership(rejection)),
+        Outcome::Founded(_) | Outcome::Admitted(_) | Outcome::Done => {
+            caller.log_change(description);
+            admin.wait_until_applied().await?;
+            if let Some(HandOver { to, .. }) = plan.hand_over {
+                admin.replica()?.transfer_leadership(Some(to)).await?;
+            }
+            Ok("applied")
+        }
+    }
+}
+
+fn plan_json(plan: &Plan, result: &str) -> Value {
+    let mut object = json_response::to_json(plan);
+    object["sentence"] = json!(plan.to_string());
+    object["changes_anything"] = json!(plan.change.is_some());
+    object["is_refused"] = json!(plan.refusals().next().is_some());
+    json!({ "result": result, "plan": object })
+}

@@ -1,0 +1,35 @@
+//! `POST /cluster/transfer-leader`: moves Raft leadership to another voter.
+
+use crate::auth::extractors::PlanRequest;
+use crate::cluster::membership_plan::plan_and_apply;
+use crate::cluster::nodes;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use quorate_membership::Ask;
+use serde::Deserialize;
+use serde_json::Value;
+use std::sync::Arc;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TransferRequest {
+    /// The next leader's name or id. Defaults to the best voter.
+    to: Option<String>,
+    /// The expected leader. The transfer is rejected if another node leads.
+    from: Option<String>,
+}
+
+pub(crate) async fn transfer(
+    State(admin): State<Arc<Admin>>,
+    request: PlanRequest,
+    body: JsonBody,
+) -> Result<Json<Value>, AdminError> {
+    let TransferRequest { to, from } = body.read()?;
+    let replica = admin.replica()?;
+    let find = |name: Option<String>| name.map(|name| nodes::find(&**replica, &name)).transpose();
+    let change = Ask::Lead { from: find(from)?, to: find(to)? };
+    plan_and_apply(&admin, &request, &change, "transfer leadership").await.map(Json)
+}

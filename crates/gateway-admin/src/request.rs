@@ -1,0 +1,6 @@
+//! Parsing of an admin request's body, path, query and preconditions.
+
+pub(crate) mod body;
+pub(crate) mod path_params;
+pub(crate) mod precondition;
+pub(crate) mod query;
