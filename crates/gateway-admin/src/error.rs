@@ -77,6 +77,9 @@ pub enum AdminError {
         /// The lowest level that can store the change.
         needs: u32,
     },
+    /// No node supports a higher format level, so there is nothing to finalize.
+    #[error("the cluster is already at level {0}, the newest format level that its nodes support")]
+    AlreadyAtNewestLevel(u32),
     /// A safety check of a membership plan failed.
     #[error("{0}")]
     Unsafe(String),
@@ -137,6 +140,8 @@ const TRANSFER_FAILED: ErrorInfo = (
     "not_handed_over",
     "check the current leader with `quorate cluster status`, then try again",
 );
+const NOTHING_TO_FINALIZE: ErrorInfo =
+    (StatusCode::CONFLICT, "level_unknown", "there is nothing to finalize; see `quorate upgrade status`");
 const UNSAFE_PLAN: ErrorInfo = (
     StatusCode::CONFLICT,
     "unsafe_change",
@@ -204,6 +209,7 @@ impl AdminError {
                 "run `quorate upgrade finalize` once all nodes run the new release and you do not \
                  need to roll back",
             ),
+            Self::AlreadyAtNewestLevel(_) => NOTHING_TO_FINALIZE,
             Self::Unsafe(_) => UNSAFE_PLAN,
             Self::OtherPlan(_) => PLAN_CHANGED,
             Self::NotHandedOver(_) => TRANSFER_FAILED,

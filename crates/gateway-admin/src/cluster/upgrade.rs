@@ -6,7 +6,7 @@ use crate::request::body::JsonBody;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use quorate_membership::{Command, Membership};
+use quorate_membership::{Command, Membership, Rejection};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -36,8 +36,20 @@ pub(crate) async fn finalize(
     let (actor, reason, to) =
         (format!("key {}", caller.key), Some(caller.required_reason()?.to_owned()), from.saturating_add(1));
     let raise = Command::Raise { from, to, actor, reason };
-    admin.commit_membership(&caller, format!("raise the level from {from} to {to}"), raise).await?;
+    match admin.commit_membership(&caller, format!("raise the level from {from} to {to}"), raise).await {
+        // The rejection blames the first node that lacks the level, which misleads if all of them do.
+        Err(AdminError::Membership(Rejection::LevelUnknown { .. }))
+            if !any_node_supports(&admin.replica()?.membership().read(), to) =>
+        {
+            return Err(AdminError::AlreadyAtNewestLevel(from));
+        }
+        result => result?,
+    }
     Ok(Json(to_json(&admin.replica()?.membership().read())))
+}
+
+fn any_node_supports(members: &Membership, level: u32) -> bool {
+    members.iter().any(|(_, node)| node.profile.levels.know(level))
 }
 
 fn to_json(members: &Membership) -> Value {

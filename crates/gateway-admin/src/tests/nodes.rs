@@ -1,6 +1,7 @@
 //! Tests of node listings and membership plans, including unsafe and outdated plans.
 
 use super::{Client, FakeReplica, NOW, api_error, founded};
+use http::{Request, StatusCode};
 use quorate_domain::{BootId, ClusterId, LogTime, NodeId, Secret};
 use quorate_membership::{
     Admission, By, Change, Command, Founding, Levels, NewToken, Order, Outcome, Profile, Root, StorageId,
@@ -154,4 +155,20 @@ async fn an_autopilot_update_keeps_omitted_settings() {
     assert_eq!(set["autopilot"]["stable_ms"], 10_000);
     let even = client.error_of("PUT", "/autopilot", json!({ "target": 4 })).await;
     assert_eq!(even, api_error(400, "invalid_body"));
+}
+
+#[tokio::test]
+async fn finalizing_at_the_newest_level_blames_no_node() {
+    let client = Client::new(Some(two_nodes(true)));
+    let level = Levels::OURS.max;
+    let request = Request::builder()
+        .method("POST")
+        .uri("/admin/v1/upgrade/finalize")
+        .header("x-quorate-reason", "done");
+    let (status, response) = client.send(request, json!({ "from": level }).to_string()).await;
+    assert_eq!((status, &response["error"]["code"]), (StatusCode::CONFLICT, &json!("level_unknown")));
+    assert_eq!(
+        response["error"]["message"],
+        format!("the cluster is already at level {level}, the newest format level that its nodes support")
+    );
 }
