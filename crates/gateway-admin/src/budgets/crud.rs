@@ -1,0 +1,209 @@
+//! Creates, lists, shows, updates and deletes budgets, and lists their usage.
+
+use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
+use crate::budgets::definition::{BudgetDefinition, BudgetInput, BudgetUpdate};
+use crate::budgets::report_json::{budget_json, usage_json};
+use crate::budgets::window;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathId;
+use crate::request::precondition::Precondition;
+use crate::request::query::{self, SubjectQuery};
+use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use crate::time_zones;
+use axum::Json;
+use axum::extract::{FromRequestParts, State};
+use axum::response::{IntoResponse, Response};
+use http::StatusCode;
+use http::request::Parts;
+use quorate_domain::{BudgetId, Subject, Unit};
+use quorate_ledger::{
+    AutoResolve, BudgetReport, BudgetSpec, Command, Expected, Ledger, Outcome, Rejection, Reserve,
+};
+use serde_json::Value;
+use std::sync::Arc;
+
+/// The number of times that an update is tried while concurrent updates conflict with it.
+const UPDATE_ATTEMPTS: usize = 16;
+/// An extractor that authenticates a read and holds its optional filter, such as `?subject=key:17`.
+pub(crate) struct SubjectFilter(Option<Subject>);
+
+impl FromRequestParts<Arc<Admin>> for SubjectFilter {
+    type Rejection = AdminError;
+
+    async fn from_request_parts(parts: &mut Parts, admin: &Arc<Admin>) -> Result<Self, AdminError> {
+        admin.authenticate_local(&parts.headers).await?;
+        let SubjectQuery { subject, consistency } = query::read(parts)?;
+        let subject = subject.map(|text| text.parse()).transpose();
+        let subject = subject
+            .map_err(|error: quorate_domain::ParseSubjectError| AdminError::Request(error.to_string()))?;
+        ConsistentReader::catch_up(admin, &parts.headers, consistency).await?;
+        Ok(Self(subject))
+    }
+}
+
+pub(crate) async fn list(
+    State(admin): State<Arc<Admin>>,
+    filter: SubjectFilter,
+) -> Result<Json<Value>, AdminError> {
+    Ok(json_response::list(&reports(&admin, filter)?.iter().map(budget_json).collect::<Vec<_>>()))
+}
+
+pub(crate) async fn usage(
+    State(admin): State<Arc<Admin>>,
+    filter: SubjectFilter,
+) -> Result<Json<Value>, AdminError> {
+    // Permits are held, never spent.
+    let is_spendable = |report: &&BudgetReport| report.spec.unit != Unit::Permits;
+    Ok(json_response::list(
+        &reports(&admin, filter)?.iter().filter(is_spendable).map(usage_json).collect::<Vec<_>>(),
+    ))
+}
+
+pub(crate) async fn show(
+    State(admin): State<Arc<Admin>>,
+    _: ConsistentReader,
+    PathId(id): PathId,
+) -> Result<Response, AdminError> {
+    respond(&admin, StatusCode::OK, BudgetId::new(id))
+}
+
+pub(crate) async fn create(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    body: JsonBody,
+) -> Result<Response, AdminError> {
+    let definition = body.read::<BudgetInput>()?.validate().map_err(AdminError::Body)?;
+    if !admin.replica()?.catalog().read().has_subject(&definition.spec.subject) {
+        return Err(AdminError::NoSubject(definition.spec.subject.to_string()));
+    }
+    let id = store(&admin, &caller, definition, Expected::Absent).await?;
+    // Wait for all nodes: one that has not applied the budget would serve requests without it.
+    admin.replica()?.everywhere(admin.clock.mono()).await;
+    respond(&admin, StatusCode::CREATED, id)
+}
+
+pub(crate) async fn set(
+    State(admin): State<Arc<Admin>>,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathId(id): PathId,
+    body: JsonBody,
+) -> Result<Response, AdminError> {
+    let changes: BudgetUpdate = body.read()?;
+    let mut retries = 1..UPDATE_ATTEMPTS;
+    loop {
+        let current = report(&admin, BudgetId::new(id))?;
+        let definition = changes.apply_to(current.spec).map_err(AdminError::Body)?;
+        // Omitted fields are written back as they were read, so a concurrent update must cause a conflict.
+        let expected = match precondition {
+            Precondition::None => Expected::Revision(current.revision),
+            Precondition::Absent | Precondition::Revision(_) => precondition.into(),
+        };
+        match store(&admin, &caller, definition, expected).await {
+            Err(AdminError::Ledger(Rejection::RevisionMismatch { .. }))
+                if precondition == Precondition::None && retries.next().is_some() =>
+            {
+                admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
+            }
+            stored => return respond(&admin, StatusCode::OK, stored?),
+        }
+    }
+}
+
+pub(crate) async fn remove(
+    State(admin): State<Arc<Admin>>,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathId(id): PathId,
+) -> Result<StatusCode, AdminError> {
+    let budget = BudgetId::new(id);
+    delete(&admin, &caller, budget, precondition.into()).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Stores the budgets of a key that is about to be created.
+pub(crate) async fn store_key_budgets(
+    admin: &Admin,
+    caller: &Administrator,
+    specs: Vec<BudgetSpec>,
+) -> Result<(), AdminError> {
+    for spec in specs {
+        store(admin, caller, spec.into(), Expected::Absent).await?;
+    }
+    Ok(())
+}
+
+/// Deletes the budgets of a key whose creation failed. A budget that remains is harmless, because its subject
+/// does not exist.
+pub(crate) async fn remove_key_budgets(admin: &Admin, caller: &Administrator, subject: &Subject) {
+    let Ok(replica) = admin.replica() else { return };
+    let budgets = replica.ledger().read().budgets_of(subject).to_vec();
+    for budget in budgets {
+        if let Err(error) = delete(admin, caller, budget, Expected::Any).await {
+            tracing::warn!(
+                subject = subject.for_logs(), %budget, %error,
+                "could not delete the budget of a key whose creation failed"
+            );
+        }
+    }
+}
+
+async fn store(
+    admin: &Admin,
+    caller: &Administrator,
+    definition: BudgetDefinition,
+    expected: Expected,
+) -> Result<BudgetId, AdminError> {
+    let (spec, subject) = (&definition.spec, definition.spec.subject.clone());
+    let (limit, unit, kind) = (spec.limit, spec.unit, window::describe(&spec.kind));
+    let rule = match spec.auto_resolve {
+        AutoResolve::Never => String::new(),
+        rule @ (AutoResolve::AsSpent { .. } | AutoResolve::AsReportedMayOverspend { .. }) => {
+            format!(", {}", rule.reason())
+        }
+    };
+    let reserve = match spec.reserve {
+        Reserve::Bound => "",
+        Reserve::Estimate => ", by estimate",
+    };
+    let description = format!("put budget of {}: {limit} {unit} ({kind}){reserve}{rule}", subject.for_logs());
+    time_zones::propose_rules(&**admin.replica()?, &spec.kind, admin.clock.wall(), CONSENSUS_TIMEOUT).await?;
+    match admin.commit_ledger(caller, description, definition.command(expected)).await? {
+        Outcome::BudgetStored { budget, .. } => Ok(budget),
+        Outcome::Done
+        | Outcome::SessionOpened { .. }
+        | Outcome::Synced { .. }
+        | Outcome::Fenced
+        | Outcome::Rejected(_) => Err(AdminError::Missing(format!("budget of {subject}"))),
+    }
+}
+
+async fn delete(
+    admin: &Admin,
+    caller: &Administrator,
+    budget: BudgetId,
+    expected: Expected,
+) -> Result<(), AdminError> {
+    let description = format!("delete budget {budget}");
+    admin.commit_ledger(caller, description, Command::RemoveBudget { budget, expected }).await.map(|_| ())
+}
+
+fn reports(admin: &Admin, SubjectFilter(subject): SubjectFilter) -> Result<Vec<BudgetReport>, AdminError> {
+    let ledger = admin.replica()?.ledger().read();
+    let ids = match &subject {
+        Some(subject) => ledger.budgets_of(subject).to_vec(),
+        // Omit budgets created from a template: there may be thousands, and they identify end users.
+        None => ledger.budgets().filter(|(_, budget)| budget.origin().is_none()).map(|(id, _)| id).collect(),
+    };
+    Ok(ids.into_iter().filter_map(|id| ledger.report(id)).collect())
+}
+
+fn report(admin: &Admin, id: BudgetId) -> Result<BudgetReport, AdminError> {
+    let report = Ledger::report(&admin.replica()?.ledger().read(), id);
+    report.ok_or_else(|| AdminError::Missing(format!("budget {id}")))
+}
+
+fn respond(admin: &Admin, status: StatusCode, id: BudgetId) -> Result<Response, AdminError> {
+    let report = report(admin, id)?;
+    Ok(json_response::with_etag(status, report.revision, budget_json(&report)).into_response())
+}

@@ -1,0 +1,199 @@
+//! The API's names for units, windows, refills and weekdays, shared by parsing and formatting.
+
+use quorate_domain::{Amount, NanoUsd, Period, Refill, Span, Unit, Weekday};
+use quorate_ledger::{AutoResolve, Kind, Reserve};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
+
+const UNITS: [Unit; 4] = [Unit::Tokens, Unit::NanoUsd, Unit::Requests, Unit::Permits];
+/// All windows. `None` is `lifetime`.
+const WINDOWS: [Option<Period>; 6] = [
+    None,
+    Some(Period::Minute),
+    Some(Period::Hour),
+    Some(Period::Day),
+    Some(Period::Week),
+    Some(Period::Month),
+];
+const REFILLS: [Refill; 4] = [Refill::Second, Refill::Minute, Refill::Hour, Refill::Day];
+const RESERVES: [Reserve; 2] = [Reserve::Bound, Reserve::Estimate];
+const WEEKDAYS: [Weekday; 7] = [
+    Weekday::Monday,
+    Weekday::Tuesday,
+    Weekday::Wednesday,
+    Weekday::Thursday,
+    Weekday::Friday,
+    Weekday::Saturday,
+    Weekday::Sunday,
+];
+
+/// The JSON form of [`AutoResolve`].
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[serde(tag = "rule", rename_all = "snake_case", deny_unknown_fields)]
+pub(super) enum AutoResolveRule {
+    Never,
+    AsSpent { after_ms: Span },
+    AsReportedMayOverspend { after_ms: Span },
+}
+
+impl From<AutoResolveRule> for AutoResolve {
+    fn from(rule: AutoResolveRule) -> Self {
+        match rule {
+            AutoResolveRule::Never => Self::Never,
+            AutoResolveRule::AsSpent { after_ms: after } => Self::AsSpent { after },
+            AutoResolveRule::AsReportedMayOverspend { after_ms: after } => {
+                Self::AsReportedMayOverspend { after }
+            }
+        }
+    }
+}
+
+impl From<AutoResolve> for AutoResolveRule {
+    fn from(rule: AutoResolve) -> Self {
+        match rule {
+            AutoResolve::Never => Self::Never,
+            AutoResolve::AsSpent { after: after_ms } => Self::AsSpent { after_ms },
+            AutoResolve::AsReportedMayOverspend { after: after_ms } => {
+                Self::AsReportedMayOverspend { after_ms }
+            }
+        }
+    }
+}
+
+/// Formats an amount for a message, without the unit's name.
+pub(super) fn format_amount(unit: Unit, amount: Amount) -> String {
+    match unit {
+        Unit::NanoUsd => format!("${}", NanoUsd::new(amount.get())),
+        Unit::Tokens | Unit::Requests | Unit::Permits => amount.to_string(),
+    }
+}
+
+pub(super) const fn unit_name(unit: Unit) -> &'static str {
+    match unit {
+        Unit::Tokens => "tokens",
+        Unit::NanoUsd => "usd",
+        Unit::Requests => "requests",
+        Unit::Permits => "permits",
+    }
+}
+
+/// Returns the name of a budget's window, or `None` for a rate limit.
+pub(super) const fn window_name(kind: &Kind) -> Option<&'static str> {
+    match kind {
+        Kind::Lifetime => Some("lifetime"),
+        Kind::Fixed(period) => Some(period_name(*period)),
+        Kind::Local(calendar) => Some(period_name(calendar.period())),
+        Kind::Bucket(_) => None,
+    }
+}
+
+/// Returns the name of a rate limit's refill period, or `None` for other budgets.
+pub(super) fn bucket_name(kind: &Kind) -> Option<&'static str> {
+    kind.refill().map(refill_name)
+}
+
+const fn refill_name(refill: Refill) -> &'static str {
+    match refill {
+        Refill::Second => "second",
+        Refill::Minute => "minute",
+        Refill::Hour => "hour",
+        Refill::Day => "day",
+    }
+}
+
+pub(super) const fn reserve_name(reserve: Reserve) -> &'static str {
+    match reserve {
+        Reserve::Bound => "bound",
+        Reserve::Estimate => "estimate",
+    }
+}
+
+pub(super) const fn period_name(period: Period) -> &'static str {
+    match period {
+        Period::Minute => "minute",
+        Period::Hour => "hour",
+        Period::Day => "day",
+        Period::Week => "week",
+        Period::Month => "month",
+    }
+}
+
+pub(super) const fn weekday_name(day: Weekday) -> &'static str {
+    match day {
+        Weekday::Monday => "monday",
+        Weekday::Tuesday => "tuesday",
+        Weekday::Wednesday => "wednesday",
+        Weekday::Thursday => "thursday",
+        Weekday::Friday => "friday",
+        Weekday::Saturday => "saturday",
+        Weekday::Sunday => "sunday",
+    }
+}
+
+/// Deserialises a unit from its name.
+pub(super) fn parse_unit<'de, D: Deserializer<'de>>(input: D) -> Result<Unit, D::Error> {
+    parse_one_of(UNITS, unit_name, input)
+}
+
+/// Deserialises a window from its name.
+pub(super) fn parse_window<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Period>, D::Error> {
+    parse_one_of(WINDOWS, |window| window.map_or("lifetime", period_name), input)
+}
+
+/// Deserialises a refill period from its name.
+pub(super) fn parse_refill<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Refill>, D::Error> {
+    parse_one_of(REFILLS, refill_name, input).map(Some)
+}
+
+/// Deserialises a reservation mode from its name.
+pub(super) fn parse_reserve<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Reserve>, D::Error> {
+    parse_one_of(RESERVES, reserve_name, input).map(Some)
+}
+
+/// Deserialises a weekday from its name.
+pub(super) fn parse_weekday<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Weekday>, D::Error> {
+    parse_one_of(WEEKDAYS, weekday_name, input).map(Some)
+}
+
+fn parse_one_of<'de, D: Deserializer<'de>, T: Copy, const N: usize>(
+    all: [T; N],
+    name: fn(T) -> &'static str,
+    input: D,
+) -> Result<T, D::Error> {
+    let text = String::deserialize(input)?;
+    all.into_iter()
+        .find(|value| name(*value) == text)
+        .ok_or_else(|| D::Error::custom(format!("{text:?} is not one of {}", all.map(name).join(", "))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn names_round_trip() {
+        assert_eq!(UNITS.map(|value| parse_unit(Value::from(unit_name(value))).unwrap()), UNITS);
+        assert_eq!(
+            WEEKDAYS.map(|value| parse_weekday(Value::from(weekday_name(value))).unwrap()),
+            WEEKDAYS.map(Some)
+        );
+        assert_eq!(parse_window(json!("lifetime")).unwrap(), None);
+        REFILLS
+            .iter()
+            .for_each(|value| assert_eq!(parse_refill(json!(refill_name(*value))).unwrap(), Some(*value)));
+        RESERVES
+            .iter()
+            .for_each(|value| assert_eq!(parse_reserve(json!(reserve_name(*value))).unwrap(), Some(*value)));
+        let periods = WINDOWS.into_iter().flatten();
+        periods.for_each(|value| {
+            assert_eq!(parse_window(Value::from(period_name(value))).unwrap(), Some(value));
+        });
+    }
+
+    #[test]
+    fn the_error_for_an_unknown_name_lists_the_valid_ones() {
+        let error = parse_unit(json!("euro")).unwrap_err().to_string();
+        assert_eq!(error, r#""euro" is not one of tokens, usd, requests, permits"#);
+    }
+}

@@ -1,0 +1,189 @@
+//! The list, create, show, update and delete handlers shared by providers, models, routes, organisations,
+//! teams and users.
+
+use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
+use crate::catalog::prices::complete_and_commit;
+use crate::catalog::providers::ResolvedProvider;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathName;
+use crate::state::Admin;
+use axum::Router;
+use axum::extract::State;
+use axum::response::IntoResponse;
+use axum::routing::get;
+use http::StatusCode;
+use quorate_catalog::{
+    Catalog, Change, Expected, ModelSpec, Object, OrganisationSpec, ProviderSpec, RouteSpec, TeamSpec,
+    UserSpec,
+};
+use quorate_domain::{LogTime, Name};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A kind of named catalogue object.
+pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
+    /// The kind's name in error messages.
+    const KIND: &'static str;
+
+    fn name(&self) -> &Name;
+    fn table(catalog: &Catalog) -> &BTreeMap<Name, Arc<Object<Self>>>;
+    fn put(expected: Expected, spec: Self) -> Change;
+    fn delete(expected: Expected, name: Name) -> Change;
+
+    /// Parses an object from a request body.
+    fn read(body: JsonBody) -> Result<Self, AdminError> {
+        body.read()
+    }
+
+    /// Renders the object without its secrets.
+    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
+        json_response::to_json(self)
+    }
+}
+
+macro_rules! resource {
+    ($spec:ty, $kind:literal, $table:ident, $put:ident, $delete:ident $(, $overrides:item)*) => {
+        impl Resource for $spec {
+            const KIND: &'static str = $kind;
+
+            fn name(&self) -> &Name {
+                &self.name
+            }
+
+            fn table(catalog: &Catalog) -> &BTreeMap<Name, Arc<Object<Self>>> {
+                catalog.$table()
+            }
+
+            fn put(expected: Expected, spec: Self) -> Change {
+                Change::$put { expected, spec }
+            }
+
+            fn delete(expected: Expected, name: Name) -> Change {
+                Change::$delete { expected, name }
+            }
+
+            $($overrides)*
+        }
+    };
+}
+
+resource!(
+    ProviderSpec,
+    "provider",
+    providers,
+    PutProvider,
+    DeleteProvider,
+    fn read(body: JsonBody) -> Result<Self, AdminError> {
+        body.read().map(|ResolvedProvider(spec)| spec)
+    },
+    fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
+        json_response::to_json(&self.masked())
+    }
+);
+resource!(
+    ModelSpec,
+    "model",
+    models,
+    PutModel,
+    DeleteModel,
+    fn read(body: JsonBody) -> Result<Self, AdminError> {
+        quorate_prices::read_model(body.read()?).map_err(AdminError::Body)
+    },
+    fn to_json(&self, catalog: &Catalog, now: LogTime) -> Value {
+        let provider = catalog.providers().get(&self.provider);
+        quorate_prices::show(self, provider.map(|provider| &provider.spec), now)
+    }
+);
+resource!(
+    RouteSpec,
+    "route",
+    routes,
+    PutRoute,
+    DeleteRoute,
+    fn read(body: JsonBody) -> Result<Self, AdminError> {
+        quorate_prices::read_route(body.read()?).map_err(AdminError::Body)
+    }
+);
+resource!(OrganisationSpec, "organisation", organisations, PutOrganisation, DeleteOrganisation);
+resource!(TeamSpec, "team", teams, PutTeam, DeleteTeam);
+resource!(UserSpec, "user", users, PutUser, DeleteUser);
+
+/// Returns the routes of one kind of object.
+pub(crate) fn routes<R: Resource>(path: &str) -> Router<Arc<Admin>> {
+    Router::new()
+        .route(path, get(list::<R>).post(create::<R>))
+        .route(&format!("{path}/{{*name}}"), get(show::<R>).put(set::<R>).delete(remove::<R>))
+}
+
+async fn list<R: Resource>(
+    State(admin): State<Arc<Admin>>,
+    _: ConsistentReader,
+) -> Result<impl IntoResponse, AdminError> {
+    let catalog = admin.replica()?.catalog().read();
+    let objects = R::table(&catalog).values().map(|object| object_json(object, &catalog, admin.clock.wall()));
+    Ok(json_response::list(&objects.collect::<Vec<_>>()))
+}
+
+async fn show<R: Resource>(
+    State(admin): State<Arc<Admin>>,
+    _: ConsistentReader,
+    PathName(name): PathName,
+) -> Result<impl IntoResponse, AdminError> {
+    respond::<R>(&admin, StatusCode::OK, &name)
+}
+
+async fn create<R: Resource>(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    body: JsonBody,
+) -> Result<impl IntoResponse, AdminError> {
+    let spec = R::read(body)?;
+    let name = spec.name().clone();
+    complete_and_commit(&admin, &caller, vec![R::put(Expected::Absent, spec)]).await?;
+    respond::<R>(&admin, StatusCode::CREATED, &name)
+}
+
+async fn set<R: Resource>(
+    State(admin): State<Arc<Admin>>,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathName(name): PathName,
+    body: JsonBody,
+) -> Result<impl IntoResponse, AdminError> {
+    let spec = R::read(body.with_name(&name)?)?;
+    complete_and_commit(&admin, &caller, vec![R::put(precondition.into(), spec)]).await?;
+    respond::<R>(&admin, StatusCode::OK, &name)
+}
+
+async fn remove<R: Resource>(
+    State(admin): State<Arc<Admin>>,
+    ConditionalWriter { caller, precondition }: ConditionalWriter,
+    PathName(name): PathName,
+) -> Result<impl IntoResponse, AdminError> {
+    admin.commit_catalog(&caller, vec![R::delete(precondition.into(), name)]).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn respond<R: Resource>(
+    admin: &Admin,
+    status: StatusCode,
+    name: &Name,
+) -> Result<impl IntoResponse + use<R>, AdminError> {
+    let catalog = admin.replica()?.catalog().read();
+    let object = R::table(&catalog).get(name);
+    let object = object.ok_or_else(|| AdminError::Missing(format!("{} {name}", R::KIND)))?;
+    Ok(json_response::with_etag(status, object.revision, object_json(object, &catalog, admin.clock.wall())))
+}
+
+fn object_json<R: Resource>(object: &Object<R>, catalog: &Catalog, now: LogTime) -> Value {
+    json_response::with_metadata(
+        object.spec.to_json(catalog, now),
+        object.revision,
+        object.created_at,
+        object.updated_at,
+    )
+}

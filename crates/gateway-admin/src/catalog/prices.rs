@@ -1,0 +1,98 @@
+//! Model prices: fills in written models from the model catalogue, and serves `POST /prices/update`.
+
+use crate::auth::extractors::Administrator;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use axum::Json;
+use axum::extract::State;
+use quorate_catalog::{Change, Date};
+use quorate_dialect::Vendor;
+use quorate_domain::{LogTime, Revision};
+use quorate_prices::PriceFile;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// The largest body of an update. LiteLLM's price file has about 6 MB as a JSON string.
+pub(crate) const BODY_BYTES_MAX: usize = 32 << 20;
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct UpdateRequest {
+    /// The text of a price file. Without it, the table in this node's binary is used.
+    file: Option<String>,
+    dry_run: bool,
+}
+
+/// Completes the models among the changes, adds those that routes imply, and commits the result.
+pub(super) async fn complete_and_commit(
+    admin: &Admin,
+    caller: &Administrator,
+    changes: Vec<Change>,
+) -> Result<Revision, AdminError> {
+    if !changes.iter().any(|change| matches!(change, Change::PutModel { .. } | Change::PutRoute { .. })) {
+        return admin.commit_catalog(caller, changes).await;
+    }
+    let replica = admin.replica()?;
+    // The provider may have been written through another node a moment ago.
+    replica.read_barrier(CONSENSUS_TIMEOUT).await?;
+    let level = replica.membership().read().level();
+    let changes = quorate_prices::prepare(&replica.catalog().read(), &changes, level);
+    admin.commit_catalog(caller, changes.map_err(|error| AdminError::Body(error.to_string()))?).await
+}
+
+pub(crate) async fn update(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    body: JsonBody,
+) -> Result<Json<Value>, AdminError> {
+    let UpdateRequest { file, dry_run } = body.read()?;
+    let replica = admin.replica()?;
+    replica.read_barrier(CONSENSUS_TIMEOUT).await?;
+    let (catalog, now) = (replica.catalog().read().clone(), admin.clock.wall());
+    let planned = tokio::task::spawn_blocking(move || {
+        let file = file.map(|text| read_file(&text, now)).transpose()?;
+        quorate_prices::update(&catalog, file.as_ref(), now)
+            .map_err(|error| AdminError::Body(error.to_string()))
+    });
+    let update = planned.await.map_err(|error| AdminError::Failed(error.to_string()))??;
+    let models = update.changes.len();
+    let revision = if dry_run || models == 0 {
+        None
+    } else {
+        Some(admin.commit_catalog(&caller, update.changes).await?)
+    };
+    let (differences, incomplete) = (update.differences, update.incomplete);
+    Ok(Json(
+        json!({ "differences": differences, "incomplete": incomplete, "models": models, "revision": revision }),
+    ))
+}
+
+fn read_file(text: &str, now: LogTime) -> Result<PriceFile, AdminError> {
+    let today: Option<Date> = json_response::time(now).as_str().and_then(|time| time.get(..10)?.parse().ok());
+    let today =
+        today.ok_or_else(|| AdminError::Failed("this node's clock has an invalid date".to_owned()))?;
+    let invalid = |problem: String| AdminError::Body(format!("price file: {problem}"));
+    let file = PriceFile::parse(text, today).map_err(|error| invalid(error.to_string()))?;
+    if let Some(listing) = file.listings().find(|listing| Vendor::named(listing.vendor.as_str()).is_none()) {
+        let (vendor, name) = (&listing.vendor, &listing.name);
+        return Err(invalid(format!(
+            "entry {vendor}/{name}: unknown vendor {vendor}; `quorate vendors` lists the vendors"
+        )));
+    }
+    Ok(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_vendor_of_the_catalogue_is_one_that_a_provider_can_name() {
+        for listing in quorate_prices::embedded_listings() {
+            assert!(Vendor::named(listing.vendor.as_str()).is_some(), "{}", listing.vendor);
+        }
+    }
+}

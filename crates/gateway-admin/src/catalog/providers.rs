@@ -1,0 +1,216 @@
+//! Provider definitions, with omitted fields filled in from the vendor's preset, and `GET /vendors`.
+
+use crate::auth::extractors::ConsistentReader;
+use crate::json_response;
+use axum::response::IntoResponse;
+use quorate_catalog::{
+    Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, ProviderSpec, RetryRules,
+    Timeouts, WhenClientLeaves,
+};
+use quorate_dialect::Vendor;
+use quorate_domain::Name;
+use serde::{Deserialize, Deserializer};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// A provider with its vendor's defaults filled in.
+#[derive(Deserialize)]
+#[serde(try_from = "ProviderInput")]
+pub(crate) struct ResolvedProvider(pub(crate) ProviderSpec);
+
+/// A provider as written in a request or a configuration file.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ProviderInput {
+    name: Name,
+    #[serde(default)]
+    vendor: Option<Name>,
+    #[serde(default)]
+    dialect: Option<Dialect>,
+    #[serde(default)]
+    base_url: Option<BaseUrl>,
+    #[serde(default)]
+    credential: Option<CredentialPool>,
+    #[serde(default)]
+    auth: Option<Auth>,
+    #[serde(default)]
+    headers: BTreeMap<HeaderName, Credential>,
+    #[serde(default)]
+    timeouts: Timeouts,
+    #[serde(default)]
+    when_client_leaves: WhenClientLeaves,
+    #[serde(default)]
+    retry: RetryRules,
+    #[serde(default)]
+    health_check: Option<HealthCheck>,
+    #[serde(default)]
+    http1_only: bool,
+}
+
+/// An error in applying a vendor's defaults.
+#[derive(Debug, thiserror::Error)]
+enum ProviderError {
+    #[error("missing field `base_url`: provider {0} needs a `base_url` or a `vendor`")]
+    MissingUrl(Name),
+    #[error(
+        "missing field `base_url`: vendor {vendor} needs the URL of your deployment, such as \
+         {address}"
+    )]
+    MissingDeploymentUrl { vendor: &'static str, address: &'static str },
+    #[error(
+        "unknown vendor {vendor:?}: expected one of {}; for any other provider, omit `vendor` \
+         and set `base_url`",
+        vendor_names()
+    )]
+    UnknownVendor { vendor: String },
+    #[error("vendor {vendor} uses a different `dialect`: omit either `vendor` or `dialect`")]
+    DialectMismatch { vendor: &'static str },
+}
+
+/// Deserialises a list of providers and fills in their vendors' defaults.
+///
+/// # Errors
+/// Fails if a provider is invalid or names an unknown vendor.
+pub fn deserialize_providers<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<ProviderSpec>, D::Error> {
+    let resolved = Vec::<ResolvedProvider>::deserialize(deserializer)?;
+    Ok(resolved.into_iter().map(|ResolvedProvider(spec)| spec).collect())
+}
+
+impl TryFrom<ProviderInput> for ResolvedProvider {
+    type Error = ProviderError;
+
+    fn try_from(input: ProviderInput) -> Result<Self, ProviderError> {
+        let vendor = input.vendor.as_ref().map(vendor).transpose()?;
+        let dialect = vendor.map(dialect);
+        if let (Some(vendor), Some(given)) = (vendor, input.dialect)
+            && dialect != Some(given)
+        {
+            return Err(ProviderError::DialectMismatch { vendor: vendor.name });
+        }
+        let base_url = match input.base_url {
+            Some(base_url) => base_url,
+            None => base_url(&input.name, vendor)?,
+        };
+        Ok(Self(ProviderSpec {
+            name: input.name,
+            vendor: input.vendor,
+            dialect: input.dialect.or(dialect).unwrap_or_default(),
+            base_url,
+            credential: input.credential,
+            auth: input.auth,
+            headers: input.headers,
+            timeouts: input.timeouts,
+            when_client_leaves: input.when_client_leaves,
+            retry: input.retry,
+            health_check: input.health_check,
+            http1_only: input.http1_only,
+        }))
+    }
+}
+
+fn vendor(name: &Name) -> Result<&'static Vendor, ProviderError> {
+    Vendor::named(name.as_str()).ok_or_else(|| ProviderError::UnknownVendor { vendor: name.to_string() })
+}
+
+fn vendor_names() -> String {
+    Vendor::all().map(|vendor| vendor.name).collect::<Vec<_>>().join(", ")
+}
+
+const fn dialect(vendor: &'static Vendor) -> Dialect {
+    match vendor.dialect {
+        quorate_dialect::Dialect::OpenAi => Dialect::OpenAi,
+        quorate_dialect::Dialect::Anthropic => Dialect::Anthropic,
+        quorate_dialect::Dialect::Gemini => Dialect::Gemini,
+        quorate_dialect::Dialect::Bedrock => Dialect::Bedrock,
+        quorate_dialect::Dialect::Cohere => Dialect::Cohere,
+    }
+}
+
+fn base_url(provider: &Name, vendor: Option<&'static Vendor>) -> Result<BaseUrl, ProviderError> {
+    let Some(vendor) = vendor else { return Err(ProviderError::MissingUrl(provider.clone())) };
+    let missing = || ProviderError::MissingDeploymentUrl { vendor: vendor.name, address: vendor.address };
+    Ok(BaseUrl::parse(vendor.base_url().ok_or_else(missing)?)
+        .expect("a test reads the addresses of all vendors"))
+}
+
+/// Lists the vendors that a provider can name.
+pub(crate) async fn vendors(_: ConsistentReader) -> impl IntoResponse {
+    json_response::list(&Vendor::all().map(vendor_json).collect::<Vec<_>>())
+}
+
+fn vendor_json(vendor: &'static Vendor) -> Value {
+    json!({
+        "name": vendor.name,
+        "dialect": dialect(vendor),
+        "base_url": vendor.address,
+        "remark": vendor.remark,
+        "page": vendor.page,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use expect_test::{Expect, expect};
+
+    fn resolved(input: Value) -> Result<Value, String> {
+        let resolved: Result<ResolvedProvider, _> = serde_json::from_value(input);
+        resolved
+            .map(|ResolvedProvider(spec)| json_response::to_json(&spec))
+            .map_err(|error| error.to_string())
+    }
+
+    fn check(input: Value, expected: &Expect) {
+        expected.assert_eq(&resolved(input).unwrap_err());
+    }
+
+    #[test]
+    fn a_vendor_supplies_the_defaults() {
+        for vendor in Vendor::all() {
+            let address = vendor.address.replace(['{', '}'], "");
+            let mut input = json!({ "name": "mine", "vendor": vendor.name });
+            if vendor.base_url().is_none() {
+                input["base_url"] = json!(address);
+            }
+            let spec = resolved(input).unwrap();
+            assert_eq!((&spec["base_url"], &spec["vendor"]), (&json!(address), &json!(vendor.name)));
+            assert_eq!(resolved(spec.clone()), Ok(spec), "the output is valid input");
+        }
+    }
+
+    #[test]
+    fn explicit_fields_override_the_vendors_defaults() {
+        let spec = resolved(json!({
+            "name": "mine", "vendor": "deepseek", "base_url": "http://proxy:1/x",
+            "when_client_leaves": { "read_on_ms": 7 },
+        }));
+        let spec = spec.unwrap();
+        assert_eq!(spec["base_url"], "http://proxy:1/x");
+        assert_eq!(spec["when_client_leaves"], json!({ "read_on_ms": 7 }));
+    }
+
+    #[test]
+    fn the_error_for_an_invalid_provider_suggests_a_fix() {
+        check(
+            json!({ "name": "p" }),
+            &expect!["missing field `base_url`: provider p needs a `base_url` or a `vendor`"],
+        );
+        check(
+            json!({ "name": "p", "vendor": "azure" }),
+            &expect![
+                "missing field `base_url`: vendor azure needs the URL of your deployment, such as https://{resource}.openai.azure.com/openai/v1"
+            ],
+        );
+        check(
+            json!({ "name": "p", "vendor": "anthropic", "dialect": "openai" }),
+            &expect!["vendor anthropic uses a different `dialect`: omit either `vendor` or `dialect`"],
+        );
+        let unknown = resolved(json!({ "name": "p", "vendor": "grok" })).unwrap_err();
+        assert!(
+            unknown.starts_with(r#"unknown vendor "grok": expected one of ai21, anthropic, azure, "#),
+            "{unknown}"
+        );
+    }
+}

@@ -1,0 +1,73 @@
+//! `GET` and `PUT /autopilot`: the settings for automatic voter management.
+
+use crate::auth::extractors::{LocalAdmin, PlanRequest};
+use crate::cluster::membership_plan::plan_and_apply;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use quorate_domain::Span;
+use quorate_membership::{Ask, AutopilotSettings, Mode, VOTERS_MAX};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// The body of an update. Omitted fields keep their values.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct AutopilotUpdate {
+    paused: Option<bool>,
+    target: Option<u32>,
+    stable_ms: Option<u64>,
+    dead_voter_ms: Option<u64>,
+    dead_learner_ms: Option<u64>,
+}
+
+pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
+    Ok(Json(settings_json(admin.replica()?.membership().read().autopilot())))
+}
+
+pub(crate) async fn set(
+    State(admin): State<Arc<Admin>>,
+    request: PlanRequest,
+    body: JsonBody,
+) -> Result<Json<Value>, AdminError> {
+    let update: AutopilotUpdate = body.read()?;
+    let change = Ask::Autopilot(update.apply_to(*admin.replica()?.membership().read().autopilot())?);
+    let mut response = plan_and_apply(&admin, &request, &change, "update the autopilot settings").await?;
+    response["autopilot"] = settings_json(admin.replica()?.membership().read().autopilot());
+    Ok(Json(response))
+}
+
+impl AutopilotUpdate {
+    fn apply_to(self, current: AutopilotSettings) -> Result<AutopilotSettings, AdminError> {
+        let target = self.target.unwrap_or(current.target);
+        let is_valid = usize::try_from(target).is_ok_and(|target| target % 2 == 1 && target <= VOTERS_MAX);
+        if !is_valid {
+            return Err(AdminError::Body(format!("target: give an odd number from 1 to {VOTERS_MAX}")));
+        }
+        let span = |update: Option<u64>, current: Span| update.map_or(current, Span::from_millis);
+        Ok(AutopilotSettings {
+            mode: match self.paused {
+                Some(true) => Mode::Paused,
+                Some(false) => Mode::Active,
+                None => current.mode,
+            },
+            target,
+            stable: span(self.stable_ms, current.stable),
+            dead_voter: span(self.dead_voter_ms, current.dead_voter),
+            dead_learner: span(self.dead_learner_ms, current.dead_learner),
+        })
+    }
+}
+
+fn settings_json(settings: &AutopilotSettings) -> Value {
+    json!({
+        "paused": settings.mode == Mode::Paused,
+        "target": settings.target,
+        "stable_ms": settings.stable,
+        "dead_voter_ms": settings.dead_voter,
+        "dead_learner_ms": settings.dead_learner,
+    })
+}

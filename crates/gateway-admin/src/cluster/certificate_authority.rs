@@ -1,0 +1,109 @@
+//! The cluster's certificate authority: `GET /authority` and `POST /authority/rotate`.
+
+use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use http::StatusCode;
+use quorate_domain::LogTime;
+use quorate_domain::Secret;
+use quorate_membership::{Authority, BroughtRoot, Membership, Phase, Root};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// The body of a rotation: the operator's own CA as PEM, or no fields to generate a new root.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RotateRequest {
+    certificate: Option<String>,
+    key: Option<Secret<String>>,
+}
+
+impl RotateRequest {
+    fn supplied_root(self) -> Result<Option<BroughtRoot>, AdminError> {
+        match (self.certificate, self.key) {
+            (None, None) => Ok(None),
+            (Some(certificate), Some(key)) => Ok(Some(BroughtRoot { certificate, key })),
+            (Some(_), None) | (None, Some(_)) => {
+                Err(AdminError::Body("give both certificate and key, or neither".to_owned()))
+            }
+        }
+    }
+}
+
+/// Shows the roots, the rotation's phase, the nodes that it waits for, and each node's certificate.
+pub(crate) async fn show(
+    State(admin): State<Arc<Admin>>,
+    _: ConsistentReader,
+) -> Result<Json<Value>, AdminError> {
+    let members = admin.replica()?.membership().read();
+    let authority = members.authority().ok_or(AdminError::NotInitialised)?;
+    let nodes = members.iter().map(|(id, node)| {
+        let certificate = node.certificate.map(|certificate| {
+            json!({
+                "root": certificate.root.to_string(),
+                "since": json_response::time(certificate.since),
+                "until": json_response::time(certificate.until),
+            })
+        });
+        json!({
+            "node": id,
+            "name": node.name,
+            "certificate": certificate,
+            "is_awaited": authority.awaits(node),
+        })
+    });
+    let nodes: Vec<Value> = nodes.collect();
+    Ok(Json(json!({ "roots": roots(authority), "rotation": rotation_phase(authority), "nodes": nodes })))
+}
+
+/// Starts a rotation of the root. The nodes complete it automatically, without downtime.
+pub(crate) async fn rotate(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    body: JsonBody,
+) -> Result<StatusCode, AdminError> {
+    let supplied_root = body.read::<RotateRequest>()?.supplied_root()?;
+    caller.required_reason()?;
+    ensure_none_left_behind(&admin.replica()?.membership().read())?;
+    admin.replica()?.rotate_root(supplied_root).await?;
+    caller.log_change("rotate the certificate authority");
+    admin.wait_until_applied().await?;
+    Ok(StatusCode::ACCEPTED)
+}
+
+/// Rejects a rotation while a node that a forced recovery left behind may still run.
+///
+/// Such a node trusts only the current CA, so no other can fence it. Two unfenced nodes that return would
+/// continue as the old cluster (G1, G3).
+fn ensure_none_left_behind(members: &Membership) -> Result<(), AdminError> {
+    let mut may_run = members.left_unheard(LogTime::default());
+    may_run
+        .find(|node| members.fence().nodes().contains_key(node))
+        .map(AdminError::LeftBehind)
+        .map_or(Ok(()), Err)
+}
+
+fn roots(authority: &Authority) -> Vec<Value> {
+    let signer = authority.signer().id();
+    let root_json = |root: &Root| {
+        json!({
+            "id": root.id().to_string(),
+            "since": json_response::time(root.since),
+            "until": json_response::time(root.until),
+            "signs": root.id() == signer,
+        })
+    };
+    authority.trusted().map(root_json).collect()
+}
+
+fn rotation_phase(authority: &Authority) -> Option<&'static str> {
+    authority.next().map(|next| match next.phase {
+        Phase::Trusting => "trusting",
+        Phase::Signing => "signing",
+    })
+}

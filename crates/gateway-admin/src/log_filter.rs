@@ -1,0 +1,31 @@
+//! `GET` and `PUT /log`: shows and changes this node's log filter at run time.
+
+use crate::auth::extractors::LocalAdmin;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LogFilter {
+    level: String,
+}
+
+pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Json<LogFilter> {
+    Json(LogFilter { level: admin.log.get() })
+}
+
+pub(crate) async fn set(
+    State(admin): State<Arc<Admin>>,
+    LocalAdmin(caller): LocalAdmin,
+    body: JsonBody,
+) -> Result<Json<LogFilter>, AdminError> {
+    let level: LogFilter = body.read()?;
+    admin.log.set(&level.level).map_err(|error| AdminError::Body(format!("level: {error}")))?;
+    caller.log_change(&format!("set this node's log filter to {}", level.level));
+    Ok(Json(level))
+}

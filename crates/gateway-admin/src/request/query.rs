@@ -1,0 +1,68 @@
+//! Query parameters. Unknown ones are rejected by name: otherwise a mistyped `expected_revision` would make a
+//! conditional change unconditional.
+
+use crate::error::AdminError;
+use axum::extract::{FromRequestParts, Query};
+use http::request::Parts;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+/// The query of an endpoint without parameters.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NoQuery {}
+
+/// The query of a read.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ReadQuery {
+    pub(crate) consistency: Option<Consistency>,
+}
+
+/// The query of a read that can be filtered by subject.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SubjectQuery {
+    pub(crate) subject: Option<String>,
+    pub(crate) consistency: Option<Consistency>,
+}
+
+/// The query of a conditional change.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RevisionQuery {
+    pub(crate) expected_revision: Option<String>,
+}
+
+/// The query of a membership change.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PlanQuery {
+    #[serde(default)]
+    pub(crate) dry_run: bool,
+    pub(crate) expected_revision: Option<u64>,
+    /// Comma-separated node ids.
+    pub(crate) expected_voters: Option<String>,
+}
+
+/// A weaker read consistency. By default, a read sees every change acknowledged before it.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Consistency {
+    /// This node's own copy, which may be stale.
+    Local,
+}
+
+/// Deserialises the query as the endpoint's parameter type.
+pub(crate) fn read<T: DeserializeOwned>(parts: &Parts) -> Result<T, AdminError> {
+    let parsed = Query::try_from_uri(&parts.uri);
+    parsed.map(|Query(query)| query).map_err(|error| AdminError::Request(error.body_text()))
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for NoQuery {
+    type Rejection = AdminError;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, AdminError> {
+        read(parts)
+    }
+}

@@ -1,0 +1,54 @@
+//! Closes the session after reporting all spending and returning all grants.
+
+use crate::error::JournalFailure;
+use crate::journal_writer;
+use crate::ledger_sync::{self, ReportProgress};
+use crate::state::Shared;
+use crate::timeouts::{SESSION_CALL_TIMEOUT, SESSION_RETRY_DELAY};
+use quorate_ledger::{Command, Outcome, Rejection};
+use std::time::Duration;
+
+/// Returns every grant, reports all spending and closes the session, as far as `grace` allows. The next start
+/// settles anything unreported from the journal.
+///
+/// # Errors
+/// [`JournalFailure`] if the journal cannot be written.
+pub(crate) async fn close(shared: &Shared, grace: Duration) -> Result<(), JournalFailure> {
+    let Some(wallet) = shared.wallet.swap(None) else { return Ok(()) };
+    shared.drain(&wallet);
+    wallet.give_back_all();
+    // Flush first: if there is no time to report, the journal is enough to settle the session.
+    journal_writer::flush(shared, &wallet).await?;
+    let closing = async {
+        loop {
+            match ledger_sync::report(shared, &wallet).await {
+                ReportProgress::All => {}
+                ReportProgress::Some => continue,
+                ReportProgress::Nothing => {
+                    tokio::time::sleep(SESSION_RETRY_DELAY).await;
+                    continue;
+                }
+            }
+            let close = Command::CloseSession { session: wallet.session() };
+            match shared.replica.propose_ledger(close, SESSION_CALL_TIMEOUT).await {
+                // The ledger made a grant whose response never arrived.
+                Ok(Outcome::Rejected(Rejection::StillHolding(_))) => {
+                    wallet.search_at_once();
+                    ledger_sync::follow(shared, &wallet);
+                    wallet.give_back_all();
+                }
+                ended => break ended,
+            }
+        }
+    };
+    match tokio::time::timeout(grace, closing).await {
+        Ok(Ok(Outcome::Done)) => {
+            tracing::info!(session = wallet.session().get(), "session closed, all grants returned");
+        }
+        Ok(ended) => tracing::warn!(?ended, "session left open; the journal settles it at the next start"),
+        Err(_elapsed) => {
+            tracing::warn!("timed out returning grants; the journal settles them at the next start");
+        }
+    }
+    Ok(())
+}

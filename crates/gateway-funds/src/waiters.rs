@@ -1,0 +1,126 @@
+//! Wakes queued requests when the wallet serves or rejects them.
+
+use parking_lot::Mutex;
+use quorate_domain::{MonoTime, PlaceId, SessionId};
+use quorate_wallet::{Charge, Need, Refusal, Reservation, Wallet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::oneshot;
+
+/// The channels that wake queued requests. The queue itself is in the [`Wallet`].
+pub(crate) struct Waiters {
+    /// Keyed by session too, because each wallet numbers its own queue. The map is ordered so that waiters
+    /// are woken in a deterministic order.
+    senders: Mutex<BTreeMap<WaiterKey, oneshot::Sender<WaitResult>>>,
+    capacity: usize,
+}
+
+type WaiterKey = (SessionId, PlaceId);
+type WaitResult = Result<ReservationGuard, Refusal>;
+
+/// A reservation in transit to its request. It is cancelled on drop, so a request that has gone away is
+/// charged nothing.
+struct ReservationGuard(Option<Reservation>);
+
+impl Drop for ReservationGuard {
+    fn drop(&mut self) {
+        if let Some(reservation) = self.0.take() {
+            reservation.cancel();
+        }
+    }
+}
+
+/// A request's place in the queue. Dropping it removes the request from the queue.
+pub(crate) struct Waiter<'a> {
+    waiters: &'a Waiters,
+    wallet: Arc<Wallet>,
+    id: PlaceId,
+    receiver: oneshot::Receiver<WaitResult>,
+}
+
+impl Waiters {
+    pub(crate) fn new(capacity: usize) -> Self {
+        Self { senders: Mutex::default(), capacity }
+    }
+
+    /// Queues a request. Returns `None` if the queue is full or the session has ended.
+    pub(crate) fn queue<'a>(
+        &'a self,
+        wallet: &Arc<Wallet>,
+        request: &QueuedRequest<'_>,
+    ) -> Option<Waiter<'a>> {
+        let mut senders = self.senders.lock();
+        // A request that queued after `reject_all` would never be woken.
+        if senders.len() >= self.capacity || !wallet.is_open() {
+            return None;
+        }
+        let (sender, receiver) = oneshot::channel();
+        // Queue under the lock, so that the request cannot be woken before its sender is registered.
+        let id = wallet.queue(request.budgets.into(), *request.need, request.now, request.deadline);
+        senders.insert((wallet.session(), id), sender);
+        Some(Waiter { waiters: self, wallet: Arc::clone(wallet), id, receiver })
+    }
+
+    /// Wakes each request that the wallet can now serve.
+    pub(crate) fn serve(&self, wallet: &Wallet, now: MonoTime) {
+        for (id, reservation) in wallet.serve(now) {
+            self.wake((wallet.session(), id), Ok(ReservationGuard(Some(reservation))));
+        }
+    }
+
+    /// Removes a request from the queue and wakes it with `refusal`.
+    pub(crate) fn reject(&self, wallet: &Wallet, id: PlaceId, refusal: Refusal) {
+        wallet.leave(id);
+        self.wake((wallet.session(), id), Err(refusal));
+    }
+
+    /// Rejects all queued requests of the wallet's session, which has ended.
+    pub(crate) fn reject_all(&self, wallet: &Wallet, refusal: Refusal) {
+        let keys: Vec<WaiterKey> = self.senders.lock().keys().copied().collect();
+        for (session, id) in keys {
+            if session == wallet.session() {
+                self.reject(wallet, id, refusal);
+            }
+        }
+    }
+
+    fn wake(&self, key: WaiterKey, result: WaitResult) {
+        if let Some(sender) = self.senders.lock().remove(&key) {
+            // If the request has gone away, dropping the guard cancels its reservation.
+            drop(sender.send(result));
+        }
+    }
+}
+
+/// The parameters of a request that is about to queue.
+pub(crate) struct QueuedRequest<'a> {
+    pub(crate) budgets: &'a [Charge],
+    pub(crate) need: &'a Need,
+    /// When the request arrived.
+    pub(crate) now: MonoTime,
+    /// When its wait times out.
+    pub(crate) deadline: MonoTime,
+}
+
+impl Waiter<'_> {
+    /// Waits until the request is served or rejected.
+    pub(crate) async fn wait(mut self) -> Result<Reservation, Refusal> {
+        match (&mut self.receiver).await {
+            Ok(result) => result.and_then(ReservationGuard::into_reservation),
+            Err(_closed) => Err(Refusal::Unavailable),
+        }
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        self.wallet.leave(self.id);
+        self.waiters.senders.lock().remove(&(self.wallet.session(), self.id));
+    }
+}
+
+impl ReservationGuard {
+    fn into_reservation(mut self) -> Result<Reservation, Refusal> {
+        self.0.take().ok_or(Refusal::Unavailable)
+    }
+}

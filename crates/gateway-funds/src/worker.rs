@@ -1,0 +1,38 @@
+//! The background task that runs the journal writer and the ledger sync for each session.
+
+use crate::error::JournalFailure;
+use crate::state::Shared;
+use crate::{journal_writer, ledger_sync, session_close, session_open};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// The background task behind [`Funds`](crate::Funds). It opens the session, raises watermarks, reports
+/// spending, and requests and returns grants.
+pub struct FundsWorker {
+    pub(crate) shared: Arc<Shared>,
+}
+
+impl FundsWorker {
+    /// Runs until `stop` is cancelled, then tries for up to `grace` to return all grants and close the
+    /// session.
+    ///
+    /// # Errors
+    /// [`JournalFailure`] if the journal cannot be read or written. Nothing more may be spent then, and the
+    /// node must stop.
+    pub async fn run(self, stop: CancellationToken, grace: Duration) -> Result<(), JournalFailure> {
+        let shared = self.shared;
+        if session_open::open(&shared, &stop).await?.is_none() {
+            return Ok(());
+        }
+        let result = {
+            let (writer, sync) = (journal_writer::run(&shared, &stop), ledger_sync::run(&shared, &stop));
+            tokio::select! {
+                result = writer => result,
+                result = sync => result,
+            }
+        };
+        result?;
+        session_close::close(&shared, grace).await
+    }
+}
