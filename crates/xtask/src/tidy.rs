@@ -27,13 +27,13 @@ pub(crate) fn check() -> Result<()> {
     findings.extend(invariants::findings(&read_or_empty(&root.join("docs/INVARIANTS.md")), &sources));
     findings.extend(errors::findings(&sources, &pages(&root.join("docs/errors"))?));
     if findings.is_empty() {
-        println!("tidy: {} files keep to docs/STYLE.md", sources.len());
+        println!("tidy: {} files follow docs/STYLE.md", sources.len());
         return Ok(());
     }
     for finding in &findings {
         eprintln!("tidy: {finding}");
     }
-    bail!("{} findings; docs/STYLE.md says why each rule is there", findings.len())
+    bail!("{} findings; docs/STYLE.md explains each rule", findings.len())
 }
 
 /// Every Rust and Python file of ours.

@@ -10,7 +10,7 @@ pub(super) fn findings(document: &str, sources: &[Source]) -> Vec<String> {
     stated(document)
         .into_iter()
         .filter(|id| !sources.iter().any(|source| asserts(source, id)))
-        .map(|id| format!("docs/INVARIANTS.md: {id} opens the text of no assertion, as \"{id}: …\" would"))
+        .map(|id| format!("docs/INVARIANTS.md: no assertion checks {id}: start its message with \"{id}: …\""))
         .collect()
 }
 

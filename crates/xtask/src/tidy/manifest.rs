@@ -23,14 +23,12 @@ fn findings_of(manifest: &Table) -> Vec<String> {
     let mut found = Vec::new();
     let from_workspace = |value: &Value| value.get("workspace").and_then(Value::as_bool) == Some(true);
     if !manifest.get("lints").is_some_and(from_workspace) {
-        found.push("does not take the workspace's lints: add `[lints] workspace = true`".to_owned());
+        found.push("does not inherit the workspace's lints: add `[lints] workspace = true`".to_owned());
     }
     for kind in ["dependencies", "dev-dependencies", "build-dependencies"] {
         let Some(Value::Table(dependencies)) = manifest.get(kind) else { continue };
         for (name, _) in dependencies.iter().filter(|(_, value)| !from_workspace(value)) {
-            found.push(format!(
-                "{name} has a version of its own: versions are in the workspace's manifest alone"
-            ));
+            found.push(format!("{name} sets its own version: move it to the workspace manifest"));
         }
     }
     found

@@ -25,7 +25,7 @@ pub(super) fn findings(source: &Source) -> Vec<String> {
 fn opening(source: &Source) -> Option<String> {
     let opens = if source.is_rust() { "//!" } else { "\"\"\"" };
     let missing = !source.text.is_empty() && !source.text.starts_with(opens);
-    missing.then(|| format!("{}:1: does not open with {opens}: say what the file is", source.path))
+    missing.then(|| format!("{}:1: does not start with {opens}: describe the file", source.path))
 }
 
 /// Marks of work that was not finished.
@@ -39,7 +39,7 @@ fn unfinished(source: &Source) -> Vec<String> {
     in_text
         .chain(in_code)
         .map(|(at, word)| {
-            format!("{}:{}: {word}: finish it or write an issue", source.path, source.line_of(at))
+            format!("{}:{}: {word}: finish the work or file an issue", source.path, source.line_of(at))
         })
         .collect()
 }
@@ -51,11 +51,11 @@ fn size(source: &Source) -> Vec<String> {
     }
     let lines = source.lines_before_tests();
     if lines > FILE_LINES_MAX {
-        found.push(format!("{}: {lines} lines before tests; {FILE_LINES_MAX} is the limit", source.path));
+        found.push(format!("{}: {lines} lines before tests; the limit is {FILE_LINES_MAX}", source.path));
     }
     for function in source.functions().into_iter().filter(|function| function.length > FUNCTION_LINES_MAX) {
         found.push(format!(
-            "{}:{}: {} has {} lines of code; {FUNCTION_LINES_MAX} is the limit",
+            "{}:{}: {} has {} lines of code; the limit is {FUNCTION_LINES_MAX}",
             source.path, function.line, function.name, function.length
         ));
     }
@@ -69,7 +69,13 @@ fn floats(source: &Source) -> Vec<String> {
     ["f32", "f64"]
         .into_iter()
         .flat_map(|float| words(&source.code, float))
-        .map(|at| format!("{}:{}: a float where replicas must agree", source.path, source.line_of(at)))
+        .map(|at| {
+            format!(
+                "{}:{}: floats are not allowed here, because replicas must agree exactly",
+                source.path,
+                source.line_of(at)
+            )
+        })
         .collect()
 }
 
