@@ -67,7 +67,7 @@ class Broken(Exception):
 
 def check(holds, text):
     """Says that something holds; ends the demo if it does not."""
-    say(f"    {'holds' if holds else 'FAILS'}: {text}")
+    say(f"    {'ok' if holds else 'FAILED'}: {text}")
     if not holds:
         raise Broken(text)
 
@@ -134,17 +134,17 @@ class Demo:
                     unanswered += 1
                     say(f"    request {number} to node {node['id']} ended with status {status}")
                     if unanswered > UNANSWERED_MAX:
-                        raise Broken(f"{unanswered} requests were neither served nor refused")
+                        raise Broken(f"{unanswered} requests were neither served nor rejected")
             if kill and killed is None and sum(served.values()) >= KILL_AFTER:
                 killed = self.kill_leader(key, served)
-        check(number < REQUESTS_MAX, f"every node that runs refuses, after {number} requests")
+        check(number < REQUESTS_MAX, f"every running node rejects the key, after {number} requests")
         return served, killed
 
     def kill_leader(self, key, served):
         """Kills it, and goes on asking the others until one of them leads."""
         leader = self.leader()
         total = sum(served.values())
-        step(f"{total} requests are served; `kill -9` of the leader, node {leader['id']} (process {leader['pid']})")
+        step(f"{total} requests served; `kill -9` of the leader, node {leader['id']} (process {leader['pid']})")
         remembered = Remembered(leader["pid"])
         kill_and_wait(leader["pid"])
         start, asked, answered, new = time.monotonic(), 0, 0, None
@@ -156,9 +156,9 @@ class Demo:
                     served[node["id"]] += 1
             known = {self.admin("/cluster", node=node)["leader"] for node in self.running()} - {leader["id"], None}
             new = known.pop() if len(known) == 1 else None
-        say(f"    without a leader {answered} of {asked} requests were served, from grants that the others hold")
-        say(f"    node {new} leads after {time.monotonic() - start:.1f} s")
-        check(new is not None, "a node that runs leads")
+        say(f"    without a leader {answered} of {asked} requests were served, from the other nodes' grants")
+        say(f"    node {new} became the leader after {time.monotonic() - start:.1f} s")
+        check(new is not None, "a running node is the leader")
         return leader, remembered
 
     def start_again(self, killed):
@@ -189,7 +189,7 @@ def stop():
     for pid in reversed(json.loads(PID_FILE.read_text())):
         if is_alive(pid) and str(FOLDER) in Path(f"/proc/{pid}/cmdline").read_text():
             os.killpg(pid, signal.SIGTERM)
-            eventually(lambda pid=pid: not is_alive(pid), 20, f"the end of process {pid}")
+            eventually(lambda pid=pid: not is_alive(pid), 20, f"the exit of process {pid}")
     PID_FILE.unlink()
 
 
@@ -209,12 +209,12 @@ def accounts(demo, key, served):
     say(f"    served to clients       {served:>6} requests")
     say(f"    the provider's bill     {bill:>6} requests")
     say(f"    the ledger: spent       {used:>6} requests")
-    say(f"      of which for the crash{used - bill:>6} requests that the dead node may have sent")
+    say(f"      of which crash-charged{used - bill:>6} requests that the dead node may have sent")
     say(f"    the ledger: held, free  {rest:>6} requests")
     say(f"    the budget              {LIMIT:>6} requests")
-    check(served <= bill <= LIMIT, "what was served was billed, and no more was billed than the budget")
-    check(0 <= used - bill <= crash_charged, f"what was spent was billed, but for {crash_charged} at most charged for the crash")
-    check(used + rest + ledger["overrun"] == LIMIT == ledger["limit"], "spent, held, free and overrun are the budget")
+    check(served <= bill <= LIMIT, "every served request was billed, and the bill is within the budget")
+    check(0 <= used - bill <= crash_charged, f"the ledger matches the bill, except for at most {crash_charged} crash-charged")
+    check(used + rest + ledger["overrun"] == LIMIT == ledger["limit"], "spent, held, free and overrun add up to the budget")
     check(ledger["overrun"] == ledger["free"] == 0, "nothing is left, and nothing was overrun")
 
 
@@ -228,26 +228,26 @@ def main():
     process, demo = start()
     leader = demo.leader()
     for node in demo.nodes.values():
-        role = "leads" if node is leader else "follows"
-        say(f"    node {node['id']} {role:<8} clients {node['client_url']}   admin {node['admin_url']}")
+        role = "leader" if node is leader else "follower"
+        say(f"    node {node['id']} {role:<8} client {node['client_url']}   admin {node['admin_url']}")
 
     key = demo.create_key()
-    step(f"key {key['id']} may send {LIMIT} requests, through whichever node")
+    step(f"key {key['id']} may send {LIMIT} requests in total, through any node")
     served, killed = demo.spend(key)
-    step("every node that runs answers 429")
+    step("every running node returns 429")
     tell_served(served)
-    check(killed is not None and not is_alive(killed[1].pid), "the node that led has been killed on the way")
-    say(f"    what is missing of {LIMIT} is with the dead node, until it says what it has sent")
-    step(f"node {killed[0]['id']} starts again, on its own disk, and returns what it has not spent")
+    check(killed is not None and not is_alive(killed[1].pid), "the leader was killed during the run")
+    say(f"    the dead node holds the rest of the {LIMIT} until it reports what it spent")
+    step(f"node {killed[0]['id']} restarts from its own disk and returns its unspent grant")
     demo.start_again(killed)
     PID_FILE.write_text(json.dumps([process.pid, *demo.own_pids]))
     more, _ = demo.spend(key, kill=False)
     served = {node: served[node] + more[node] for node in served}
     tell_served(served)
 
-    step("the ledger against the provider's bill")
+    step("comparing the ledger with the provider's bill")
     accounts(demo, key, sum(served.values()))
-    say("    exact.")
+    say("    all checks passed")
 
     url = next(iter(demo.nodes.values()))
     fresh = demo.admin("/keys", {"label": "for you"})

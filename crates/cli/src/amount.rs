@@ -62,7 +62,7 @@ impl Wish {
     pub(crate) fn over(self, window: Option<String>) -> Result<Self, String> {
         match (&self.window, window) {
             (Some(one), Some(other)) if *one != other => {
-                Err(format!("the limit says /{one}, and --window {other}"))
+                Err(format!("/{one} in the limit conflicts with --window {other}"))
             }
             (_, Some(window)) => Self { window: Some(window), ..self }.checked(),
             (_, None) => Ok(self),
@@ -72,11 +72,11 @@ impl Wish {
     fn checked(self) -> Result<Self, String> {
         match (&self.limit, self.window.as_deref()) {
             (_, Some(window)) if self.bucket.is_some() => {
-                Err(format!("a rate is for no {window}: it fills again little by little"))
+                Err(format!("a rate limit cannot have a window ({window}): it refills continuously"))
             }
-            (Limit::Permits(_), Some(window)) if window != "lifetime" => {
-                Err(format!("permits are for no {window}: each comes back when its request ends"))
-            }
+            (Limit::Permits(_), Some(window)) if window != "lifetime" => Err(format!(
+                "a concurrency limit cannot have a window ({window}): a permit is released when its request ends"
+            )),
             (_, _) => Ok(self),
         }
     }
@@ -107,8 +107,8 @@ impl Limit {
         };
         parsed.ok_or_else(|| {
             format!(
-                "{text:?} is neither tokens, such as 200000 or 5M, nor dollars, such as $12.50, nor \"100 requests\", nor \
-                 \"10 permits\", nor a rate such as \"60 rpm\""
+                "{text:?} is not a valid limit: write tokens (200000, 5M), dollars ($12.50), \
+                 \"100 requests\", \"10 permits\", or a rate limit such as \"60 rpm\""
             )
         })
     }
@@ -130,7 +130,7 @@ impl Limit {
         match (self.unit(), unit) {
             (None, "usd") => Err(CliError::Usage(format!("budget {id} is in dollars: write $AMOUNT"))),
             (Some(said), unit) if said != unit => {
-                Err(CliError::Usage(format!("budget {id} is in {unit}, which {said} are not")))
+                Err(CliError::Usage(format!("budget {id} is in {unit}, not in {said}")))
             }
             (Some(_) | None, _) => Ok(()),
         }
@@ -178,7 +178,7 @@ mod tests {
         assert_eq!(json("2M tpd"), r#"{"bucket":"day","limit":2000000,"unit":"tokens"}"#);
         assert!(Wish::parse("rpm").is_err());
         let over = Wish::parse("60 rpm").unwrap().over(Some("day".to_owned()));
-        assert_eq!(over, Err("a rate is for no day: it fills again little by little".to_owned()));
+        assert_eq!(over, Err("a rate limit cannot have a window (day): it refills continuously".to_owned()));
     }
 
     #[test]
@@ -188,7 +188,7 @@ mod tests {
         };
         assert_eq!(over("5M", "day"), Ok(json!("day")));
         assert_eq!(over("5M/day", "day"), Ok(json!("day")));
-        assert_eq!(over("5M/day", "week"), Err("the limit says /day, and --window week".to_owned()));
+        assert_eq!(over("5M/day", "week"), Err("/day in the limit conflicts with --window week".to_owned()));
         assert_eq!(Wish::parse("5M/day").unwrap().over(None), Wish::parse("5M/day"));
     }
 

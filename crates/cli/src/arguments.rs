@@ -29,20 +29,20 @@ use quorate_node::ExitCode;
 use std::path::PathBuf;
 
 const EXIT_CODES: &str = "Exit codes:
-   0  done
-   1  something else went wrong
-   2  the command line is wrong
+   0  success
+   1  other error
+   2  invalid command line
    3  not found
-   4  no admin key, or the wrong one
-   5  no node could be reached
-   6  no answer in time: the change may have been made; a drain that takes longer goes on
-   7  refused, also by the checks of a plan
-   8  conflict: it exists already, or somebody else changed it first
-   9  done, but nodes that were not heard of may go on serving the key
-  10  the cluster is degraded: something is missing; a check of `quorate doctor` warns
-  11  the cluster has no leader that a majority follows
-  12  the next failure of a voter would leave it without
-of a node (docs/errors/README.md says of each what to do):";
+   4  missing or wrong admin key
+   5  no node is reachable
+   6  timeout: the change may have been made, and a drain continues
+   7  rejected, also by a plan's checks
+   8  conflict: the object exists, or was changed concurrently
+   9  done, but unreachable nodes may still accept the key
+  10  the cluster is degraded, or `quorate doctor` has a warning
+  11  the cluster has no quorum
+  12  one more voter failure would lose the quorum
+Exit codes of a node (docs/errors/README.md has the fix for each):";
 
 /// Those of commands, and those of nodes from their one table.
 fn exit_codes() -> String {
@@ -57,7 +57,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     pub(crate) connection: Connection,
 
-    /// How to print what was asked for.
+    /// Output format.
     #[arg(long, short, global = true, value_enum, default_value_t = Format::Table, help_heading = "Connection and output")]
     pub(crate) output: Format,
 
@@ -68,7 +68,7 @@ pub(crate) struct Arguments {
 /// Which cluster, and as whom.
 #[derive(Args, Clone)]
 pub(crate) struct Connection {
-    /// Admin address of any node; several separated by commas are tried in turn.
+    /// Admin address of any node. A comma-separated list is tried in order.
     #[arg(
         long,
         global = true,
@@ -79,7 +79,7 @@ pub(crate) struct Connection {
     )]
     pub(crate) server: Vec<String>,
 
-    /// Admin key. Other users of this machine can see a command line: prefer the variable or a file.
+    /// Admin key. Prefer the variable or a file: other users of this machine can see a command line.
     #[arg(
         long,
         global = true,
@@ -93,7 +93,7 @@ pub(crate) struct Connection {
     #[arg(long, global = true, env = "QUORATE_TOKEN_FILE", help_heading = "Connection and output")]
     pub(crate) token_file: Option<PathBuf>,
 
-    /// Why you make a change; goes into the log of the node with it.
+    /// Reason for the change, written to the node's log.
     #[arg(long, short = 'm', global = true, help_heading = "Connection and output")]
     pub(crate) reason: Option<String>,
 }
@@ -102,20 +102,20 @@ pub(crate) struct Connection {
 pub(crate) enum Command {
     /// Run a node.
     Serve(Serve),
-    /// Run a cluster on this machine, to try things out.
+    /// Run a local cluster, with a fake provider or your own.
     Dev(Dev),
-    /// Find what is wrong with a machine or a cluster, and say what to do.
+    /// Check a machine or a cluster, and suggest fixes.
     Doctor(Doctor),
-    /// For whoever looks into a fault.
+    /// Collect diagnostics for a bug report.
     #[command(subcommand)]
     Debug(Debug),
-    /// Configuration files of nodes.
+    /// Validate a node's configuration file.
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// All of the state in a file: save it, look into it, begin a new cluster with it.
+    /// Save, inspect or restore a backup of the cluster's state.
     #[command(subcommand)]
     Snapshot(SnapshotVerb),
-    /// Go on after the quorum was lost for good.
+    /// Recover a cluster that has permanently lost its quorum.
     #[command(subcommand)]
     Recover(RecoverVerb),
     #[command(flatten)]
@@ -125,58 +125,58 @@ pub(crate) enum Command {
 /// Commands that ask a cluster.
 #[derive(Subcommand)]
 pub(crate) enum Question {
-    /// Ask a node whether it is alive or ready.
+    /// Call a node's liveness, readiness or cluster probe.
     Probe(Probe),
-    /// Found a cluster, join one, see how it is.
+    /// Found, join, inspect or restart a cluster.
     #[command(subcommand)]
     Cluster(ClusterVerb),
-    /// Who belongs to the cluster, and what each node is for: drain, remove, replace.
+    /// List, drain, remove or replace nodes.
     #[command(subcommand)]
     Node(NodeVerb),
-    /// Who decides about votes, and by what.
+    /// Configure the autopilot, which promotes and replaces voters.
     #[command(subcommand)]
     Autopilot(AutopilotVerb),
-    /// Tokens with which nodes join.
+    /// Manage join tokens for new nodes.
     #[command(subcommand)]
     Token(TokenVerb),
-    /// Who signs the certificates that nodes show each other.
+    /// Show or rotate the certificate authority for TLS between nodes.
     #[command(subcommand)]
     Authority(AuthorityVerb),
-    /// From one release to the next.
+    /// Check or finalize an upgrade.
     #[command(subcommand)]
     Upgrade(UpgradeVerb),
-    /// Who serves models, where, and with which credential.
+    /// Manage providers: their addresses, credentials and timeouts.
     #[command(subcommand)]
     Provider(Verb<ProviderFields>),
-    /// Whose APIs are known by name, for `provider create --vendor`.
+    /// List the known vendors, for `provider create --vendor`.
     Vendors,
-    /// What providers serve, what it costs, how large a request can be.
+    /// Manage models: their prices and token limits.
     #[command(subcommand)]
     Model(Verb<ModelFields>),
-    /// Published prices and limits: the model catalogue.
+    /// Update prices and limits from the model catalogue.
     #[command(subcommand)]
     Prices(PricesVerb),
-    /// The model names that clients use, and the models behind them.
+    /// Manage routes: the model names that clients request, with their targets and fallbacks.
     #[command(subcommand)]
     Route(Verb<RouteFields>),
-    /// Organisations.
+    /// Manage organisations.
     #[command(subcommand)]
     Org(Verb<OrganisationFields>),
-    /// Teams of an organisation.
+    /// Manage teams.
     #[command(subcommand)]
     Team(Verb<TeamFields>),
-    /// Users.
+    /// Manage users.
     #[command(subcommand)]
     User(Verb<UserFields>),
-    /// API keys of clients and of operators.
+    /// Manage virtual keys and admin keys.
     #[command(subcommand)]
     Key(KeyVerb),
-    /// Limits on what a key, a user, a team or an organisation may spend.
+    /// Manage budgets, rate limits and concurrency limits.
     #[command(subcommand)]
     Budget(BudgetVerb),
-    /// What was spent.
+    /// Show what was spent.
     Usage(Usage),
-    /// Write many objects from a file, all of them or none.
+    /// Create or update the objects in a file, all or none.
     Apply(ApplyDocument),
 }
 

@@ -10,19 +10,19 @@ use std::path::{Path, PathBuf};
 /// What can be done with the certificate authority.
 #[derive(Subcommand)]
 pub(crate) enum AuthorityVerb {
-    /// Show the roots, how far a rotation is, and each node's certificate.
+    /// Show the roots, each node's certificate and a rotation's progress.
     Show,
-    /// Replace the root, and with it every certificate. Nothing is interrupted. Say why with -m.
+    /// Replace the root and all certificates, without downtime. Needs -m.
     Rotate(Rotate),
 }
 
 /// What the root is replaced by.
 #[derive(Args)]
 pub(crate) struct Rotate {
-    /// The certificate of an authority of your own, PEM. Without one the cluster makes a root for itself.
+    /// The certificate of your own authority, in PEM. Default: the cluster generates a root.
     #[arg(long, value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
-    /// Its key: Ed25519, ECDSA or RSA, as PKCS#8 in PEM. Every node keeps it.
+    /// The authority's private key: Ed25519, ECDSA or RSA, as PKCS#8 in PEM. Every node stores it.
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
 }
@@ -66,9 +66,9 @@ impl AuthorityVerb {
             }
             Self::Rotate(rotate) => {
                 client.post("/authority/rotate", &rotate.body()?).await?;
-                tell("the root is being replaced; nodes follow by themselves");
+                tell("the root is being replaced; nodes renew their certificates automatically");
                 tell(
-                    "join tokens that were made before are good for nothing once that is done: `quorate token create` makes others",
+                    "existing join tokens stop working once that is done: create new ones with `quorate token create`",
                 );
                 warn_of_silent_nodes(client).await;
                 tell("next: quorate authority show");
@@ -91,7 +91,7 @@ async fn warn_of_silent_nodes(client: &Client) {
         .filter_map(|node| node["name"].as_str())
     {
         tell(&format!(
-            "warning: {name} cannot be reached, and this is not done without it: start it, or `quorate node replace {name}` if it is gone for good"
+            "warning: {name} is unreachable and blocks the rotation: start it, or `quorate node replace {name}` if it is gone for good"
         ));
     }
 }

@@ -10,29 +10,29 @@ use serde_json::{Value, json};
 /// What can be done with the autopilot.
 #[derive(Subcommand)]
 pub(crate) enum AutopilotVerb {
-    /// Show what it goes by.
+    /// Show the autopilot's settings.
     Show,
-    /// Change what it goes by; what is not said stays.
+    /// Change only the settings that you give.
     Set(Wanted),
-    /// Leave votes as they are. Replacements that were asked for go on.
+    /// Stop automatic membership changes. Requested replacements continue.
     Pause,
-    /// Let it act again.
+    /// Resume automatic membership changes.
     Resume,
 }
 
 /// What may be set.
 #[derive(Args)]
 pub(crate) struct Wanted {
-    /// How many voters there should be: 1, 3, 5 or 7.
+    /// The desired number of voters: 1, 3, 5 or 7.
     #[arg(long)]
     target: Option<u32>,
-    /// How long a learner must have been caught up, as 10s.
+    /// How long a learner must be caught up before it is promoted, such as 10s.
     #[arg(long, value_parser = span::millis)]
     stable: Option<u64>,
-    /// How long a voter must be silent until a learner takes its seat, as 15m.
+    /// How long a voter must be unreachable before a learner replaces it, such as 15m.
     #[arg(long, value_parser = span::millis)]
     dead_voter: Option<u64>,
-    /// How long a learner must be silent until it is removed, as 24h.
+    /// How long a learner must be unreachable before it is removed, such as 24h.
     #[arg(long, value_parser = span::millis)]
     dead_learner: Option<u64>,
 }

@@ -13,78 +13,80 @@ use serde_json::{Value, json};
 /// What can be done with budgets.
 #[derive(Subcommand)]
 pub(crate) enum BudgetVerb {
-    /// Create a budget.
+    /// Create a budget, a rate limit or a concurrency limit.
     Create {
-        /// Whose spending: key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID,
-        /// end-user:ORG/*: each end user by himself; or what all nodes together may ask of provider:NAME, model:NAME or credential:PROVIDER/NUMBER.
+        /// What the limit applies to: key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME,
+        /// end-user:ORG/ID, end-user:ORG/* (each end user separately), provider:NAME, model:NAME or
+        /// credential:PROVIDER/NUMBER.
         subject: Subject,
-        /// How much: tokens such as 5M, dollars such as $12.50, or '100 requests'; then /minute, /hour, /day, /week, /month or nothing. Or
-        /// '10 permits': so many requests at the same time. Or a rate: '60 rpm', '100k tpm' (also rps, rph, rpd, tps, tph, tpd), a bucket that
-        /// fills again little by little.
+        /// A budget: 5M (tokens), '$12.50' or '100 requests', with an optional window of /minute, /hour,
+        /// /day, /week or /month. A rate limit, which refills continuously: '60 rpm' or '100k tpm' (also rps,
+        /// rph, rpd, tps, tph, tpd). A concurrency limit: '10 permits'.
         #[arg(value_parser = Wish::parse)]
         limit: Wish,
-        /// The window, if it is not said with the limit.
+        /// The window, if the limit does not include one.
         #[arg(long, value_parser = WINDOWS)]
         window: Option<String>,
         #[command(flatten)]
         calendar: CalendarFields,
-        /// What becomes of what dead nodes may have spent, if it is for ever: never (somebody resolves it), as-spent=24h,
-        /// as-reported-may-overspend=24h.
+        /// When and how a lifetime budget settles the grants of dead nodes: never (run `budget resolve`
+        /// yourself), as-spent=24h or as-reported-may-overspend=24h, with any duration.
         #[arg(long, value_parser = resolve::rule)]
         auto_resolve: Option<Value>,
-        /// What a request reserves: its bound, or, of a rate of tokens, an estimate of what it uses; what it uses beyond is debt.
+        /// What a request reserves: the most it can cost (bound) or, for a token rate limit, its expected
+        /// usage (estimate). Usage above an estimate delays later requests.
         #[arg(long, value_parser = RESERVES)]
         reserve: Option<String>,
-        /// Of end-user:ORG/*: for how many end users at most.
+        /// For end-user:ORG/*, the most end users that get a default budget.
         #[arg(long)]
         end_users_max: Option<u32>,
     },
-    /// List budgets, but for those that end users have by default.
+    /// List budgets, without those created from an end-user template.
     List {
-        /// Only those of this subject.
+        /// List only this subject's budgets.
         #[arg(long)]
         subject: Option<Subject>,
     },
     /// Show one budget.
     Show {
-        /// Its id.
+        /// The budget's id.
         id: u64,
     },
-    /// Change the limit of a budget, what becomes of doubt in it, or what requests reserve of it.
+    /// Change a budget's limit, auto-resolve rule or reservation mode.
     Set {
-        /// Its id.
+        /// The budget's id.
         id: u64,
         /// The new limit, in the same unit.
         #[arg(value_parser = Limit::parse, required_unless_present_any = ["auto_resolve", "reserve", "end_users_max"])]
         limit: Option<Limit>,
-        /// As of `budget create`.
+        /// How the grants of dead nodes are settled; see `budget create`.
         #[arg(long, value_parser = resolve::rule)]
         auto_resolve: Option<Value>,
-        /// As of `budget create`.
+        /// What a request reserves; see `budget create`.
         #[arg(long, value_parser = RESERVES)]
         reserve: Option<String>,
-        /// As of `budget create`.
+        /// For end-user:ORG/*, the most end users that get a default budget.
         #[arg(long)]
         end_users_max: Option<u32>,
     },
-    /// Delete a budget: its subject is limited by it no more.
+    /// Delete a budget, which lifts its limit.
     Delete {
-        /// Its id.
+        /// The budget's id.
         id: u64,
     },
-    /// Say where every unit of a budget is.
+    /// Show what is spent, granted, in doubt and free in a budget.
     Explain {
         /// The id of a budget, or a subject such as key:17.
         which: String,
     },
-    /// Say what dead nodes spent of a budget, so that the rest can be spent by others.
+    /// Settle the grants of dead nodes, so that the rest can be spent again. Needs -m.
     Resolve(Resolution),
 }
 
 /// What was spent, as far as nodes have reported.
 #[derive(Args)]
 pub(crate) struct Usage {
-    /// Only what this subject spent.
+    /// Show only this subject's usage.
     #[arg(long)]
     subject: Option<Subject>,
 }
@@ -119,7 +121,7 @@ const EARLIER: &[Column] = &[
     ("EARLIER WINDOW", "/window_start"),
     ("UNTIL", "/window_end"),
     ("USED", "/used"),
-    ("IN DOUBT TO THE END", "/in_doubt"),
+    ("LEFT IN DOUBT", "/in_doubt"),
     ("SPENT AT MOST", "/spent_at_most"),
 ];
 const RESOLUTIONS: &[Column] = &[
@@ -129,7 +131,7 @@ const RESOLUTIONS: &[Column] = &[
     ("SPENT", "/spent"),
     ("RELEASED", "/released"),
     ("BY", "/actor"),
-    ("WHY", "/reason"),
+    ("REASON", "/reason"),
 ];
 const USAGE: &[Column] = &[
     ("SUBJECT", "/subject"),

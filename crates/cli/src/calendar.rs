@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 /// The calendar of windows.
 #[derive(Args)]
 pub(crate) struct CalendarFields {
-    /// The time zone that days, weeks and months follow, such as Europe/Berlin; UTC if it is missing.
+    /// The time zone of the budget's window, such as Europe/Berlin. Default: UTC.
     #[arg(long)]
     time_zone: Option<String>,
-    /// The day on which weeks begin, such as sunday; monday if it is missing.
+    /// The first day of the week, such as sunday. Default: monday.
     #[arg(long)]
     week_starts: Option<String>,
 }
@@ -35,7 +35,9 @@ fn put(
     let mut fitting = budgets.iter_mut().filter(|budget| fits(&budget["window"])).peekable();
     if fitting.peek().is_none() {
         let option = field.replace('_', "-");
-        return Err(CliError::Usage(format!("--{option} {value}: no budget with such a window is given")));
+        return Err(CliError::Usage(format!(
+            "--{option} {value} needs a budget with a window that it applies to"
+        )));
     }
     fitting.for_each(|budget| budget[field] = json!(value));
     Ok(())

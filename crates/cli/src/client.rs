@@ -111,7 +111,7 @@ impl Client {
     ) -> BTreeMap<u64, Result<Value, String>> {
         let (mut answers, mut asked) = (BTreeMap::new(), FuturesUnordered::new());
         for (id, address) in nodes {
-            answers.insert(id, Err("no answer".to_owned()));
+            answers.insert(id, Err("no response".to_owned()));
             let node = self.only(&self.url_of(&address));
             asked.push(async move { (id, node.get(path).await) });
         }
@@ -172,7 +172,7 @@ impl Client {
         let begin = async |server: &str| {
             let request = self.request(Method::GET, server, path, None);
             let sent = tokio::time::timeout(ANSWER_LIMIT, request.send()).await;
-            let response = sent.map_err(|_| self.servers.no_node("no answer"))?;
+            let response = sent.map_err(|_| self.servers.no_node("no response"))?;
             let response = response.map_err(|error| self.servers.no_node(innermost(&error)))?;
             if !response.status().is_success() {
                 return Err(refusal(server, response).await);

@@ -13,34 +13,36 @@ use std::path::PathBuf;
 /// What can be done with a cluster as a whole.
 #[derive(Subcommand)]
 pub(crate) enum ClusterVerb {
-    /// Found a cluster of the node that is asked. Shows the first admin key, this once.
+    /// Found a cluster on the node at --server, and print the first admin key once.
     Init,
-    /// Let the node that is asked join a cluster.
+    /// Make the waiting node at --server join a cluster.
     Join {
         /// The file that holds a join token of the cluster.
         #[arg(long, value_name = "FILE")]
         join_token_file: PathBuf,
     },
-    /// Say how the cluster is. Exit 0: healthy; 10: degraded; 11: no quorum; 12: the next failure of a voter would leave it without.
+    /// Show the cluster's health.
+    ///
+    /// Exits with 0 if it is healthy, 10 if it is degraded, 11 if it has no quorum, and 12 if one more voter
+    /// failure would lose the quorum.
     Status {
-        /// Look again every two seconds.
+        /// Refresh every two seconds.
         #[arg(long, short)]
         watch: bool,
     },
-    /// Show the latest changes of who belongs, who votes and who drains, the newest first.
+    /// List recent membership changes, newest first.
     Events,
-    /// Have leadership handed to another voter, and wait until it leads.
+    /// Hand leadership to another voter, and wait until it leads.
     TransferLeader {
-        /// Its name or id; the one that is suited best if it is missing.
+        /// The new leader's name or id. Default: the most suitable voter.
         #[arg(long, value_name = "NODE")]
         to: Option<String>,
         #[command(flatten)]
         how: How,
     },
-    /// Restart all nodes, one after the other: drain, run a command that restarts it, wait until it is back.
+    /// Restart each node in turn: drain it, run a restart command, and wait until it is back.
     RollingRestart(RollingRestart),
-    /// Declare the session of a node dead that will not come back: what it holds is in doubt then, and can be resolved.
-    /// Say why with -m.
+    /// Declare a lost node's session dead, so that its grants can be resolved. Needs -m.
     Expire {
         /// The session, as `budget explain` shows it.
         session: u64,
@@ -48,15 +50,15 @@ pub(crate) enum ClusterVerb {
 }
 
 const EVENTS: &[Column] =
-    &[("NO", "/number"), ("AT", "/at"), ("BY", "/by"), ("WHAT", "/what"), ("REASON", "/reason")];
+    &[("NO", "/number"), ("AT", "/at"), ("BY", "/by"), ("EVENT", "/what"), ("REASON", "/reason")];
 
 impl ClusterVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
             Self::Init => {
                 output.show(&client.post("/cluster/init", &json!({})).await?);
-                tell("this is the only time the admin token is shown; keep it, and set QUORATE_TOKEN");
-                tell("next: quorate token create, for other nodes to join with; or quorate provider create");
+                tell("this is the only time the admin key is shown; store it, and set QUORATE_TOKEN");
+                tell("next: quorate token create to add nodes, or quorate provider create");
             }
             Self::Join { join_token_file } => {
                 let what = || format!("read the join token file {}", join_token_file.display());
@@ -71,7 +73,7 @@ impl ClusterVerb {
             Self::Expire { session } => {
                 client.post(&format!("/sessions/{session}/expire"), &json!({})).await?;
                 tell(&format!(
-                    "session {session} is dead; what it held is in doubt: see quorate budget explain"
+                    "session {session} is dead; its grants are in doubt: see quorate budget explain"
                 ));
             }
         }
@@ -91,9 +93,9 @@ async fn transfer_leader(
     // If it names nobody, it is so already or cannot be: then the same plan says so once more.
     let id = |node: &str| planned["plan"]["hand_over"][node].as_u64().map(|id| id.to_string());
     let body = json!({ "from": id("from"), "to": id("to").or(to) });
-    let done = how.change(client, output, ("hand leadership over", path), &body).await?;
+    let done = how.change(client, output, ("transfer leadership", path), &body).await?;
     if let (Done::Applied, Some(heir)) = (done, id("to")) {
-        tell(&format!("node {heir} leads"));
+        tell(&format!("node {heir} is the leader"));
     }
     Ok(())
 }

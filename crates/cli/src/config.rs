@@ -10,9 +10,9 @@ use std::path::PathBuf;
 /// What can be done with configuration files.
 #[derive(Subcommand)]
 pub(crate) enum ConfigCommand {
-    /// Say everything that is wrong with a configuration file.
+    /// List all problems in a configuration file.
     Validate {
-        /// The file.
+        /// The configuration file.
         file: PathBuf,
     },
 }
@@ -21,7 +21,7 @@ impl ConfigCommand {
     pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
         let Self::Validate { file } = self;
         Settings::load(&file).map_err(|error| CliError::Config(error.to_string()))?;
-        output.sentence(&format!("{} can be used", file.display()), &json!({ "file": file, "valid": true }));
+        output.sentence(&format!("{} is valid", file.display()), &json!({ "file": file, "valid": true }));
         Ok(())
     }
 }

@@ -38,7 +38,8 @@ const SECRETS: [&str; 2] = ["qk_", "qj1."];
 /// For whoever looks into a fault.
 #[derive(Subcommand)]
 pub(crate) enum Debug {
-    /// Write what all nodes say of themselves into one file: status, probes, metrics, versions; no secret, no prompt, no budget.
+    /// Write all nodes' status, probes, metrics and versions to one file, without secrets, prompts or
+    /// budgets.
     Bundle(Bundle),
 }
 
@@ -48,13 +49,13 @@ pub(crate) struct Bundle {
     /// The file to write, a gzipped tar.
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// The configuration file of a node: its tables that hold no secret, and how many objects it has.
+    /// Include this configuration file's tables that hold no secret, and its object counts.
     #[arg(long, short)]
     config: Option<PathBuf>,
-    /// The log of a node: its last lines.
+    /// Include the last lines of this node log.
     #[arg(long, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// So many of them.
+    /// How many log lines to include.
     #[arg(long, default_value_t = 10_000)]
     log_lines: usize,
 }
@@ -86,25 +87,22 @@ impl Bundle {
         files.insert("versions.txt".to_owned(), format!("quorate {}\n", env!("CARGO_PKG_VERSION")));
         let what = || format!("write {}", self.out.display());
         pack(&self.out, &files).map_err(|cause| CliError::Io { what: what(), cause })?;
-        tell(&format!("{} has {} files; look into it before you send it", self.out.display(), files.len()));
+        tell(&format!("{} has {} files; review it before you share it", self.out.display(), files.len()));
         Ok(())
     }
 
     /// What will be written, before it is.
     fn contents(&self, nodes: &[String]) -> String {
         let asked = PROBES.iter().chain(OBJECTS).map(|(path, _)| path.trim_end_matches("?verbose"));
-        let mut lines = vec![format!("{} will have, of {}:", self.out.display(), nodes.join(", "))];
+        let mut lines = vec![format!("{} will contain, from {}:", self.out.display(), nodes.join(", "))];
         lines.push(format!("  {}", asked.collect::<Vec<_>>().join(" ")));
         if let Some(path) = &self.config {
-            lines.push(format!(
-                "  of {}: the tables without secrets, and how many objects there are",
-                path.display()
-            ));
+            lines.push(format!("  from {}: the tables without secrets, and object counts", path.display()));
         }
         if let Some(path) = &self.log {
-            lines.push(format!("  of {}: the last {} lines", path.display(), self.log_lines));
+            lines.push(format!("  from {}: the last {} lines", path.display(), self.log_lines));
         }
-        lines.push("no key, credential, token, prompt or answer; names, addresses and what is in the log are not hidden".to_owned());
+        lines.push("it has no key, credential, token, prompt or response; names, addresses and other log content are not redacted".to_owned());
         lines.join("\n")
     }
 }
@@ -140,7 +138,7 @@ async fn ask(client: &Client, server: &str) -> Files {
         let said = match tokio::time::timeout(PATIENCE, node.get(path)).await {
             Ok(Ok(answer)) => pretty(&answer),
             Ok(Err(error)) => format!("{error}\n"),
-            Err(_) => "no answer\n".to_owned(),
+            Err(_) => "no response\n".to_owned(),
         };
         files.insert(format!("{folder}/{name}"), redact(&said));
     }

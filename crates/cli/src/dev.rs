@@ -23,17 +23,17 @@ use toml::Table;
 /// same cluster back.
 #[derive(Args)]
 pub(crate) struct Dev {
-    /// How many nodes.
+    /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=7))]
     nodes: u64,
-    /// Where the nodes keep their data and their logs.
+    /// Directory for the nodes' data and logs. Reusing it restarts the same cluster.
     #[arg(long, default_value = "quorate-dev")]
     data_dir: PathBuf,
-    /// Written once the cluster serves: the admin token and the addresses, as JSON.
+    /// File that gets the admin key and the addresses, as JSON, once the cluster is ready.
     #[arg(long)]
     ready_file: Option<PathBuf>,
-    /// A configuration file with providers, models, routes, keys and budgets of your own, instead of the fake provider.
-    /// At each start the cluster is brought to what it says; keys and budgets are added only.
+    /// Configuration file with your own providers, models, routes, keys and budgets, instead of the fake
+    /// provider. It is applied at each start; keys and budgets are only added, never changed.
     #[arg(long)]
     config: Option<PathBuf>,
 }
@@ -116,16 +116,17 @@ impl Dev {
         if let Some(file) = &self.ready_file {
             layout::write_at_once(file, &format!("{ready:#}\n"))?;
         }
-        tell(&format!("{} nodes serve; logs and data are in {}", members.len(), layout.folder().display()));
+        tell(&format!(
+            "{} nodes are ready; logs and data are in {}",
+            members.len(),
+            layout.folder().display()
+        ));
         for member in members {
-            tell(&format!(
-                "  node {}: clients {}  operators {}",
-                member.id, member.client_url, member.admin_url
-            ));
+            tell(&format!("  node {}: client {}  admin {}", member.id, member.client_url, member.admin_url));
         }
         if let Some(url) = fake {
             tell(&format!(
-                "  fake provider {url}, behind the routes gpt-4o, gpt-4o-mini and text-embedding-3-small"
+                "  fake provider {url} serves the routes gpt-4o, gpt-4o-mini and text-embedding-3-small"
             ));
         }
         if let Some(first) = members.first() {

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 /// Check a node's file and its machine (--config), the cluster (--server and an admin key), or both. Changes nothing.
 #[derive(Args)]
 pub(crate) struct Doctor {
-    /// The configuration file of a node of this machine.
+    /// Check this configuration file and this machine. The cluster is checked if there is an admin key.
     #[arg(long, short)]
     config: Option<PathBuf>,
 }
@@ -31,7 +31,7 @@ impl Doctor {
         if has_key || self.config.is_none() {
             cluster::examine(&Client::new(connection)?, &mut findings).await;
         } else {
-            findings.ok("cluster", "not asked: no admin key was given");
+            findings.ok("cluster", "skipped: no admin key was given");
         }
         output.sentence(&findings.lines(), &Value::Array(findings.json()));
         match findings.worst() {

@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 /// A file of objects.
 #[derive(Args)]
 pub(crate) struct ApplyDocument {
-    /// TOML or JSON, by its ending, with providers, models, routes, organisations, teams and users.
+    /// A file with providers, models, routes, organisations, teams and users: JSON if its name ends in
+    /// `.json`, otherwise TOML.
     file: PathBuf,
 }
 
@@ -18,7 +19,7 @@ impl ApplyDocument {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         let done = client.post("/apply", &read(&self.file)?).await?;
         output.show(&done);
-        tell("all objects of the file are in force; those that were so already have not changed");
+        tell("applied all objects in the file; those that already matched are unchanged");
         Ok(())
     }
 }
@@ -32,5 +33,5 @@ fn read(path: &Path) -> Result<Value, CliError> {
     } else {
         toml::from_str(&text).map_err(|error| error.to_string())
     };
-    parsed.map_err(|problem| CliError::Usage(format!("{shown} is not understood: {problem}")))
+    parsed.map_err(|problem| CliError::Usage(format!("could not parse {shown}: {problem}")))
 }

@@ -10,16 +10,16 @@ pub(crate) enum CliError {
     #[error("{0}")]
     Usage(String),
     /// Nobody answered.
-    #[error("no node answered at {servers}: {cause}")]
+    #[error("no node responded at {servers}: {cause}")]
     NoNode { servers: String, cause: String },
     /// A change was asked for, and the answer did not come.
-    #[error("{server} did not answer in time; the change may or may not have been made")]
+    #[error("{server} did not respond in time; the change may or may not have been made")]
     TimedOut { server: String },
     /// What was read broke off.
-    #[error("{server} broke off in the middle of its answer")]
+    #[error("the response from {server} was cut off")]
     CutOff { server: String },
     /// Somebody answered who is no node.
-    #[error("{server} answered {status}, but not as a Quorate admin address does")]
+    #[error("{server} returned status {status}, but not a response of Quorate's admin API")]
     NotANode { server: String, status: u16 },
     /// The node answers, and says that it is not.
     #[error("{said}")]
@@ -28,18 +28,16 @@ pub(crate) enum CliError {
     #[error("{message}")]
     Refused { status: u16, code: String, message: String, next: String },
     /// The change was made, and the nodes that were not heard of may go on as before.
-    #[error(
-        "{what}; but these nodes did not confirm that, and may serve it until they hear of the others again: {nodes}"
-    )]
+    #[error("{what}, but these nodes did not confirm it and may accept it until they reconnect: {nodes}")]
     MayGoOn { what: String, nodes: String },
     /// A drain takes longer than it was waited for.
     #[error("{node} has not drained in time: {step}")]
     StillDraining { node: String, step: String },
     /// A drain is no more.
-    #[error("{node} serves again: the drain was taken back, or its process was started again")]
+    #[error("{node} is serving again: the drain was cancelled, or the node was restarted")]
     TakenBack { node: String },
     /// Something that was agreed on has not come about yet.
-    #[error("{what}, after {within:?}")]
+    #[error("{what} after {within:?}")]
     NotYet { what: String, within: Duration },
     /// The cluster is not as it should be.
     #[error("{sentence}")]
@@ -96,23 +94,25 @@ impl CliError {
         match self {
             Self::Refused { next, .. } => next,
             Self::Node { next, .. } => next,
-            Self::NoNode { .. } => "check that a node runs there, or name another one with --server",
+            Self::NoNode { .. } => "check that a node is running there, or choose another with --server",
             Self::MayGoOn { .. } => {
-                "stop what runs there, or let it reach the others again; `quorate key revoke ID` can be repeated until it says that all know. Of a node that was removed, see to it that it is off, and say so: quorate node confirm-off NODE"
+                "stop or reconnect those nodes; `quorate key revoke ID` can be repeated until it reports `acknowledged`. For a removed node, make sure that it is off and run: quorate node confirm-off NODE"
             }
-            Self::TimedOut { .. } => "look whether the change was made before you repeat it",
-            Self::CutOff { .. } => "try again, or ask another node",
+            Self::TimedOut { .. } => "check whether the change was made before you repeat it",
+            Self::CutOff { .. } => "try again, or choose another node with --server",
             Self::NotANode { .. } => "--server takes the admin address of a node, by default port 8081",
-            Self::StillDraining { .. } => "the drain goes on: quorate node watch, or quorate node undrain",
-            Self::TakenBack { .. } => "look at quorate cluster events",
-            Self::NotYet { .. } => "look at quorate cluster status: it comes about by itself",
+            Self::StillDraining { .. } => {
+                "the drain continues: follow it with quorate node watch, or cancel it with quorate node undrain"
+            }
+            Self::TakenBack { .. } => "check quorate cluster events",
+            Self::NotYet { .. } => "check quorate cluster status: the change continues in the background",
             Self::Unwell { next, .. } => next,
-            Self::Doubt(_) => "look at quorate cluster status",
-            Self::Stopped { .. } => "when all is well again, go on with --from and its name",
+            Self::Doubt(_) => "check quorate cluster status",
+            Self::Stopped { .. } => "once the cluster is healthy, resume with --from and that node's name",
             Self::Usage(_) => "see --help",
             Self::Config(_) => "correct the file, then run `quorate config validate FILE`",
             Self::Io { .. } | Self::NotReady { .. } => "",
-            Self::Found(..) => "do what is said behind the arrows",
+            Self::Found(..) => "apply the fix shown after each arrow",
         }
     }
 

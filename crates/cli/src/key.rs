@@ -16,13 +16,14 @@ use serde_json::{Map, Value, json};
 /// What can be done with API keys. A key is revoked, never deleted: its id is not given again.
 #[derive(Subcommand)]
 pub(crate) enum KeyVerb {
-    /// Create a key. Its secret is shown this once.
+    /// Create a virtual key or an admin key. Its secret is shown only once.
     Create {
-        /// What it opens.
+        /// The API that the key can access.
         #[arg(long, value_enum, default_value_t = Role::Client)]
         role: Role,
-        /// A budget of the key itself, such as 5M/day (tokens), $12.50/month '100 requests/day', '10 permits' (requests at the same
-        /// time), or a rate such as '60 rpm' or '100k tpm'. Can be repeated.
+        /// A limit for this key: a budget such as 5M/day (tokens), '$12.50/month' or '100 requests/day', a
+        /// rate limit such as '60 rpm' or '100k tpm', or a concurrency limit such as '10 permits'. Can be
+        /// repeated.
         #[arg(long, value_parser = Wish::parse)]
         budget: Vec<Wish>,
         #[command(flatten)]
@@ -34,77 +35,84 @@ pub(crate) enum KeyVerb {
     List,
     /// Show one key.
     Show {
-        /// Its id.
+        /// The key's id.
         id: u64,
     },
-    /// Change the parts that are given; a value of `-` takes a part away.
+    /// Change only the options that you give; the value `-` clears one.
     Set {
-        /// Its id.
+        /// The key's id.
         id: u64,
         #[command(flatten)]
         fields: KeyFields,
     },
-    /// Give a key a new secret; budgets and limits stay. Without an overlap the old one is withdrawn as by `revoke`.
+    /// Issue a new secret and keep the key's budgets and limits.
+    ///
+    /// Without an overlap, the old secret is revoked as by `key revoke`.
     Rotate {
-        /// Its id.
+        /// The key's id.
         id: u64,
         /// How long the old secret stays valid, such as 48h; at most 90d.
         #[arg(long, value_parser = span::millis, default_value = "0s")]
         overlap: u64,
     },
-    /// Close a key for ever. Returns when no node admits it any more, and says how that is known (`withdrawn`). Of a key that may do without a quorum
-    /// (grant-only, open) a node that is cut off does not hear: then it names the nodes that may go on, and ends with exit 9.
+    /// Revoke a key permanently, and wait until no node accepts it.
+    ///
+    /// The `withdrawn` field shows how that was confirmed. A node that is cut off may still accept a key that
+    /// can be served without a quorum (grant-only, open). The command then names those nodes and exits with
+    /// 9.
     Revoke {
-        /// Its id.
+        /// The key's id.
         id: u64,
     },
-    /// Make the text of a key for a configuration file. Asks no cluster.
+    /// Generate a secret for a configuration file, offline.
     Mint,
 }
 
 /// What people decide about a key.
 #[derive(Args)]
 pub(crate) struct KeyFields {
-    /// What to call it.
+    /// A display name for the key.
     #[arg(long)]
     label: Option<String>,
-    /// The organisation whose budgets it spends; by default the one of its team or user.
+    /// The organisation whose budgets the key spends. Default: that of its team or user.
     #[arg(long, alias = "org")]
     organisation: Option<String>,
-    /// The team whose budgets it spends; by default the one of its user.
+    /// The team whose budgets the key spends. Default: that of its user.
     #[arg(long)]
     team: Option<String>,
-    /// The user whose budgets it spends.
+    /// The user whose budgets the key spends.
     #[arg(long)]
     user: Option<String>,
-    /// A route it may use, instead of all of them. Can be repeated; `all` takes the restriction away.
+    /// Restrict the key to this route. Can be repeated; `all` lifts the restriction.
     #[arg(long)]
     model: Vec<String>,
-    /// What becomes of its requests on a node that has lost its majority for longer than the revocation bound.
+    /// What a node does with the key's requests once it has been without a quorum for longer than
+    /// `limits.revocation_bound_ms`.
     #[arg(long, value_enum)]
     without_quorum: Option<WithoutQuorum>,
-    /// What becomes of its open streams when it is revoked.
+    /// What happens to the key's open streams when it is revoked.
     #[arg(long, value_enum)]
     on_revocation: Option<OnRevocation>,
-    /// A tag that all its requests bear. Can be repeated; `-` takes all away.
+    /// A tag for all of the key's requests. Can be repeated; `-` clears the list.
     #[arg(long)]
     tag: Vec<String>,
-    /// A tag that its requests may give themselves, in the header x-quorate-tags. Can be repeated; `-` takes all away.
+    /// A tag that clients may add with the x-quorate-tags header. Can be repeated; `-` clears the list.
     #[arg(long)]
     request_tag: Vec<String>,
-    /// Whether its requests must name the end user they are for.
+    /// Whether requests must name an end user.
     #[arg(long, value_enum)]
     end_user: Option<EndUserPolicy>,
-    /// A provider that it may ask whatever it likes, with the cluster's credentials. Can be repeated; `-` takes all away.
+    /// A provider to which the key may send any request, with the cluster's credentials. Can be repeated; `-`
+    /// clears the list.
     #[arg(long)]
     passthrough: Vec<String>,
-    /// The only region whose models may have its requests; `-`: any.
+    /// Use only models in this region; `-` allows any.
     #[arg(long)]
     region: Option<String>,
-    /// Whether only models may have its requests that keep nothing.
+    /// Use only models with zero data retention.
     #[arg(long)]
     zero_retention: Option<bool>,
-    /// When it ceases to be valid: from now on, such as 90d, or a time such as 2030-01-31T12:00:00Z.
+    /// When the key expires: a duration such as 90d, or a time such as 2030-01-31T12:00:00Z.
     #[arg(long)]
     expires: Option<String>,
     #[command(flatten)]
@@ -114,36 +122,37 @@ pub(crate) struct KeyFields {
 /// What becomes of a key's requests on a node that does not know whether it was revoked.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum WithoutQuorum {
-    /// They are refused.
+    /// Reject them.
     Closed,
-    /// They go on as far as grants cover them; how long the key is admitted after its revocation has no bound then.
+    /// Serve them while the node's grants last. A revoked key may be accepted indefinitely.
     GrantOnly,
-    /// They go on, and spend beyond their budgets what no grant covers; it is shown as overspend afterwards. No bound either.
+    /// Serve them even beyond their budgets, and report the overspend later. A revoked key may be accepted
+    /// indefinitely.
     Open,
 }
 
 /// What becomes of a key's open streams when it is revoked.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum OnRevocation {
-    /// They go on to their end.
+    /// Let them finish.
     FinishStreams,
-    /// They end with an error within the revocation bound.
+    /// End them with an error within `limits.revocation_bound_ms`.
     CutStreams,
 }
 
 /// Whether a key's requests must name the end user they are for.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum EndUserPolicy {
-    /// Those that name none are limited by no budget of end users.
+    /// Accept requests without an end user; no end-user budget applies to them.
     Optional,
-    /// Those that name none are refused.
+    /// Reject requests without an end user.
     Required,
 }
 
 /// What a key opens.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum Role {
-    /// Requests to models.
+    /// Model requests.
     Client,
     /// This command line and the admin API.
     Admin,
@@ -239,7 +248,7 @@ impl KeyVerb {
                     client.post(&format!("/keys/{id}/rotate"), &json!({ "overlap_ms": overlap })).await?;
                 output.show(&rotated);
                 tell(SHOWN_ONCE);
-                all_know(&rotated, format!("the former secret of key {id} is withdrawn"))?;
+                all_know(&rotated, format!("the old secret of key {id} is revoked"))?;
             }
             Self::Revoke { id } => {
                 let revoked = client.post(&format!("/keys/{id}/revoke"), &json!({})).await?;
@@ -292,7 +301,7 @@ impl Role {
 /// Reads the key, changes the parts, and writes it back if nobody else has changed it meanwhile.
 async fn set(client: &Client, id: u64, given: Map<String, Value>) -> Result<Value, CliError> {
     if given.is_empty() {
-        return Err(CliError::Usage("nothing to change was given".to_owned()));
+        return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
     }
     let path = format!("/keys/{id}");
     let mut key = client.get(&path).await?;
@@ -317,10 +326,12 @@ fn all_know(answer: &Value, what: String) -> Result<(), CliError> {
 
 fn mint(output: &Output) -> Result<(), CliError> {
     let text = quorate_node::mint_key().map_err(|error| CliError::Io {
-        what: "draw a key".to_owned(),
+        what: "generate a key".to_owned(),
         cause: std::io::Error::other(error.to_string()),
     })?;
     output.sentence(text.expose(), &json!({ "secret": text.expose() }));
-    tell("keep it in a file or a variable, and name that in the configuration: secret = \"${file:/path}\"");
+    tell(
+        "store it in a file or a variable, and refer to it in the configuration: secret = \"${file:/path}\"",
+    );
     Ok(())
 }

@@ -14,7 +14,7 @@ pub(crate) struct ModelFields {
     /// The provider that serves it.
     #[arg(long)]
     provider: Option<Name>,
-    /// What the provider calls it; by default the part of the name after the first slash.
+    /// The provider's name for the model. Default: the part of the name after the first slash.
     #[arg(long)]
     upstream_model: Option<String>,
     /// Dollars per million prompt tokens.
@@ -26,25 +26,25 @@ pub(crate) struct ModelFields {
     /// Dollars per million prompt tokens written into the provider's cache; by default the input price.
     #[arg(long)]
     cache_write_price: Option<String>,
-    /// Dollars per million tokens of the answer.
+    /// Dollars per million output tokens.
     #[arg(long)]
     output_price: Option<String>,
-    /// Dollars per million tokens thought; by default the output price.
+    /// Dollars per million reasoning tokens; by default the output price.
     #[arg(long)]
     reasoning_price: Option<String>,
-    /// Dollars per million prompt tokens that are sound; by default the input price.
+    /// Dollars per million audio tokens in the prompt; by default the input price.
     #[arg(long)]
     audio_input_price: Option<String>,
-    /// Dollars per million prompt tokens that are sound from the cache; by default as other sound.
+    /// Dollars per million audio tokens found in the provider's cache; by default the audio input price.
     #[arg(long)]
     cached_audio_input_price: Option<String>,
-    /// Dollars per million tokens of the answer that are sound; by default the output price.
+    /// Dollars per million audio output tokens; by default the output price.
     #[arg(long)]
     audio_output_price: Option<String>,
-    /// The most tokens that prompt and answer may have together.
+    /// The context window: the most tokens of prompt and output together.
     #[arg(long)]
     context_tokens: Option<u64>,
-    /// The most tokens that an answer may have.
+    /// The most output tokens in a response.
     #[arg(long)]
     output_tokens_max: Option<u64>,
     /// Tokens the provider bills for every request beyond its text.
@@ -53,10 +53,10 @@ pub(crate) struct ModelFields {
     /// Tokens the provider bills for every message beyond its text.
     #[arg(long)]
     overhead_per_message: Option<u64>,
-    /// How it cuts texts into tokens: o200k_base or cl100k_base; unknown, if it is not said.
+    /// The tokenizer for counting prompts. Default: the model catalogue's, if any.
     #[arg(long, value_parser = ["o200k_base", "cl100k_base", "-"])]
     tokenizer: Option<String>,
-    /// The parameter in which it takes the limit of an answer: max_tokens (the default) or max_completion_tokens.
+    /// The request parameter that carries the output limit.
     #[arg(long, value_parser = ["max_tokens", "max_completion_tokens"])]
     output_limit_parameter: Option<String>,
     /// The most tokens that an image of a prompt can cost; without it a request with an image reserves the context window.
@@ -68,13 +68,13 @@ pub(crate) struct ModelFields {
     /// The most tokens that a file of a prompt can cost; without it a request with a file reserves the context window.
     #[arg(long)]
     file_tokens_max: Option<u64>,
-    /// What it takes besides text. Can be repeated; everything, if it is not said.
+    /// What the model accepts besides text. Can be repeated. Default: everything.
     #[arg(long, value_parser = ["tools", "images", "audio", "files", "json_schema", "none", "-"])]
     takes: Vec<String>,
-    /// Where it is, by a name of your own; keys and requests can demand it.
+    /// The model's region, by a name that you choose. Keys and requests can require it.
     #[arg(long)]
     region: Option<String>,
-    /// Whether it is certain that nothing of a request is kept there; keys and requests can demand it.
+    /// Whether the provider retains no request data. Keys and requests can require it.
     #[arg(long)]
     zero_retention: Option<bool>,
 }

@@ -19,65 +19,72 @@ const REMOVAL: Duration = Duration::from_secs(30);
 pub(crate) enum NodeVerb {
     /// List the nodes.
     List,
-    /// Show all of one node.
+    /// Show one node in detail.
     Show {
-        /// Its name or id.
+        /// The node's name or id.
         node: String,
     },
-    /// Follow what a node does, until it serves or has drained.
+    /// Follow a node until it serves or has drained.
     Watch {
-        /// Its name or id.
+        /// The node's name or id.
         node: String,
     },
-    /// Have a node leave its work: unready, hand leadership over, finish requests, return all grants. Its process goes on.
+    /// Take a node out of service.
+    ///
+    /// The node fails its readiness probe, hands over leadership, finishes its requests and returns its
+    /// grants. Its process keeps running.
     Drain(Drain),
-    /// Have a node take work again.
+    /// Put a node back into service.
     Undrain {
-        /// Its name or id.
+        /// The node's name or id.
         node: String,
         #[command(flatten)]
         how: How,
     },
-    /// Take a node out for good. It must have drained, or be gone; a learner that is caught up takes its seat.
+    /// Remove a drained or dead node permanently.
+    ///
+    /// If it was a voter, a learner that is caught up takes its place.
     Remove {
-        /// Its name or id.
+        /// The node's name or id.
         node: String,
         #[command(flatten)]
         how: How,
     },
-    /// Let a node that comes take the place of this one.
+    /// Let a new node take this node's place.
     Replace {
-        /// Its name or id.
+        /// The node's name or id.
         node: String,
-        /// Whoever comes next, not only one with the same name or address.
+        /// Accept the next node that joins, whatever its name and address.
         #[arg(long)]
         by_anyone: bool,
-        /// Take that back: the node stays.
+        /// Cancel the replacement.
         #[arg(long, conflicts_with = "by_anyone")]
         undo: bool,
         #[command(flatten)]
         how: How,
     },
-    /// Give a node a vote.
+    /// Make a node a voter.
     Promote {
-        /// Its name or id.
+        /// The node's name or id.
         node: String,
-        /// The node that gives its seat.
+        /// The voter that becomes a learner in exchange.
         #[arg(long, value_name = "NODE")]
         instead_of: Option<String>,
         #[command(flatten)]
         how: How,
     },
-    /// Take a node's vote, until it is promoted.
+    /// Make a node a learner until it is promoted.
     Demote {
-        /// Its name or id.
+        /// The node's name or id.
         node: String,
         #[command(flatten)]
         how: How,
     },
-    /// Say that a node which was removed without having drained runs nowhere any more: `key revoke` waits for its word no longer.
+    /// Confirm that a node which was removed without a drain is not running.
+    ///
+    /// `key revoke` then no longer waits for that node's confirmation.
     ConfirmOff {
-        /// Its id.
+        /// The node's id.
         node: String,
         #[command(flatten)]
         how: How,
@@ -87,16 +94,16 @@ pub(crate) enum NodeVerb {
 /// A drain.
 #[derive(Args)]
 pub(crate) struct Drain {
-    /// Its name or id.
+    /// The node's name or id.
     #[arg(required_unless_present = "itself", conflicts_with = "itself")]
     node: Option<String>,
-    /// The node at the address of --server drains itself: for a preStop hook.
+    /// Drain the node at --server, for example in a preStop hook.
     #[arg(long = "self", id = "itself")]
     itself: bool,
-    /// After how long requests that still run are cut off, as 10m, which is the default.
+    /// How long running requests may take before they are cut off. Default: 10m.
     #[arg(long, value_parser = span::millis)]
     deadline: Option<u64>,
-    /// Do not wait.
+    /// Return without waiting for the drain to finish.
     #[arg(long)]
     detach: bool,
     #[command(flatten)]
@@ -124,16 +131,16 @@ impl NodeVerb {
             Self::Drain(drain) => drain.run(client, output).await?,
             Self::Undrain { node, how } => {
                 if change(client, output, (how, "undrain", &node), json!({})).await? != Done::Planned {
-                    tell(&format!("{node} takes work again"));
+                    tell(&format!("{node} is back in service"));
                 }
             }
             Self::Remove { node, how } => remove(client, output, how, &node).await?,
             Self::Replace { node, undo: true, how, by_anyone: _ } => {
                 match change(client, output, (how, "replace", &node), json!({ "undo": true })).await? {
                     Done::Planned => {}
-                    Done::Applied => tell(&format!("{node} stays")),
+                    Done::Applied => tell(&format!("the replacement of {node} is cancelled")),
                     Done::Unchanged => tell(&format!(
-                        "{node} was not to be replaced; one whose name another node has by now is known by its id: quorate node list"
+                        "{node} has no pending replacement; if a new node has taken its name, use the old node's id from quorate node list"
                     )),
                 }
             }
@@ -148,19 +155,19 @@ impl NodeVerb {
             Self::Promote { node, instead_of, how } => {
                 let body = json!({ "instead_of": instead_of });
                 if change(client, output, (how, "promote", &node), body).await? == Done::Applied {
-                    tell(&format!("{node} votes"));
+                    tell(&format!("{node} is now a voter"));
                 }
             }
             Self::Demote { node, how } => {
                 if change(client, output, (how, "demote", &node), json!({})).await? == Done::Applied {
-                    tell(&format!("{node} votes no more, until: quorate node promote {node}"));
+                    tell(&format!("{node} is now a learner; to undo: quorate node promote {node}"));
                 }
             }
             Self::ConfirmOff { node, how } => {
                 match change(client, output, (how, "confirm_off", &node), json!({})).await? {
                     Done::Planned => {}
-                    Done::Applied => tell(&format!("node {node} counts as off")),
-                    Done::Unchanged => tell(&format!("node {node} counted as off already")),
+                    Done::Applied => tell(&format!("node {node} is confirmed off")),
+                    Done::Unchanged => tell(&format!("node {node} was already confirmed off")),
                 }
             }
         }
@@ -197,7 +204,7 @@ impl Drain {
                 let itself = client.only_first().get("/nodes/self").await?;
                 itself["name"].as_str().unwrap_or("self").to_owned()
             }
-            (None, false) => return Err(CliError::Usage("name a node, or say --self".to_owned())),
+            (None, false) => return Err(CliError::Usage("name a node, or pass --self".to_owned())),
         };
         let deadline = self.deadline.unwrap_or(DRAIN_WITHIN.millis());
         let done =

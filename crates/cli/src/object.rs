@@ -24,7 +24,7 @@ pub(crate) enum Verb<F: Args> {
         /// Its name.
         name: Name,
     },
-    /// Change the parts that are given; a value of `-` takes a part away.
+    /// Change only the options that you give; the value `-` clears one.
     Set {
         /// Its name.
         name: Name,
@@ -114,7 +114,7 @@ impl<F: Fields> Verb<F> {
 async fn set(client: &Client, path: &str, given: Parts) -> Result<Value, CliError> {
     let given = given.into_map();
     if given.is_empty() {
-        return Err(CliError::Usage("nothing to change was given".to_owned()));
+        return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
     }
     let mut object = client.get(path).await?;
     let revision = object["revision"].clone();

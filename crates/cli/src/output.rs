@@ -8,9 +8,9 @@ use std::io::Write;
 /// How to print.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// For people.
+    /// A table.
     Table,
-    /// For scripts: what the admin API answered.
+    /// The admin API's response, for scripts.
     Json,
 }
 

@@ -13,7 +13,7 @@ pub(crate) struct How {
     /// Show the plan and change nothing. Exit 7 if its checks forbid it.
     #[arg(long)]
     dry_run: bool,
-    /// Go on without asking.
+    /// Do not ask for confirmation.
     #[arg(long, short)]
     yes: bool,
 }
@@ -63,7 +63,7 @@ impl How {
             return Err(refused);
         }
         if plan["changes_anything"] == false {
-            tell("it is so already: nothing was changed");
+            tell("already in that state: nothing was changed");
             return Ok(Done::Unchanged);
         }
         if !self.yes {
@@ -120,9 +120,9 @@ fn refusal(plan: &Value) -> Option<CliError> {
 /// Whoever cannot be asked must have said yes before.
 fn ask() -> Result<(), CliError> {
     if !std::io::stdin().is_terminal() {
-        return Err(CliError::Usage("nobody can be asked here whether to go on: say --yes".to_owned()));
+        return Err(CliError::Usage("cannot ask for confirmation without a terminal: pass --yes".to_owned()));
     }
-    let _ = write!(std::io::stderr().lock(), "Go on? (y/N) ");
+    let _ = write!(std::io::stderr().lock(), "Continue? (y/N) ");
     let mut answer = String::new();
     let read = std::io::stdin().read_line(&mut answer);
     read.map_err(|cause| CliError::Io { what: "read the answer".to_owned(), cause })?;

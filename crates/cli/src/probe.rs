@@ -10,19 +10,19 @@ use serde_json::json;
 /// 5 if nobody answers.
 #[derive(Args)]
 pub(crate) struct Probe {
-    /// What to ask.
+    /// The probe to call.
     what: Question,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Question {
-    /// Whether the process answers.
+    /// Whether the process responds.
     Livez,
     /// Whether the node has caught up with the log once since it started.
     Startupz,
-    /// Whether clients should be sent there.
+    /// Whether the node is ready for client requests.
     Readyz,
-    /// Whether changes would be made.
+    /// Whether the node is ready for admin changes.
     #[value(name = "readyz/admin")]
     ReadyzAdmin,
     /// Whether the cluster has a quorum, and keeps it when one more voter fails.

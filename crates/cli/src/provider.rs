@@ -11,55 +11,61 @@ use serde_json::{Map, Value, json};
 /// The parts of a provider.
 #[derive(Args)]
 pub(crate) struct ProviderFields {
-    /// Whose API it is, such as `groq`: what else is not given is as that vendor has it. `quorate vendors` lists them.
+    /// The vendor, such as `groq`, which supplies defaults for the other options. `quorate vendors` lists
+    /// them.
     #[arg(long)]
     vendor: Option<String>,
-    /// Where it is reached, such as `https://api.openai.com/v1`.
+    /// The API's base URL, such as `https://api.openai.com/v1`.
     #[arg(long)]
     base_url: Option<String>,
-    /// The wire format it speaks: openai, anthropic, gemini, bedrock or cohere.
+    /// The provider's wire format: openai, anthropic, gemini, bedrock or cohere.
     #[arg(long)]
     dialect: Option<String>,
-    /// Its key: `${env:NAME}` or `${file:/path}` to be read on every node, or the key itself. Can be repeated: requests are spread over all.
+    /// The provider's API key, or `${env:NAME}` or `${file:/path}` to read it on each node. Can be repeated:
+    /// requests are spread over all credentials.
     #[arg(long)]
     credential: Vec<String>,
-    /// Who vouches for us with the credential: `google`, `entra`, or `aws,region=eu-west-1`, with further parts as in docs/providers.md.
+    /// Cloud authentication: `google`, `entra` or `aws,region=eu-west-1`. See docs/providers.md for more
+    /// settings.
     #[arg(long, value_parser = auth)]
     auth: Option<Value>,
-    /// A header to send along, NAME=VALUE; the value may be a reference like a credential. Can be repeated.
+    /// An extra request header, NAME=VALUE. The value may use `${env:NAME}` or `${file:/path}`. Can be
+    /// repeated.
     #[arg(long, value_parser = header)]
     header: Vec<(String, String)>,
-    /// How long connecting may take.
+    /// Timeout for connecting, such as 5s.
     #[arg(long, value_parser = span::millis)]
     connect_timeout: Option<u64>,
-    /// How long the first byte of an answer may take.
+    /// Timeout for the response's first byte, or a stream's first content.
     #[arg(long, value_parser = span::millis)]
     first_byte_timeout: Option<u64>,
-    /// How long an answer may pause.
+    /// Timeout between two chunks of a response.
     #[arg(long, value_parser = span::millis)]
     idle_timeout: Option<u64>,
-    /// How long one attempt may take.
+    /// Timeout for one whole attempt.
     #[arg(long, value_parser = span::millis)]
     total_timeout: Option<u64>,
-    /// When the client of a stream hangs up: cancel, or how long to read on for the usage.
+    /// What to do when a streaming client disconnects: `cancel`, or how long to keep reading to get the
+    /// usage, such as 10s.
     #[arg(long, value_parser = leaving)]
     when_client_leaves: Option<Value>,
     /// A status after which another target is tried. Can be repeated.
     #[arg(long, value_name = "STATUS")]
     retry_elsewhere: Vec<u16>,
-    /// A status after which another target is tried, and in the end this provider again. Can be repeated.
+    /// A status after which other targets are tried, and then this one again. Can be repeated.
     #[arg(long, value_name = "STATUS")]
     retry_again: Vec<u16>,
-    /// A status that the client is told at once. Can be repeated.
+    /// A status that goes to the client without a retry. Can be repeated.
     #[arg(long, value_name = "STATUS")]
     retry_never: Vec<u16>,
-    /// What each node asks for to see whether it is there: `models` below its base URL, `/health` below its host; - for no checks.
+    /// The path of each node's health check: relative to the base URL (`models`), or to its host if it starts
+    /// with a slash (`/health`). `-` turns checks off.
     #[arg(long, value_name = "PATH")]
     health_check: Option<String>,
-    /// How often; every ten seconds unless given.
+    /// Time between health checks. Default: 10s.
     #[arg(long, value_parser = span::millis)]
     health_check_interval: Option<u64>,
-    /// How long the answer to a check may take; five seconds unless given.
+    /// Timeout of a health check. Default: 5s.
     #[arg(long, value_parser = span::millis)]
     health_check_timeout: Option<u64>,
     /// Use HTTP/1.1 even if the provider offers HTTP/2: true or false.

@@ -11,28 +11,31 @@ use std::path::{Path, PathBuf};
 /// What can be done without a quorum.
 #[derive(Subcommand)]
 pub(crate) enum RecoverVerb {
-    /// Say what the cluster would go on with, what it would keep and what it would lose. Changes nothing.
+    /// Plan a recovery, and show what it keeps and what is lost. Changes no data directory.
     Plan {
-        /// The data directory of a stopped node of the cluster. Can be repeated: give all that can be read.
+        /// The data directory of a stopped node. Can be repeated: pass every readable one.
         #[arg(long, required = true, value_name = "DIR")]
         data_dir: Vec<PathBuf>,
         /// The file to write the plan to.
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
-        /// Do not ask whether the losses are understood.
+        /// Do not ask for confirmation of the losses.
         #[arg(long)]
         yes: bool,
     },
-    /// Do what a plan says, on the copy that it chose.
+    /// Apply a plan to the data directory that it chose.
     Apply {
-        /// The plan.
+        /// The plan file.
         plan: PathBuf,
         /// The data directory that the plan names.
         #[arg(long, value_name = "DIR")]
         data_dir: PathBuf,
     },
-    /// Say that a directory was moved to where it is, that it is the latest copy, and that nothing runs on another. Its node votes at once then, instead of waiting
-    /// until most others know that it started: for when they cannot come back, or all were moved. An older copy lacks what was acknowledged since.
+    /// Declare a moved data directory the latest and only copy, so that its node votes at once.
+    ///
+    /// A moved node normally waits until a majority has confirmed its start. Use this if the other nodes
+    /// cannot return, or if all were moved. No node may run on another copy. An older copy would lose the
+    /// changes acknowledged since it was made.
     Moved {
         /// The data directory.
         #[arg(long, value_name = "DIR")]
@@ -41,13 +44,16 @@ pub(crate) enum RecoverVerb {
         #[arg(long)]
         yes: bool,
     },
-    /// Give a stopped node a new certificate, if its own has run out and no cluster is there to make a join token: as when all nodes were off for months.
+    /// Renew a stopped node's expired certificate.
+    ///
+    /// Use this when no cluster is running to create a join token, for example after all nodes were off for
+    /// months.
     Certificate {
         /// The data directory.
         #[arg(long, value_name = "DIR")]
         data_dir: PathBuf,
     },
-    /// Check a directory that was recovered or restored, and say what comes next. Changes nothing.
+    /// Check a recovered or restored data directory, and show the next steps. Changes nothing.
     Verify {
         /// The data directory.
         #[arg(long, value_name = "DIR")]
@@ -78,18 +84,25 @@ impl RecoverVerb {
                     tell(&format!("the cluster refused this directory: {refusal}"));
                 }
                 if !yes {
-                    ask("the word", "latest", "if there is no later copy, and nothing runs on another")?;
+                    ask(
+                        "the word",
+                        "latest",
+                        "to confirm that no newer copy exists and no other copy is in use",
+                    )?;
                 }
                 Recovery::moved(&data_dir)?;
                 let answer = json!({ "data_dir": data_dir, "moved": true });
-                output.sentence(&format!("{} belongs where it is", data_dir.display()), &answer);
+                output.sentence(&format!("{} is confirmed as the latest copy", data_dir.display()), &answer);
                 tell("next: start its node again");
                 Ok(())
             }
             Self::Certificate { data_dir } => {
                 let until = Recovery::renew_certificate(&data_dir)?;
                 let answer = json!({ "data_dir": data_dir, "until": until });
-                output.sentence(&format!("{} has a certificate until {until}", data_dir.display()), &answer);
+                output.sentence(
+                    &format!("{} has a certificate that is valid until {until}", data_dir.display()),
+                    &answer,
+                );
                 tell("next: start its node again");
                 Ok(())
             }
@@ -105,7 +118,8 @@ impl RecoverVerb {
 fn ask(what: &str, expected: &str, why: &str) -> Result<(), CliError> {
     if !io::stdin().is_terminal() {
         return Err(CliError::Usage(
-            "nobody can be asked here: read what it says, then say --yes".to_owned(),
+            "cannot ask for confirmation without a terminal: review the consequences, then pass --yes"
+                .to_owned(),
         ));
     }
     tell(&format!("Type {what} {why}: {expected}"));
@@ -122,7 +136,7 @@ fn apply(plan: &Plan, data_dir: &Path, output: &Output) -> Result<(), CliError> 
     let applied = Recovery::apply(plan, data_dir)?;
     let (was, is_new) = match applied {
         Applied::Now => ("is recovered", true),
-        Applied::Before => ("was recovered by this plan before; nothing was changed", false),
+        Applied::Before => ("was already recovered by this plan; nothing was changed", false),
     };
     let answer =
         json!({ "plan": plan.plan, "data_dir": data_dir, "applied": is_new, "lineage": plan.next_lineage() });
@@ -147,7 +161,7 @@ fn verified(verified: &Verified, data_dir: &Path, output: &Output) {
     )];
     lines.push(format!("  members: {}", list(&verified.members)));
     if !verified.fenced.is_empty() {
-        lines.push(format!("  fenced, never to come back: {}", list(&verified.fenced)));
+        lines.push(format!("  permanently fenced: {}", list(&verified.fenced)));
     }
     output.sentence(&lines.join("\n"), &json!(verified));
     tell(&format!(
@@ -158,7 +172,7 @@ fn verified(verified: &Verified, data_dir: &Path, output: &Output) {
     tell("  then quorate token create, and start the other nodes with empty data directories and that token");
     for budget in &verified.in_doubt {
         tell(&format!(
-            "  something of budget {budget} is in doubt: quorate budget explain {budget}, then resolve"
+            "  part of budget {budget} is in doubt: quorate budget explain {budget}, then quorate budget resolve"
         ));
     }
 }

@@ -15,13 +15,13 @@ pub(crate) struct Resolution {
     /// The dead session, as `budget explain` shows it.
     #[arg(long, requires = "spent", required_unless_present_any = ["all_as_spent", "all_as_reported"])]
     session: Option<u64>,
-    /// What it spent in all, in the unit of the budget.
+    /// The total that the session spent, in the budget's unit.
     #[arg(long, value_parser = Limit::parse, requires = "session")]
     spent: Option<Limit>,
-    /// All dead sessions spent everything they held.
+    /// Count everything that dead sessions held as spent.
     #[arg(long, conflicts_with_all = ["session", "all_as_reported"])]
     all_as_spent: bool,
-    /// All dead sessions spent no more than they had reported. If they did, it is spent twice.
+    /// Count only what dead sessions had reported as spent. If they spent more, the budget can be overspent.
     #[arg(long, conflicts_with = "session")]
     all_as_reported: bool,
 }
@@ -30,7 +30,7 @@ impl Resolution {
     pub(crate) async fn run(self, client: &Client) -> Result<Value, CliError> {
         if !client.says_why() {
             return Err(CliError::Usage(
-                "say why, with -m REASON: it is kept with the resolution".to_owned(),
+                "give a reason with -m REASON: it is stored with the resolution".to_owned(),
             ));
         }
         let path = format!("/budgets/{}", self.id);
@@ -54,7 +54,7 @@ pub(crate) fn rule(text: &str) -> Result<Value, String> {
         Some(("as-spent", span)) => after("as_spent", span),
         Some(("as-reported-may-overspend", span)) => after("as_reported_may_overspend", span),
         None | Some(_) => {
-            Err(format!("{text:?} is none of never, as-spent=24h and as-reported-may-overspend=24h"))
+            Err(format!("{text:?} is not a rule: write never, as-spent=24h or as-reported-may-overspend=24h"))
         }
     }
 }

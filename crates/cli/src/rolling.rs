@@ -19,13 +19,14 @@ const EVERY: Duration = Duration::from_millis(500);
 /// A restart of all nodes, one after the other.
 #[derive(Args)]
 pub(crate) struct RollingRestart {
-    /// What restarts a node that has drained, run by `sh -c` with `QUORATE_NODE`, `QUORATE_NODE_ID` and `QUORATE_ADMIN_ADDRESS` in its environment.
+    /// The command that restarts a drained node. It runs in `sh -c` with `QUORATE_NODE`, `QUORATE_NODE_ID`
+    /// and `QUORATE_ADMIN_ADDRESS` in its environment.
     #[arg(long, value_name = "COMMAND")]
     hook: String,
-    /// Begin with this node: where an earlier restart has stopped.
+    /// Start at this node, to resume an interrupted restart.
     #[arg(long, value_name = "NODE")]
     from: Option<String>,
-    /// After how long requests of each node that still run are cut off, as 10m, which is the default.
+    /// How long each node's running requests may take before they are cut off. Default: 10m.
     #[arg(long, value_parser = span::millis)]
     deadline: Option<u64>,
     #[command(flatten)]
@@ -75,14 +76,14 @@ impl RollingRestart {
         hook.env("QUORATE_ADMIN_ADDRESS", text("admin_address"));
         let ended =
             hook.status().await.map_err(|cause| CliError::Io { what: "run the hook".to_owned(), cause })?;
-        if ended.success() { Ok(()) } else { Err(CliError::Doubt(format!("the hook ended with {ended}"))) }
+        if ended.success() { Ok(()) } else { Err(CliError::Doubt(format!("the hook failed with {ended}"))) }
     }
 }
 
 /// Until its process is another one, it serves, and all is as it was.
 async fn wait_until_back(client: &Client, before: &Value) -> Result<(), CliError> {
     let begun = Stopwatch::start();
-    let mut doubt = "it has not started again".to_owned();
+    let mut doubt = "it has not restarted".to_owned();
     while begun.elapsed() < BACK_WITHIN {
         match is_back(client, before).await {
             Ok(None) => {
@@ -101,7 +102,7 @@ async fn wait_until_back(client: &Client, before: &Value) -> Result<(), CliError
 async fn is_back(client: &Client, before: &Value) -> Result<Option<String>, CliError> {
     let now = client.get(&format!("/nodes/{}", before["id"])).await?;
     if now["starts"].as_u64() <= before["starts"].as_u64() {
-        return Ok(Some("it has not started again".to_owned()));
+        return Ok(Some("it has not restarted".to_owned()));
     }
     if now["role"] != "leader" && now["caught_up_ms"].is_null() {
         return Ok(Some("it is not caught up".to_owned()));

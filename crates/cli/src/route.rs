@@ -9,10 +9,11 @@ use serde_json::{Value, json};
 /// The parts of a route.
 #[derive(Args)]
 pub(crate) struct RouteFields {
-    /// A model behind the name, MODEL or MODEL=WEIGHT. Can be repeated: later ones are fallbacks.
+    /// A target model, MODEL or MODEL=WEIGHT. Can be repeated: later ones are fallbacks.
     ///
-    /// Conditions keep it for some requests alone. They follow after commas: tag:TAG, header:NAME=VALUE, field:PATH=VALUE. A request needs one
-    /// of the tags, and one of the values given for each header and field.
+    /// Conditions restrict a target to matching requests. Append them with commas: tag:TAG,
+    /// header:NAME=VALUE, field:PATH=VALUE. A request needs one of the tags, and one of the values given for
+    /// each header and field.
     ///
     /// Example: azure/gpt-4o=3,tag:prod,header:x-plan=gold,header:x-plan=platinum
     #[arg(long, value_parser = target)]
@@ -22,40 +23,40 @@ pub(crate) struct RouteFields {
     /// Takes conditions as --target does.
     #[arg(long, value_parser = easy_target)]
     easy_target: Vec<Value>,
-    /// Which target comes first.
+    /// The load balancing strategy, which picks the first target.
     #[arg(long, value_enum)]
     strategy: Option<Strategy>,
-    /// A model for prompts that are too long for a target. Can be repeated.
+    /// A fallback model for prompts that are too long for a target. Can be repeated.
     #[arg(long)]
     context_fallback: Vec<Name>,
-    /// A model for prompts that the policy of a target's provider forbids. Can be repeated.
+    /// A fallback model for prompts that a provider's content policy forbids. Can be repeated.
     #[arg(long)]
     policy_fallback: Vec<Name>,
-    /// A cheaper model for requests whose budget does not cover a whole answer of a target. Can be repeated.
+    /// A cheaper fallback model for requests whose budget does not cover a full response. Can be repeated.
     #[arg(long)]
     budget_fallback: Vec<Name>,
-    /// Make it the route for all names that begin so and have none of their own.
+    /// Also serve every model name that starts with this route's name and has no route of its own.
     #[arg(long)]
     prefix: Option<bool>,
-    /// Ask the next target as well when one has not begun to answer after so many milliseconds.
+    /// Hedge: also try the next target if the first has not responded after this many milliseconds.
     #[arg(long)]
     hedge_ms: Option<u64>,
-    /// A model that is tried out with copies of so many requests in a hundred, MODEL=PERCENT.
+    /// Shadow traffic: copy a percentage of requests to a model and discard its responses, MODEL=PERCENT.
     #[arg(long, value_parser = weighted)]
     shadow: Option<(Name, u32)>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Strategy {
-    /// The first one, always.
+    /// The first in the list.
     Ordered,
-    /// By lot, in proportion to the weights.
+    /// Random, in proportion to the weights.
     Weighted,
-    /// The one that lately answered sooner, of two that are drawn.
+    /// The faster of two random targets.
     LeastLatency,
     /// The one with the fewest requests in flight.
     LeastBusy,
-    /// The one that costs least for the request.
+    /// The cheapest for the request.
     Cheapest,
     /// The same for all requests of a session or an end user.
     Consistent,

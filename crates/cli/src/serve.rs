@@ -12,8 +12,8 @@ pub(crate) struct Serve {
     /// The node's configuration file.
     #[arg(long, short)]
     config: PathBuf,
-    /// A file that holds a join token, or will: the node joins the cluster that the token names, unless it belongs to it already.
-    /// Instead of `cluster.join_token_file`.
+    /// File with a join token; the node waits until it exists. The node joins the token's cluster unless it
+    /// is already a member. Overrides `cluster.join_token_file`.
     #[arg(long, value_name = "FILE")]
     join_token_file: Option<PathBuf>,
 }

@@ -18,34 +18,34 @@ const WORD_EVERY: u64 = 64 << 20;
 /// What can be done with snapshot files.
 #[derive(Subcommand)]
 pub(crate) enum SnapshotVerb {
-    /// Write all of the state to a file. The file is a secret: it opens the cluster to whoever reads it.
+    /// Save the cluster's whole state to a file. Keep it secret: it gives access to the cluster.
     Save {
-        /// The file.
+        /// The snapshot file.
         file: PathBuf,
-        /// Take what the node has, also without a leader; the latest changes may be missing.
+        /// Save the node's local state. Works without a leader, and may miss recent changes.
         #[arg(long)]
         stale: bool,
     },
-    /// Check a file, and say what is in it. Needs no node.
+    /// Verify and summarise a snapshot. Needs no node.
     Inspect {
-        /// The file.
+        /// The snapshot file.
         file: PathBuf,
     },
-    /// Make the data directory of a new cluster of one node from a file. Needs no node.
+    /// Create the data directory of a new one-node cluster from a snapshot. Needs no node.
     Restore(Restore),
 }
 
 #[derive(Args)]
 pub(crate) struct Restore {
-    /// The file.
+    /// The snapshot file.
     file: PathBuf,
-    /// The data directory; it must not be there yet, or be empty.
+    /// The data directory, which must be missing or empty.
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
     /// The name of the node.
     #[arg(long)]
     name: Name,
-    /// Where other nodes will reach it.
+    /// The address at which other nodes will reach this one.
     #[arg(long, value_name = "HOST:PORT")]
     peer_address: String,
 }
@@ -89,7 +89,7 @@ async fn save(file: &Path, stale: bool, client: &Client, output: &Output) -> Res
         contents["log_time"].as_str().unwrap_or_default()
     );
     output.sentence(&sentence, &contents);
-    tell("the file is a secret: it holds credentials of providers and what keys are checked with");
+    tell("the file is a secret: it holds provider credentials and the data that verifies keys");
     Ok(())
 }
 
@@ -137,7 +137,7 @@ impl Restore {
             "sessions_in_doubt": restored.sessions,
         });
         let sentence = format!(
-            "{} is node {} of a new cluster, {}, with what cluster {} was at {}",
+            "{} is node {} of a new cluster, {}, with the state of cluster {} at {}",
             self.data_dir.display(),
             restored.node,
             restored.cluster,
@@ -146,12 +146,10 @@ impl Restore {
         );
         output.sentence(&sentence, &answer);
         tell(&format!(
-            "  what {} sessions of the old nodes held counts as spent, in doubt: see quorate budget explain",
+            "  the grants of {} sessions of the old nodes count as spent, in doubt: see quorate budget explain",
             restored.sessions
         ));
-        tell(
-            "  what was spent after that time is not known, and keys that were revoked after it are valid again",
-        );
+        tell("  spending after that time is unknown, and keys revoked since then are valid again");
         tell("  never let the old cluster serve beside the new one: both would spend the same budgets");
         tell(&format!(
             "next: quorate serve with node.data_dir = {:?}, then quorate token create for the other nodes",

@@ -16,7 +16,7 @@ pub(crate) fn millis(text: &str) -> Result<u64, String> {
 }
 
 fn wrong(text: &str) -> String {
-    format!("{text:?} is not a length of time such as 90d, 48h, 15m, 30s or 500ms")
+    format!("{text:?} is not a duration such as 90d, 48h, 15m, 30s or 500ms")
 }
 
 #[cfg(test)]

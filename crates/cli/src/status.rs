@@ -154,11 +154,11 @@ impl Picture {
         let waiting: Vec<_> = views.iter().filter(|(_, view)| view["takes_part"] == false).collect();
         notes.extend(waiting.iter().map(|(id, _)| {
             format!(
-                "node {id} takes no part yet: its directory was copied or moved, and most others do not know"
+                "node {id} cannot vote yet: its data directory was copied or moved, and no majority has confirmed it"
             )
         }));
         if nodes.len() <= 2 && verdict == Verdict::Healthy {
-            notes.push("no node may fail: with three there would be one that may".to_owned());
+            notes.push("no failure tolerance: it takes three nodes to survive the loss of one".to_owned());
         }
         let next = match (verdict, ailments.first()) {
             (Verdict::NoQuorum, _) if !waiting.is_empty() => FOR_MOVED.to_owned(),
@@ -270,7 +270,9 @@ fn sentence(
     }
     match leader {
         Some(leader) => text.push_str(&format!(" · leader {leader}")),
-        None => text.push_str(" · no leader: what grants cover is served until leases end, changes wait"),
+        None => text.push_str(
+            " · no leader: by default, requests fail with 503 after 2 s; admin changes are rejected",
+        ),
     }
     text
 }
@@ -292,11 +294,7 @@ fn notes(nodes: &[Value], strength: Strength) -> Vec<String> {
             }
             Some("drained") => {
                 let is_needed = node["has_seat"] == true && strength.tolerance() < 0;
-                let what = if is_needed {
-                    "nothing can be agreed on while it is stopped"
-                } else {
-                    "it can be stopped"
-                };
+                let what = if is_needed { "stopping it would lose the quorum" } else { "it can be stopped" };
                 notes.push(format!("{name} drained by {by}{reason}: {what}"));
             }
             Some(_) | None => {}
@@ -305,9 +303,9 @@ fn notes(nodes: &[Value], strength: Strength) -> Vec<String> {
             let newcomer = nodes.iter().find(|other| other["replaces"] == node["id"]);
             notes.push(match newcomer {
                 Some(newcomer) => {
-                    format!("{} takes the place of {name} when it is caught up", self::name(newcomer))
+                    format!("{} will replace {name} once it has caught up", self::name(newcomer))
                 }
-                None => format!("{name} is to be replaced, and waits for the node that comes"),
+                None => format!("{name} is waiting for its replacement to join"),
             });
         }
     }
@@ -321,7 +319,7 @@ fn ailments(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<Ailment> {
         let ids = view["differs_from"].as_array().filter(|ids| !ids.is_empty())?;
         let others: Vec<_> = nodes.iter().filter(|node| ids.contains(&node["id"])).map(name).collect();
         Some(Ailment {
-            note: format!("REPLICAS_DIFFER the same log had other outcomes on {own} than on {}", others.join(", ")),
+            note: format!("REPLICAS_DIFFER the state of {own} has diverged from {}", others.join(", ")),
             next: "stop the node that differs from most others, and keep its directory: docs/operations/corruption.md",
         })
     });
@@ -333,8 +331,10 @@ fn ailments(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<Ailment> {
 }
 
 /// While nodes wait to be known again, and too few others run to do that.
-const FOR_MOVED: &str = "start the nodes that are missing; if they cannot come back, or all directories were moved: stop the nodes that take no part, and where nothing runs on another copy and \
-                         none is later, quorate recover moved --data-dir DIR, then start them again";
+const FOR_MOVED: &str = "start the missing nodes. If they cannot return, or all directories were moved: \
+                         stop each node that cannot vote, check that its directory is the latest copy and \
+                         that no other copy is in use, run quorate recover moved --data-dir DIR, and \
+                         start the node again";
 
 fn next(verdict: Verdict, nodes: &[Value], strength: Strength, voters: &[(Presence, String)]) -> String {
     let in_state = |state: &str| nodes.iter().find(|node| node["state"] == state).map(name);
@@ -349,12 +349,13 @@ fn next(verdict: Verdict, nodes: &[Value], strength: Strength, voters: &[(Presen
     let missing = || named(voters, Presence::Missing).first().map(|node| (*node).to_owned());
     match verdict {
         Verdict::NoQuorum if strength.has_quorum() => {
-            "enough nodes run, and a leader is there within seconds; if not, ask quorate doctor, and let nodes reach each other's peer addresses: \
-             if those have changed, name one that works in cluster.seeds"
+            "enough nodes are running to elect a leader within seconds. If none appears, run quorate doctor \
+             and check that the nodes can reach each other's peer addresses. If those have changed, add a \
+             current one to cluster.seeds"
                 .to_owned()
         }
         Verdict::NoQuorum => {
-            "start the nodes that are missing, or mend the network between them; wipe no data directory"
+            "start the missing nodes, or repair the network between them; do not wipe any data directory"
                 .to_owned()
         }
         Verdict::Unsafe | Verdict::Degraded => match missing().or_else(|| in_state("down")) {
@@ -451,9 +452,9 @@ mod tests {
         let mut nodes: Vec<Value> = (1..=4).map(|id| node(id, id < 4, &json!(true))).collect();
         nodes[2]["is_to_be_replaced"] = json!(true);
         let noted = |nodes: &[Value]| picture(nodes.to_vec(), &json!(1)).notes;
-        assert_eq!(noted(&nodes), ["gw-3 is to be replaced, and waits for the node that comes"]);
+        assert_eq!(noted(&nodes), ["gw-3 is waiting for its replacement to join"]);
         nodes[3]["replaces"] = json!(3);
-        assert_eq!(noted(&nodes), ["gw-4 takes the place of gw-3 when it is caught up"]);
+        assert_eq!(noted(&nodes), ["gw-4 will replace gw-3 once it has caught up"]);
     }
 
     #[test]
@@ -491,7 +492,7 @@ mod tests {
         let mut nodes: Vec<Value> = (1..=3).map(|id| node(id, true, &json!(id < 3))).collect();
         nodes[1]["standing"] = json!({ "state": "drained", "by": "key 1" });
         let picture = picture(nodes, &json!(1));
-        assert_eq!(picture.notes, ["gw-2 drained by key 1: nothing can be agreed on while it is stopped"]);
+        assert_eq!(picture.notes, ["gw-2 drained by key 1: stopping it would lose the quorum"]);
         assert_eq!(
             picture.sentence,
             "2/3 voters, no more may fail · missing gw-3 · leaving gw-2 · leader gw-1"
@@ -507,10 +508,7 @@ mod tests {
             Picture::of((1..=3).map(|id| node(id, true, &json!(true))).collect(), &views)
         };
         let differs = with("differs_from", json!([1, 2]));
-        assert_eq!(
-            differs.notes,
-            ["REPLICAS_DIFFER the same log had other outcomes on gw-3 than on gw-1, gw-2"]
-        );
+        assert_eq!(differs.notes, ["REPLICAS_DIFFER the state of gw-3 has diverged from gw-1, gw-2"]);
         assert_eq!((differs.verdict, differs.next.starts_with("stop the node")), (Verdict::Degraded, true));
         let full = with("unfit", json!("disk"));
         assert_eq!(full.notes, ["gw-3: its disk is almost full"]);

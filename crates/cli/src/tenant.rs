@@ -7,7 +7,7 @@ use clap::Args;
 /// The parts of an organisation.
 #[derive(Args)]
 pub(crate) struct OrganisationFields {
-    /// What to remember about it.
+    /// A free-text description.
     #[arg(long)]
     description: Option<String>,
 }
@@ -18,7 +18,7 @@ pub(crate) struct TeamFields {
     /// The organisation it belongs to.
     #[arg(long, alias = "org")]
     organisation: Option<String>,
-    /// What to remember about it.
+    /// A free-text description.
     #[arg(long)]
     description: Option<String>,
 }
@@ -32,7 +32,7 @@ pub(crate) struct UserFields {
     /// The team they belong to.
     #[arg(long)]
     team: Option<String>,
-    /// What to remember about them.
+    /// A free-text description.
     #[arg(long)]
     description: Option<String>,
 }

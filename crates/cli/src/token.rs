@@ -10,20 +10,20 @@ use serde_json::json;
 /// What can be done with join tokens.
 #[derive(Subcommand)]
 pub(crate) enum TokenVerb {
-    /// Make a token and print it, this once. Whoever has it can bring a node into the cluster.
+    /// Create a join token and print it once. Its holder can add nodes to the cluster.
     Create {
-        /// For how long it is good, as 30m or 24h; at most 30 days.
+        /// How long the token is valid, such as 30m or 24h; at most 30d.
         #[arg(long, default_value = "30m", value_parser = span::millis)]
         ttl: u64,
-        /// How many nodes it lets in.
+        /// How many nodes can join with it.
         #[arg(long, default_value_t = 1)]
         uses: u32,
     },
-    /// List the tokens there are, without their secrets.
+    /// List join tokens, without their secrets.
     List,
-    /// Take a token back. Nodes that it let in stay.
+    /// Withdraw a join token. Nodes that joined with it remain members.
     Delete {
-        /// Its id.
+        /// The token's id.
         id: String,
     },
 }
@@ -48,7 +48,7 @@ impl TokenVerb {
             Self::List => output.list(&client.get("/tokens").await?, COLUMNS),
             Self::Delete { id } => {
                 client.delete(&format!("/tokens/{id}")).await?;
-                tell(&format!("token {id} lets nobody in any more"));
+                tell(&format!("token {id} is deleted"));
             }
         }
         Ok(())

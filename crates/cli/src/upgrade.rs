@@ -9,12 +9,14 @@ use serde_json::{Value, json};
 /// What can be done when nodes run another release than before.
 #[derive(Subcommand)]
 pub(crate) enum UpgradeVerb {
-    /// Show the level of what the cluster writes, the release of each node, and whether the level can be raised.
+    /// Show the cluster's format level, each node's release, and whether the level can be raised.
     Status,
-    /// Raise the level, once all nodes run the new release and all is well. From then on the release before cannot be used again.
-    /// Say why with -m.
+    /// Raise the format level, irreversibly. Needs -m.
+    ///
+    /// Do this once all nodes run the new release and the cluster is healthy. Afterwards you cannot roll back
+    /// to the previous release.
     Finalize {
-        /// Only say what would happen.
+        /// Show what would happen and change nothing.
         #[arg(long)]
         dry_run: bool,
     },
@@ -24,8 +26,8 @@ const NODES: &[Column] = &[
     ("NODE", "/node"),
     ("NAME", "/name"),
     ("RELEASE", "/release"),
-    ("KNOWS FROM", "/levels/min"),
-    ("TO", "/levels/max"),
+    ("MIN LEVEL", "/levels/min"),
+    ("MAX LEVEL", "/levels/max"),
 ];
 
 impl UpgradeVerb {
@@ -56,8 +58,8 @@ fn show(upgrade: &Value, output: &Output) {
     output.sentence(&format!("the cluster is at level {level}: {}", meaning(upgrade, level)), upgrade);
     output.rows(&upgrade["nodes"], NODES);
     match upgrade["state"].as_str() {
-        Some("can_finalize") => tell("next: quorate upgrade finalize -m REASON, once all is well"),
-        Some("mixed") => tell("next: upgrade the other nodes, one after the other"),
+        Some("can_finalize") => tell("next: quorate upgrade finalize -m REASON, once the cluster is healthy"),
+        Some("mixed") => tell("next: upgrade the other nodes, one at a time"),
         _ => {}
     }
 }
@@ -65,10 +67,10 @@ fn show(upgrade: &Value, output: &Output) {
 fn meaning(upgrade: &Value, level: u64) -> String {
     match upgrade["state"].as_str() {
         Some("can_finalize") => format!(
-            "all nodes know level {}; until it is finalized, each can go back to the release before; afterwards none can",
+            "all nodes support level {}; you can roll back to the previous release only until you finalize",
             level + 1
         ),
-        Some("mixed") => format!("some nodes know level {} already; each can still go back", level + 1),
-        _ => "no node knows a higher one, so there is nothing to finalize".to_owned(),
+        Some("mixed") => format!("only some nodes support level {}; you can still roll back", level + 1),
+        _ => "no node supports a higher level, so there is nothing to finalize".to_owned(),
     }
 }

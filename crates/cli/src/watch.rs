@@ -64,7 +64,7 @@ pub(crate) async fn until_gone(client: &Client, id: u64, within: Duration) -> Re
             return Ok(());
         }
         if begun.elapsed() > within {
-            return Err(CliError::NotYet { what: format!("node {id} is on its way out"), within });
+            return Err(CliError::NotYet { what: format!("node {id} is still being removed"), within });
         }
         tokio::time::sleep(EVERY).await;
     }

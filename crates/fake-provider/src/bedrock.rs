@@ -213,7 +213,7 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
         status if status.is_server_error() => (status, "ServiceUnavailableException"),
         status => (status, "ValidationException"),
     };
-    let mut told = told(status, kind, "this provider fails as its behaviour says");
+    let mut told = told(status, kind, "simulated failure of the fake provider");
     if let Some(after) = refused.headers().get(RETRY_AFTER) {
         told.headers_mut().insert(RETRY_AFTER, after.clone());
     }

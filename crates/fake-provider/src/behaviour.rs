@@ -123,7 +123,7 @@ impl Behaviour {
     pub fn with(&self, changes: &Value) -> Result<Self, serde_json::Error> {
         let mut whole = serde_json::to_value(self)?;
         let (Value::Object(fields), Value::Object(changes)) = (&mut whole, changes) else {
-            return Err(serde::de::Error::custom("a behaviour is an object"));
+            return Err(serde::de::Error::custom("the behaviour must be a JSON object"));
         };
         fields.extend(changes.iter().map(|(name, value)| (name.clone(), value.clone())));
         serde_json::from_value(whole)

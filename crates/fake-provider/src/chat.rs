@@ -263,7 +263,7 @@ fn cut_in_the_middle(answer: &Bytes) -> Body {
     let broken = async {
         // hyper throws away what it has not written yet when a body fails; waiting once makes it write.
         tokio::task::yield_now().await;
-        Err(io::Error::other("cut as the behaviour says"))
+        Err(io::Error::other("simulated disconnect"))
     };
     let frames =
         futures_util::stream::iter([Ok(Frame::data(half))]).chain(futures_util::stream::once(broken));

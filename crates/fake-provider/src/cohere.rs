@@ -169,7 +169,7 @@ impl RerankRequest {
 
 /// The same refusal in Cohere's words.
 pub(crate) fn refusal(refused: &Reply) -> Reply {
-    let body = json!({"id": "x", "message": "this provider fails as its behaviour says"});
+    let body = json!({"id": "x", "message": "simulated failure of the fake provider"});
     let mut told = reply::json(refused.status(), &body);
     if let Some(after) = refused.headers().get(RETRY_AFTER) {
         told.headers_mut().insert(RETRY_AFTER, after.clone());

@@ -208,7 +208,7 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
         let delay = format!("{seconds}s");
         details.push(json!({"@type": "type.googleapis.com/google.rpc.RetryInfo", "retryDelay": delay}));
     }
-    told(status, word, "this provider fails as its behaviour says", &details)
+    told(status, word, "simulated failure of the fake provider", &details)
 }
 
 /// The refusal of a conversation that is at fault.

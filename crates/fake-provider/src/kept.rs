@@ -58,7 +58,7 @@ impl Kept {
         }
         let mut things = self.0.lock();
         let Some(thing) = things.get(id).cloned() else {
-            let message = format!("nothing has the id {id}");
+            let message = format!("no object has the id {id}");
             return Some(reply::refusal(StatusCode::NOT_FOUND, "not_found", &message));
         };
         Some(match (method, below) {

@@ -155,7 +155,7 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
         status if status.is_server_error() => "api_error",
         _ => "invalid_request_error",
     };
-    let body = json!({"type": "error", "error": {"type": kind, "message": "this provider fails as its behaviour says"}});
+    let body = json!({"type": "error", "error": {"type": kind, "message": "simulated failure of the fake provider"}});
     let mut told = reply::json(status, &body);
     if let Some(after) = refused.headers().get(RETRY_AFTER) {
         told.headers_mut().insert(RETRY_AFTER, after.clone());

@@ -38,7 +38,11 @@ pub(crate) fn model(address: &Uri) -> String {
 /// Answers the wish for a WebSocket.
 pub(crate) fn begin(head: &Parts, upgrade: OnUpgrade, inside: Inside, talk: &Mutex<Option<Talk>>) -> Reply {
     let Some(key) = head.headers.get(SEC_WEBSOCKET_KEY) else {
-        return reply::refusal(StatusCode::UPGRADE_REQUIRED, "no_websocket", "this path takes WebSockets");
+        return reply::refusal(
+            StatusCode::UPGRADE_REQUIRED,
+            "no_websocket",
+            "this path requires a WebSocket",
+        );
     };
     let mut reply = Response::new(reply::whole(""));
     *reply.status_mut() = StatusCode::SWITCHING_PROTOCOLS;

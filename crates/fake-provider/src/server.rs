@@ -150,7 +150,7 @@ async fn answer(shared: &Shared, mut request: Request<Incoming>, talk: &Mutex<Op
     }
     *shared.last_request.lock() = (head.headers.clone(), body.clone());
     if behaviour.accepts_key.as_ref().is_some_and(|key| *key != bill::bearer(&head.headers)) {
-        let (status, message) = (behaviour.other_keys_status, "this provider does not take the key");
+        let (status, message) = (behaviour.other_keys_status, "the fake provider rejects this key");
         return in_words_of(path, refusal(&behaviour, status, "invalid_api_key", message));
     }
     let call = Call { shared, behaviour, headers: &head.headers, inside };
@@ -346,7 +346,7 @@ impl Call<'_> {
         let purpose =
             parts.iter().find(|part| part.0 == "purpose").map(|part| String::from_utf8_lossy(&part.2));
         let Some((_, filename, content)) = parts.iter().find(|part| part.0 == "file") else {
-            return reply::refusal(StatusCode::BAD_REQUEST, "missing_file", "there is no file");
+            return reply::refusal(StatusCode::BAD_REQUEST, "missing_file", "the request has no file");
         };
         let file = self.shared.kept.keep_file(filename, &purpose.unwrap_or_default(), content.clone());
         reply::json(StatusCode::OK, &file)
@@ -492,7 +492,7 @@ async fn wait(behaviour: &Behaviour) {
 }
 
 fn failure(behaviour: &Behaviour) -> Reply {
-    let message = "this provider fails as its behaviour says";
+    let message = "simulated failure of the fake provider";
     refusal(behaviour, behaviour.error_status, &behaviour.error_code, message)
 }
 

@@ -148,7 +148,7 @@ impl Stream {
         if let Some(entry) = entry.take() {
             entry.close(Outcome::Cut);
         }
-        io::Error::other("cut as the behaviour says")
+        io::Error::other("simulated disconnect")
     }
 
     async fn chunk(&mut self, number: u64, entry: &mut Option<OpenEntry>) -> Bytes {

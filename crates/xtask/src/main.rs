@@ -16,16 +16,16 @@ mod workspace;
 use std::process::ExitCode;
 
 const HELP: &str = "\
-usage: cargo xtask <chore>
+usage: cargo xtask <task>
 
   rocksdb   build librocksdb.a once per machine (about 6 CPU-minutes) and link it into this clone
-  layers    hold the dependencies between our crates against the table in crates/xtask/src/layers.rs
-  tidy      hold the sources against docs/STYLE.md: size, docs, banned words, invariants, error pages
-  mutants   hold the simulator against wrong versions of the quota protocol: it must find each of them wrong
-            (--cluster: the cluster simulator against wrong versions of the nodes; --seeds N; parts of names pick
-            some of them)
-  planted   hold quorate-jepsen against mistakes in real processes: a run that is named for it must find each of them
-            (parts of names pick some of them; needs root)";
+  layers    check the dependencies between our crates against the table in crates/xtask/src/layers.rs
+  tidy      check the sources against docs/STYLE.md: size, docs, manifests, invariants, error pages
+  mutants   check that the simulator detects each deliberate bug in the quota protocol
+            (--cluster: the cluster simulator, with bugs in the nodes; --seeds N: seeds to try for each;
+            NAME...: only bugs whose names contain one of these)
+  planted   check that quorate-jepsen detects each deliberate bug in real processes; needs root
+            (NAME...: only bugs whose names contain one of these)";
 
 fn main() -> ExitCode {
     let mut words = std::env::args().skip(1);

@@ -113,7 +113,7 @@ async fn who_is_silent_after_the_others_have_answered_is_left_out() {
         answers.iter().map(|(id, answer)| (*id, answer.is_ok())).collect::<Vec<_>>(),
         [(1, true), (2, false), (3, true)]
     );
-    assert_eq!(answers[&2], Err("no answer".to_owned()));
+    assert_eq!(answers[&2], Err("no response".to_owned()));
 }
 
 #[test]

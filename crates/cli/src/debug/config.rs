@@ -6,7 +6,7 @@ const OPEN: [&str; 5] = ["node", "cluster", "log", "limits", "disk"];
 /// Its tables that hold no secret, and how many objects there are of each kind.
 pub(super) fn without_secrets(text: &str) -> String {
     // Not the error: it shows the line.
-    let Ok(file) = text.parse::<toml::Table>() else { return "# it is no TOML\n".to_owned() };
+    let Ok(file) = text.parse::<toml::Table>() else { return "# the file is not valid TOML\n".to_owned() };
     let open: toml::Table = file.iter().filter(|(name, _)| OPEN.contains(&name.as_str())).map(own).collect();
     let mut shown = toml::to_string(&open).unwrap_or_default();
     for (name, value) in file.iter().filter(|(name, _)| !OPEN.contains(&name.as_str())) {
@@ -29,6 +29,6 @@ mod tests {
         let text =
             "[node]\ndata_dir = \"d\"\n[[keys]]\nname = \"a\"\nsecret = \"qk_1\"\n[[keys]]\nname = \"b\"\n";
         assert_eq!(without_secrets(text), "[node]\ndata_dir = \"d\"\n# keys: 2\n");
-        assert_eq!(without_secrets("secret ="), "# it is no TOML\n");
+        assert_eq!(without_secrets("secret ="), "# the file is not valid TOML\n");
     }
 }

@@ -70,8 +70,9 @@ impl Layout {
         let address = |table: &str, name: &str, config: &Table| {
             let text = config.get(table).and_then(|inner| inner.get(name)).and_then(Value::as_str);
             let parsed = text.and_then(|text| text.parse().ok());
-            parsed
-                .ok_or_else(|| CliError::Config(format!("{}: {table}.{name} is no address", path.display())))
+            parsed.ok_or_else(|| {
+                CliError::Config(format!("{}: {table}.{name} is not a valid address", path.display()))
+            })
         };
         Ok(Addresses {
             client: address("node", "client_listen", &table)?,

@@ -76,7 +76,7 @@ impl Member {
     pub(super) fn check_alive(&mut self) -> Result<(), CliError> {
         match self.child.try_wait() {
             Ok(None) => Ok(()),
-            Ok(Some(status)) => Err(self.failed(&format!("ended ({status})"))),
+            Ok(Some(status)) => Err(self.failed(&format!("exited ({status})"))),
             Err(cause) => Err(CliError::Io { what: format!("watch node {}", self.id), cause }),
         }
     }
@@ -93,7 +93,11 @@ impl Member {
     /// Waits until the node has drained; one that hangs is killed.
     pub(super) async fn wait_for_end(mut self) {
         if tokio::time::timeout(END_LIMIT, self.child.wait()).await.is_err() {
-            tell(&format!("node {} hangs and is killed; its log is {}", self.id, self.log.display()));
+            tell(&format!(
+                "node {} did not stop in time and is being killed; its log is {}",
+                self.id,
+                self.log.display()
+            ));
             let _ = self.child.kill().await;
         }
     }
@@ -102,7 +106,7 @@ impl Member {
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
         let last = log.lines().rfind(|line| !line.starts_with(" next: ")).unwrap_or("nothing");
         let message = format!("node {} {how}; its log {} ends with: {last}", self.id, self.log.display());
-        CliError::Node { message, next: "look at that log", exit: 70 }
+        CliError::Node { message, next: "check that log", exit: 70 }
     }
 }
 
@@ -110,10 +114,10 @@ impl Member {
 pub(super) async fn note_ends(members: &mut [Member]) {
     let ends = members.iter_mut().map(|member| async {
         if let Ok(status) = member.child.wait().await {
-            tell(&format!("node {} ended: {status}", member.id));
+            tell(&format!("node {} exited: {status}", member.id));
         }
     });
     futures_util::future::join_all(ends).await;
-    tell("no node of this command runs any more");
+    tell("all nodes that this command started have exited");
     std::future::pending::<()>().await;
 }

@@ -22,9 +22,9 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
         Ok(first) => first,
         Err(error) => {
             let next = if matches!(error, CliError::Refused { .. }) {
-                "give an admin key, by QUORATE_TOKEN or QUORATE_TOKEN_FILE"
+                "set QUORATE_TOKEN or QUORATE_TOKEN_FILE to an admin key"
             } else {
-                "see that a node runs there, or name another one with --server"
+                "check that a node is running there, or choose another with --server"
             };
             findings.add("cluster", (State::Fail, error.to_string()), next);
             return;
@@ -45,7 +45,7 @@ pub(super) async fn examine(client: &Client, findings: &mut Findings) {
 }
 
 fn judge(first: &Value, answers: &Answers, silent: &[String], findings: &mut Findings) {
-    let asked = format!("{} of {} nodes answer", answers.len(), answers.len() + silent.len());
+    let asked = format!("{} of {} nodes respond", answers.len(), answers.len() + silent.len());
     let said = if silent.is_empty() { asked } else { format!("{asked}; {}", silent.join("; ")) };
     findings.add(
         "nodes",
@@ -73,17 +73,19 @@ fn quorum(first: &Value, answers: &Answers, findings: &mut Findings) {
     let strength: Strength =
         members(first).filter(|member| member["is_voter"] == true).map(presence).collect();
     let leads = match leaders.iter().next() {
-        Some(Some(leader)) if leaders.len() == 1 => (State::Ok, format!("node {leader} leads, all agree")),
-        _ => (State::Fail, "the nodes do not agree on a leader, or know none".to_owned()),
+        Some(Some(leader)) if leaders.len() == 1 => {
+            (State::Ok, format!("all nodes agree that node {leader} is the leader"))
+        }
+        _ => (State::Fail, "there is no leader, or the nodes disagree about it".to_owned()),
     };
     findings.add(
         "leader",
         leads,
-        "look at `quorate cluster status`: nodes or the network between them are missing",
+        "check `quorate cluster status`: nodes are down or cannot reach each other",
     );
     findings.add(
         "tolerance",
-        (worse_if(strength.tolerance() < 1, State::Warn), strength.sentence("answer")),
+        (worse_if(strength.tolerance() < 1, State::Warn), strength.sentence("respond")),
         "bring back the voters that are missing or drained, or add nodes",
     );
 }
@@ -94,15 +96,15 @@ fn matrix(answers: &Answers, findings: &mut Findings) {
     for (node, answer) in answers {
         for other in members(answer).filter(|other| number(&other["node"]) != *node) {
             if other["silent_ms"].as_u64().is_none_or(|silent| silent >= SILENT.millis()) {
-                deaf.push(format!("{node} does not hear {}", number(&other["node"])));
+                deaf.push(format!("node {node} has no contact from node {}", number(&other["node"])));
             }
         }
     }
-    let said = if deaf.is_empty() { "all nodes hear each other".to_owned() } else { deaf.join(", ") };
+    let said = if deaf.is_empty() { "all nodes can reach each other".to_owned() } else { deaf.join(", ") };
     findings.add(
         "peers",
         (worse_if(!deaf.is_empty(), State::Fail), said),
-        "look at the network between their peer addresses",
+        "check the network between their peer addresses",
     );
 }
 
@@ -121,14 +123,14 @@ fn replicas(answers: &Answers, findings: &mut Findings) {
         |answer: &&Value| answer["differs_from"].as_array().is_some_and(|others| !others.is_empty());
     let count = answers.values().filter(differs).count();
     let said = if count == 0 {
-        "no node differs from another one".to_owned()
+        "no replica has diverged".to_owned()
     } else {
-        format!("{count} nodes differ from others")
+        format!("{count} replicas have diverged from others")
     };
     findings.add(
         "replicas",
         (worse_if(count > 0, State::Fail), said),
-        "look at `quorate cluster status`, and replace the node that is wrong",
+        "check `quorate cluster status`, and replace the node that differs from the majority",
     );
 }
 
@@ -138,22 +140,26 @@ fn machines(answers: &Answers, findings: &mut Findings) {
         let state = up_to(skew, SKEW_WARN_MS, SKEW_FAIL_MS);
         findings.add(
             "clock",
-            (state, format!("node {node} is {skew} ms off most others")),
-            "set its clock, as by NTP",
+            (state, format!("node {node}: {skew} ms of skew from the majority")),
+            "synchronise its clock, for example with NTP",
         );
-        let fill = answer["disk"]["fill"].as_str().unwrap_or("not looked at yet");
+        let fill = answer["disk"]["fill"].as_str().unwrap_or("not checked yet");
         let used = number(&answer["disk"]["used_permille"]) / 10;
         let state = match fill {
             "read_only" => State::Fail,
             "filling" | "scarce" => State::Warn,
             _ => State::Ok,
         };
-        findings.add("disk", (state, format!("node {node}: {used} % used, {fill}")), "make room on its disk");
+        findings.add(
+            "disk",
+            (state, format!("node {node}: {used} % used, {fill}")),
+            "free space on its disk",
+        );
         if answer["unfit"] == "stall" {
             findings.add(
                 "writes",
-                (State::Warn, format!("node {node}: a write took seconds")),
-                "look at its disk",
+                (State::Warn, format!("node {node}: a disk write stalled for seconds")),
+                "check its disk",
             );
         }
     }
@@ -175,12 +181,12 @@ fn certificates(first: &Value, findings: &mut Findings) {
         let said = if certificate.is_null() {
             format!("node {node}: none is known yet")
         } else {
-            format!("node {node}: good for {} more days", left / DAY_MS)
+            format!("node {node}: valid for {} more days", left / DAY_MS)
         };
         findings.add(
             "certificate",
             (state, said),
-            "see in the node's log why it was not renewed; start it with a join token if it has run out",
+            "check the node's log for why renewal failed; if it has expired, start the node with a join token",
         );
     }
 }
@@ -194,14 +200,14 @@ fn authority(first: &Value, findings: &mut Findings) {
     };
     findings.add(
         "authority",
-        (state, format!("it is good for {} more days", left / DAY_MS)),
-        "replace it in time: `quorate authority rotate`, with files if it was brought (docs/operations/certificates.md)",
+        (state, format!("valid for {} more days", left / DAY_MS)),
+        "run `quorate authority rotate` before it expires, with --certificate and --key if you use your own (docs/operations/certificates.md)",
     );
 }
 
 fn doubts(first: &Value, findings: &mut Findings) {
     let count = number(&first["sessions_in_doubt"]);
-    let said = format!("{count} dead sessions hold grants that nobody resolved");
+    let said = format!("{count} dead sessions hold unresolved grants");
     findings.add(
         "doubts",
         (worse_if(count > 0, State::Warn), said),
@@ -213,11 +219,11 @@ fn snapshots(answers: &Answers, findings: &mut Findings) {
     let uncovered =
         answers.values().map(|answer| number(&answer["applied"]).saturating_sub(number(&answer["snapshot"])));
     let most = uncovered.max().unwrap_or(0);
-    let said = format!("at most {most} entries since the newest one");
+    let said = format!("at most {most} log entries since the latest snapshot");
     findings.add(
         "snapshots",
         (worse_if(most >= UNCOVERED_MAX, State::Warn), said),
-        "see in the log of the node why it takes none",
+        "check the node's log for why it takes no snapshots",
     );
 }
 
@@ -276,9 +282,12 @@ mod tests {
     fn a_node_that_is_gone_is_found_by_its_silence() {
         let (worst, bad) = found(&[answer(1, 400), answer(2, 9_000)], &["node 3: connection refused"]);
         assert_eq!(worst, State::Fail);
-        assert!(bad.contains("2 of 3 nodes answer; node 3: connection refused"), "{bad}");
-        assert!(bad.contains("2 of 3 voters answer; 0 more may fail"), "{bad}");
-        assert!(bad.contains("2 does not hear 1, 2 does not hear 3"), "{bad}");
+        assert!(bad.contains("2 of 3 nodes respond; node 3: connection refused"), "{bad}");
+        assert!(bad.contains("2 of 3 voters respond; 0 more may fail"), "{bad}");
+        assert!(
+            bad.contains("node 2 has no contact from node 1, node 2 has no contact from node 3"),
+            "{bad}"
+        );
     }
 
     #[test]
@@ -291,8 +300,8 @@ mod tests {
         let (worst, bad) = found(&answers, &[]);
         assert_eq!(worst, State::Warn);
         assert!(
-            bad.contains("3 of 3 voters answer, 1 of them about to be stopped; 0 more may fail")
-                && bad.contains("node 1: good for 10 more days")
+            bad.contains("3 of 3 voters respond, 1 of them about to be stopped; 0 more may fail")
+                && bad.contains("node 1: valid for 10 more days")
                 && bad.contains("filling")
                 && bad.contains("2 dead"),
             "{bad}"

@@ -58,7 +58,7 @@ impl Findings {
     pub(super) fn summary(&self) -> String {
         let count = |state| self.0.iter().filter(|finding| finding.state == state).count();
         format!(
-            "{} checks failed, {} warn, {} are well",
+            "checks: {} failed, {} with warnings, {} passed",
             count(State::Fail),
             count(State::Warn),
             count(State::Ok)
@@ -107,7 +107,7 @@ mod tests {
         assert_eq!(findings.worst().exit_code(), 10);
         findings.add("disk", (up_to(99, 85, 97), "99 %".to_owned()), "make room");
         assert_eq!(findings.worst().exit_code(), 1);
-        assert_eq!(findings.summary(), "1 checks failed, 1 warn, 1 are well");
+        assert_eq!(findings.summary(), "checks: 1 failed, 1 with warnings, 1 passed");
         assert_eq!(findings.lines().matches('→').count(), 2);
     }
 }

@@ -29,11 +29,11 @@ pub(super) fn examine(config: &Path, findings: &mut Findings) {
             return;
         }
     };
-    findings.ok("file", format!("{} can be used", config.display()));
+    findings.ok("file", format!("{} is valid", config.display()));
     secrets(config, &settings, findings);
     open_files(findings);
     if !settings.data_dir.exists() {
-        findings.ok("data", format!("{} will be made", settings.data_dir.display()));
+        findings.ok("data", format!("{} will be created", settings.data_dir.display()));
         return;
     }
     rights(&settings.data_dir, findings);
@@ -43,9 +43,9 @@ pub(super) fn examine(config: &Path, findings: &mut Findings) {
 
 fn rights(dir: &Path, findings: &mut Findings) {
     match mode(dir) {
-        Ok(0) => findings.ok("data", format!("{} is closed to others", dir.display())),
+        Ok(0) => findings.ok("data", format!("{} is accessible only to its owner", dir.display())),
         Ok(_) => {
-            let said = format!("{} is open to others, and holds secrets", dir.display());
+            let said = format!("{} holds secrets and is accessible to other users", dir.display());
             findings.add("data", (State::Fail, said), "chmod 700 it");
         }
         Err(error) => {
@@ -74,13 +74,15 @@ fn secrets(config: &Path, settings: &Settings, findings: &mut Findings) {
         let shown = file.display();
         let next = "chmod 600 it";
         match mode(&file) {
-            Ok(0) => findings.ok("secrets", format!("{shown} is closed to others")),
-            Ok(_) => findings.add("secrets", (State::Warn, format!("{shown} is open to others")), next),
+            Ok(0) => findings.ok("secrets", format!("{shown} is accessible only to its owner")),
+            Ok(_) => {
+                findings.add("secrets", (State::Warn, format!("{shown} is accessible to other users")), next);
+            }
             Err(error) => {
                 findings.add(
                     "secrets",
                     (State::Warn, format!("{shown}: {error}")),
-                    "see that the node can read it",
+                    "make sure that the node can read it",
                 );
             }
         }
@@ -101,15 +103,15 @@ fn open_files(findings: &mut Findings) {
         FILES_FEW..FILES_WELL => State::Warn,
         0..FILES_FEW => State::Fail,
     };
-    let next = "raise it for the node, as by LimitNOFILE= of systemd: each request takes two";
-    findings.add("open files", (state, format!("{limit} may be open, by this shell's hard limit")), next);
+    let next = "raise the node's limit, for example with systemd's LimitNOFILE=; each request needs two";
+    findings.add("open files", (state, format!("this shell's hard limit is {limit}")), next);
 }
 
 fn room(settings: &Settings, findings: &mut Findings) {
     let found = match statvfs(&settings.data_dir) {
         Ok(found) => found,
         Err(error) => {
-            findings.add("room", (State::Fail, error.to_string()), "see that the disk is there");
+            findings.add("room", (State::Fail, error.to_string()), "check that the disk is mounted");
             return;
         }
     };
@@ -125,8 +127,8 @@ fn room(settings: &Settings, findings: &mut Findings) {
     let left = left >> 20;
     findings.add(
         "room",
-        (state, format!("{percent} % of the disk are used, {left} MiB are left")),
-        "make room",
+        (state, format!("the disk is {percent} % full, with {left} MiB free")),
+        "free some disk space",
     );
 }
 

@@ -8,7 +8,8 @@ use std::num::{NonZeroU64, ParseIntError};
 /// How a key's requests are bounded under a budget. `-` restores a setting's default.
 #[derive(Args)]
 pub(super) struct BoundFlags {
-    /// US dollars reserved for a request whose cost has no bound, instead of refusing it. More is charged as overrun.
+    /// US dollars to reserve for a request whose cost has no bound, instead of rejecting it. Any excess is
+    /// charged as overrun.
     #[arg(long, value_name = "USD")]
     allowance_usd: Option<String>,
     /// The same in tokens, for budgets of tokens.
