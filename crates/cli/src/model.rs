@@ -113,6 +113,24 @@ fn add_rows(rows: &mut Vec<Value>, path: &str, value: &Value, completed: &Value)
     }
 }
 
+/// Returns a model's row in `model list`: unit prices are added, and replace token rates that are both 0.
+fn list_row(model: &Value) -> Value {
+    let unit_price = |unit: &str| {
+        let price = model["price"][format!("per_{unit}")].as_str()?;
+        Some(format!("${price}/{unit}"))
+    };
+    let prices: Vec<_> =
+        ["image", "second", "character", "search"].into_iter().filter_map(unit_price).collect();
+    let mut row = model.clone();
+    if !prices.is_empty() {
+        row["unit_price"] = json!(prices);
+        if model["price"]["input"] == "0" && model["price"]["output"] == "0" {
+            row["price"] = Value::Null;
+        }
+    }
+    row
+}
+
 impl Fields for ModelFields {
     const PATH: &'static str = "/models";
     const KIND: &'static str = "model";
@@ -124,6 +142,7 @@ impl Fields for ModelFields {
         ("OUTPUT $/M", "/price/output"),
         ("CONTEXT", "/context_tokens"),
         ("REVISION", "/revision"),
+        ("UNIT PRICE", "/unit_price"),
     ];
 
     fn given(&self) -> Parts {
@@ -158,6 +177,14 @@ impl Fields for ModelFields {
             .with("zero_retention", self.zero_retention)
     }
 
+    fn list(models: &Value, output: &Output) {
+        if !output.is_table() {
+            return output.list(models, Self::COLUMNS);
+        }
+        let rows: Vec<_> = models["items"].as_array().into_iter().flatten().map(list_row).collect();
+        output.list(&json!({ "items": rows }), Self::COLUMNS);
+    }
+
     fn show(model: &Value, output: &Output) {
         if !output.is_table() {
             return output.show(model);
@@ -176,5 +203,21 @@ impl Fields for ModelFields {
         let name = name.as_str();
         let upstream = name.split_once('/').map_or(name, |(_, rest)| rest);
         parts.entry("upstream_model").or_insert_with(|| Value::String(upstream.to_owned()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_model_with_a_unit_price_is_not_listed_as_free() {
+        let image = list_row(&json!({ "price": { "input": "0", "output": "0", "per_image": "0.04" } }));
+        assert_eq!(image, json!({ "price": null, "unit_price": ["$0.04/image"] }));
+        let both = json!({ "input": "2", "output": "0", "per_search": "0.002" });
+        let row = list_row(&json!({ "price": both }));
+        assert_eq!(row, json!({ "price": both, "unit_price": ["$0.002/search"] }));
+        let free = json!({ "price": { "input": "0", "output": "0" } });
+        assert_eq!(list_row(&free), free);
     }
 }

@@ -53,6 +53,11 @@ pub(crate) trait Fields: Args {
     /// Fills in what a new object can do without being told.
     fn complete(_name: &Name, _parts: &mut Map<String, Value>) {}
 
+    /// Prints a list of objects.
+    fn list(objects: &Value, output: &Output) {
+        output.list(objects, Self::COLUMNS);
+    }
+
     /// Prints one object.
     fn show(object: &Value, output: &Output) {
         output.show(object);
@@ -98,7 +103,7 @@ impl<F: Fields> Verb<F> {
                 F::complete(&name, &mut parts);
                 F::show(&client.post(F::PATH, &Value::Object(parts)).await?, output);
             }
-            Self::List => output.list(&client.get(F::PATH).await?, F::COLUMNS),
+            Self::List => F::list(&client.get(F::PATH).await?, output),
             Self::Show { name } => F::show(&client.get(&path(&name)).await?, output),
             Self::Set { name, fields } => F::show(&set(client, &path(&name), fields.given()).await?, output),
             Self::Delete { name } => {
