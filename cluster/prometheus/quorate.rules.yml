@@ -10,26 +10,26 @@ groups:
         for: 15s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} follows no leader: changes wait, and requests are served by what is granted already"
+          summary: "{{ $labels.instance }} has no leader: admin changes are rejected, and requests fail once its lease expires"
           runbook: docs/operations/lost-quorum.md
       - alert: QuorateNotFresh
         expr: quorate_lease_left_seconds{job="quorate"} <= 0
         for: 15s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has not heard from a majority for longer than the revocation bound: it refuses requests"
+          summary: "{{ $labels.instance }} has had no quorum for longer than the revocation bound: it rejects requests"
           runbook: docs/operations/lost-quorum.md
       - alert: QuorateReplicasDiffer
         expr: quorate_replicas_differing{job="quorate"} > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} made something else of the same log than {{ $value }} other voters"
+          summary: "the state of {{ $labels.instance }} differs from that of {{ $value }} other voters"
           runbook: docs/operations/corruption.md
       - alert: QuorateOverspends
         expr: increase(quorate_requests_overspending_total{job="quorate"}[5m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} serves keys that may do without a majority beyond their budgets"
+          summary: "{{ $labels.instance }} is overspending budgets: it serves open keys without a quorum"
           runbook: docs/operations/lost-quorum.md
 
       # 2. Look today: one more failure would be seen.
@@ -38,7 +38,7 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} does not respond"
           runbook: docs/operations/lost-node.md
       # By the node that sees most: one that is cut off counts too few. A node that drains counts as gone. One or two nodes never tolerate a failure.
       # To drain and replace a node takes minutes, and is no reason to wake anybody.
@@ -49,7 +49,7 @@ groups:
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: "so many voters are down or drained that the loss of one more stops changes and grants"
+          summary: "voters are down or drained: one more failure would lose the quorum"
           runbook: docs/operations/lost-node.md
       - alert: QuorateFallsBehind
         expr: |
@@ -57,20 +57,20 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} entries of the log behind the others"
+          summary: "{{ $labels.instance }} is {{ $value }} log entries behind the other nodes"
           runbook: docs/operations/slow-fsync.md
       - alert: QuorateSlowDisk
         expr: histogram_quantile(0.99, rate(quorate_raft_log_sync_seconds_bucket{job="quorate"}[5m])) > 0.1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "one of a hundred writes of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to reach the disk"
+          summary: "the p99 fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook: docs/operations/slow-fsync.md
       - alert: QuorateDiskStalls
         expr: increase(quorate_disk_stalls_total{job="quorate"}[10m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "a write of {{ $labels.instance }} took seconds: it has left the lead to others"
+          summary: "a disk write on {{ $labels.instance }} took over two seconds: the node avoids leadership"
           runbook: docs/operations/slow-fsync.md
       - alert: QuorateDiskFills
         expr: quorate_disk_used_ratio{job="quorate"} > 0.85
@@ -84,30 +84,30 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "the clock of {{ $labels.instance }} is {{ $value }} s off from most others"
+          summary: "the clock of {{ $labels.instance }} differs from the majority's by {{ $value }} s"
           runbook: docs/operations/clock-skew.md
       - alert: QuorateCopyRefused
         expr: increase(quorate_copies_refused_total{job="quorate"}[10m]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "somebody has started a copy of a node's data directory: {{ $labels.instance }} has turned it away"
+          summary: "{{ $labels.instance }} rejected a peer that uses a copied or outdated data directory"
           runbook: docs/operations/duplicate-node.md
       - alert: QuorateLeaderKeepsChanging
         expr: increase(quorate_raft_leader_changes_total{job="quorate"}[10m]) > 5
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} saw {{ $value | humanize }} leaders within ten minutes"
+          summary: "{{ $labels.instance }} saw {{ $value | humanize }} leader changes within ten minutes"
           runbook: docs/operations/slow-fsync.md
       - alert: QuorateAuthorityEnds
         expr: min by (job) (quorate_authority_until_seconds{job="quorate"} > 0) - time() < 30 * 86400
         labels: {severity: ticket}
         annotations:
-          summary: "the certificate authority ends in {{ $value | humanizeDuration }}, and then no node believes another"
+          summary: "the certificate authority expires in {{ $value | humanizeDuration }}; nodes will then reject each other"
           runbook: docs/operations/certificates.md
       - alert: QuorateBudgetInDoubt
         expr: max by (job) (quorate_sessions_in_doubt{job="quorate"}) > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "what dead nodes held stays counted as spent until it is resolved"
+          summary: "grants of dead nodes are in doubt: they count as spent until they are resolved"
           runbook: docs/operations/lost-node.md

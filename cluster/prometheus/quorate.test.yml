@@ -58,20 +58,20 @@ tests:
         alertname: QuorateNodeDown
         exp_alerts:
           - exp_labels: {job: quorate, instance: c, severity: ticket}
-            exp_annotations: {summary: "c does not answer", runbook: docs/operations/lost-node.md}
+            exp_annotations: {summary: "c does not respond", runbook: docs/operations/lost-node.md}
       - eval_time: 12m
         alertname: QuorateToleratesNoFailure
         exp_alerts:
           - exp_labels: {job: quorate, severity: page}
             exp_annotations:
-              summary: "so many voters are down or drained that the loss of one more stops changes and grants"
+              summary: "voters are down or drained: one more failure would lose the quorum"
               runbook: docs/operations/lost-node.md
       - eval_time: 12m
         alertname: QuorateBudgetInDoubt
         exp_alerts:
           - exp_labels: {job: quorate, severity: ticket}
             exp_annotations:
-              summary: "what dead nodes held stays counted as spent until it is resolved"
+              summary: "grants of dead nodes are in doubt: they count as spent until they are resolved"
               runbook: docs/operations/lost-node.md
 
   - name: of three voters and a learner a voter is down
@@ -90,7 +90,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, severity: page}
             exp_annotations:
-              summary: "so many voters are down or drained that the loss of one more stops changes and grants"
+              summary: "voters are down or drained: one more failure would lose the quorum"
               runbook: docs/operations/lost-node.md
 
   - name: a learner is down, and one that has just started hears nobody yet
@@ -137,21 +137,21 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, instance: a, severity: page}
             exp_annotations:
-              summary: "a follows no leader: changes wait, and requests are served by what is granted already"
+              summary: "a has no leader: admin changes are rejected, and requests fail once its lease expires"
               runbook: docs/operations/lost-quorum.md
       - eval_time: 1m
         alertname: QuorateNotFresh
         exp_alerts:
           - exp_labels: {job: quorate, instance: a, severity: page}
             exp_annotations:
-              summary: "a has not heard from a majority for longer than the revocation bound: it refuses requests"
+              summary: "a has had no quorum for longer than the revocation bound: it rejects requests"
               runbook: docs/operations/lost-quorum.md
       - eval_time: 2m
         alertname: QuorateOverspends
         exp_alerts:
           - exp_labels: {job: quorate, instance: a, severity: page}
             exp_annotations:
-              summary: "a serves keys that may do without a majority beyond their budgets"
+              summary: "a is overspending budgets: it serves open keys without a quorum"
               runbook: docs/operations/lost-quorum.md
 
   - name: a replica differs
@@ -164,7 +164,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, instance: a, severity: page}
             exp_annotations:
-              summary: "a made something else of the same log than 1 other voters"
+              summary: "the state of a differs from that of 1 other voters"
               runbook: docs/operations/corruption.md
 
   - name: a disk is slow
@@ -182,21 +182,21 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, instance: b, severity: ticket}
             exp_annotations:
-              summary: "b is 6000 entries of the log behind the others"
+              summary: "b is 6000 log entries behind the other nodes"
               runbook: docs/operations/slow-fsync.md
       - eval_time: 15m
         alertname: QuorateSlowDisk
         exp_alerts:
           - exp_labels: {job: quorate, instance: b, severity: ticket}
             exp_annotations:
-              summary: "one of a hundred writes of b takes 185ms to reach the disk"
+              summary: "the p99 fsync latency of b is 185ms"
               runbook: docs/operations/slow-fsync.md
       - eval_time: 15m
         alertname: QuorateLeaderKeepsChanging
         exp_alerts:
           - exp_labels: {job: quorate, instance: b, severity: ticket}
             exp_annotations:
-              summary: "b saw 40 leaders within ten minutes"
+              summary: "b saw 40 leader changes within ten minutes"
               runbook: docs/operations/slow-fsync.md
 
   - name: a virtual machine was cloned
@@ -209,7 +209,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, instance: a, severity: ticket}
             exp_annotations:
-              summary: "somebody has started a copy of a node's data directory: a has turned it away"
+              summary: "a rejected a peer that uses a copied or outdated data directory"
               runbook: docs/operations/duplicate-node.md
 
   - name: a machine fails slowly
@@ -224,7 +224,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, instance: c, severity: ticket}
             exp_annotations:
-              summary: "a write of c took seconds: it has left the lead to others"
+              summary: "a disk write on c took over two seconds: the node avoids leadership"
               runbook: docs/operations/slow-fsync.md
       - eval_time: 8m
         alertname: QuorateDiskFills
@@ -235,7 +235,7 @@ tests:
         alertname: QuorateClockOff
         exp_alerts:
           - exp_labels: {job: quorate, instance: c, severity: ticket}
-            exp_annotations: {summary: "the clock of c is 1.5 s off from most others", runbook: docs/operations/clock-skew.md}
+            exp_annotations: {summary: "the clock of c differs from the majority's by 1.5 s", runbook: docs/operations/clock-skew.md}
 
   - name: the authority runs out
     interval: 15s
@@ -248,5 +248,5 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, severity: ticket}
             exp_annotations:
-              summary: "the certificate authority ends in 10d 0h 0m 0s, and then no node believes another"
+              summary: "the certificate authority expires in 10d 0h 0m 0s; nodes will then reject each other"
               runbook: docs/operations/certificates.md

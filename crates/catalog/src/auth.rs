@@ -63,7 +63,7 @@ pub struct AwsWord(Arc<str>);
 
 /// Why a text is no such word.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no region or service of AWS: they are written as eu-west-1 and bedrock")]
+#[error("{0:?} is not an AWS region or service name, such as eu-west-1 or bedrock")]
 pub struct AwsWordError(String);
 
 impl AwsWord {

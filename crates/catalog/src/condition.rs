@@ -19,7 +19,7 @@ const VALUES_MAX: usize = 32;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConditionsError {
     /// More than a request is compared with.
-    #[error("{0} conditions; at most {CONDITIONS_MAX} are possible")]
+    #[error("{0} conditions; at most {CONDITIONS_MAX} are allowed")]
     TooMany(usize),
     /// No request could meet one without values, and too many would take too long.
     #[error("a condition with {0} values: use 1 to {VALUES_MAX}")]
@@ -124,7 +124,7 @@ mod tests {
             target(json!({"headers": places.collect::<serde_json::Map<_, _>>()})).map(drop)
         };
         assert_eq!(headers(8, 32), Ok(()));
-        assert_eq!(headers(9, 1).unwrap_err(), "9 conditions; at most 8 are possible");
+        assert_eq!(headers(9, 1).unwrap_err(), "9 conditions; at most 8 are allowed");
         assert_eq!(headers(1, 33).unwrap_err(), "a condition with 33 values: use 1 to 32");
         assert_eq!(headers(1, 0).unwrap_err(), "a condition with 0 values: use 1 to 32");
     }

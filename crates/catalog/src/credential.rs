@@ -32,7 +32,8 @@ pub enum CredentialError {
     Reference,
     /// Not what a header can carry.
     #[error(
-        "a credential has 1 to 4096 visible ASCII characters; put a longer one into a file and name it by ${{file:/path}}"
+        "a credential must be 1 to 4096 visible ASCII characters; put a longer one in a file and refer to \
+         it as ${{file:/path}}"
     )]
     Characters,
 }

@@ -17,7 +17,7 @@ const METADATA: &str = "metadata";
 /// A text that names no field.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} names no field: write up to {NAMES_MAX} names with dots between them, in {LENGTH_MAX} bytes at most"
+    "{0:?} is not a field path: use up to {NAMES_MAX} names separated by dots, in at most {LENGTH_MAX} bytes"
 )]
 pub struct FieldPathError(String);
 

@@ -89,7 +89,7 @@ pub enum PublicHeaderError {
     #[error(transparent)]
     Name(#[from] HeaderNameError),
     /// By its name it may carry a secret.
-    #[error("header {0} may carry a secret, so that no condition can name it")]
+    #[error("header {0} may carry a secret, so a condition cannot use it")]
     Secret(String),
 }
 

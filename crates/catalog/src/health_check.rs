@@ -38,7 +38,8 @@ pub struct CheckPath(String);
 /// Why a text is no path of a health check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the path of a health check is up to {PATH_LENGTH_MAX} of A-Z a-z 0-9 . _ - and single slashes, such as models or /health"
+    "a health check path must be up to {PATH_LENGTH_MAX} characters of A-Z a-z 0-9 . _ - and single \
+     slashes, such as models or /health"
 )]
 pub struct CheckPathError;
 

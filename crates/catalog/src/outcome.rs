@@ -30,7 +30,7 @@ pub enum Rejection {
         cluster: ClusterId,
     },
     /// More changes than one command carries.
-    #[error("{count} changes in one command, at most {max} are possible")]
+    #[error("{count} changes in one command, at most {max} are allowed")]
     TooManyChanges {
         /// How many there were.
         count: u64,
@@ -50,7 +50,7 @@ pub enum Rejection {
         object: ObjectId,
     },
     /// Somebody else changed the object first.
-    #[error("{object} is at revision {actual} by now, the change was meant for {expected}")]
+    #[error("{object} is now at revision {actual}, but the change expected revision {expected}")]
     Changed {
         /// Which one.
         object: ObjectId,
@@ -60,7 +60,7 @@ pub enum Rejection {
         actual: Revision,
     },
     /// The object names one that does not exist.
-    #[error("{object} names {missing}, which does not exist")]
+    #[error("{object} refers to {missing}, which does not exist{}", provider_hint(object, missing))]
     Dangling {
         /// Which one.
         object: ObjectId,
@@ -100,7 +100,7 @@ pub enum Rejection {
         provider: Name,
     },
     /// `***` stands for a stored value, and there is none.
-    #[error("provider {provider} has no stored value that *** could stand for")]
+    #[error("provider {provider} has no stored value for the mask *** to keep")]
     NothingBehindMask {
         /// Which one.
         provider: Name,
@@ -128,13 +128,13 @@ pub enum Rejection {
         model: Name,
     },
     /// Nobody to begin with.
-    #[error("route {route} shares requests out, and every weight is zero")]
+    #[error("route {route} balances requests between targets, but every weight is zero")]
     NoWeight {
         /// Which one.
         route: Name,
     },
     /// A new key that could never be used.
-    #[error("key {key} would have expired before it begins")]
+    #[error("key {key} has an expiry time that has already passed")]
     ExpiredAtBirth {
         /// Which one.
         key: KeyId,
@@ -146,7 +146,7 @@ pub enum Rejection {
         key: KeyId,
     },
     /// An old secret that stays valid for too long is no rotation.
-    #[error("an overlap of {} ms is too long, at most {} are possible", .overlap.millis(), .max.millis())]
+    #[error("an overlap of {} ms is too long, at most {} ms are allowed", .overlap.millis(), .max.millis())]
     OverlapTooLong {
         /// What was asked.
         overlap: Span,
@@ -166,9 +166,19 @@ pub enum Rejection {
         model: Name,
     },
     /// A shadow of no requests, or of more than there are.
-    #[error("the shadow of route {route} needs 1 to 100 percent")]
+    #[error("the shadow percent of route {route} must be 1 to 100")]
     ShadowPercent {
         /// Which one.
         route: Name,
     },
+}
+
+/// Returns a hint for a missing route target of the form `PROVIDER/MODEL`, and otherwise an empty string.
+///
+/// Such a model is created with the route if its provider has a known vendor, so the provider is the likely
+/// mistake.
+fn provider_hint(object: &ObjectId, missing: &ObjectId) -> String {
+    let (ObjectId::Route(_), ObjectId::Model(model)) = (object, missing) else { return String::new() };
+    let Some((provider, _)) = model.as_str().split_once('/') else { return String::new() };
+    format!("; if this is PROVIDER/MODEL, check that provider {provider} exists and has a `vendor`")
 }

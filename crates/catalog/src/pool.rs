@@ -12,7 +12,7 @@ pub struct CredentialPool(Vec<Credential>);
 
 /// Why these credentials are no pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a provider has 1 to {LENGTH_MAX} credentials")]
+#[error("a provider must have 1 to {LENGTH_MAX} credentials")]
 pub struct CredentialPoolError;
 
 const LENGTH_MAX: usize = 32;
@@ -116,7 +116,7 @@ mod tests {
         }
         assert_eq!(pool(json!(["sk-a"])), pool(json!("sk-a")));
         let error = |written| serde_json::from_value::<CredentialPool>(written).unwrap_err().to_string();
-        assert_eq!(error(json!([])), "a provider has 1 to 32 credentials");
+        assert_eq!(error(json!([])), "a provider must have 1 to 32 credentials");
         assert!(error(json!(["a", "${vault:x}"])).starts_with("a reference is written"));
         assert!(error(json!(7)).contains("expected a credential or a list of them"));
     }

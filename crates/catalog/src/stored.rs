@@ -87,7 +87,7 @@ impl<'de, T: Layout> Visitor<'de> for Reader<T> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<T, A::Error> {
-        let cut_off = || de::Error::custom("a stored spec is cut off");
+        let cut_off = || de::Error::custom("a stored spec is truncated");
         let first: T::First = parts.next_element()?.ok_or_else(cut_off)?;
         if first == T::marker() {
             let text: String = parts.next_element()?.ok_or_else(cut_off)?;

@@ -26,13 +26,16 @@ impl Catalog {
             }
         }
         if let Some((object, revision)) = self.revisions().find(|(_, revision)| *revision > self.revision) {
-            return broken("C3", format!("{object} is at {revision}, the catalogue at {}", self.revision));
+            return broken(
+                "C3",
+                format!("{object} is at revision {revision}, but the catalogue is at {}", self.revision),
+            );
         }
         if self.foundation.is_some() != self.has_lasting_admin() {
-            return broken("C4", "a founded cluster without a lasting admin key".to_owned());
+            return broken("C4", "the cluster has no admin key that does not expire".to_owned());
         }
         match self.misfiled() {
-            Some(place) => broken("C6", format!("the object kept as {place} bears another name")),
+            Some(place) => broken("C6", format!("the object stored as {place} has another name")),
             None => Ok(()),
         }
     }

@@ -30,7 +30,7 @@ pub enum CodecError {
     #[error("these bytes were not written by quorate (first byte {0:#04x})")]
     Foreign(u8),
     /// Written by a newer program.
-    #[error("format version {found} is newer than {supported}, the newest this program reads")]
+    #[error("format version {found} is newer than {supported}, the newest that this binary reads")]
     Newer {
         /// The version found.
         found: u8,
@@ -38,7 +38,7 @@ pub enum CodecError {
         supported: u8,
     },
     /// Ours, but another kind of record than expected.
-    #[error("a record of kind {found} stands where kind {expected} belongs")]
+    #[error("expected a record of kind {expected}, found kind {found}")]
     WrongKind {
         /// The kind found.
         found: u8,
@@ -46,7 +46,7 @@ pub enum CodecError {
         expected: u8,
     },
     /// Fewer or more bytes than the record says.
-    #[error("a record of {claimed} bytes in {present}")]
+    #[error("the record's length is {claimed} bytes, but {present} are present")]
     Length {
         /// Bytes the record says it has.
         claimed: u64,

@@ -294,7 +294,7 @@ fn number(database: &Database, key: &[u8], from: usize) -> Result<u64, StoreErro
     let bytes = key.get(from..from + 8).and_then(|bytes| bytes.try_into().ok());
     bytes.map(u64::from_be_bytes).ok_or_else(|| StoreError::Corrupt {
         dir: database.dir.clone(),
-        cause: format!("a line of the journal has a key of {} bytes", key.len()),
+        cause: format!("a journal record has an invalid key of {} bytes", key.len()),
     })
 }
 

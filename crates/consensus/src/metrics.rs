@@ -97,41 +97,33 @@ impl Metrics {
         gauge("raft_apply_lag", "Entries committed but not yet applied", &raft.lag);
         gauge(
             "replicas_compared",
-            "Other voters whose history the last comparison could tell equal or different",
+            "Other voters for which the last state comparison had a result",
             &raft.compared,
         );
-        gauge(
-            "replicas_differing",
-            "Voters on which the same log had other outcomes than here",
-            &raft.differing,
-        );
+        gauge("replicas_differing", "Voters whose state differs from this node's", &raft.differing);
         let proposals = ProposalMetrics::default();
         gauge("proposals_pending", "Proposals waiting for their outcome", &proposals.pending);
         let snapshot = SnapshotMetrics::default();
         gauge("snapshot_bytes", "Size of the newest snapshot", &snapshot.bytes);
-        gauge("snapshot_time_seconds", "Log time of the newest snapshot, since 1970", &snapshot.taken);
+        gauge("snapshot_time_seconds", "Log time of the newest snapshot, as Unix time", &snapshot.taken);
         let mut counter = |name, help, metric: &Counter| registry.register(name, help, metric.clone());
-        counter("raft_leader_changes", "Times the leader changed, as seen here", &raft.leader_changes);
+        counter("raft_leader_changes", "Leader changes that this node saw", &raft.leader_changes);
         counter("proposals_done", "Proposals that got an outcome", &proposals.done);
-        counter("proposals_failed", "Proposals given up", &proposals.failed);
+        counter("proposals_failed", "Proposals that were abandoned", &proposals.failed);
         counter("proposals_retried", "Groups of proposals sent again", &proposals.retried);
         let lease = LeaseMetrics::default();
-        counter(
-            "lease_renewals",
-            "Renewals of this node's freshness lease that the leader answered",
-            &lease.renewed,
-        );
-        counter("lease_renewals_failed", "Renewals of it that came to nothing", &lease.failed);
+        counter("lease_renewals", "Successful lease renewals", &lease.renewed);
+        counter("lease_renewals_failed", "Failed lease renewals", &lease.failed);
         let copies_refused = Counter::default();
         counter(
             "copies_refused",
-            "Times a peer was turned away that came with a copy of a node's data directory, or with an old one",
+            "Peers rejected for using a copied or outdated data directory",
             &copies_refused,
         );
         let foreigners_refused = Counter::default();
         counter(
             "foreigners_refused",
-            "Times a peer was turned away that belongs to another cluster, or to an older lineage of this one",
+            "Peers rejected for belonging to another cluster, or to this one before a recovery",
             &foreigners_refused,
         );
         let log = SyncMetrics::register(registry, clock, "raft_log");
@@ -150,9 +142,9 @@ impl JournalMetrics {
 impl MachineMetrics {
     fn register(registry: &mut Registry) -> Self {
         let machine = Self::default();
-        let used = "How much of the file system under the data is used, from 0 to 1";
+        let used = "Used share of the data directory's file system, from 0 to 1";
         registry.register("disk_used_ratio", used, machine.disk_used.clone());
-        let skew = "By how much this node's clock is ahead of most others'; 0 while no majority was heard";
+        let skew = "How far this node's clock is ahead of the majority's; 0 without a majority";
         registry.register_with_unit("clock_skew", skew, Unit::Seconds, machine.skew.clone());
         let unfit = "1 while this node should not lead: its disk is almost full or slow, or its clock is off";
         registry.register("unfit_to_lead", unfit, machine.unfit.clone());
@@ -174,9 +166,9 @@ impl SyncMetrics {
         // 30 µs, a fast disk's fsync, to about a second.
         let seconds = Histogram::new(exponential_buckets(0.000_03, 2.0, 16));
         let entries = Histogram::new(exponential_buckets(1.0, 4.0, 8));
-        let help = "Time of one write with fsync";
+        let help = "Duration of one write with fsync";
         registry.register_with_unit(format!("{prefix}_sync"), help, Unit::Seconds, seconds.clone());
-        registry.register(format!("{prefix}_entries_per_sync"), "Entries one fsync served", entries.clone());
+        registry.register(format!("{prefix}_entries_per_sync"), "Entries per fsync", entries.clone());
         Self { clock, seconds, entries }
     }
 

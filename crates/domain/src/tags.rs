@@ -16,7 +16,7 @@ pub const TAGS_MAX: usize = 16;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TagsError {
     /// More than are possible.
-    #[error("{0} tags; at most {TAGS_MAX} are possible")]
+    #[error("{0} tags; at most {TAGS_MAX} are allowed")]
     TooMany(usize),
     /// One of them is not a name.
     #[error(transparent)]

@@ -8,7 +8,7 @@
 //! sum is the [`Tally`].
 //!
 //! A holder that had not heard of central mode when the round began may have spent from its grant meanwhile, unseen:
-//! such a round proves nothing about it, and the next one does. (Rule (a) of docs/quota-protocol.md.)
+//! such a round proves nothing about it, and the next one does. (G2 in docs/quotas.md.)
 
 use crate::line::Place;
 use crate::turn::Turns;

@@ -128,7 +128,7 @@ pub enum Rejection {
         stored: Revision,
     },
     /// The command was made before the node's latest session began.
-    #[error("node {node} has opened session {latest} since")]
+    #[error("node {node} has since opened session {latest}")]
     LaterSession {
         /// The node.
         node: NodeId,
@@ -142,10 +142,10 @@ pub enum Rejection {
     #[error("session {0} still holds grants; report and return them first")]
     StillHolding(SessionId),
     /// Only what a dead session holds can be resolved.
-    #[error("session {0} is alive; only what a dead session holds can be resolved")]
+    #[error("session {0} is alive; only the grants of a dead session can be resolved")]
     SessionAlive(SessionId),
     /// The session never held anything there.
-    #[error("session {0} holds nothing of that budget and window")]
+    #[error("session {0} holds no grant of that budget and window")]
     NothingHeld(SessionId),
     /// The report contradicts what was granted: more spent and returned than was ever held.
     #[error("session {session} reports more of budget {budget} than it was granted; it is frozen")]
@@ -156,7 +156,7 @@ pub enum Rejection {
         budget: BudgetId,
     },
     /// A dead session cannot have spent that.
-    #[error("session {session} spent from {least} to {most} of that budget, and neither less nor more")]
+    #[error("the amount that session {session} spent of that budget must be between {least} and {most}")]
     SpentOutOfRange {
         /// The session.
         session: SessionId,
@@ -167,7 +167,8 @@ pub enum Rejection {
     },
     /// What a dead session holds of a bucket leaks once it is taken as spent, and it may still spend it.
     #[error(
-        "session {session} may spend what it holds of that bucket for {left_ms} ms more, if its node lives; then it is taken as spent by itself"
+        "session {session} may spend its share of that rate limit for another {left_ms} ms if its node is \
+         still running; after that the share counts as spent automatically"
     )]
     MaySpendYet {
         /// The session.
@@ -179,7 +180,7 @@ pub enum Rejection {
     #[error("the rules of time zone {0} are not in the ledger yet")]
     UnknownTimeZone(ZoneName),
     /// A template has made budgets for as many end users as it may.
-    #[error("budget {budget} has been made for {most} end users already, and may be for no more")]
+    #[error("budget {budget} has reached its limit of {most} end users (end_users_max)")]
     TooManyEndUsers {
         /// The template.
         budget: BudgetId,

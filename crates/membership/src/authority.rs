@@ -71,19 +71,19 @@ pub const AUTHORITY_LEFT_MIN: Span = Span::from_millis(30 * 86_400_000);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unsuitable {
     /// Something else, or damaged.
-    #[error("the certificate is none in PEM")]
+    #[error("the certificate is not a valid PEM certificate")]
     Certificate,
     /// Something else, damaged, encrypted, or of a kind that nobody here can sign with.
     #[error(
-        "the key is none that is taken: Ed25519, ECDSA on P-256 or P-384, or RSA of 2048 to 4096 bits, as unencrypted \
-         PKCS#8 in PEM (BEGIN PRIVATE KEY)"
+        "the key is not supported: use Ed25519, ECDSA on P-256 or P-384, or RSA of 2048 to 4096 bits, as \
+         unencrypted PKCS#8 in PEM (BEGIN PRIVATE KEY)"
     )]
     Key,
     /// Each is well, but they do not belong together.
-    #[error("the key is not that of the certificate")]
+    #[error("the key does not match the certificate")]
     OtherKey,
     /// That of a server, most likely.
-    #[error("the certificate may not sign others: CA:TRUE is missing, or keyCertSign among its key usages")]
+    #[error("the certificate is not a CA: it needs CA:TRUE and the key usage keyCertSign")]
     NoAuthority,
     /// Its time has not come.
     #[error("the certificate is not valid yet")]
@@ -92,13 +92,13 @@ pub enum Unsuitable {
     #[error("the certificate has expired")]
     Expired,
     /// Its time is over before nodes and people would notice.
-    #[error("the certificate is good for less than {} days more, and no certificate of a node outlives it", AUTHORITY_LEFT_MIN.millis() / 86_400_000)]
+    #[error("the certificate expires in less than {} days, and no node certificate can outlive it", AUTHORITY_LEFT_MIN.millis() / 86_400_000)]
     EndsSoon,
     /// Its name cannot be repeated in what it signs.
-    #[error("the subject of the certificate has several attributes of one kind, or several in one part")]
+    #[error("the certificate's subject repeats an attribute, or has several attributes in one component")]
     Subject,
     /// Nodes would not believe each other by it.
-    #[error("nodes would not take the certificates that it signs: {0}")]
+    #[error("nodes would reject the certificates that it signs: {0}")]
     Disbelieved(String),
 }
 

@@ -74,14 +74,17 @@ pub enum Mismatch {
     Cloned(NodeId),
     /// The directory is older than what the cluster knows of it.
     #[error(
-        "the data directory of node {0} is older than what the cluster knows of it: an old copy was put back"
+        "the data directory of node {0} is older than the cluster's record of it: it was restored from an \
+         old copy"
     )]
     RolledBack(NodeId),
     /// The leader knows of entries on that disk which are there no more.
-    #[error("the data directory of node {0} lacks entries that were on it: an old copy was put back")]
+    #[error(
+        "the data directory of node {0} lacks entries that it had stored: it was restored from an old copy"
+    )]
     LostEntries(NodeId),
     /// Its program does not know what the cluster writes.
-    #[error("the cluster is at level {level}, and the program of this node knows {known}")]
+    #[error("the cluster is at format level {level}, but this node's binary supports levels {known}")]
     Level {
         /// The cluster's.
         level: u32,

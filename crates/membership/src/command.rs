@@ -220,7 +220,8 @@ pub enum Rejection {
     Cloned,
     /// Its directory is older than what the cluster knows of it.
     #[error(
-        "this data directory was started {starts} times, but the cluster knows of {known}: an old copy was put back"
+        "this data directory was started {starts} times, but the cluster has recorded {known} starts: it \
+         was restored from an old copy"
     )]
     RolledBack {
         /// How often the directory says it was started.
@@ -235,10 +236,10 @@ pub enum Rejection {
     #[error("the join token has expired")]
     TokenExpired,
     /// It has let in as many nodes as it may.
-    #[error("the join token was used as often as it may be")]
+    #[error("the join token is used up")]
     TokenUsedUp,
     /// No more tokens at a time.
-    #[error("there are {0} join tokens already: withdraw some")]
+    #[error("there are already {0} join tokens: delete some")]
     TooManyTokens(u32),
     /// Another member has the name.
     #[error("node {0} has this name")]
@@ -247,7 +248,7 @@ pub enum Rejection {
     #[error("node {0} listens at this address with another data directory")]
     AddressTaken(NodeId),
     /// Something else was changed since it was planned.
-    #[error("the membership is at revision {revision}, and this was planned at {expected}")]
+    #[error("the membership is at revision {revision}, but the plan was made at revision {expected}")]
     Conflict {
         /// The revision it was planned at.
         expected: u64,
@@ -255,19 +256,19 @@ pub enum Rejection {
         revision: u64,
     },
     /// Votes for nodes that are none, or for nobody, or for too many.
-    #[error("{0} voters that are members are needed, from 1 to {1}")]
+    #[error("invalid set of {0} voters: there must be 1 to {1}, and all must be members")]
     Voters(u32, u32),
     /// One rotation at a time.
     #[error("the certificate authority is being rotated already")]
     RotationUnderWay,
     /// The level is another one by now.
-    #[error("the cluster is at level {level} by now")]
+    #[error("the cluster is now at format level {level}")]
     LevelMoved {
         /// The cluster's.
         level: u32,
     },
     /// Levels are raised one by one.
-    #[error("the level after {level} is {}, not {to}", level + 1)]
+    #[error("the format level after {level} is {}, not {to}", level + 1)]
     LevelSkipped {
         /// The cluster's.
         level: u32,
@@ -275,7 +276,7 @@ pub enum Rejection {
         to: u32,
     },
     /// A member would not be able to go on.
-    #[error("node {node} runs {release}, which does not know level {to}")]
+    #[error("node {node} runs {release}, which does not support format level {to}")]
     LevelUnknown {
         /// The member.
         node: NodeId,
@@ -285,15 +286,15 @@ pub enum Rejection {
         to: u32,
     },
     /// The program does not know the cluster's level.
-    #[error("the cluster is at level {level}, which this program does not know")]
+    #[error("the cluster is at format level {level}, which this binary does not support")]
     Level {
         /// The cluster's.
         level: u32,
     },
     /// Another node leads than the one that was seen to.
-    #[error("node {0} leads by now")]
+    #[error("node {0} is now the leader")]
     OtherLeader(NodeId),
     /// The storage is that of a node that has started, and who asks does not have that node's key.
-    #[error("this data directory is that of node {0}, but the key in it is not the one that node had last")]
+    #[error("this data directory belongs to node {0}, but does not contain that node's latest private key")]
     OtherKey(NodeId),
 }

@@ -128,27 +128,27 @@ impl fmt::Display for What {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Founded(node) => write!(f, "{node} founded the cluster"),
-            Self::Admitted(node) => write!(f, "{node} was let in"),
-            Self::AdmittedFor(node, old) => write!(f, "{node} was let in to take the place of {old}"),
-            Self::Restarted(node) => write!(f, "{node} started again and serves"),
-            Self::Draining(node) => write!(f, "{node} is to be drained"),
-            Self::Undrained(node) => write!(f, "{node} is not to be drained any more"),
+            Self::Admitted(node) => write!(f, "{node} joined"),
+            Self::AdmittedFor(node, old) => write!(f, "{node} joined to replace {old}"),
+            Self::Restarted(node) => write!(f, "{node} restarted and is serving"),
+            Self::Draining(node) => write!(f, "{node} was asked to drain"),
+            Self::Undrained(node) => write!(f, "{node} was undrained"),
             Self::Drained(node) => write!(f, "{node} is drained"),
-            Self::Removed(node) => write!(f, "{node} was removed for good"),
-            Self::ToBeReplaced(node) => write!(f, "{node} is to be replaced"),
+            Self::Removed(node) => write!(f, "{node} was removed permanently"),
+            Self::ToBeReplaced(node) => write!(f, "{node} was marked for replacement"),
             Self::Seated { before, after } => write!(f, "voters {} → {}", ids(before), ids(after)),
-            Self::KeptOut(node) => write!(f, "{node} gets no vote until it is promoted"),
-            Self::LetIn(node) => write!(f, "{node} may vote"),
+            Self::KeptOut(node) => write!(f, "{node} stays a learner until it is promoted"),
+            Self::LetIn(node) => write!(f, "{node} may become a voter"),
             Self::Autopilot(settings) => write!(f, "autopilot: {settings}"),
             Self::Recovered(node, lineage) => {
                 write!(f, "the cluster was recovered from the copy of {node}, in lineage {lineage}")
             }
-            Self::Raised { from, to } => write!(f, "level {from} → {to}"),
-            Self::HandedOver(from, to) => write!(f, "{from} is to leave the lead to {to}"),
-            Self::Stays(node) => write!(f, "{node} is not to be replaced any more"),
-            Self::ConfirmedOff(node) => write!(f, "node {node}, which was removed, runs nowhere any more"),
+            Self::Raised { from, to } => write!(f, "format level {from} → {to}"),
+            Self::HandedOver(from, to) => write!(f, "leadership transfer from {from} to {to} was requested"),
+            Self::Stays(node) => write!(f, "the replacement of {node} was cancelled"),
+            Self::ConfirmedOff(node) => write!(f, "removed node {node} was confirmed to be off"),
             Self::Moved(node) => {
-                write!(f, "{node} goes on with a directory that was copied or moved; no other copy is let in")
+                write!(f, "{node} continues from a copied or moved data directory; other copies are rejected")
             }
         }
     }

@@ -91,7 +91,7 @@ pub(crate) fn plan(
 fn nobody(table: &Membership, sight: &Sight) -> Vec<Check> {
     let others = sight.voters.iter().copied().filter(|voter| *voter != sight.leader);
     let checks: Vec<Check> = others.map(|voter| check(table, sight, voter)).collect();
-    let alone = || vec![Check { verdict: Verdict::Refused, text: "no other node votes".to_owned() }];
+    let alone = || vec![Check { verdict: Verdict::Refused, text: "there is no other voter".to_owned() }];
     if checks.is_empty() { alone() } else { checks }
 }
 
@@ -103,10 +103,8 @@ fn check(table: &Membership, sight: &Sight, node: NodeId) -> Check {
             let why = unfit.map_or_else(|| objection.to_string(), ToString::to_string);
             (Verdict::Refused, format!("{name} cannot lead: {why}"))
         }
-        (None, 0..CAUGHT_UP) => (Verdict::Fine, format!("{name} votes, serves and is caught up")),
-        (None, _) => {
-            (Verdict::Warned, format!("{name} is not caught up: nothing can be written until it is"))
-        }
+        (None, 0..CAUGHT_UP) => (Verdict::Fine, format!("{name} is a voter, is serving and is caught up")),
+        (None, _) => (Verdict::Warned, format!("{name} is not caught up: writes will wait until it is")),
     };
     Check { verdict, text }
 }
@@ -118,10 +116,10 @@ fn lag(seen: Option<&Seen>) -> u64 {
 impl fmt::Display for Objection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unwanted => f.write_str("another one is wanted"),
-            Self::Unfit => f.write_str("its machine is not fit for it"),
+            Self::Unwanted => f.write_str("another node was requested"),
+            Self::Unfit => f.write_str("its disk or clock is unhealthy"),
             Self::Leaving => f.write_str("it is drained, or is being drained"),
-            Self::Unseated => f.write_str("it does not vote"),
+            Self::Unseated => f.write_str("it is not a voter"),
             Self::Gone => f.write_str("it is not reachable"),
         }
     }

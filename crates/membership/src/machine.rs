@@ -20,8 +20,8 @@ impl fmt::Display for Unfit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Disk => "its disk is almost full",
-            Self::Stall => "its disk took seconds for one write",
-            Self::Clock => "its clock is not that of most others",
+            Self::Stall => "its disk is slow: a write took seconds",
+            Self::Clock => "its clock differs from the majority's",
         })
     }
 }

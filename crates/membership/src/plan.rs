@@ -177,7 +177,9 @@ impl<'a> Draft<'a> {
             Ask::ConfirmOff(node) => {
                 if !self.table.is_gone(node) {
                     let name = &self.member(node)?.name;
-                    self.refuse(format!("{name} is a member: this is said of nodes that were removed"));
+                    self.refuse(format!(
+                        "{name} is still a member: only a removed node can be confirmed off"
+                    ));
                 }
                 let may_run = self.table.left_unheard(LogTime::default()).any(|gone| gone == node);
                 (may_run.then_some(Change::ConfirmOff { node }), same)
@@ -220,7 +222,7 @@ impl<'a> Draft<'a> {
             |id, record: &NodeRecord| id != node && seats::may_vote(record) && self.is_caught_up(id);
         if let Some(heir) = seats::best(self.table, &voters, can_vote) {
             voters.insert(heir);
-            self.fine(format!("{} takes its seat, and is caught up", self.name(heir)));
+            self.fine(format!("{} is caught up and becomes a voter in its place", self.name(heir)));
         }
         match seats::odd(self.table, self.sight, voters.clone()) {
             Some(odd) => odd,
@@ -237,7 +239,7 @@ impl<'a> Draft<'a> {
             Some(instead) => {
                 let name = &self.member(instead)?.name;
                 if !voters.contains(&instead) || instead == node {
-                    self.refuse(format!("{name} has no seat to give"));
+                    self.refuse(format!("{name} has no vote to hand over"));
                 }
                 Some(instead)
             }
@@ -246,13 +248,13 @@ impl<'a> Draft<'a> {
         };
         if let Some(gives) = gives {
             voters.remove(&gives);
-            self.fine(format!("{} gives its seat: the number stays odd", self.name(gives)));
+            self.fine(format!("{} becomes a learner, to keep the number of voters odd", self.name(gives)));
         }
         // The only voter leads, and keeps its seat.
         let can_vote = |id, record: &NodeRecord| seats::may_vote(record) && self.is_caught_up(id);
         if let Some(third) = seats::best(self.table, &voters, can_vote).filter(|_| voters.len() == 2) {
             voters.insert(third);
-            self.fine(format!("{} gets a seat, too: the number stays odd", self.name(third)));
+            self.fine(format!("{} also becomes a voter, to keep the number of voters odd", self.name(third)));
         }
         if !self.is_caught_up(node) {
             self.refuse(format!("{} is not caught up yet", self.name(node)));

@@ -60,10 +60,10 @@ pub struct JoinToken {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     /// Another kind of text.
-    #[error("this is no join token: one begins with {VERSION}. and has six parts between dots")]
+    #[error("this is not a join token: a token begins with {VERSION}. and has six parts separated by dots")]
     Foreign,
     /// A part of it is wrong.
-    #[error("the {0} of the join token is not readable: it was cut or changed on its way")]
+    #[error("the {0} of the join token is invalid: the token was truncated or altered")]
     Part(&'static str),
 }
 

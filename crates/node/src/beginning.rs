@@ -80,7 +80,7 @@ impl Beginning {
             (&other.spec.subject, other.spec.unit, &other.spec.kind) == (&spec.subject, spec.unit, &spec.kind)
         };
         if !trial.has_subject(&spec.subject) {
-            return Err(format!("{} does not exist, so a budget would limit nobody", spec.subject));
+            return Err(format!("{} does not exist, so the budget would limit nothing", spec.subject));
         }
         if self.budgets.iter().any(same) {
             return Err(format!("{} has a budget of this unit and window already", spec.subject));
@@ -92,8 +92,7 @@ impl Beginning {
         let count = self.changes.len() + self.keys.len();
         if count > Catalog::CHANGES_MAX {
             let max = Catalog::CHANGES_MAX;
-            problems
-                .add("the file", format_args!("has {count} objects and keys, at most {max} are possible"));
+            problems.add("the file", format_args!("has {count} objects and keys, at most {max} are allowed"));
         }
     }
 }
@@ -159,7 +158,7 @@ fn founded() -> Catalog {
 
 fn try_out(trial: &mut Catalog, change: Change) -> Result<(), String> {
     if let Some(object) = existing(trial, &change) {
-        return Err(format!("{object} is there twice"));
+        return Err(format!("{object} is defined twice"));
     }
     let apply = Apply { actor: Actor::Node(NodeId::new(0)), reason: None, changes: vec![change] };
     match trial.apply(LogTime::from_millis(0), Command::Apply(apply)) {

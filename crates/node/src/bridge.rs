@@ -30,7 +30,7 @@ impl BridgedReplica {
                 Unavailable::NoQuorum
             }
             ProposeError::TooLarge { .. } => {
-                tracing::error!(%error, "a command does not fit into an entry");
+                tracing::error!(%error, "a command is too large for a log entry");
                 Unavailable::NoQuorum
             }
         })

@@ -27,7 +27,9 @@ where
         // One that is under way is not waited for: what becomes of it, the ledger shows.
         let Some(outcome) = stop.run_until_cancelled(proposal).await else { return };
         match outcome {
-            Ok(Outcome::Rejected(rejection)) => tracing::debug!(%rejection, "a rule came too late"),
+            Ok(Outcome::Rejected(rejection)) => {
+                tracing::debug!(%rejection, "the ledger rejected an auto-resolve as outdated")
+            }
             Ok(
                 Outcome::Done
                 | Outcome::BudgetStored { .. }
@@ -36,7 +38,7 @@ where
                 | Outcome::Fenced,
             ) => note(&resolve),
             Err(unavailable) => {
-                tracing::debug!(%unavailable, "no rule could be carried out");
+                tracing::debug!(%unavailable, "cannot apply an auto-resolve rule");
                 return;
             }
         }
@@ -50,7 +52,7 @@ fn note(resolve: &Resolve) {
         spent = resolve.spent.get(),
         actor = resolve.actor,
         reason = resolve.reason,
-        "doubt resolved by rule"
+        "an auto-resolve rule settled an amount in doubt"
     );
 }
 

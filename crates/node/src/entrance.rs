@@ -86,7 +86,7 @@ impl Entrance<'_> {
 
     async fn wait_to_be_told(&self, mut room: WaitingRoom) -> Result<Option<Member>> {
         tracing::info!(
-            "this node belongs to no cluster; run `quorate cluster init`, or give it a join token of a cluster"
+            "this node belongs to no cluster; run `quorate cluster init`, or give it a join token"
         );
         loop {
             let call = tokio::select! {
@@ -152,7 +152,7 @@ impl Entrance<'_> {
         from_elsewhere: bool,
     ) -> std::result::Result<(Replica, Runner), StartError> {
         if let Start::Join(token) = &start {
-            tracing::info!(seeds = ?token.seeds, cluster = format!("{:016x}", token.cluster.get()), "asking for a place in a cluster");
+            tracing::info!(seeds = ?token.seeds, cluster = format!("{:016x}", token.cluster.get()), "asking to join a cluster");
         }
         let cluster = &self.settings.cluster;
         let settings = quorate_consensus::Settings {

@@ -64,12 +64,12 @@ impl ExitCode {
         match self {
             Self::Internal => "a node stopped because of a fault",
             Self::DiskFull => "the disk of a node is full",
-            Self::Damaged => "the data directory of a node is damaged, or was put back from an old copy",
+            Self::Damaged => "the data directory of a node is damaged, or was restored from an old copy",
             Self::OtherCluster => {
                 "a node belongs to another cluster, or to one that was recovered without it"
             }
             Self::Removed => "a node was removed from the cluster",
-            Self::Level => "a node's program does not know the level of the cluster",
+            Self::Level => "a node's binary does not support the cluster's format level",
             Self::Clock => "the clock of a node is off by too much",
             Self::Cloned => "another process runs with a node's data directory or with a copy of it",
             Self::Configuration => {

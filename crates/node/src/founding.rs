@@ -55,7 +55,7 @@ impl Foundation {
             Err(error) if error.is::<FileRejected>() => Err(error),
             Err(error) => {
                 let error = format!("{error:#}");
-                tracing::error!(error, "what the configuration file begins with could not be written");
+                tracing::error!(error, "cannot create the objects listed in the configuration file");
                 Ok(())
             }
             Ok(()) => Ok(()),
@@ -112,10 +112,10 @@ impl Foundation {
             .replica
             .propose_catalog(Command::Found(founding), LIMIT)
             .await
-            .context("found the cluster")?
+            .context("cannot found the cluster")?
         {
             Outcome::Applied { .. } => Ok(()),
-            Outcome::Rejected(rejection) => bail!("found the cluster: {rejection}"),
+            Outcome::Rejected(rejection) => bail!("cannot found the cluster: {rejection}"),
         }
     }
 }
@@ -130,7 +130,7 @@ fn keep(token: &Secret<String>, data_dir: &Path) -> anyhow::Result<()> {
         .truncate(true)
         .mode(0o600)
         .open(&path)
-        .with_context(|| format!("write {}", path.display()))?;
+        .with_context(|| format!("cannot write {}", path.display()))?;
     file.write_all(token.expose().as_bytes())?;
     file.sync_all()?;
     tracing::info!(path = %path.display(), "the first admin key is in this file: set QUORATE_TOKEN_FILE");
@@ -139,8 +139,7 @@ fn keep(token: &Secret<String>, data_dir: &Path) -> anyhow::Result<()> {
 
 fn drawn<const N: usize>() -> anyhow::Result<[u8; N]> {
     let mut bytes = [0; N];
-    getrandom::fill(&mut bytes)
-        .map_err(|error| anyhow!("the operating system gave no random bytes: {error}"))?;
+    getrandom::fill(&mut bytes).map_err(|error| anyhow!("cannot generate random numbers: {error}"))?;
     Ok(bytes)
 }
 

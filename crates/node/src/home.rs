@@ -44,7 +44,7 @@ impl Home {
             };
             Ok((fs::read(&file)?, place))
         };
-        let (before, place) = looked().with_context(|| format!("look at {}", file.display()))?;
+        let (before, place) = looked().with_context(|| format!("cannot read {}", file.display()))?;
         // Without it, as in some sandboxes, the place has to do.
         let start = fs::read_to_string(BOOT_ID).unwrap_or_default();
         let birth = place.created().ok().and_then(|birth| birth.duration_since(SystemTime::UNIX_EPOCH).ok());
@@ -77,7 +77,8 @@ impl Home {
         let wait = Duration::from(bound.span()) * 101 / 100;
         tracing::info!(
             ?wait,
-            "the data directory comes from elsewhere, or the machine was started anew: waits in case that it is a copy whose original stands still"
+            "the data directory was moved or the machine rebooted; waiting in case this is a copy whose \
+             original is paused"
         );
         tokio::time::sleep(wait).await;
     }
@@ -92,7 +93,7 @@ impl Home {
             file.write_all(self.here.as_bytes())?;
             file.sync_all()
         });
-        written.with_context(|| format!("write {}", self.file.display()))
+        written.with_context(|| format!("cannot write {}", self.file.display()))
     }
 }
 

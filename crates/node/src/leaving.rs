@@ -57,7 +57,7 @@ impl Leaving {
 
     /// Unready → wait for load balancers → hand leadership over → take nothing more → let requests end, or cut them off at the deadline.
     pub(crate) async fn become_idle(&self, asked: Duty) -> Left {
-        tracing::info!("leaving the work: this node is to be drained");
+        tracing::info!("draining this node");
         tokio::select! {
             cut = self.finish(asked) => Left::Idle(cut),
             _ = self.until(|duty| duty != asked) => Left::TakenBack,
@@ -120,7 +120,7 @@ impl Leaving {
     /// Waits until work is to be taken again. Until then it says that all is done whenever the table has it otherwise: a report may be lost,
     /// and a drain may be taken back and asked for again before this node has seen either.
     pub(crate) async fn rest(&self) {
-        tracing::info!("this node holds nothing any more");
+        tracing::info!("this node is drained");
         loop {
             match self.duty() {
                 Duty::Serve => return,
@@ -138,7 +138,7 @@ impl Leaving {
 
     /// Takes requests again.
     pub(crate) fn return_to_work(&self) {
-        tracing::info!("back to work: the drain was taken back");
+        tracing::info!("the drain was cancelled; serving again");
         self.proxy.reopen();
     }
 
@@ -187,7 +187,7 @@ impl Leaving {
         match self.replica.transfer_leadership(None).await {
             Ok(_) => true,
             Err(error) => {
-                tracing::info!(%error, "leadership was not handed over");
+                tracing::info!(%error, "leadership transfer failed");
                 error == NotHandedOver::NoHeir
             }
         }
@@ -199,7 +199,7 @@ impl Leaving {
         let told =
             self.replica.propose_membership(Command::Report { node, boot, report }, REPORT_LIMIT).await;
         if let Err(unavailable) = &told {
-            tracing::debug!(%unavailable, ?report, "how far the drain is could not be told");
+            tracing::debug!(%unavailable, ?report, "cannot report the drain's progress");
         }
     }
 }

@@ -19,20 +19,20 @@ pub(crate) struct Filter(reload::Handle<EnvFilter, Registry>);
 
 /// Starts the log of this process.
 pub(crate) fn start(level: &str) -> Result<Filter> {
-    let filter = parse(level).with_context(|| format!("log.level: {level:?} is no filter"))?;
+    let filter = parse(level).with_context(|| format!("log.level: {level:?} is not a valid log filter"))?;
     let (filter, handle) = reload::Layer::new(filter);
     let lines = fmt::layer().json().flatten_event(true).with_current_span(true).with_span_list(false);
     tracing_subscriber::registry()
         .with(filter)
         .with(lines.with_writer(|| Lines(io::stderr())))
         .try_init()
-        .context("start the log")?;
+        .context("cannot start logging")?;
     Ok(Filter(handle))
 }
 
 /// Whether it could be filtered by this.
 pub(crate) fn check(level: &str) -> Result<(), String> {
-    parse(level).map(drop).map_err(|error| format!("{level:?} is no filter: {error}"))
+    parse(level).map(drop).map_err(|error| format!("{level:?} is not a valid log filter: {error}"))
 }
 
 /// From now on each line tells which node wrote it.

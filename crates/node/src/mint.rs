@@ -10,7 +10,7 @@ use quorate_domain::Secret;
 /// When the operating system gives no random bytes.
 pub fn mint_key() -> Result<Secret<String>> {
     let mut drawn = [0; 40];
-    getrandom::fill(&mut drawn).map_err(|cause| anyhow!("draw random bytes: {cause}"))?;
+    getrandom::fill(&mut drawn).map_err(|cause| anyhow!("cannot generate random numbers: {cause}"))?;
     let (id, secret) = drawn.split_first_chunk::<8>().ok_or_else(|| anyhow!("too few random bytes"))?;
     let secret = secret.try_into()?;
     let text = ApiKeyText::mint(ApiKeyText::draw_id(u64::from_le_bytes(*id)), secret);

@@ -10,14 +10,15 @@ use quorate_membership::{Mismatch, Rejection};
 use std::io::{self, ErrorKind};
 
 const JOIN_ANEW: &str =
-    "this data directory can be used no more: put it aside, and start with an empty one and a join token";
-const REPLACE: &str = "put the directory aside, run `quorate node replace NAME` on another node, and start this one with an empty directory and a join token";
-const AGAIN: &str = "start the node again; if it ends like this again, report it with its log";
-const WRITE: &str = "make room on the disk, or mend it, then start the node again";
+    "this data directory cannot be used again: move it aside, and start with an empty one and a join token";
+const REPLACE: &str = "move the data directory aside, run `quorate node replace NAME` on another node, and \
+     start this one with an empty directory and a join token";
+const AGAIN: &str = "restart the node; if this happens again, report it with the node's log";
+const WRITE: &str = "free space on the disk or repair it, then restart the node";
 const OF_SYSTEM: &[(ErrorKind, &str)] = &[
     (
         ErrorKind::AddrInUse,
-        "choose another address in the configuration file, or stop the process that has it",
+        "choose another address in the configuration file, or stop the process that uses it",
     ),
     (ErrorKind::AddrNotAvailable, "choose an address of this machine in the configuration file"),
     (ErrorKind::StorageFull, WRITE),
@@ -112,10 +113,10 @@ const fn code_of_rejection(rejection: &Rejection) -> ExitCode {
 #[must_use]
 pub fn next_step(error: &anyhow::Error) -> &'static str {
     if error.is::<FileRejected>() {
-        return "correct the file, or what was changed in the cluster since: they contradict each other";
+        return "the file conflicts with a later change in the cluster: correct one of them";
     }
     if error.is::<TokenFileError>() {
-        return "put a join token into the file: `quorate token create` makes one";
+        return "put a join token into the file: `quorate token create` prints one";
     }
     if let Some(error) = error.downcast_ref::<StoreError>() {
         return of_store(error);
@@ -134,7 +135,7 @@ pub fn next_step(error: &anyhow::Error) -> &'static str {
 
 fn of_system(kind: ErrorKind) -> &'static str {
     let known = OF_SYSTEM.iter().find(|(of, _)| *of == kind);
-    known.map_or("mend what the system names, then start the node again", |(_, step)| step)
+    known.map_or("fix the reported system error, then restart the node", |(_, step)| step)
 }
 
 const fn of_run(error: &RunError) -> &'static str {
@@ -143,13 +144,16 @@ const fn of_run(error: &RunError) -> &'static str {
         RunError::Raft(_) => AGAIN,
         RunError::Expelled(refusal) => of_refusal(refusal),
         RunError::Misnamed(_) => {
-            "give the node back its own address, or another that nobody has: cluster.peer_address"
+            "set cluster.peer_address to the node's previous address, or to an unused one"
         }
         RunError::Overruled { .. } => {
-            "keep this data directory: it alone may have what the others have lost. `quorate recover plan` reads it; docs/operations/old-backup.md says how to choose"
+            "keep this data directory: it may have the only copy of the lost entries. `quorate recover \
+             plan` reads it; docs/operations/old-backup.md explains how to choose a history"
         }
         RunError::Diverged { .. } => {
-            "start the node again: it applies its log anew; if it stops again, keep its directory aside (after a volume was put back it may alone have some writes), remove it from the cluster and let it join with an empty data_dir"
+            "restart the node, which replays its log; if it stops again, move its data directory aside and \
+             keep it (after a volume rollback it may have the only copy of some writes), remove the node \
+             from the cluster and join it again with an empty data_dir"
         }
     }
 }
@@ -157,21 +161,23 @@ const fn of_run(error: &RunError) -> &'static str {
 pub(crate) const fn of_start(error: &StartError) -> &'static str {
     match error {
         StartError::Store(error) => of_store(error),
-        StartError::Listen { .. } => "choose another cluster.peer_listen, or stop the process that has it",
+        StartError::Listen { .. } => "choose another cluster.peer_listen, or stop the process that uses it",
         StartError::Refused { refusal, .. } => of_refusal(refusal),
         StartError::NotJoined { .. } => {
-            "check that the seeds are peer addresses of running nodes that this machine can reach; if all nodes were off until their certificates ran out: \
-             `quorate recover certificate` on each"
+            "check that the seeds are peer addresses of running nodes that this machine can reach; if all \
+             nodes were off until their certificates expired, run `quorate recover certificate` on each"
         }
         StartError::NoIdentity => "run `quorate cluster init`, or start it with a join token",
         StartError::NotAdmitted { rejection, .. } => of_rejection(rejection),
         StartError::OtherCluster { .. } => {
-            "correct node.data_dir or the join token: one of them is of another cluster"
+            "correct node.data_dir or the join token: one of them belongs to another cluster"
         }
-        StartError::ClockOff { .. } => "set the clock of this machine, as by NTP, then start the node again",
+        StartError::ClockOff { .. } => {
+            "synchronise this machine's clock, for example with NTP, then restart the node"
+        }
         StartError::Certificate(_) | StartError::Tls(_) => AGAIN,
-        StartError::Settings(_) => "correct what is named in the configuration file",
-        StartError::Random(_) => "mend the machine: its operating system gives no random numbers",
+        StartError::Settings(_) => "correct that setting in the configuration file",
+        StartError::Random(_) => "repair the operating system's random source",
         StartError::Raft(_) => AGAIN,
     }
 }
@@ -179,44 +185,48 @@ pub(crate) const fn of_start(error: &StartError) -> &'static str {
 const fn of_refusal(refusal: &Refusal) -> &'static str {
     match refusal {
         Refusal::Card(mismatch) => of_mismatch(mismatch),
-        Refusal::Authority => "make another join token: `quorate token create`",
+        Refusal::Authority => "create a new join token: `quorate token create`",
         Refusal::Certificate { .. } => {
-            "look at the clocks of both machines; if they are right, its certificate has run out: make another join token and start the node \
-             with it; if no cluster is there to make one, `quorate recover certificate`"
+            "check the clocks of both machines; if they are right, the node's certificate has expired: \
+             start it with a new join token, or run `quorate recover certificate` if no cluster is running \
+             to create one"
         }
-        Refusal::Version { .. } => "run versions of quorate that follow each other on all nodes",
-        Refusal::Node { .. } => "correct the addresses: another node has this one's",
+        Refusal::Version { .. } => "run the same or consecutive releases of quorate on all nodes",
+        Refusal::Node { .. } => {
+            "correct cluster.peer_address: two nodes share an address, or one has another's"
+        }
     }
 }
 
 const fn of_mismatch(mismatch: &Mismatch) -> &'static str {
     match mismatch {
         Mismatch::Cluster { .. } => {
-            "correct the join token or node.data_dir: one of them is of another cluster"
+            "correct the join token or node.data_dir: one of them belongs to another cluster"
         }
         Mismatch::Lineage { .. } => JOIN_ANEW,
         Mismatch::Removed(_) => JOIN_ANEW,
         Mismatch::OtherStorage { .. } | Mismatch::Cloned(_) => {
-            "stop the process that runs with the other copy of the directory, and keep one of them; to run one more node, start it with an empty data_dir and a join token"
+            "keep one copy of the data directory, and stop the process that uses the other; to add a node, \
+             start it with an empty data_dir and a join token"
         }
         Mismatch::RolledBack(_) | Mismatch::LostEntries(_) => REPLACE,
-        Mismatch::Level { .. } => "run a release of quorate that knows the level",
+        Mismatch::Level { .. } => "install a release of quorate that supports the format level",
     }
 }
 
 const fn of_rejection(rejection: &Rejection) -> &'static str {
     match rejection {
         Rejection::TokenUnknown | Rejection::TokenExpired | Rejection::TokenUsedUp => {
-            "make another join token: `quorate token create`"
+            "create a new join token: `quorate token create`"
         }
         Rejection::NameTaken(_) | Rejection::AddressTaken(_) => {
-            "if this machine takes that node's place: `quorate node replace NODE`, then start it again; if not, give it a name and an \
-             address of its own"
+            "if this machine replaces that node, run `quorate node replace NODE` and restart it; otherwise \
+             give it a unique name and address"
         }
         Rejection::Removed => JOIN_ANEW,
         Rejection::OtherStorage { .. } | Rejection::Cloned => "keep one copy of the data directory",
         Rejection::RolledBack { .. } | Rejection::OtherKey(_) => REPLACE,
-        Rejection::Level { .. } => "run a release of quorate that knows the level",
+        Rejection::Level { .. } => "install a release of quorate that supports the format level",
         Rejection::NotFounded => "found the cluster first: `quorate cluster init`",
         Rejection::Unknown(_)
         | Rejection::TooManyTokens(_)
@@ -234,7 +244,7 @@ const fn of_store(error: &StoreError) -> &'static str {
     match error {
         StoreError::Locked { .. } => "stop that process, or give this node a data directory of its own",
         StoreError::DiskFull { .. } | StoreError::Io { .. } | StoreError::Stopped { .. } => WRITE,
-        StoreError::Foreign { .. } => "correct node.data_dir: it is the directory of something else",
+        StoreError::Foreign { .. } => "correct node.data_dir: the directory contains other data",
         StoreError::Newer { .. } => "run the version of quorate that wrote it, or a later one",
         StoreError::Corrupt { .. } => REPLACE,
     }
@@ -273,12 +283,12 @@ mod tests {
                 "the data directory belongs to cluster A, the join token to cluster B"
             }
             StartError::ClockOff { .. } => {
-                "the clock of this machine is off by N ms from that of the leader at ADDRESS, and may be by M ms"
+                "the clock of this machine is off by N ms from that of the leader at ADDRESS; the limit is M ms"
             }
-            StartError::Certificate(_) => "no certificate could be made",
+            StartError::Certificate(_) => "cannot create a certificate",
             StartError::Tls(_) => "TLS cannot be set up",
             StartError::Settings(_) => "raft settings",
-            StartError::Random(_) => "no random numbers",
+            StartError::Random(_) => "cannot generate random numbers",
             StartError::Raft(_) => "raft did not start",
         }
     }
@@ -287,10 +297,10 @@ mod tests {
         match refusal {
             Refusal::Version { .. } => "node at ADDRESS refuses: it speaks peer protocol N only",
             Refusal::Certificate { .. } => {
-                "node at ADDRESS refuses: the certificate is not of this cluster, or not valid now"
+                "node at ADDRESS refuses: the certificate is from another cluster, expired or not yet valid"
             }
             Refusal::Authority => {
-                "node at ADDRESS refuses: its certificate is of an authority of the cluster that is not known here"
+                "node at ADDRESS refuses: its certificate was signed by a certificate authority of this cluster that is not known here"
             }
             Refusal::Card(mismatch) => shown_of_mismatch(mismatch),
             Refusal::Node { .. } => "node at ADDRESS refuses: it is node N, not node M",
@@ -309,13 +319,13 @@ mod tests {
                 "node at ADDRESS refuses: another process has started with the data directory of node N, or with a copy of it"
             }
             Mismatch::LostEntries(_) => {
-                "node at ADDRESS refuses: the data directory of node N lacks entries that were on it: an old copy was put back"
+                "node at ADDRESS refuses: the data directory of node N lacks entries that it had stored: it was restored from an old copy"
             }
             Mismatch::RolledBack(_) => {
-                "node at ADDRESS refuses: the data directory of node N is older than what the cluster knows of it: an old copy was put back"
+                "node at ADDRESS refuses: the data directory of node N is older than the cluster's record of it: it was restored from an old copy"
             }
             Mismatch::Level { .. } => {
-                "node at ADDRESS refuses: the cluster is at level N, and the program of this node knows A to B"
+                "node at ADDRESS refuses: the cluster is at format level N, but this node's binary supports levels A to B"
             }
         }
     }
@@ -324,28 +334,24 @@ mod tests {
     fn shown_of_rejection(rejection: &Rejection) -> &'static str {
         match rejection {
             Rejection::TokenUnknown => {
-                "the cluster at ADDRESS does not let this node in: the join token is not known"
+                "the cluster at ADDRESS rejected this node: the join token is not known"
             }
             Rejection::TokenExpired => {
-                "the cluster at ADDRESS does not let this node in: the join token has expired"
+                "the cluster at ADDRESS rejected this node: the join token has expired"
             }
-            Rejection::TokenUsedUp => {
-                "the cluster at ADDRESS does not let this node in: the join token was used as often as it may be"
-            }
-            Rejection::NameTaken(_) => {
-                "the cluster at ADDRESS does not let this node in: node N has this name"
-            }
+            Rejection::TokenUsedUp => "the cluster at ADDRESS rejected this node: the join token is used up",
+            Rejection::NameTaken(_) => "the cluster at ADDRESS rejected this node: node N has this name",
             Rejection::AddressTaken(_) => {
-                "the cluster at ADDRESS does not let this node in: node N listens at this address with another data directory"
+                "the cluster at ADDRESS rejected this node: node N listens at this address with another data directory"
             }
             Rejection::Removed => {
-                "the cluster at ADDRESS does not let this node in: this data directory belonged to a node that was removed from the cluster"
+                "the cluster at ADDRESS rejected this node: this data directory belonged to a node that was removed from the cluster"
             }
             Rejection::Level { .. } => {
-                "the cluster at ADDRESS does not let this node in: the cluster is at level N, which this program does not know"
+                "the cluster at ADDRESS rejected this node: the cluster is at format level N, which this binary does not support"
             }
             Rejection::OtherKey(_) => {
-                "the cluster at ADDRESS does not let this node in: this data directory is that of node N, but the key in it is not the one that node had last"
+                "the cluster at ADDRESS rejected this node: this data directory belongs to node N, but does not contain that node's latest private key"
             }
             Rejection::Unknown(_)
             | Rejection::NotFounded

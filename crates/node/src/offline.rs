@@ -100,8 +100,8 @@ impl Recovery {
     /// When it is no plan.
     pub fn read(file: &Path) -> Result<Plan, OfflineError> {
         let unusable = |cause: String| OfflineError {
-            message: format!("{} holds no plan: {cause}", file.display()),
-            next: "make one with `quorate recover plan`",
+            message: format!("{} is not a recovery plan: {cause}", file.display()),
+            next: "create one with `quorate recover plan`",
             exit: EX_USAGE,
         };
         let text = std::fs::read_to_string(file).map_err(|error| unusable(error.to_string()))?;
@@ -153,8 +153,11 @@ impl Recovery {
         match Self::refusal(data_dir) {
             None => Ok(verified),
             Some(refusal) => Err(OfflineError {
-                message: format!("its node would not start, as it was refused: {refusal}"),
-                next: "use another directory; if this is the latest there is, make a plan with it and apply that: `quorate recover plan`",
+                message: format!(
+                    "the node would not start, because the cluster rejected this data directory: {refusal}"
+                ),
+                next: "use another directory; if this is the latest one, run `quorate recover plan` on it and \
+                     apply the plan",
                 exit: EX_DAMAGED,
             }),
         }
@@ -168,7 +171,7 @@ fn forgive(data_dir: &Path) -> Result<(), OfflineError> {
 fn not_written(data_dir: &Path, error: &anyhow::Error) -> OfflineError {
     OfflineError {
         message: format!("{} cannot be written: {error:#}", data_dir.display()),
-        next: "run this as the user of the node",
+        next: "run this command as the node's user",
         exit: EX_FAILED,
     }
 }
@@ -188,17 +191,17 @@ impl From<RecoveryError> for OfflineError {
         let (exit, next) = match &error {
             RecoveryError::Store(error) => of_store(error),
             RecoveryError::NotEmpty { .. } => {
-                (EX_REFUSED, "name a directory that is not there yet, or is empty")
+                (EX_REFUSED, "use a directory that is empty or does not exist yet")
             }
             RecoveryError::NoNode { .. } => {
-                (EX_NOT_FOUND, "name the data_dir of a node that belonged to the cluster")
+                (EX_NOT_FOUND, "use the data_dir of a node that belonged to the cluster")
             }
             RecoveryError::OtherCluster { .. } => (EX_REFUSED, "leave out the directories of other clusters"),
             RecoveryError::Twice { .. } => {
-                (EX_REFUSED, "leave out the copy; the directory on which the node ran last is the node")
+                (EX_REFUSED, "leave out the copy, and use the directory on which the node last ran")
             }
             RecoveryError::LeftBehind { .. } => {
-                (EX_REFUSED, "leave that directory out: its node joins anew, with an empty one")
+                (EX_REFUSED, "leave that directory out, and join its node again with an empty one")
             }
             RecoveryError::Majority { .. } => (
                 EX_REFUSED,
@@ -210,13 +213,13 @@ impl From<RecoveryError> for OfflineError {
             }
             RecoveryError::Plan(_) => (EX_USAGE, "make a new plan with `quorate recover plan`"),
             RecoveryError::Unsound { .. } => (EX_DAMAGED, "use another directory, or a snapshot file"),
-            RecoveryError::AuthorityEnded { .. } => {
-                (EX_REFUSED, "set the clocks of all machines back first: docs/operations/certificates.md")
-            }
-            RecoveryError::Random(_) => {
-                (EX_SOFTWARE, "mend the machine: its operating system gives no random numbers")
-            }
-            RecoveryError::Certificate(_) => (EX_SOFTWARE, "report it, with what you did"),
+            RecoveryError::AuthorityEnded { .. } => (
+                EX_REFUSED,
+                "first set all machines' clocks back to before the expiry: \
+                     docs/operations/certificates.md",
+            ),
+            RecoveryError::Random(_) => (EX_SOFTWARE, "repair the operating system's random source"),
+            RecoveryError::Certificate(_) => (EX_SOFTWARE, "report this error with the command that you ran"),
         };
         Self { message: error.to_string(), next, exit }
     }
@@ -225,15 +228,15 @@ impl From<RecoveryError> for OfflineError {
 const fn of_store(error: &StoreError) -> (u8, &'static str) {
     match error {
         StoreError::Locked { .. } => {
-            (EX_REFUSED, "stop the node that runs there, or wait for who restores there")
+            (EX_REFUSED, "stop the node that uses the directory, or wait for the running restore to finish")
         }
-        StoreError::DiskFull { .. } => (EX_FULL, "make room on the disk, then do it again"),
-        StoreError::Foreign { .. } => (EX_DAMAGED, "name the data_dir of a node"),
+        StoreError::DiskFull { .. } => (EX_FULL, "free space on the disk, then retry"),
+        StoreError::Foreign { .. } => (EX_DAMAGED, "use the data_dir of a node"),
         StoreError::Newer { .. } => (EX_LEVEL, "use the version of quorate that wrote it, or a later one"),
         StoreError::Corrupt { .. } => {
             (EX_DAMAGED, "use another directory of the cluster, or a snapshot file")
         }
-        StoreError::Io { .. } | StoreError::Stopped { .. } => (EX_FAILED, "mend what the system names"),
+        StoreError::Io { .. } | StoreError::Stopped { .. } => (EX_FAILED, "fix the reported system error"),
     }
 }
 

@@ -52,12 +52,15 @@ pub(crate) fn check(dir: &Path) -> Result<()> {
     let kept = match fs::read(&file) {
         Ok(kept) => kept,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(error).with_context(|| format!("read {}", file.display())),
+        Err(error) => return Err(error).with_context(|| format!("cannot read {}", file.display())),
     };
     match serde_json::from_slice::<Why>(&kept) {
         Ok(why) => Err(RunError::from(why).into()),
         Err(error) => {
-            let cause = format!("{FILE} does not say why it was refused: {error}");
+            let cause = format!(
+                "the file `{FILE}`, which records why the cluster rejected this directory, is invalid: \
+                 {error}"
+            );
             Err(StoreError::Corrupt { dir: dir.to_owned(), cause }.into())
         }
     }
@@ -67,7 +70,7 @@ pub(crate) fn check(dir: &Path) -> Result<()> {
 pub(crate) fn note(dir: &Path, error: &anyhow::Error) {
     let Some(why) = error.downcast_ref().and_then(Why::of) else { return };
     if let Err(error) = keep(dir, &why) {
-        tracing::warn!(%error, "it could not be noted that this directory was refused");
+        tracing::warn!(%error, "cannot record that the cluster rejected this data directory");
     }
 }
 

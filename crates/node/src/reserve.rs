@@ -39,13 +39,16 @@ pub(crate) fn keep(data_dir: &Path, wanted: u64) -> Result<(), StoreError> {
         Step::Keep => Ok(()),
         Step::Make => {
             if let Err(error) = make(&path, wanted) {
-                tracing::warn!(%error, wanted, "no room could be kept in reserve");
+                tracing::warn!(%error, wanted, "cannot reserve disk space (disk.reserve_bytes)");
             }
             Ok(())
         }
         Step::GiveUp => {
             std::fs::remove_file(&path).map_err(|error| failed(&error))?;
-            tracing::error!(held, "the disk is full: what was kept in reserve is given up; make room");
+            tracing::error!(
+                held,
+                "the disk is full: released the reserved space (disk.reserve_bytes); free some space"
+            );
             Ok(())
         }
         Step::Refuse => Err(StoreError::DiskFull { dir: data_dir.to_owned() }),

@@ -67,9 +67,9 @@ pub async fn serve(settings: Settings) -> Result<()> {
     let Some(member) = member else { return Ok(()) };
     let journal = home::journal(&settings.data_dir);
     if member.new_home.is_some() {
-        Journal::note_copied(&journal).context("note that the journal was copied")?;
+        Journal::note_copied(&journal).context("cannot record that the journal was copied")?;
     }
-    let journal = Journal::open(&journal, journal_metrics).context("open the journal")?;
+    let journal = Journal::open(&journal, journal_metrics).context("cannot open the journal")?;
     let data_dir = settings.data_dir.clone();
     let node = Node { settings, clock, metrics, admin, operations, operators };
     let ended = node.live(member, journal, client_listener, stop).await;
@@ -78,7 +78,7 @@ pub async fn serve(settings: Settings) -> Result<()> {
 
 /// The data directory holds the pepper and stored provider values: nobody else may read it.
 fn make_private(data_dir: &Path) -> Result<()> {
-    let failed = || format!("create the data directory {}", data_dir.display());
+    let failed = || format!("cannot create the data directory {}", data_dir.display());
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir).with_context(failed)?;
     std::fs::set_permissions(data_dir, std::fs::Permissions::from_mode(0o700)).with_context(failed)
 }
@@ -193,7 +193,8 @@ impl Node {
             }
         } else if !self.settings.beginning.is_empty() {
             tracing::warn!(
-                "the objects, keys and budgets of this node's file are not used: it did not found the cluster"
+                "ignoring the objects, keys and budgets in the configuration file: this node did not found \
+                 the cluster"
             );
         }
         let funds = self.fund(&replica, journal, &mut money);
@@ -296,7 +297,7 @@ impl Node {
         let marks = Watched { what: "journal", underway: journal.underway() };
         let told = replica.clone();
         let dog = Watchdog::start(Arc::clone(&self.clock), vec![log, marks], move || told.note_stall());
-        dog.context("watch over the disk")
+        dog.context("cannot start the disk watchdog")
     }
 
     /// Makes this node's funds, and sets the tasks to work that keep the cluster's time going.
@@ -394,8 +395,8 @@ fn report((failed, aborted): (Vec<Ended>, usize)) {
 fn failure(ended: Ended) -> anyhow::Error {
     let name = ended.name;
     match ended.error {
-        Some(error) => error.context(format!("{name} failed, and the node cannot go on without it")),
-        None => anyhow!("{name} ended, and the node cannot go on without it"),
+        Some(error) => error.context(format!("{name} failed, and the node cannot continue without it")),
+        None => anyhow!("{name} ended, and the node cannot continue without it"),
     }
 }
 

@@ -253,7 +253,8 @@ fn revocation_bound(config: &Config) -> Result<RevocationBound, String> {
     let (min, max) = (RevocationBound::MIN.millis(), RevocationBound::MAX.millis());
     let outside = || {
         format!(
-            "must be between {min} and {max}: busy nodes might lose shorter leases, and who revokes waits as long"
+            "must be between {min} and {max}: busy nodes could lose a shorter lease, and a revocation waits \
+             up to this long"
         )
     };
     let bound = bound.ok_or_else(outside)?;
@@ -272,7 +273,9 @@ fn idempotency(declared: &declared::Limits, problems: &mut Problems) -> Idempote
     if declared.idempotent_response_bytes_max > RESPONSE_BYTES_MAX {
         problems.add(
             "limits.idempotent_response_bytes_max",
-            format_args!("must be at most {RESPONSE_BYTES_MAX}: answers that are kept go through the log"),
+            format_args!(
+                "must be at most {RESPONSE_BYTES_MAX}: stored responses are replicated through the Raft log"
+            ),
         );
     }
     if declared.idempotency_records_max == 0 {
@@ -292,7 +295,11 @@ fn machine(config: &Config, problems: &mut Problems) -> MachineLimits {
     if !(0 < warn_percent && warn_percent < scarce_percent && scarce_percent < read_only_percent)
         || read_only_percent > 100
     {
-        problems.add("disk", "warn_percent, scarce_percent and read_only_percent must rise, and end at 100");
+        problems.add(
+            "disk",
+            "warn_percent, scarce_percent and read_only_percent must rise in this order, from 1 to at most \
+             100",
+        );
     }
     let skew_ms = config.cluster.as_ref().map(|cluster| cluster.clock_skew_max_ms);
     if skew_ms.is_some_and(|ms| ms < CLOCK_SKEW_MIN_MS) {
@@ -304,7 +311,7 @@ fn machine(config: &Config, problems: &mut Problems) -> MachineLimits {
 
 fn cluster(declared: &declared::Cluster, problems: &mut Problems) -> ClusterSettings {
     if declared.found && declared.join_token_file.is_some() {
-        problems.add("cluster", "either found = true or join_token_file, not both");
+        problems.add("cluster", "set either found = true or join_token_file, not both");
     }
     if declared.certificate_ms < CERTIFICATE_MIN_MS {
         problems.add("cluster.certificate_ms", format_args!("must be at least {CERTIFICATE_MIN_MS}"));
@@ -382,7 +389,7 @@ fn levels() -> Result<Levels, String> {
         .and_then(|(min, max)| Some(Levels { min: min.parse().ok()?, max: max.parse().ok()? }));
     let ours = Levels::OURS;
     read.filter(|read| ours.min <= read.min && read.min <= read.max && read.max <= ours.max)
-        .ok_or_else(|| format!("{text:?} is no range within the levels {ours} of this program"))
+        .ok_or_else(|| format!("{text:?} is not a range within this binary's format levels, {ours}"))
 }
 
 /// Where others find operators' address: as it is said, or on the host that peers dial.
@@ -401,7 +408,7 @@ fn directory(path: &Path) -> Result<(), String> {
     let found = path.ancestors().find_map(|place| place.metadata().ok().map(|found| (place, found)));
     match found {
         _ if path.as_os_str().is_empty() => Err("is empty".to_owned()),
-        Some((place, found)) if !found.is_dir() => Err(format!("{} is no directory", place.display())),
+        Some((place, found)) if !found.is_dir() => Err(format!("{} is not a directory", place.display())),
         Some(_) | None => Ok(()),
     }
 }
@@ -555,7 +562,7 @@ mod tests {
         check(
             "[limits]\nrevocation_bound_ms = 20001",
             &expect![
-                "limits.revocation_bound_ms: must be between 500 and 20000: busy nodes might lose shorter leases, and who revokes waits as long"
+                "limits.revocation_bound_ms: must be between 500 and 20000: busy nodes could lose a shorter lease, and a revocation waits up to this long"
             ],
         );
     }
@@ -571,7 +578,7 @@ mod tests {
             ",
             &expect![[r"
                 limits.idempotency_kept_ms: must be at least 1000
-                limits.idempotent_response_bytes_max: must be at most 524288: answers that are kept go through the log
+                limits.idempotent_response_bytes_max: must be at most 524288: stored responses are replicated through the Raft log
                 limits.idempotency_records_max: must be more than zero"]],
         );
     }
@@ -593,8 +600,8 @@ mod tests {
             &expect![[r#"
                 cluster.certificate_ms: must be at least 10000
                 cluster.peer_address: other nodes cannot reach this one at 0.0.0.0
-                node.data_dir: /dev/null is no directory
-                log.level: "info,=" is no filter: invalid filter directive
+                node.data_dir: /dev/null is not a directory
+                log.level: "info,=" is not a valid log filter: invalid filter directive
                 node.admin_address: "no port" is not HOST:PORT"#]],
         );
     }
@@ -632,11 +639,11 @@ mod tests {
             limit = "13"
             "#,
             &expect![[r#"
-                organisations[1]: organisation acme is there twice
-                teams[1]: team lost names organisation nobody, which does not exist
+                organisations[1]: organisation acme is defined twice
+                teams[1]: team lost refers to organisation nobody, which does not exist
                 models[0]: model m needs context_tokens above zero and not below output_tokens_max
-                routes[0]: route r names model gone, which does not exist
-                budgets[0]: org:gone does not exist, so a budget would limit nobody
+                routes[0]: route r refers to model gone, which does not exist
+                budgets[0]: org:gone does not exist, so the budget would limit nothing
                 budgets[2]: team:search has a budget of this unit and window already"#]],
         );
     }

@@ -82,11 +82,11 @@ impl Look {
             Due::Nothing => {}
             Due::Tell => {
                 stalled();
-                aside(move || tracing::warn!(what, seconds, "a write to the disk takes long"));
+                aside(move || tracing::warn!(what, seconds, "a write to the disk is slow"));
             }
             Due::End => {
                 aside(move || {
-                    tracing::error!(what, seconds, "the disk does not answer; the process is ended");
+                    tracing::error!(what, seconds, "the disk does not respond; aborting the process");
                 });
                 std::thread::sleep(LAST_WORDS);
                 // Not `exit`, which runs what was registered to be run at the end and may wait for the disk, too.

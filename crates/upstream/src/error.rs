@@ -26,7 +26,7 @@ pub enum ProviderUnusable {
         source: AddressRefused,
     },
     /// This release knows no vendor of that name; a newer one may.
-    #[error("provider {provider}: this release knows no vendor {vendor}")]
+    #[error("provider {provider}: this release does not support vendor {vendor}")]
     Vendor {
         /// The provider.
         provider: Name,
@@ -81,7 +81,7 @@ pub enum AttemptError {
         source: AddressRefused,
     },
     /// This node cannot prove to the provider who it is. Nothing was sent.
-    #[error("provider {provider} cannot be told who we are: {source}")]
+    #[error("cannot authenticate to provider {provider}: {source}")]
     Unproven {
         /// The provider.
         provider: Name,
@@ -89,7 +89,7 @@ pub enum AttemptError {
         source: Arc<AuthError>,
     },
     /// The provider has no word for something in the request. Nothing was sent.
-    #[error("provider {provider} cannot be asked that: {source}")]
+    #[error("provider {provider} does not support this request: {source}")]
     Untranslatable {
         /// The provider.
         provider: Name,
@@ -97,13 +97,13 @@ pub enum AttemptError {
         source: Untranslatable,
     },
     /// The request was not let go at the last moment. Nothing was sent that a provider could work on.
-    #[error("the request to provider {provider} was held back")]
+    #[error("the request to provider {provider} was cancelled before it was sent")]
     Withheld {
         /// The provider.
         provider: Name,
     },
     /// The provider kept silent, or said nothing of the answer.
-    #[error("provider {provider} gave no answer within {after:?}")]
+    #[error("provider {provider} did not respond within {after:?}")]
     FirstByteTimeout {
         /// The provider.
         provider: Name,
@@ -113,7 +113,7 @@ pub enum AttemptError {
         sent: Sent,
     },
     /// The connection broke before the answer began.
-    #[error("provider {provider} broke the connection before it answered")]
+    #[error("provider {provider} closed the connection before it responded")]
     Broken {
         /// The provider.
         provider: Name,
@@ -122,7 +122,7 @@ pub enum AttemptError {
         source: TransportError,
     },
     /// The answer began and then stalled.
-    #[error("provider {provider} stopped in the middle of its answer for {after:?}")]
+    #[error("provider {provider} stalled for {after:?} in the middle of its response")]
     IdleTimeout {
         /// The provider.
         provider: Name,
@@ -130,7 +130,7 @@ pub enum AttemptError {
         after: Duration,
     },
     /// The answer began and broke off.
-    #[error("provider {provider} broke off its answer")]
+    #[error("provider {provider} closed the connection in the middle of its response")]
     Cut {
         /// The provider.
         provider: Name,
@@ -139,7 +139,7 @@ pub enum AttemptError {
         source: TransportError,
     },
     /// The answer is longer than we keep.
-    #[error("provider {provider} answered with more than {bytes_max} bytes")]
+    #[error("provider {provider} responded with more than {bytes_max} bytes")]
     TooLong {
         /// The provider.
         provider: Name,
@@ -147,7 +147,7 @@ pub enum AttemptError {
         bytes_max: usize,
     },
     /// The attempt took longer than one at the provider may.
-    #[error("provider {provider} did not come to an end within {after:?}")]
+    #[error("provider {provider} did not finish its response within {after:?}")]
     TotalTimeout {
         /// The provider.
         provider: Name,
@@ -157,7 +157,7 @@ pub enum AttemptError {
         sent: Sent,
     },
     /// The time for the whole request ran out.
-    #[error("the time for the request to provider {provider} is over")]
+    #[error("the request's deadline passed while calling provider {provider}")]
     OutOfTime {
         /// The provider.
         provider: Name,

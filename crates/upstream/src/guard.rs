@@ -19,7 +19,7 @@ pub enum PrivateAddresses {
 
 /// A place where no provider may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no provider may be at {address}, {place}")]
+#[error("a provider may not use the address {address}, {place}")]
 pub struct AddressRefused {
     address: IpAddr,
     place: Place,
@@ -28,13 +28,15 @@ pub struct AddressRefused {
 /// What an address is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 enum Place {
-    #[error("where machines are told their credentials")]
+    #[error("which belongs to a cloud metadata service")]
     Metadata,
-    #[error("which is on the same link alone")]
+    #[error("which is link-local")]
     LinkLocal,
-    #[error("which is no one machine's")]
+    #[error("which is not the address of a single host")]
     Nowhere,
-    #[error("in a private network or on this machine, which the setting `node.private_providers` forbids")]
+    #[error(
+        "which is in a private network or on this machine; the setting `node.private_providers` forbids that"
+    )]
     Private,
     #[error("which is public")]
     Public,
@@ -211,7 +213,8 @@ mod tests {
             Ok::<_, String>(allowed.iter().map(|address| address.ip().to_string()).collect::<Vec<_>>())
         };
         assert_eq!(of(&["10.0.0.1", "1.1.1.1", "fe80::1"]), Ok(vec!["1.1.1.1".to_owned()]));
-        let told = "no provider may be at 169.254.169.254, where machines are told their credentials";
+        let told =
+            "a provider may not use the address 169.254.169.254, which belongs to a cloud metadata service";
         assert_eq!(of(&["169.254.169.254"]), Err(told.to_owned()));
         assert!(of(&[]).is_err());
     }

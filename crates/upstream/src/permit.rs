@@ -32,7 +32,7 @@ impl Permit for Unconditional {
 
 /// The request was not let go.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("the request was held back")]
+#[error("the request was cancelled before it was sent")]
 struct Withheld;
 
 /// The body of a request, given out only with leave.

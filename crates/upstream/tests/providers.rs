@@ -391,7 +391,7 @@ async fn a_vendor_that_only_newer_releases_know_is_not_guessed_at() {
     assert!(fixture.prepare(1).is_ok());
     fixture.settings.vendor = Some(Name::parse("tomorrow").expect("letters make a name"));
     let error = fixture.prepare(2).unwrap_err();
-    assert_eq!(error.to_string(), "provider acme: this release knows no vendor tomorrow");
+    assert_eq!(error.to_string(), "provider acme: this release does not support vendor tomorrow");
 }
 
 #[tokio::test]
@@ -408,7 +408,7 @@ async fn a_provider_is_only_where_one_may_be() {
     let refused = |base_url: &str| Fixture::at(base_url, JoinSet::new()).prepare(1).unwrap_err().to_string();
     assert_eq!(
         refused("http://169.254.169.254/latest"),
-        "provider acme: no provider may be at 169.254.169.254, where machines are told their credentials"
+        "provider acme: a provider may not use the address 169.254.169.254, which belongs to a cloud metadata service"
     );
 
     let mut fixture = Fixture::serve(at_chat(|| async { "{}" })).await;

@@ -21,7 +21,7 @@ pub enum Refusal {
         doubtful: Amount,
     },
     /// The ledger could not be asked, or the line is full. Says nothing about the budget.
-    #[error("the budget could not be reserved: the ledger is out of reach")]
+    #[error("the budget could not be reserved: the ledger is unavailable")]
     Unavailable,
 }
 

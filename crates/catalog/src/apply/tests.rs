@@ -107,7 +107,7 @@ fn a_document_is_applied_whole_or_not_at_all() {
     refuses(
         &mut catalog,
         [put_provider("q", None), put_model("n", "q"), put_team("red", None), put_route("s", &["n", "gone"])],
-        &expect!["route s names model gone, which does not exist"],
+        &expect!["route s refers to model gone, which does not exist"],
     );
     assert_eq!(catalog, furnished());
 }
@@ -140,11 +140,15 @@ fn a_whole_chain_can_be_deleted_in_any_order() {
 #[test]
 fn what_names_a_missing_object_is_refused() {
     let mut catalog = furnished();
-    refuses(&mut catalog, [put_model("n", "q")], &expect!["model n names provider q, which does not exist"]);
+    refuses(
+        &mut catalog,
+        [put_model("n", "q")],
+        &expect!["model n refers to provider q, which does not exist"],
+    );
     refuses(
         &mut catalog,
         [create_key(5, Role::Client, owned_by(None, None, Some("bob")))],
-        &expect!["key 5 names user bob, which does not exist"],
+        &expect!["key 5 refers to user bob, which does not exist"],
     );
 }
 
@@ -229,6 +233,17 @@ fn a_request_bears_the_tags_of_its_key_and_adds_those_that_it_may() {
 }
 
 #[test]
+fn a_target_with_an_unknown_provider_names_the_provider() {
+    refuses(
+        &mut furnished(),
+        [put_route("s", &["opnai/gpt"])],
+        &expect![
+            "route s refers to model opnai/gpt, which does not exist; if this is PROVIDER/MODEL, check that provider opnai exists and has a `vendor`"
+        ],
+    );
+}
+
+#[test]
 fn routes_and_models_that_cannot_work_are_refused() {
     let mut catalog = furnished();
     let put = |spec| Change::PutRoute { expected: Expected::Any, spec };
@@ -239,7 +254,7 @@ fn routes_and_models_that_cannot_work_are_refused() {
     refuses(
         &mut catalog,
         [put(weightless)],
-        &expect!["route s shares requests out, and every weight is zero"],
+        &expect!["route s balances requests between targets, but every weight is zero"],
     );
     let mut hasty = provider("p", None);
     hasty.timeouts.idle = Span::from_millis(0);
@@ -262,7 +277,7 @@ fn a_masked_credential_keeps_the_stored_one() {
     refuses(
         &mut catalog,
         [put_provider("q", Some("***"))],
-        &expect!["provider q has no stored value that *** could stand for"],
+        &expect!["provider q has no stored value for the mask *** to keep"],
     );
 }
 
@@ -299,7 +314,7 @@ fn a_rotation_asked_for_twice_happens_once() {
     refuses(
         &mut catalog,
         [rotate_key(5, 9, Catalog::OVERLAP_MAX.millis() + 1)],
-        &expect!["an overlap of 7776000001 ms is too long, at most 7776000000 are possible"],
+        &expect!["an overlap of 7776000001 ms is too long, at most 7776000000 ms are allowed"],
     );
 }
 
@@ -341,14 +356,14 @@ fn a_key_is_not_born_expired() {
     refuses(
         &mut founded(),
         [create_key(5, Role::Client, spec)],
-        &expect!["key 5 would have expired before it begins"],
+        &expect!["key 5 has an expiry time that has already passed"],
     );
 }
 
 #[test]
 fn a_command_has_bounded_size() {
     let changes = std::iter::repeat_with(|| revoke_key(5)).take(Catalog::CHANGES_MAX + 1);
-    refuses(&mut founded(), changes, &expect!["1001 changes in one command, at most 1000 are possible"]);
+    refuses(&mut founded(), changes, &expect!["1001 changes in one command, at most 1000 are allowed"]);
 }
 
 #[test]

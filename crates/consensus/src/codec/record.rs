@@ -83,7 +83,7 @@ impl From<MarkV1> for MarkV2 {
 
 /// Why a stored membership is not one.
 #[derive(Debug, thiserror::Error)]
-#[error("a stored membership makes no sense: {0}")]
+#[error("a stored membership is invalid: {0}")]
 pub(crate) struct BadMembership(String);
 
 impl From<BadMembership> for std::io::Error {

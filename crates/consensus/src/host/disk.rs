@@ -211,5 +211,5 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
 ) -> io::Result<T> {
     let (sender, result) = oneshot::channel();
     disk.run(Box::new(move || drop(sender.send(work())))).await;
-    result.await.map_err(|_| io::Error::other("what was done aside has panicked"))
+    result.await.map_err(|_| io::Error::other("a blocking disk task panicked"))
 }

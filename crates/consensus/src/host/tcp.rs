@@ -42,7 +42,7 @@ impl Socket for TcpListener {
 }
 
 async fn connect(address: &str) -> io::Result<TcpStream> {
-    let mut failure = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    let mut failure = io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
     let mut addresses = tokio::net::lookup_host(address).await?.peekable();
     while let Some(address) = addresses.next() {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };

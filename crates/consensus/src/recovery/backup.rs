@@ -100,9 +100,9 @@ impl Backup {
         let (content, sha256) = checked(bytes, path)?;
         let mut rest = content.get(PREAMBLE..).unwrap_or_default();
         let mut record = |kind| {
-            let header = rest.first_chunk::<HEADER_LEN>().ok_or_else(|| corrupt("it is cut off"))?;
+            let header = rest.first_chunk::<HEADER_LEN>().ok_or_else(|| corrupt("it is truncated"))?;
             let length = HEADER_LEN + codec::open_header(kind, *header).map_err(unreadable)?;
-            let (record, behind) = rest.split_at_checked(length).ok_or_else(|| corrupt("it is cut off"))?;
+            let (record, behind) = rest.split_at_checked(length).ok_or_else(|| corrupt("it is truncated"))?;
             rest = behind;
             Ok::<_, StoreError>(record)
         };
@@ -114,7 +114,7 @@ impl Backup {
         let frozen = Frozen::decode(rest).map_err(unreadable)?;
         let state = State::default();
         state.restore(&meta, frozen);
-        let last = meta.last_log_id.ok_or_else(|| corrupt("it holds no entry"))?;
+        let last = meta.last_log_id.ok_or_else(|| corrupt("it contains no log entry"))?;
         Ok(Self { head, last, state, size: bytes.len() as u64, sha256 })
     }
 }
@@ -132,18 +132,18 @@ fn checked<'a>(bytes: &'a [u8], path: &Path) -> Result<(&'a [u8], [u8; SUM]), St
     if !bytes.starts_with(MAGIC) {
         let is_ours = !bytes.is_empty() && MAGIC.starts_with(&bytes[..bytes.len().min(MAGIC.len())]);
         return Err(if is_ours {
-            StoreError::Corrupt { dir, cause: "it is cut off".to_owned() }
+            StoreError::Corrupt { dir, cause: "it is truncated".to_owned() }
         } else {
-            StoreError::Foreign { dir, found: "it is no snapshot file".to_owned() }
+            StoreError::Foreign { dir, found: "it is not a snapshot file".to_owned() }
         });
     }
-    let cut_off = || StoreError::Corrupt { dir: path.to_owned(), cause: "it is cut off".to_owned() };
+    let cut_off = || StoreError::Corrupt { dir: path.to_owned(), cause: "it is truncated".to_owned() };
     let (content, sum) = bytes.split_last_chunk::<SUM>().ok_or_else(cut_off)?;
     let format = content[..PREAMBLE.min(content.len())].last_chunk::<4>().ok_or_else(cut_off)?;
     let found = u32::from_le_bytes(*format);
     let sha256: [u8; SUM] = Sha256::digest(content).into();
     if sha256 != *sum {
-        let cause = "its checksum does not match: it was changed, or not written to its end".to_owned();
+        let cause = "its checksum does not match: it was modified or is incomplete".to_owned();
         return Err(StoreError::Corrupt { dir, cause });
     }
     if found > FORMAT {

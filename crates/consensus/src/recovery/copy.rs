@@ -105,7 +105,7 @@ fn follows(dir: &Path, state: &State, entry: &raft::Entry) -> Result<(), StoreEr
     if entry.log_id.index == expected {
         return Ok(());
     }
-    let cause = format!("entry {} follows where {expected} belongs", entry.log_id.index);
+    let cause = format!("found entry {} where entry {expected} was expected", entry.log_id.index);
     Err(StoreError::Corrupt { dir: dir.to_owned(), cause })
 }
 

@@ -61,7 +61,7 @@ pub fn apply(plan: &Plan, dir: &Path) -> Result<Applied, RecoveryError> {
     }
     let (copy, database) = Copy::open(dir)?;
     let id = u64::from_str_radix(&plan.plan, 16).map(PlanId::new);
-    let id = id.map_err(|_| RecoveryError::Plan(format!("{:?} names no plan", plan.plan)))?;
+    let id = id.map_err(|_| RecoveryError::Plan(format!("{:?} is not a plan id", plan.plan)))?;
     if copy.state.membership.read().fence().plan() == Some(id) {
         // A crash may have come between the two writes.
         copy.keep_lineage(plan.next_lineage())?;
@@ -245,11 +245,15 @@ impl Copy {
 
     fn is_as_planned(&self, plan: &Plan, id: PlanId) -> Result<(), RecoveryError> {
         let why = if plan.cluster != told::hex(self.place.cluster.get()) {
-            format!("it is of cluster {}, the plan for {}", told::hex(self.place.cluster.get()), plan.cluster)
+            format!(
+                "it belongs to cluster {}, but the plan is for {}",
+                told::hex(self.place.cluster.get()),
+                plan.cluster
+            )
         } else if plan.keeper.node != self.place.node {
-            format!("it is node {}, the plan for node {}", self.place.node, plan.keeper.node)
+            format!("it belongs to node {}, but the plan is for node {}", self.place.node, plan.keeper.node)
         } else if self.plan_id() != id || plan.lineage != self.lineage() {
-            "it has changed since; has somebody started the node?".to_owned()
+            "it has changed since the plan was made; was the node started?".to_owned()
         } else {
             return Ok(());
         };

@@ -17,13 +17,13 @@ pub enum RecoveryError {
         dir: PathBuf,
     },
     /// No node has its data there.
-    #[error("{} holds no node of a cluster", dir.display())]
+    #[error("{} is not the data directory of a cluster member", dir.display())]
     NoNode {
         /// The directory.
         dir: PathBuf,
     },
     /// The directories do not belong together.
-    #[error("{} is of cluster {found}, {} of cluster {expected}", other.display(), dir.display())]
+    #[error("{} belongs to cluster {found}, but {} belongs to cluster {expected}", other.display(), dir.display())]
     OtherCluster {
         /// The first directory.
         dir: PathBuf,
@@ -35,7 +35,7 @@ pub enum RecoveryError {
         found: String,
     },
     /// Two copies of one directory: nobody can say which is the node.
-    #[error("{} and {} both are node {node}", dir.display(), other.display())]
+    #[error("{} and {} both belong to node {node}", dir.display(), other.display())]
     Twice {
         /// The node.
         node: NodeId,
@@ -45,7 +45,7 @@ pub enum RecoveryError {
         other: PathBuf,
     },
     /// The directories are of different lineages: the cluster was recovered already, without some of them.
-    #[error("{} is of lineage {found}, and the cluster was recovered without it: it is at {newest}", dir.display())]
+    #[error("{} is at lineage {found}, but the cluster was recovered without it and is at lineage {newest}", dir.display())]
     LeftBehind {
         /// The directory.
         dir: PathBuf,
@@ -55,7 +55,7 @@ pub enum RecoveryError {
         newest: u32,
     },
     /// Nothing is lost for good.
-    #[error("these are {given} of {voters} voters, which is a majority: they need no recovery")]
+    #[error("{given} of {voters} voters are a majority: they need no recovery")]
     Majority {
         /// Voters whose directories were given.
         given: usize,
@@ -63,10 +63,10 @@ pub enum RecoveryError {
         voters: usize,
     },
     /// The node is no member, so that the cluster cannot go on with it.
-    #[error("node {0} is no member of the cluster by its own copy of the state")]
+    #[error("node {0} is not a cluster member according to its own state")]
     NoMember(NodeId),
     /// The directory is not as it was planned.
-    #[error("{} is not what was planned: {why}", dir.display())]
+    #[error("{} does not match the plan: {why}", dir.display())]
     NotAsPlanned {
         /// The directory.
         dir: PathBuf,
@@ -85,15 +85,15 @@ pub enum RecoveryError {
         why: String,
     },
     /// Nothing that the authority signs is believed any more.
-    #[error("the cluster's certificate authority has ended at {at}")]
+    #[error("the cluster's certificate authority expired at {at}")]
     AuthorityEnded {
         /// When, as people read it.
         at: String,
     },
     /// The machine has no randomness to give.
-    #[error("no random numbers: {0}")]
+    #[error("cannot generate random numbers: {0}")]
     Random(String),
     /// A certificate could not be made.
-    #[error("no certificate could be made: {0}")]
+    #[error("cannot create a certificate: {0}")]
     Certificate(String),
 }

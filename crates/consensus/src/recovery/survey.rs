@@ -74,11 +74,11 @@ fn reason(seen: &[Seen], winner: &Seen) -> &'static str {
     if others().next().is_none() {
         "the only one"
     } else if others().all(|copy| copy.last < winner.last) {
-        "no other ends so far"
+        "it has the most recent log"
     } else if others().all(|copy| (copy.last, copy.committed) < (winner.last, winner.committed)) {
-        "no other ends further, and it knows of more that was agreed on"
+        "no other log is more recent, and it has the most committed entries"
     } else {
-        "no other ends further or knows of more; it has the lowest number"
+        "no other log is more recent or has more committed entries; it has the lowest node id"
     }
 }
 
@@ -107,7 +107,7 @@ mod tests {
     fn the_best_copy_ends_with_the_latest_term_and_then_furthest() {
         let voters: &[&[u64]] = &[&[1, 2, 3, 4, 5]];
         let later = of(&[seen(1, (2, 90), (2, 80)), seen(2, (3, 50), (3, 40))], voters).unwrap();
-        assert_eq!((later.best, later.why), (1, "no other ends so far"));
+        assert_eq!((later.best, later.why), (1, "it has the most recent log"));
         let longer = of(&[seen(1, (3, 51), (3, 10)), seen(2, (3, 50), (3, 40))], voters).unwrap();
         assert_eq!(
             (longer.best, longer.proven),

@@ -259,7 +259,7 @@ fn two_of_five_are_compared_and_what_either_knows_is_proven() {
     let dirs = [town.node(1, five(log()), 4), town.node(2, five(longer), 2)];
     let made = plan(&dirs).unwrap();
     assert_eq!((made.keeper.node, made.proven), (NodeId::new(2), At { term: 1, index: 4 }));
-    assert_eq!(made.why, "no other ends so far");
+    assert_eq!(made.why, "it has the most recent log");
     assert_eq!(made.others.len(), 1);
     assert!(matches!(made.unknowable, Unknowable::Later { after: At { term: 2, index: 5 }, .. }));
     let refused = apply(&made, &dirs[0]).unwrap_err();

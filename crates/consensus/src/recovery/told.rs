@@ -53,7 +53,7 @@ impl Plan {
             format!("Best copy: {}, which ends with entry {} ({})", place(keeper), keeper.last, self.why);
         let others = self.others.iter().map(|copy| {
             format!(
-                "  {} ends with entry {}: let that node join anew, with an empty directory",
+                "  {} ends with entry {}: join that node again with an empty data directory",
                 place(copy),
                 copy.last
             )
@@ -62,11 +62,11 @@ impl Plan {
     }
 
     fn kept(&self) -> Vec<String> {
-        let proven = format!("PROVEN: everything up to entry {}: a majority had it.", self.proven);
+        let proven = format!("PROVEN: everything up to entry {} was committed by a majority.", self.proven);
         if self.uncertain.is_empty() {
             return vec![proven, "UNCERTAIN: nothing.".to_owned()];
         }
-        let heading = "UNCERTAIN: kept, although it may never have been acknowledged, or not yet:".to_owned();
+        let heading = "UNCERTAIN: these entries are kept, but may never have been acknowledged:".to_owned();
         [proven, heading].into_iter().chain(self.uncertain.iter().map(entry)).collect()
     }
 
@@ -74,24 +74,26 @@ impl Plan {
         let unread = self.left_behind.iter().filter(|left| !left.was_read);
         let unread: Vec<_> = unread.map(|left| left.node.to_string()).collect();
         match self.unknowable {
-            Unknowable::Nothing => vec![
-                "UNKNOWABLE: nothing. Without one of the nodes that were read the others are no majority.".to_owned(),
-            ],
+            Unknowable::Nothing => {
+                vec!["UNKNOWABLE: nothing. The nodes that were not read cannot form a majority.".to_owned()]
+            }
             Unknowable::Later { after, since_ms } => vec![
                 format!(
-                    "UNKNOWABLE: nodes {} are a majority by themselves. What they agreed on behind entry {after}, after {}, is lost: \
-                     budgets, keys, what was granted and spent; and keys that were revoked then are valid again.",
+                    "UNKNOWABLE: nodes {} are a majority by themselves. Anything that they committed after \
+                     entry {after} ({}) is lost: budgets, keys, grants and spend. Keys revoked since then \
+                     are valid again.",
                     unread.join(", "),
                     time(since_ms)
                 ),
-                "  If the directory of even one of them can be read, add it with --data-dir: less is lost then.".to_owned(),
+                "  If any of their data directories is readable, add it with --data-dir to reduce the loss."
+                    .to_owned(),
             ],
         }
     }
 
     fn members(&self) -> Vec<String> {
         let heading = format!(
-            "LEFT BEHIND: fenced in lineage {}; should they come back, they stop with exit code 73:",
+            "LEFT BEHIND: fenced off in lineage {}; if these nodes return, they stop with exit code 73:",
             self.next_lineage()
         );
         let line = |left: &LeftBehind| {
@@ -105,8 +107,9 @@ impl Plan {
         let beyond = self.spent_beyond.iter().map(|spent| {
             let Charged { budget, subject, unit, node, amount, .. } = spent;
             format!(
-                "COUNTED AS OVERSPENT: budget {budget} of {subject}: {amount} {unit}, which node {node} spent by its journal, of grants \
-                 that its copy does not hold, or was billed beyond them."
+                "COUNTED AS OVERSPENT: budget {budget} of {subject}: {amount} {unit}, which the journal of \
+                 node {node} shows as spent from grants missing from its log, or as billed beyond its \
+                 grants."
             )
         });
         self.held().into_iter().chain(beyond).collect()
@@ -116,8 +119,8 @@ impl Plan {
         if self.charged.is_empty() {
             return vec!["COUNTED AS SPENT: nothing, they held no grants.".to_owned()];
         }
-        let heading = "COUNTED AS SPENT: what was held, until somebody resolves it (quorate budget resolve):"
-            .to_owned();
+        let heading =
+            "COUNTED AS SPENT: these grants, until you resolve them (quorate budget resolve):".to_owned();
         let line = |charged: &Charged| {
             let Charged { budget, subject, unit, node, session, amount } = charged;
             format!(

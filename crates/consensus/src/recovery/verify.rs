@@ -47,7 +47,7 @@ pub fn verify(dir: &Path) -> Result<Verified, RecoveryError> {
     }
     let voters = copy.state.progress().1.membership().voter_ids().collect::<Vec<_>>();
     if !voters.contains(&copy.place.node.get()) {
-        return Err(unsound(format!("voters are {voters:?}, without its node")));
+        return Err(unsound(format!("its node is not among the voters {voters:?}")));
     }
     let in_doubt = |id: &BudgetId| ledger.report(*id).is_some_and(|report| report.in_doubt.get() > 0);
     Ok(Verified {

@@ -42,42 +42,47 @@ fn command(command: &Command) -> Vec<String> {
 
 fn catalog(command: &OfCatalog) -> Vec<String> {
     match command {
-        OfCatalog::Found(_) => vec!["found the configuration".to_owned()],
+        OfCatalog::Found(_) => vec!["initialise the configuration".to_owned()],
         OfCatalog::Apply(apply) => {
             let by = match apply.actor {
                 Actor::Key(key) => format!("key {key}"),
-                Actor::Node(node) => format!("the file of node {node}"),
+                Actor::Node(node) => format!("the configuration file of node {node}"),
             };
             apply.changes.iter().map(|change| format!("{change} (by {by})")).collect()
         }
-        OfCatalog::GoOn { .. } => vec!["the configuration goes on from a copy".to_owned()],
+        OfCatalog::GoOn { .. } => {
+            vec!["continue the configuration from a recovered or restored copy".to_owned()]
+        }
     }
 }
 
 fn ledger(command: &OfLedger) -> String {
     match command {
-        OfLedger::Tick => "time passes".to_owned(),
+        OfLedger::Tick => "advance log time".to_owned(),
         OfLedger::PutBudget(put) => budget(put),
         OfLedger::PutTemplate(template) => budget(&template.put),
         OfLedger::MeetEndUser(meet) => {
-            format!("budgets for end user {} of {}", meet.end_user.as_str(), meet.organisation)
+            format!("create budgets for end user {} of {}", meet.end_user.as_str(), meet.organisation)
         }
         OfLedger::RemoveBudget { budget, .. } => format!("delete budget {budget}"),
         OfLedger::OpenSession(open) => format!("node {} opens a session", open.node),
         OfLedger::Sync(sync) => format!(
-            "session {} reports spending of {} budgets and asks for more of {}",
+            "session {} reports spend on {} budgets and requests grants from {}",
             sync.session,
             sync.reports.len(),
             sync.asks.len()
         ),
-        OfLedger::CloseSession { session } => format!("session {session} has given everything back and ends"),
+        OfLedger::CloseSession { session } => format!("session {session} closes after returning its grants"),
         OfLedger::ExpireSession { session } => format!("declare session {session} dead"),
         OfLedger::Resolve(resolve) => {
-            format!("resolve the doubt of budget {} about session {}", resolve.budget, resolve.session)
+            format!(
+                "resolve the amount in doubt in budget {} for session {}",
+                resolve.budget, resolve.session
+            )
         }
-        OfLedger::PutTimeZone(zone) => format!("rules of time zone {}", zone.name),
-        OfLedger::TellMarks(tell) => format!("node {} tells part of its journal", tell.node),
-        OfLedger::GoOn { .. } => "the budgets go on from a copy".to_owned(),
+        OfLedger::PutTimeZone(zone) => format!("store the rules of time zone {}", zone.name),
+        OfLedger::TellMarks(tell) => format!("node {} reports part of its journal", tell.node),
+        OfLedger::GoOn { .. } => "continue the budgets from a recovered or restored copy".to_owned(),
     }
 }
 
@@ -88,20 +93,20 @@ fn budget(put: &PutBudget) -> String {
 fn members(command: &OfMembers) -> String {
     match command {
         OfMembers::Found(_) => "found the cluster".to_owned(),
-        OfMembers::Admit(admission) => format!("let in {}", admission.profile.peer_address),
-        OfMembers::Introduce(introduction) => format!("node {} says that it started", introduction.node),
+        OfMembers::Admit(admission) => format!("admit the node at {}", admission.profile.peer_address),
+        OfMembers::Introduce(introduction) => format!("node {} reports that it started", introduction.node),
         OfMembers::Change(order) => change(&order.change),
-        OfMembers::Report { node, .. } => format!("node {node} says how far its drain is"),
+        OfMembers::Report { node, .. } => format!("node {node} reports its drain progress"),
         OfMembers::CreateToken(_) => "create a join token".to_owned(),
         OfMembers::WithdrawToken { .. } => "withdraw a join token".to_owned(),
-        OfMembers::Certify { node, .. } => format!("note the certificate of node {node}"),
+        OfMembers::Certify { node, .. } => format!("record the certificate of node {node}"),
         OfMembers::Trust { node, .. } => format!("node {node} trusts the newest root"),
         OfMembers::Rotate { .. } => "begin to rotate the certificate authority".to_owned(),
-        OfMembers::Raise { from, to, .. } => format!("raise the level from {from} to {to}"),
+        OfMembers::Raise { from, to, .. } => format!("raise the format level from {from} to {to}"),
         OfMembers::Recover(recovery) => {
-            format!("recover with node {} by plan {}", recovery.keeper, recovery.plan)
+            format!("recover from node {} with plan {}", recovery.keeper, recovery.plan)
         }
-        OfMembers::Refound(_) => "begin another cluster with this state".to_owned(),
+        OfMembers::Refound(_) => "found a new cluster from this state".to_owned(),
     }
 }
 
@@ -110,14 +115,16 @@ fn change(change: &Change) -> String {
         Change::Drain { node, .. } => format!("drain node {node}"),
         Change::Undrain { node } => format!("undrain node {node}"),
         Change::Remove { node, .. } => format!("remove node {node}"),
-        Change::Replace { node, .. } => format!("let somebody take the place of node {node}"),
-        Change::Stay { node } => format!("let nobody take the place of node {node}"),
-        Change::ConfirmOff { node } => format!("count node {node}, which was removed, as off"),
-        Change::Seat { voters } => format!("give seats to {} voters", voters.len()),
-        Change::Promote { node, .. } => format!("give a vote to node {node}"),
-        Change::Demote { node, .. } => format!("take its vote from node {node}"),
-        Change::Autopilot(_) => "set the autopilot".to_owned(),
-        Change::HandOver(HandOver { from, to }) => format!("hand the lead from node {from} to node {to}"),
+        Change::Replace { node, .. } => format!("await a replacement for node {node}"),
+        Change::Stay { node } => format!("cancel the replacement of node {node}"),
+        Change::ConfirmOff { node } => format!("confirm that removed node {node} is off"),
+        Change::Seat { voters } => format!("change to a set of {} voters", voters.len()),
+        Change::Promote { node, .. } => format!("promote node {node} to voter"),
+        Change::Demote { node, .. } => format!("demote node {node} to learner"),
+        Change::Autopilot(_) => "change the autopilot settings".to_owned(),
+        Change::HandOver(HandOver { from, to }) => {
+            format!("transfer leadership from node {from} to node {to}")
+        }
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) async fn run(core: Arc<Core>) {
     loop {
         tokio::time::sleep(EVERY).await;
         if let Err(cause) = follow(&core).await {
-            tracing::debug!(cause, "the node's certificate is not as it should be yet");
+            tracing::debug!(cause, "cannot update this node's certificate yet");
         }
     }
 }
@@ -44,7 +44,7 @@ async fn follow(core: &Arc<Core>) -> Result<(), String> {
     if held.roots != wanted.roots || held.founding.is_some() {
         let trusting = Held { roots: wanted.roots, founding: None, ..held.clone() };
         hold(core, trusting).await?;
-        tracing::info!(newest = %wanted.newest, "this node trusts the roots of its cluster");
+        tracing::info!(newest = %wanted.newest, "updated this node's trusted root certificates");
     }
     if !wanted.is_trust_known {
         let command = membership::Command::Trust { node: core.node, root: wanted.newest };
@@ -113,7 +113,7 @@ async fn ask(core: &Arc<Core>, key: PublicKey) -> Result<Certified, String> {
 
 /// Signs a certificate for a member, which says so when it holds it. Only the leader does this.
 pub(super) fn certify(core: &Core, node: NodeId, key: PublicKey) -> Result<Certified, String> {
-    let signer = signer(core).ok_or("the cluster has no authority yet")?;
+    let signer = signer(core).ok_or("the cluster has no certificate authority yet")?;
     let now = core.clock.wall();
     let life = Lifetime { since: now, until: lifetime_end(&signer, now, core.certificates) };
     let certificate =

@@ -62,6 +62,10 @@ fn report(core: &Core, voters: &BTreeSet<NodeId>, ours: Fingerprint, answers: &A
     core.metrics.raft.differing.set(number(different.len()));
     if !different.is_subset(&before) {
         let index = ours.applied;
-        tracing::error!(index, ?different, "replicas differ: the same log had other outcomes on other nodes");
+        tracing::error!(
+            index,
+            ?different,
+            "replicas differ: other nodes computed a different state from the same log"
+        );
     }
 }

@@ -22,7 +22,7 @@ const SOON: Duration = Duration::from_secs(1);
 pub(super) fn take_part(core: &Core) {
     if !core.takes_part.send_replace(true) {
         core.raft.runtime_config().elect(true);
-        tracing::info!("this node takes part: nothing else can go on in its place");
+        tracing::info!("this node now votes and stores entries: no other copy can act in its place");
     }
 }
 
@@ -30,7 +30,9 @@ pub(super) fn take_part(core: &Core) {
 pub(super) fn stand_back(core: &Core) {
     if !core.leads() && core.takes_part.send_replace(false) {
         core.raft.runtime_config().elect(false);
-        tracing::warn!("this node takes no part for now: a leader says that its disk lacks what was on it");
+        tracing::warn!(
+            "this node has stopped voting and storing entries: a leader reports that its disk lost entries"
+        );
     }
 }
 
@@ -88,8 +90,10 @@ pub(super) async fn run(core: Arc<Core>) {
     let soon = tokio::time::timeout(LONG, takes_part.wait_for(|takes_part| *takes_part)).await;
     if soon.is_err() {
         tracing::warn!(
-            "this node's directory was copied or moved here, and no majority of the others knows yet that it started: until then it takes no part. If they cannot \
-             come back, this is the latest copy, and nothing runs on another, run `quorate recover moved --data-dir DIR` and start this node again"
+            "this node's data directory was copied or moved; it will not vote or store entries until a \
+             majority of the other nodes has recorded its start. If they cannot return, this is the latest \
+             copy and no other copy is running, run `quorate recover moved --data-dir DIR` and restart this \
+             node"
         );
     }
 }

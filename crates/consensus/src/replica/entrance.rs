@@ -74,7 +74,7 @@ impl Entrant<'_> {
     fn must_be_new(&self) -> Result<(), StoreError> {
         let dir = &self.settings.dir;
         if self.host.disk.open(&dir.join(UNFINISHED)).is_ok() {
-            let cause = "`quorate snapshot restore` has not come to its end: run it again".to_owned();
+            let cause = "`quorate snapshot restore` did not finish: run it again".to_owned();
             return Err(StoreError::Corrupt { dir: dir.clone(), cause });
         }
         self.log.must_be_empty()
@@ -108,7 +108,8 @@ impl Entrant<'_> {
         // The founder was a cluster by itself when the token was made that names one seed. If it still is, it signs for itself once it leads.
         if place.founder && token.seeds.len() == 1 {
             tracing::warn!(
-                "the certificate of this node has run out: other members will not talk to it before it is started with a join token of now, or after `quorate recover certificate`"
+                "this node's certificate has expired, so other members will reject it; restart it with a \
+                 new join token, or run `quorate recover certificate`"
             );
             return Ok((place, keyring));
         }

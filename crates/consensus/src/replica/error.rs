@@ -33,7 +33,7 @@ pub enum StartError {
         refusal: Refusal,
     },
     /// The leader will not have this node.
-    #[error("the cluster at {seed} does not let this node in: {rejection}")]
+    #[error("the cluster at {seed} rejected this node: {rejection}")]
     NotAdmitted {
         /// The node that was asked.
         seed: String,
@@ -49,7 +49,7 @@ pub enum StartError {
         other: ClusterId,
     },
     /// A node with such a clock should not lead, and is better set right before it belongs to a cluster.
-    #[error("the clock of this machine is off by {} ms from that of the leader at {seed}, and may be by {} ms", off.millis(), max.millis())]
+    #[error("the clock of this machine is off by {} ms from that of the leader at {seed}; the limit is {} ms", off.millis(), max.millis())]
     ClockOff {
         /// The leader.
         seed: String,
@@ -59,7 +59,7 @@ pub enum StartError {
         max: Span,
     },
     /// A certificate could not be made.
-    #[error("no certificate could be made: {0}")]
+    #[error("cannot create a certificate: {0}")]
     Certificate(String),
     /// TLS cannot be set up.
     #[error("TLS cannot be set up: {0}")]
@@ -78,7 +78,7 @@ pub enum StartError {
     #[error("raft settings: {0}")]
     Settings(String),
     /// The machine has no randomness to give.
-    #[error("no random numbers: {0}")]
+    #[error("cannot generate random numbers: {0}")]
     Random(String),
     /// Raft did not start.
     #[error("raft did not start: {0}")]
@@ -92,13 +92,13 @@ pub enum ProposeError {
     #[error("no leader could be reached")]
     Unavailable,
     /// The outcome is not known in time. The command may have been applied, or still be.
-    #[error("no outcome in time; the command may still be applied")]
+    #[error("timed out; the command may still be applied")]
     TimedOut,
     /// The node is stopping, or its storage failed.
     #[error("the node is stopping")]
     Stopped,
     /// The cluster does not write this yet. Nothing was written.
-    #[error("the cluster is at level {level}, and this needs level {needs}")]
+    #[error("the cluster is at format level {level}, but this command needs level {needs}")]
     Level {
         /// The cluster's.
         level: u32,
@@ -106,7 +106,7 @@ pub enum ProposeError {
         needs: u32,
     },
     /// No entry takes so much.
-    #[error("a command of {bytes} bytes is larger than {max}")]
+    #[error("a command of {bytes} bytes exceeds the limit of {max}")]
     TooLarge {
         /// The size of the command.
         bytes: usize,
@@ -133,40 +133,40 @@ pub enum ChangeError {
     #[error("there is no node {0}")]
     UnknownNode(NodeId),
     /// Somebody must vote.
-    #[error("node {0} is the only one that votes")]
+    #[error("node {0} is the only voter")]
     LastVoter(NodeId),
     /// Something speaks against it as the leader.
     #[error("node {0} cannot lead: {1}")]
     Unsuited(NodeId, Objection),
     /// Against all others as much speaks as against the leader.
-    #[error("no other node should lead instead of node {0}")]
+    #[error("no other node is better suited to lead than node {0}")]
     NoHeir(NodeId),
     /// Another node was elected than the one that was to lead.
     #[error("node {0} was elected instead")]
     OtherLeader(NodeId),
     /// Only the leader can do this.
-    #[error("this node does not lead; ask node {0:?}")]
+    #[error("this node is not the leader; ask node {0:?}")]
     NotLeader(Option<NodeId>),
     /// The leader could not do it.
     #[error("{0}")]
     Refused(String),
     /// It did not come about in time; it may still.
-    #[error("not done in time; it may still come about")]
+    #[error("timed out; the change may still be applied")]
     TimedOut,
     /// The membership does not take it.
     #[error(transparent)]
     Rejected(#[from] Rejection),
     /// The machine has no randomness to give.
-    #[error("no random numbers: {0}")]
+    #[error("cannot generate random numbers: {0}")]
     Random(String),
     /// A certificate could not be made.
-    #[error("no certificate could be made: {0}")]
+    #[error("cannot create a certificate: {0}")]
     Certificate(String),
     /// A root was brought that cannot be one of the cluster.
     #[error(transparent)]
     Unsuitable(#[from] Unsuitable),
     /// Without an authority nodes do not call each other any more.
-    #[error("the cluster's authority has ended")]
+    #[error("the cluster's certificate authority has expired")]
     AuthorityEnded,
     /// The command could not be written.
     #[error(transparent)]
@@ -186,21 +186,19 @@ pub enum RunError {
     #[error("{0}")]
     Expelled(Refusal),
     /// Another member has the name or the address that this node was started with.
-    #[error("this node was started as another one: {0}")]
+    #[error("this node was started with another member's name or address: {0}")]
     Misnamed(Rejection),
     /// The leader has other entries where this node knows that a majority had agreed: enough of the others were put back to before that.
     #[error(
-        "the others have lost entries that were agreed on: this node has them up to entry {committed}, and the leader has others there"
+        "the other nodes have lost committed entries: this node has them up to entry {committed}, and the \
+         leader's entries differ"
     )]
     Overruled {
         /// Up to here a majority had what this node has.
         committed: u64,
     },
     /// This replica has gone another way than most others (I9): what it holds cannot be trusted.
-    #[error(
-        "most voters ({}) had other outcomes of the log up to entry {applied} than this node",
-        list(from)
-    )]
+    #[error("this node's state differs from that of most voters ({}) at entry {applied}", list(from))]
     Diverged {
         /// The entry up to which histories were compared.
         applied: u64,

@@ -50,7 +50,12 @@ impl Freshness {
         let longest = bound.millis().min(RevocationBound::MAX.millis());
         if self.longest.fetch_max(longest, Ordering::AcqRel) < longest {
             let (theirs, ours) = (bound.millis(), self.bound.span().millis());
-            tracing::warn!(peer = node.get(), theirs, ours, "another node has another revocation bound");
+            tracing::warn!(
+                peer = node.get(),
+                theirs,
+                ours,
+                "a peer has a different limits.revocation_bound_ms"
+            );
         }
     }
 

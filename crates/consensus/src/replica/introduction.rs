@@ -42,7 +42,7 @@ pub(super) async fn run(core: Arc<Core>) -> RunError {
             called = name;
         }
         let Err(rejection) = introduce(&core).await else { continue };
-        tracing::debug!(%rejection, "the cluster does not know this node as the one it says it is");
+        tracing::debug!(%rejection, "the cluster rejected this node's identity");
         if let Some(end) = end(core.node, rejection) {
             return end;
         }
@@ -60,7 +60,7 @@ fn tell_of_other_name(core: &Core, called: Option<&Name>) {
     if let (Some(wanted), Some(called)) = (&core.profile.name, called)
         && wanted != called
     {
-        tracing::error!(%wanted, %called, "another member has this node's name: it goes on under the one it had; correct node.name");
+        tracing::error!(%wanted, %called, "another member has this node's name, so it keeps its previous name; correct node.name");
     }
 }
 

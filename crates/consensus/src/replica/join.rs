@@ -54,7 +54,7 @@ pub(super) async fn join(
             }
             Ok(Response::NotAdmitted(rejection)) => return Err(StartError::NotAdmitted { seed, rejection }),
             Ok(Response::NotLeader(leader)) => {
-                cause = "it does not lead and knows no leader".to_owned();
+                cause = "it is not the leader and knows of none".to_owned();
                 hint = leader.map(|leader| leader.address);
             }
             Ok(other) => cause = format!("{other:?}"),
@@ -63,7 +63,7 @@ pub(super) async fn join(
                 if seeds.is_empty() {
                     return Err(StartError::Refused { seed, refusal });
                 }
-                tracing::warn!(seed, %refusal, "a seed will not talk to this node: the others are asked");
+                tracing::warn!(seed, %refusal, "a seed rejected this node; trying the other seeds");
                 refused.push_str(&format!("; {seed} refuses: {refusal}"));
             }
             Err(error) => cause = error.to_string(),

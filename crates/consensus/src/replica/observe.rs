@@ -26,7 +26,7 @@ pub(super) async fn run(core: Arc<Core>) -> RunError {
             return why(&core, cause);
         }
         if metrics.changed().await.is_err() {
-            return why(&core, "its core is gone".to_owned());
+            return why(&core, "its core task has ended".to_owned());
         }
     }
 }

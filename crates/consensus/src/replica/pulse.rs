@@ -74,7 +74,7 @@ impl Watch {
         core.metrics.machine.skew.set(skew_ms.unwrap_or(0) as f64 / 1_000.0);
         let is_skewed = skew_ms.is_some_and(|ms| ms.unsigned_abs() > SKEW_WARN_MS);
         if is_skewed && !self.is_skewed {
-            tracing::warn!(ahead_ms = skew_ms, "this node's clock is not that of most others");
+            tracing::warn!(ahead_ms = skew_ms, "clock skew: this node's clock differs from the majority's");
         }
         self.is_skewed = is_skewed;
     }
@@ -102,7 +102,7 @@ impl Watch {
             && core.leads()
             && let Err(error) = runner::hand_over(core, reason).await
         {
-            tracing::warn!(%error, "leadership was not handed over");
+            tracing::warn!(%error, "leadership transfer failed");
         }
     }
 
@@ -110,9 +110,12 @@ impl Watch {
         core.metrics.machine.unfit.set(i64::from(unfit.is_some()));
         match (self.unfit, unfit) {
             (before, Some(reason)) if before != unfit => {
-                tracing::warn!(?reason, "this node should not lead while another one can");
+                tracing::warn!(
+                    ?reason,
+                    "this node is unfit to lead and will leave leadership to a healthy node"
+                );
             }
-            (Some(_), None) => tracing::info!("this node may lead again"),
+            (Some(_), None) => tracing::info!("this node is fit to lead again"),
             (_, Some(_)) | (None, None) => {}
         }
         self.unfit = unfit;

@@ -27,7 +27,7 @@ pub(super) async fn run(core: Arc<Core>) {
                 Ok(_) => drop(failing.remove(seed)),
                 // Told once each time, not at every attempt.
                 Err(error) if failing.insert(seed) => {
-                    tracing::warn!(seed, %error, "most voters are silent, and a seed does not help to find them");
+                    tracing::warn!(seed, %error, "most voters are unreachable, and contacting a seed failed");
                 }
                 Err(_) => {}
             }

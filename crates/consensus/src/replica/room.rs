@@ -41,7 +41,7 @@ async fn look(core: &Core) -> Option<(Fill, u64)> {
     let (used_permille, left) = match room {
         Ok(room) => (room.used_permille(), room.left),
         Err(error) => {
-            tracing::debug!(%error, "the disk does not say how much room it has");
+            tracing::debug!(%error, "cannot read the disk's free space");
             return None;
         }
     };
@@ -59,13 +59,16 @@ async fn look(core: &Core) -> Option<(Fill, u64)> {
 
 fn tell(fill: Fill, used_percent: u16) {
     match fill {
-        Fill::Ample => tracing::info!(used_percent, "there is room on the disk again"),
-        Fill::Filling => tracing::warn!(used_percent, "the disk is filling up; make room"),
+        Fill::Ample => tracing::info!(used_percent, "the disk has enough free space again"),
+        Fill::Filling => tracing::warn!(used_percent, "the disk is filling up; free some space"),
         Fill::Scarce => {
-            tracing::error!(used_percent, "the disk is nearly full; the log is cut short, make room");
+            tracing::error!(used_percent, "the disk is nearly full: truncating the log; free some space");
         }
         Fill::ReadOnly => {
-            tracing::error!(used_percent, "the disk is almost full: operators can change nothing; make room");
+            tracing::error!(
+                used_percent,
+                "the disk is almost full: admin changes are rejected; free some space"
+            );
         }
     }
 }
@@ -79,27 +82,25 @@ async fn make_room(core: &Core) {
     let wait = core.raft.wait(Some(SNAPSHOT_PATIENCE));
     let taken = wait.metrics(
         |metrics| metrics.snapshot.is_some_and(|snapshot| snapshot.index >= applied),
-        "a snapshot that makes room",
+        "a snapshot to free space",
     );
     if let Err(error) = taken.await {
-        tracing::warn!(%error, "no snapshot could be taken to make room");
+        tracing::warn!(%error, "cannot take a snapshot to free space");
         return;
     }
     if core.raft.trigger().purge_log(applied).await.is_err() {
         return;
     }
-    let purged = wait.metrics(
-        |metrics| metrics.purged.is_some_and(|purged| purged.index >= applied),
-        "a log that was cut",
-    );
+    let purged = wait
+        .metrics(|metrics| metrics.purged.is_some_and(|purged| purged.index >= applied), "log truncation");
     if let Err(error) = purged.await {
-        tracing::info!(%error, "the log could not be cut short yet");
+        tracing::info!(%error, "cannot truncate the log yet");
     }
     let log = core.log.clone();
     match run_blocking(&*core.disk, move || log.compact()).await {
-        Ok(Ok(())) => tracing::info!(applied, "the log was cut short to make room"),
-        Ok(Err(error)) => tracing::warn!(%error, "what the log took could not be given back"),
-        Err(error) => tracing::warn!(%error, "what the log took could not be given back"),
+        Ok(Ok(())) => tracing::info!(applied, "truncated the log to free space"),
+        Ok(Err(error)) => tracing::warn!(%error, "cannot reclaim the log's disk space"),
+        Err(error) => tracing::warn!(%error, "cannot reclaim the log's disk space"),
     }
 }
 

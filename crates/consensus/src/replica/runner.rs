@@ -127,7 +127,7 @@ async fn retire(core: &Arc<Core>) {
         _ = watching => {}
         handed = hand_over(core, Objection::Gone) => {
             if let Err(error) = handed {
-                tracing::info!(%error, "leadership was not handed over");
+                tracing::info!(%error, "leadership transfer failed");
             }
         }
     }
@@ -168,7 +168,7 @@ async fn hand_over_to(core: &Core, node: NodeId) -> Result<NodeId, ChangeError> 
     if node == core.node {
         return Ok(node);
     }
-    tracing::info!(to = node.get(), "this node leaves the lead to another one");
+    tracing::info!(to = node.get(), "transferring leadership to another node");
     let mut leader = core.leader.subscribe();
     core.raft.trigger().transfer_leader(node.get()).await.map_err(|_| ChangeError::TimedOut)?;
     let handed = leader.wait_for(|leader| leader.is_some_and(|leader| leader != core.node));

@@ -56,7 +56,7 @@ impl Service {
             return Response::Proposed(vec![Outcome::Membership(cloned)]);
         }
         if !can_do_without {
-            return Response::Failed(format!("no majority is heard without node {}", told.node));
+            return Response::Failed(format!("no majority is reachable without node {}", told.node));
         }
         let command = Command::Membership(membership::Command::Introduce(told));
         self.propose(vec![Proposal { origin: None, command }]).await
@@ -79,7 +79,7 @@ impl Service {
         };
         // After the round: who is removed later asked before that, and whoever hears that it is gone hears it later still.
         if self.0.logged_address(node).is_none() {
-            return Response::Failed(format!("node {node} is no member"));
+            return Response::Failed(format!("node {node} is not a member"));
         }
         Response::Renewed { index, bound: freshness.bound.span() }
     }
@@ -203,7 +203,7 @@ impl Service {
             return Ok(());
         }
         self.0.overruled.send_replace(Some(committed.index));
-        Err("a majority had agreed on other entries".to_owned())
+        Err("the entries conflict with committed entries".to_owned())
     }
 
     /// Whether this node votes, and keeps entries for others.

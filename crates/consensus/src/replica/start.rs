@@ -78,7 +78,7 @@ async fn listen(host: &Host, settings: &Settings) -> Result<(Box<dyn Socket>, St
     let socket = host.network.listen(settings.listen).await.map_err(failed)?;
     let bound = socket.address().map_err(failed)?;
     if bound.ip().is_unspecified() && settings.advertise.is_none() {
-        let problem = format!("peers cannot dial {bound}: an address to advertise must be set");
+        let problem = format!("peers cannot dial {bound}: set cluster.peer_address");
         return Err(StartError::Settings(problem));
     }
     let address = settings.advertise.clone().unwrap_or_else(|| bound.to_string());

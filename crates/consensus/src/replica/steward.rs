@@ -40,7 +40,7 @@ pub(super) async fn run(core: Arc<Core>) {
             continue;
         }
         if let Err(cause) = lead(&core).await {
-            tracing::debug!(cause, "membership is not as it should be yet");
+            tracing::debug!(cause, "cannot reconcile the membership yet");
         }
     }
 }
@@ -57,7 +57,7 @@ async fn lead(core: &Core) -> Result<(), String> {
     };
     let Some((Wish { change, why }, expected)) = wished else { return Ok(()) };
     let by = By { actor: AUTOPILOT.to_owned(), reason: Some(why) };
-    tracing::info!(?change, %by, "the autopilot changes the table of nodes");
+    tracing::info!(?change, %by, "the autopilot is changing the membership");
     let order = membership::Command::Change(Order { expected, by, change });
     // Refused if somebody was faster: then it looks again.
     proposer::propose(core, Command::Membership(order), PATIENCE)
@@ -72,7 +72,7 @@ async fn correct(core: &Core, sight: &Sight) -> Result<(), String> {
     // could remove nodes whose admission it has not applied yet.
     core.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(|error| error.to_string())?;
     let Some(step) = plan(core, sight) else { return Ok(()) };
-    tracing::info!(?step, "membership follows the table of nodes");
+    tracing::info!(?step, "aligning the Raft membership with the node table");
     take(core, step).await
 }
 

@@ -75,7 +75,7 @@ impl Database {
         let database = Self { raw: host::look(dir, tables)?, dir: dir.to_owned(), is_new: false };
         let found = stored_format(&database)?;
         let nothing =
-            || StoreError::Foreign { dir: dir.to_owned(), found: "it says nothing of itself".to_owned() };
+            || StoreError::Foreign { dir: dir.to_owned(), found: "it has no format marker".to_owned() };
         fits(&database, &found.ok_or_else(nothing)?, purpose)?;
         Ok(database)
     }

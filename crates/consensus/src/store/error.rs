@@ -28,7 +28,7 @@ pub enum StoreError {
         found: String,
     },
     /// A newer program wrote it.
-    #[error("{} has format {found}, newer than {supported}, the newest this program reads", dir.display())]
+    #[error("{} has format {found}, newer than {supported}, the newest that this binary reads", dir.display())]
     Newer {
         /// The directory.
         dir: PathBuf,

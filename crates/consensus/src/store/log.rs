@@ -224,7 +224,7 @@ impl View {
         database.raw.scan(LOG, &start, &mut |key, bytes| {
             let Some(index) = keys.index_of(key) else { return Ok(ControlFlow::Break(())) };
             if expected.is_some_and(|expected| index != expected) {
-                let cause = format!("entry {index} follows where {} belongs", expected.unwrap_or(0));
+                let cause = format!("found entry {index} where entry {} was expected", expected.unwrap_or(0));
                 return Err(StoreError::Corrupt { dir: database.dir.clone(), cause });
             }
             let entry = decode_entry(database, index, bytes)?;

@@ -109,7 +109,8 @@ impl RaftSnapshotBuilder<Types> for Draft {
     type SnapshotData = SnapshotFile;
 
     async fn build_snapshot(&mut self) -> Result<Taken, io::Error> {
-        let state = self.state.take().ok_or_else(|| io::Error::other("a snapshot draft is written once"))?;
+        let state =
+            self.state.take().ok_or_else(|| io::Error::other("the snapshot draft was already written"))?;
         let (meta, store) = (self.meta.clone(), self.store.clone());
         let disk = store.snapshots.disk.clone();
         let written = run_blocking(&*disk, move || store.snapshots.write(&meta, &state));
@@ -164,7 +165,7 @@ impl RaftStateMachine<Types> for StateStore {
             let (_, frozen) = snapshot.read()?;
             if let Some(applied) = store.state.overruled_by(&frozen) {
                 store.overruled.send_replace(Some(applied));
-                return Err(io::Error::other("a majority had agreed on other entries"));
+                return Err(io::Error::other("the snapshot conflicts with committed entries"));
             }
             let kept = store.snapshots.adopt(&meta, &snapshot)?;
             store.state.restore(&meta, frozen);

@@ -88,7 +88,7 @@ impl Snapshots {
         match purged {
             Some(purged) if covered.is_none_or(|covered| covered.index < purged.index) => {
                 let cause = format!(
-                    "the log begins after entry {}, and no snapshot has what was before",
+                    "the log begins after entry {}, and no snapshot covers the earlier entries",
                     purged.index
                 );
                 Err(StoreError::Corrupt { dir: self.dir.clone(), cause })
@@ -187,7 +187,7 @@ impl SnapshotFile {
         let length = codec::open_header(Kind::SnapshotMeta, header)
             .map_err(|error| StoreError::from_own(&self.path, &error))?;
         let end = (HEADER_LEN + length) as u64;
-        if end <= self.size { Ok(end) } else { Err(self.corrupt(&"it is cut off")) }
+        if end <= self.size { Ok(end) } else { Err(self.corrupt(&"it is truncated")) }
     }
 
     fn corrupt(&self, cause: &dyn std::fmt::Display) -> StoreError {

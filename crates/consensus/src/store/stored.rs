@@ -30,7 +30,7 @@ impl StoredLog {
         database.raw.scan(LOG, &keys.at(next.unwrap_or(0)), &mut |key, bytes| {
             let Some(index) = keys.index_of(key) else { return Ok(ControlFlow::Break(())) };
             if next.is_some_and(|next| index != next) {
-                let cause = format!("entry {index} follows where {} belongs", next.unwrap_or(0));
+                let cause = format!("found entry {index} where entry {} was expected", next.unwrap_or(0));
                 return Err(StoreError::Corrupt { dir: database.dir.clone(), cause });
             }
             entries.push(decode_entry(database, index, bytes)?);

@@ -53,7 +53,7 @@ pub enum Refusal {
         supported: u16,
     },
     /// The certificate is not one that is trusted.
-    #[error("the certificate is not of this cluster, or not valid now: {cause}")]
+    #[error("the certificate is from another cluster, expired or not yet valid: {cause}")]
     Certificate {
         /// What is wrong with it.
         cause: String,
@@ -70,7 +70,7 @@ pub enum Refusal {
     #[error(transparent)]
     Card(#[from] Mismatch),
     /// The certificate names the right cluster, and nobody signed it who is trusted here: the authority was replaced.
-    #[error("its certificate is of an authority of the cluster that is not known here")]
+    #[error("its certificate was signed by a certificate authority of this cluster that is not known here")]
     Authority,
 }
 
@@ -319,7 +319,7 @@ fn assent(
 
 /// To a stranger, who is shown no card, the certificate alone says that whoever answers is a node of the cluster.
 fn is_of(cluster: ClusterId, certificate: &[u8]) -> Result<(), Refusal> {
-    let nobody = || Refusal::Certificate { cause: "it is not that of a node".to_owned() };
+    let nobody = || Refusal::Certificate { cause: "it is not a node certificate".to_owned() };
     let actual = trust::cluster_in(certificate).ok_or_else(nobody)?;
     if actual == cluster { Ok(()) } else { Err(Mismatch::Cluster { expected: cluster, actual }.into()) }
 }
@@ -346,7 +346,7 @@ fn is_its_own(card: &Card, certificate: &[u8]) -> Result<(), Refusal> {
     if trust::is_certificate_of(certificate, card.cluster, card.node) {
         return Ok(());
     }
-    Err(Refusal::Certificate { cause: format!("it is not that of node {}", card.node) })
+    Err(Refusal::Certificate { cause: format!("it does not belong to node {}", card.node) })
 }
 
 /// Says what was wrong with the certificate of whoever answered, if that was it.

@@ -59,7 +59,7 @@ pub(crate) enum LinkError {
         node: NodeId,
     },
     /// The answer did not come in time.
-    #[error("node {node} did not answer in {within:?}")]
+    #[error("node {node} did not respond within {within:?}")]
     TimedOut {
         /// The node.
         node: NodeId,
@@ -231,7 +231,7 @@ pub(crate) enum AskError {
     #[error(transparent)]
     Frame(#[from] FrameError),
     /// There was no answer in time.
-    #[error("no answer in {0:?}")]
+    #[error("no response within {0:?}")]
     TooSlow(Duration),
 }
 
@@ -337,7 +337,7 @@ impl LinkTask {
         self.caller.told.note(error);
         let refused = matches!(error, HandshakeError::Refused(_) | HandshakeError::Refuses(_));
         if refused && !std::mem::replace(&mut self.complained, true) {
-            tracing::warn!(peer, address, %error, "a peer will not talk to this node");
+            tracing::warn!(peer, address, %error, "the handshake with a peer was rejected");
         } else {
             tracing::debug!(peer, address, %error, "a peer cannot be reached");
         }

@@ -75,11 +75,11 @@ impl Listener {
             Ok((stream, Peer::Member(shown))) => return Some((stream, shown)),
             Ok((stream, Peer::Stranger)) => {
                 let answered = tokio::time::timeout(QUESTION_PATIENCE, self.answer_stranger(stream)).await;
-                tracing::debug!(from, ?answered, "a stranger called");
+                tracing::debug!(from, ?answered, "handled a connection without a certificate");
             }
             Err(error) => {
                 self.told.note(&error);
-                tracing::warn!(from, %error, "a peer was not let in");
+                tracing::warn!(from, %error, "the handshake with an incoming peer failed");
             }
         }
         None
@@ -95,7 +95,7 @@ impl Listener {
                 write.write_all(&codec::encode(Kind::Frame, &(id, response))).await?;
                 write.flush().await?;
             }
-            Some(_) => tracing::warn!(from, "a stranger asked for what it may not have"),
+            Some(_) => tracing::warn!(from, "a peer without a certificate sent a request other than a join"),
             None => {}
         }
         Ok(())
@@ -126,7 +126,7 @@ impl Listener {
         while let Some(question) = questions.next().await {
             let (id, request) = question?;
             if conversation.listener.service.is_gone(peer) {
-                tracing::warn!(peer = peer.get(), "a peer was removed; the connection is closed");
+                tracing::warn!(peer = peer.get(), "closing the connection to a removed peer");
                 return Ok(());
             }
             if let Request::Append { append, .. } = &request {
@@ -135,7 +135,7 @@ impl Listener {
             if conversation.listener.register.is_replaced(shown) {
                 tracing::warn!(
                     peer = peer.get(),
-                    "a peer was started elsewhere meanwhile; the connection is closed"
+                    "closing the connection to a peer that has since started elsewhere"
                 );
                 return Ok(());
             }
@@ -165,9 +165,9 @@ impl Listener {
             }
             Request::Propose(proposals) => self.service.propose(proposals).await,
             Request::Recognise(told) if told.node == peer => self.service.recognise(told).await,
-            Request::Recognise(_) => failed(&"a node speaks for itself"),
+            Request::Recognise(_) => failed(&"a node can only introduce itself"),
             Request::ReadIndex => self.service.read_index().await,
-            Request::Join { .. } => failed(&"a member has a place"),
+            Request::Join { .. } => failed(&"this peer is already a member"),
             Request::Certify { key } => self.service.certify(peer, key),
             Request::Renew { node, bound } => self.service.renew(node, bound).await,
             Request::Sight => self.service.sight(),
@@ -178,7 +178,7 @@ impl Listener {
             Request::History { version, index } => self.service.history(version, index).await,
             Request::Append { append, .. } => self.heartbeat(append).await,
             Request::SnapshotBegin { .. } | Request::SnapshotChunk { .. } | Request::SnapshotEnd { .. } => {
-                failed(&"pieces of a snapshot come in order")
+                failed(&"snapshot chunks must be sent in order")
             }
         }
     }
@@ -213,7 +213,7 @@ impl Conversation {
     async fn take(&mut self, id: u64, request: Request) -> Result<(), FrameError> {
         while self.tasks.try_join_next().is_some() {}
         if request.asks_to_take_part() && !self.listener.service.takes_part() {
-            let why = "this node's directory comes from elsewhere: it takes no part yet";
+            let why = "this node's data directory was copied or moved: it does not vote or store entries yet";
             self.answers.send(id, &Response::Failed(why.to_owned())).await;
             return Ok(());
         }

@@ -86,7 +86,7 @@ impl From<LinkError> for Failure {
 }
 
 fn unexpected(response: &Response) -> Failure {
-    Failure::Network(NetworkError::from_string(format!("an answer to another question: {response:?}")))
+    Failure::Network(NetworkError::from_string(format!("unexpected response: {response:?}")))
 }
 
 fn appended(response: Result<Response, LinkError>) -> Result<StreamAppendResult<Types>, Failure> {
@@ -99,7 +99,7 @@ impl Way {
     async fn ballot(&self, request: Request, within: Duration) -> Result<VoteResponse<Types>, Failure> {
         let response = self.link.ask(Lane::Control, &request, within).await?;
         if !*self.takes_part.borrow() {
-            return Err(Failure::Network(NetworkError::from_string("this node takes no part")));
+            return Err(Failure::Network(NetworkError::from_string("this node does not vote yet")));
         }
         let Response::Vote(voted) = response else { return Err(unexpected(&response)) };
         Ok(voted.into())

@@ -105,7 +105,7 @@ impl Arrival {
                     Err(error) => Response::Failed(error.to_string()),
                 }
             }
-            Some(_) | None => Response::Failed(format!("no snapshot goes on at {offset}")),
+            Some(_) | None => Response::Failed(format!("no snapshot transfer continues at offset {offset}")),
         }
     }
 
@@ -117,7 +117,9 @@ impl Arrival {
             {
                 Ok(incoming)
             }
-            Some(_) | None => Err(Response::Failed("the snapshot arrived damaged or in part".to_owned())),
+            Some(_) | None => {
+                Err(Response::Failed("the received snapshot is damaged or incomplete".to_owned()))
+            }
         }
     }
 }

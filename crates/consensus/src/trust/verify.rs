@@ -111,7 +111,7 @@ pub(crate) fn is_certificate_of(certificate: &[u8], cluster: ClusterId, node: No
 
 /// Nobody who is trusted signed it.
 #[derive(Debug, thiserror::Error)]
-#[error("it was not signed by an authority of this cluster")]
+#[error("it was not signed by a certificate authority of this cluster")]
 struct UnknownIssuer(Option<ClusterId>);
 
 /// The cluster that is named in a certificate which was not believed: to tell people, not to believe.

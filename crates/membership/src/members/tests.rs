@@ -244,7 +244,11 @@ fn who_left_without_having_drained_may_not_know_it() {
         assert_eq!(change(&mut members, Change::ConfirmOff { node: NodeId::new(2) }), Outcome::Done);
     }
     assert_eq!(unheard(&members, NOW), []);
-    assert_eq!(told(&members).iter().filter(|what| what.contains("runs nowhere")).count(), 2, "once of each");
+    assert_eq!(
+        told(&members).iter().filter(|what| what.contains("confirmed to be off")).count(),
+        2,
+        "once of each"
+    );
 }
 
 #[test]
@@ -365,11 +369,11 @@ fn a_drain_goes_on_as_the_node_reports_and_ends_with_its_process() {
     let name = "node-2 (node 2)";
     let since_admission = &told(&members)[2..];
     let expected = [
-        "is to be drained",
+        "was asked to drain",
         "is drained",
-        "started again and serves",
-        "is to be drained",
-        "is not to be drained any more",
+        "restarted and is serving",
+        "was asked to drain",
+        "was undrained",
     ];
     assert_eq!(since_admission, expected.map(|what| format!("{name} {what}")));
 }
@@ -401,10 +405,7 @@ fn a_wiped_directory_gets_its_place_back_only_by_replacement() {
     assert_eq!((record.name.as_str(), &record.profile), ("node-2", &profile), "it need not say so again");
     assert_eq!(remove(&mut members, 2), Outcome::Done);
     assert_eq!(members.get(new).unwrap().replaces, None);
-    assert!(
-        told(&members)
-            .contains(&"second (node 3) was let in to take the place of second (node 2)".to_owned())
-    );
+    assert!(told(&members).contains(&"second (node 3) joined to replace second (node 2)".to_owned()));
 }
 
 #[test]

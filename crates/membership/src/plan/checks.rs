@@ -16,8 +16,8 @@ impl Draft<'_> {
             Ask::Stay(node) => return self.judge_stay(*node),
             Ask::ConfirmOff(node) => {
                 return self.warn(format!(
-                    "revocations of keys say nothing of node {node} any more: if it runs somewhere still, it goes on serving those that may do \
-                     without a quorum"
+                    "key revocations will no longer list node {node}: if it is still running, it keeps \
+                     serving revoked keys that work without a quorum"
                 ));
             }
             Ask::Remove(node) => self.judge_removal(*node),
@@ -53,7 +53,7 @@ impl Draft<'_> {
             return None;
         }
         Some(format!(
-            "{} of {} voters can be counted on; without {} {} of {} could, and {} are needed: {} first",
+            "{} of {} voters are available; without {}, {} of {} would be, and {} are needed: {} first",
             now.staying,
             now.voters,
             self.name(node),
@@ -69,7 +69,7 @@ impl Draft<'_> {
         let is_worse = left.tolerance() < now.tolerance().min(0) && self.leaving.is_none();
         (!left.has_quorum() || is_worse).then(|| {
             let Strength { voters, staying, .. } = left;
-            format!("{staying} of {voters} voters could be counted on, and {} are needed", left.quorum())
+            format!("only {staying} of {voters} voters would be available, and {} are needed", left.quorum())
         })
     }
 
@@ -79,16 +79,17 @@ impl Draft<'_> {
         if tolerance < 0 {
             let is_away = |voter: &&NodeId| self.presence_left(**voter) != Presence::Staying;
             let away: Voters = after.iter().filter(is_away).copied().collect();
-            self.warn(format!("nothing can be agreed on while {} is stopped", self.names(&away)));
+            self.warn(format!("there is no quorum while {} is stopped", self.names(&away)));
         } else if tolerance < 1 && now.tolerance() > 0 {
-            self.warn(format!("no voter may fail then: {staying} of {needed} are needed"));
+            self.warn(format!("no further voter may fail: {staying} remain, and {needed} are needed"));
         } else {
             self.fine(format!(
                 "quorum safe: {staying} of {voters} voters, {needed} needed, {tolerance} may fail"
             ));
         }
         if voters == 1 && now.voters > 1 {
-            let text = "one voter is left: what is acknowledged is on its disk alone until others vote";
+            let text = "one voter is left: acknowledged changes depend on its disk alone until there are \
+                        more voters";
             self.warn(text.to_owned());
         }
     }
@@ -103,18 +104,19 @@ impl Draft<'_> {
             }
             (Standing::Serving | Standing::Draining(_), false) => {
                 self.warn(format!(
-                    "{name} is not reachable and did not drain: what it holds of budgets stays charged until it is resolved"
+                    "{name} is not reachable and did not drain: its budget grants count as spent until they \
+                     are resolved"
                 ));
                 self.warn(format!(
-                    "nor is it known whether it runs: revocations of keys that may do without a quorum name it until you say that it is \
-                     off: quorate node confirm-off {node}"
+                    "it may still be running: revocations of keys that work without a quorum will list it \
+                     until you confirm that it is off: quorate node confirm-off {node}"
                 ));
             }
         }
         if node == self.sight.leader {
-            self.warn(format!("{name} leads; it hands leadership over first"));
+            self.warn(format!("{name} is the leader; it hands over leadership first"));
         }
-        self.warn(format!("storage {} is retired for ever", record.storage));
+        self.warn(format!("its data directory (storage {}) can never be used again", record.storage));
     }
 
     fn judge_replacement(&mut self, node: NodeId) {
@@ -123,21 +125,21 @@ impl Draft<'_> {
         if self.sight.reaches(node) && record.standing.is_serving() {
             let patience = self.table.autopilot().dead_voter.millis() / 60_000;
             self.warn(format!(
-                "{name} is reachable: it goes on until the newcomer is caught up, and drains then; if nobody comes within \
-                 {patience} min, it stays"
+                "{name} is reachable: it serves until its replacement is caught up, and then drains; if no \
+                 node joins within {patience} min, the replacement is cancelled"
             ));
         } else if self.sight.reaches(node) {
             self.fine(format!("{name} is {}", record.standing.word()));
         } else {
             self.fine(format!("{name} is not reachable"));
         }
-        self.fine("the newcomer votes in its place once it is caught up, in one change".to_owned());
+        self.fine("the replacement takes over its vote in one change, once it is caught up".to_owned());
     }
 
     fn judge_stay(&mut self, node: NodeId) {
         if let Some(successor) = self.table.successor(node) {
             let (successor, name) = (self.name(successor), self.name(node));
-            self.refuse(format!("{successor} has come to take the place of {name}"));
+            self.refuse(format!("{successor} has already joined to replace {name}"));
         }
     }
 
@@ -156,7 +158,7 @@ impl Draft<'_> {
             count => self.fine(format!("{count} other nodes serve")),
         }
         if node == self.sight.leader {
-            self.fine("it leads, and hands leadership over".to_owned());
+            self.fine("it is the leader, and hands over leadership".to_owned());
         }
     }
 
@@ -186,21 +188,22 @@ impl Draft<'_> {
 }
 
 fn nobody_is_left(left: Strength) -> Option<String> {
-    (left.voters == 0).then(|| "it is the only voter, and nobody could take its seat".to_owned())
+    (left.voters == 0).then(|| "it is the only voter, and no other node can take over its vote".to_owned())
 }
 
 fn nobody_can_agree(now: Strength) -> Option<String> {
     let Strength { voters, reachable, .. } = now;
     let needed = now.quorum();
     (!now.has_quorum()).then(|| {
-        format!("{reachable} of {voters} voters are reachable, and {needed} are needed to agree on anything")
+        format!("{reachable} of {voters} voters are reachable, and {needed} are needed for a quorum")
     })
 }
 
 fn number_is_even(before: &Voters, after: &Voters) -> Option<String> {
     let count = after.len();
-    (after != before && count.is_multiple_of(2))
-        .then(|| format!("{count} voters tolerate no more than {}: wait for another learner", count - 1))
+    (after != before && count.is_multiple_of(2)).then(|| {
+        format!("{count} voters tolerate no more failures than {}: wait for another learner", count - 1)
+    })
 }
 
 /// The node that would count no more.

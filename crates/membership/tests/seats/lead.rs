@@ -78,7 +78,7 @@ fn a_hand_over_says_who_would_lead_and_changes_nothing_if_it_is_so() {
     let plan = town.plan(&lead(None, None)).unwrap();
     assert_eq!(plan.change, Some(Change::HandOver(HandOver { from: id(1), to: id(2) })));
     assert_eq!((plan.to_string(), plan.refusals().count()), ("leader 1 → 2".to_owned(), 0));
-    assert_eq!(plan.checks[0].text, "node-2 votes, serves and is caught up");
+    assert_eq!(plan.checks[0].text, "node-2 is a voter, is serving and is caught up");
     assert_eq!(town.plan(&lead(Some(1), Some(1))).unwrap().change, None);
     assert_eq!(
         town.plan(&lead(Some(3), Some(2))),
@@ -91,7 +91,7 @@ fn a_hand_over_says_who_would_lead_and_changes_nothing_if_it_is_so() {
     let revision = town.table.revision();
     town.change(plan.change.unwrap());
     assert_eq!(town.table.events().iter().next_back().unwrap().what.to_string(), {
-        "node-1 (node 1) is to leave the lead to node-2 (node 2)"
+        "leadership transfer from node-1 (node 1) to node-2 (node 2) was requested"
     });
     assert!(town.table.revision() > revision, "whoever was shown another hand-over looks again");
 }
@@ -100,7 +100,7 @@ fn a_hand_over_says_who_would_lead_and_changes_nothing_if_it_is_so() {
 fn who_cannot_lead_is_refused_and_it_is_said_why() {
     let mut town = Town::of(4, 3);
     let refused = |town: &Town, to| refusals(town, &lead(None, Some(to)));
-    assert_eq!(refused(&town, 4), ["node-4 cannot lead: it does not vote"]);
+    assert_eq!(refused(&town, 4), ["node-4 cannot lead: it is not a voter"]);
     town.sight.unfit.insert(id(2), Unfit::Disk);
     assert_eq!(refused(&town, 2), ["node-2 cannot lead: its disk is almost full"]);
     town.drain(3);
@@ -108,5 +108,5 @@ fn who_cannot_lead_is_refused_and_it_is_said_why() {
     town.silence(3, 1);
     let both = ["node-2 cannot lead: its disk is almost full", "node-3 cannot lead: it is not reachable"];
     assert_eq!(refusals(&town, &lead(None, None)), both);
-    assert_eq!(refusals(&Town::of(1, 1), &lead(None, None)), ["no other node votes"]);
+    assert_eq!(refusals(&Town::of(1, 1), &lead(None, None)), ["there is no other voter"]);
 }

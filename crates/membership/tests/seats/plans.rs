@@ -21,7 +21,7 @@ fn a_removal_says_who_takes_the_seat_and_what_may_fail_before_and_after() {
     assert_eq!(plan.to_string(), "voters {1,2,3,4,5} → {1,2,4,5,6}, quorum 3 → 3, may fail: 1 → 1 → 2");
     assert_eq!(plan.refusals().count(), 0, "{plan:?}");
     let texts: Vec<_> = plan.checks.iter().map(|check| check.text.as_str()).collect();
-    assert_eq!(texts[..2], ["node-6 takes its seat, and is caught up", "node-3 is drained"]);
+    assert_eq!(texts[..2], ["node-6 is caught up and becomes a voter in its place", "node-3 is drained"]);
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn who_has_not_drained_is_not_removed_unless_it_is_gone() {
     assert!(
         plan.checks
             .iter()
-            .any(|check| check.verdict == Verdict::Warned && check.text.contains("stays charged"))
+            .any(|check| check.verdict == Verdict::Warned && check.text.contains("count as spent"))
     );
 }
 
@@ -57,13 +57,13 @@ fn who_has_not_drained_is_not_removed_unless_it_is_gone() {
 fn nobody_who_can_be_counted_on_is_taken_while_others_are_away() {
     let mut town = Town::of(5, 5);
     (4..=5).for_each(|node| town.silence(node, 1));
-    let text = "3 of 5 voters can be counted on; without node-3 2 of 5 could, and 3 are needed: start or replace node-4, \
+    let text = "3 of 5 voters are available; without node-3, 2 of 5 would be, and 3 are needed: start or replace node-4, \
                 node-5 first";
     assert_eq!(refusals(&town, &Ask::Drain(id(3), None)), [text]);
     assert_eq!(refusals(&town, &Ask::Demote(id(3))).len(), 1);
     assert_eq!(refusals(&town, &Ask::Remove(id(4))), [""; 0], "the dead may go");
     town.silence(3, 1);
-    let text = "2 of 5 voters are reachable, and 3 are needed to agree on anything";
+    let text = "2 of 5 voters are reachable, and 3 are needed for a quorum";
     assert_eq!(refusals(&town, &Ask::Remove(id(4))), [text]);
 }
 
@@ -73,10 +73,13 @@ fn one_of_three_may_drain_and_a_second_may_not_until_the_first_is_back() {
     let plan = town.plan(&Ask::Drain(id(1), None)).unwrap();
     assert_eq!((plan.refusals().count(), plan.tolerance.before, plan.tolerance.after), (0, 1, 0));
     assert_eq!(plan.change, Some(Change::Drain { node: id(1), within: None }));
-    assert_eq!(warnings(&town, &Ask::Drain(id(1), None)), ["no voter may fail then: 2 of 2 are needed"]);
+    assert_eq!(
+        warnings(&town, &Ask::Drain(id(1), None)),
+        ["no further voter may fail: 2 remain, and 2 are needed"]
+    );
     let refused = |town: &Town, remedy: &str| {
         let text = format!(
-            "2 of 3 voters can be counted on; without node-2 1 of 3 could, and 2 are needed: {remedy} node-1 first"
+            "2 of 3 voters are available; without node-2, 1 of 3 would be, and 2 are needed: {remedy} node-1 first"
         );
         assert_eq!(refusals(town, &Ask::Drain(id(2), None)), [text]);
     };
@@ -105,13 +108,13 @@ fn who_cannot_be_reached_does_not_drain_but_is_replaced_or_removed() {
 #[test]
 fn the_only_voter_may_drain_with_a_warning_and_may_not_leave() {
     let mut town = Town::of(1, 1);
-    let told = ["no other node serves", "nothing can be agreed on while node-1 is stopped"];
+    let told = ["no other node serves", "there is no quorum while node-1 is stopped"];
     assert_eq!(refusals(&town, &Ask::Drain(id(1), None)), [""; 0]);
     assert_eq!(warnings(&town, &Ask::Drain(id(1), None)), told);
     town.drain(1);
     assert_eq!(
         refusals(&town, &Ask::Remove(id(1))),
-        ["it is the only voter, and nobody could take its seat"]
+        ["it is the only voter, and no other node can take over its vote"]
     );
 }
 
@@ -130,7 +133,7 @@ fn one_voter_that_is_left_of_three_is_said_to_hold_everything_alone() {
     let mut town = Town::of(3, 3);
     town.drain(3);
     let told = warnings(&town, &Ask::Remove(id(3)));
-    let text = "one voter is left: what is acknowledged is on its disk alone until others vote";
+    let text = "one voter is left: acknowledged changes depend on its disk alone until there are more voters";
     assert!(told.iter().any(|told| told == text), "{told:?}");
     town.admit(None);
     let told = warnings(&town, &Ask::Remove(id(3)));
@@ -161,7 +164,7 @@ fn a_promotion_keeps_the_number_odd_and_a_demotion_finds_an_heir() {
     assert_eq!(refusals(&town, &Ask::Promote(id(4), None)), ["node-4 is not caught up yet"]);
     assert_eq!(town.plan(&Ask::Demote(id(2))).unwrap().voters_after, set([1]));
     assert_eq!(town.plan(&Ask::Promote(id(1), None)).unwrap().change, None);
-    let text = "2 voters tolerate no more than 1: wait for another learner";
+    let text = "2 voters tolerate no more failures than 1: wait for another learner";
     assert_eq!(refusals(&Town::of(2, 1), &Ask::Promote(id(2), None)), [text]);
 }
 
@@ -182,7 +185,7 @@ fn a_replacement_can_be_taken_back_until_somebody_has_come_for_it() {
     let plan = town.plan(&Ask::Stay(id(2))).unwrap();
     assert_eq!((plan.refusals().count(), plan.change), (0, Some(Change::Stay { node: id(2) })));
     town.admit(None);
-    assert_eq!(refusals(&town, &Ask::Stay(id(2))), ["node-4 has come to take the place of node-2"]);
+    assert_eq!(refusals(&town, &Ask::Stay(id(2))), ["node-4 has already joined to replace node-2"]);
 }
 
 #[test]
@@ -198,7 +201,7 @@ fn who_left_unheard_counts_as_off_once_somebody_says_so_and_no_member_does() {
     let mut town = Town::of(4, 3);
     assert_eq!(
         refusals(&town, &Ask::ConfirmOff(id(3))),
-        ["node-3 is a member: this is said of nodes that were removed"]
+        ["node-3 is still a member: only a removed node can be confirmed off"]
     );
     town.start(3);
     town.silence(3, 1);

@@ -47,7 +47,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 /// Whether the plan says that everything stands still for a while: of a lone voter it may.
 fn is_told(plan: &Plan) -> bool {
-    plan.checks.iter().any(|check| check.text.starts_with("nothing can be agreed on while"))
+    plan.checks.iter().any(|check| check.text.starts_with("there is no quorum while"))
 }
 
 struct Watch {

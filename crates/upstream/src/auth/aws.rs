@@ -13,8 +13,8 @@ use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
 
-const CONTAINER: &str = "credentials of the container";
-const METADATA: &str = "instance metadata of AWS";
+const CONTAINER: &str = "AWS container credentials";
+const METADATA: &str = "AWS instance metadata";
 const ASSUME_ROLE: &str = "AssumeRole";
 const WEB_IDENTITY: &str = "AssumeRoleWithWebIdentity";
 /// Of the Security Token Service's API.
@@ -74,8 +74,9 @@ impl Aws {
             return of_container(&address, surroundings).await;
         }
         if variable("AWS_EC2_METADATA_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-            let missing = "no keys, no web identity and no container, and instance metadata is switched off";
-            return Err(Fault::Nothing(missing).at("keys of AWS"));
+            let missing = "no access keys, web identity or container credentials are set, and instance metadata is \
+                 disabled";
+            return Err(Fault::Nothing(missing).at("AWS credentials"));
         }
         of_machine(surroundings).await
     }
@@ -154,7 +155,7 @@ fn given(written: &Secret<String>, surroundings: &Surroundings) -> Result<Lent, 
             let (secret, session) = (Secret::new(secret), session.map(Secret::new));
             Ok(Lent { keys: AwsKeys { id, secret, session }, lasts: None })
         }
-        _ => Err(Fault::Malformed("keys of AWS are written ID:SECRET, or ID:SECRET:SESSION")),
+        _ => Err(Fault::Malformed("AWS keys must be written as ID:SECRET or ID:SECRET:SESSION")),
     }
 }
 

@@ -11,9 +11,9 @@ use quorate_domain::Secret;
 /// Models of Azure.
 pub(super) const SCOPE: &str = "https://cognitiveservices.azure.com/.default";
 
-const SECRET: &str = "a token for the application's secret";
-const FEDERATED: &str = "a token for the workload's identity";
-const MACHINE: &str = "a token for the managed identity";
+const SECRET: &str = "Entra token request with the client secret";
+const FEDERATED: &str = "Entra token request for the workload identity";
+const MACHINE: &str = "Entra token request for the managed identity";
 
 /// Where tokens of Entra come from.
 pub(super) struct Entra {
@@ -52,7 +52,7 @@ impl Entra {
         let tenant = self.tenant.clone().or_else(|| surroundings.variable("AZURE_TENANT_ID"));
         let (Some(tenant), Some(client)) = (tenant, self.client(surroundings)) else {
             let missing =
-                "say the provider's `tenant` and `client_id`, or set AZURE_TENANT_ID and AZURE_CLIENT_ID";
+                "set the provider's `tenant` and `client_id`, or AZURE_TENANT_ID and AZURE_CLIENT_ID";
             return Err(Fault::Nothing(missing).at(step));
         };
         let authority = surroundings.address(&["AZURE_AUTHORITY_HOST"], "https://login.microsoftonline.com");

@@ -25,13 +25,13 @@ pub(super) enum Fault {
     #[error("{0}")]
     Malformed(&'static str),
     /// This node was told nothing to prove itself by.
-    #[error("nothing on this node says who it is: {0}")]
+    #[error("this node has no cloud identity: {0}")]
     Nothing(&'static str),
     /// No answer.
-    #[error("no answer: {0}")]
+    #[error("no response: {0}")]
     Unreachable(String),
     /// No answer in time.
-    #[error("no answer within {0:?}")]
+    #[error("no response within {0:?}")]
     Late(Duration),
     /// An answer that says no.
     #[error("refused with status {}{said}", .status.as_u16())]
@@ -42,7 +42,7 @@ pub(super) enum Fault {
         said: Said,
     },
     /// An answer of another form. What it holds is not repeated: it may be a secret.
-    #[error("an answer that is not understood")]
+    #[error("invalid response")]
     Misunderstood,
     /// What was issued is of no use any more.
     #[error("it has already expired")]

@@ -18,12 +18,12 @@ const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
 const TOKENS: &str = "https://oauth2.googleapis.com/token";
 
 const CREDENTIAL: &str = "Google's credential file";
-const SERVICE_ACCOUNT: &str = "a token for the service account";
-const USER: &str = "a token for the user";
-const SUBJECT: &str = "the token that vouches for this workload";
-const EXCHANGE: &str = "the exchange for a token of Google's";
+const SERVICE_ACCOUNT: &str = "Google token request for the service account";
+const USER: &str = "Google token request for the user";
+const SUBJECT: &str = "subject token for workload identity federation";
+const EXCHANGE: &str = "Google token exchange";
 const IMPERSONATION: &str = "impersonation of the service account";
-const METADATA: &str = "instance metadata of Google";
+const METADATA: &str = "Google instance metadata";
 
 /// Where tokens of Google come from.
 pub(super) struct Google {
@@ -110,7 +110,8 @@ impl Google {
             return of_machine(surroundings).await;
         };
         // The error would quote the key.
-        let unknown = |_| Fault::Malformed("it is none of a service account, an external account or a user");
+        let unknown =
+            |_| Fault::Malformed("it does not describe a service account, an external account or a user");
         match serde_json::from_str(written.expose()).map_err(unknown).map_err(|fault| fault.at(CREDENTIAL))? {
             Written::ServiceAccount(account) => account.issue(surroundings).await,
             Written::ExternalAccount(account) => account.issue(surroundings).await,
@@ -190,7 +191,7 @@ impl Source {
                 surroundings.told_by(reach, SUBJECT, request).await?
             }
             (None, None) => {
-                let other = "it comes from a file or a url; of AWS and of programs it is not taken";
+                let other = "it must come from a file or a URL; AWS and executable sources are not supported";
                 return Err(Fault::Malformed(other).at(SUBJECT));
             }
         };

@@ -16,7 +16,7 @@ pub(super) fn signed(
     claims: &Value,
     key: &Secret<String>,
 ) -> Result<Secret<String>, Fault> {
-    let unusable = Fault::Malformed("its private key is no RSA key in PEM");
+    let unusable = Fault::Malformed("its private key is not an RSA key in PEM format");
     let key = PrivateKeyDer::from_pem_slice(key.expose().as_bytes()).ok();
     let key = key.and_then(|key| any_supported_type(&key).ok());
     let signer = key.and_then(|key| key.choose_scheme(&[SignatureScheme::RSA_PKCS1_SHA256]));

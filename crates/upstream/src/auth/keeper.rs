@@ -87,7 +87,7 @@ impl Renewal {
                     tokio::time::sleep(rest).await;
                 }
                 Err(error) => {
-                    tracing::warn!(provider = %self.provider, %error, "no new proof for a provider");
+                    tracing::warn!(provider = %self.provider, %error, "cannot obtain a temporary credential for a provider");
                     self.told.send_modify(|known| known.failure = Some(Arc::new(error)));
                     tokio::time::sleep(pause).await;
                     pause = (pause * 2).min(PAUSE_MAX);
@@ -112,7 +112,7 @@ impl Renewal {
 /// A proof that has ended when it arrives is a failure: requests would wait for one after the other without end.
 fn unexpired(issued: Issued) -> Result<Issued, AuthError> {
     if issued.lasts.is_some_and(|lasts| lasts.is_zero()) {
-        return Err(Fault::Expired.at("the proof that was issued"));
+        return Err(Fault::Expired.at("the issued temporary credential"));
     }
     Ok(issued)
 }

@@ -90,7 +90,7 @@ impl Surroundings {
     }
 
     async fn exchange(&self, reach: Reach, request: Request) -> Result<(StatusCode, String), Fault> {
-        let elsewhere = Fault::Malformed("a machine's own token is for Google's exchange alone");
+        let elsewhere = Fault::Malformed("a machine's own token may be sent only to Google's token exchange");
         self.connections.check(reach, request.url()).map_err(|_| elsewhere)?;
         let client = self.connections.client(reach, request.url(), CONNECT_TIME);
         let client = client.map_err(Fault::unreachable)?;
@@ -109,10 +109,11 @@ impl Surroundings {
 
 /// A request with these headers and nothing to say.
 pub(super) fn request(method: Method, address: &str, headers: &[(&str, &str)]) -> Result<Request, Fault> {
-    let url = Url::parse(address).map_err(|_| Fault::Malformed("the address to ask is no URL"))?;
+    let url = Url::parse(address)
+        .map_err(|_| Fault::Malformed("the identity service's address is not a valid URL"))?;
     let mut request = Request::new(method, url);
     for (name, value) in headers {
-        let unfit = Fault::Malformed("there is a header that cannot be sent");
+        let unfit = Fault::Malformed("a header name or value is invalid");
         let (Ok(name), Ok(mut value)) = (name.parse::<HeaderName>(), HeaderValue::from_str(value)) else {
             return Err(unfit);
         };

@@ -120,7 +120,7 @@ async fn what_fails_is_named_and_nothing_else_is_tried() {
     let error = machine.send().await.unwrap_err();
     assert_eq!(
         error.to_string(),
-        "provider acme/eu cannot be told who we are: AssumeRole: refused with status 403: AccessDenied: Not you."
+        "cannot authenticate to provider acme/eu: AssumeRole: refused with status 403: AccessDenied: Not you."
     );
     assert!(!error.may_have_been_charged() && error.is_worth_another_target());
 
@@ -130,5 +130,5 @@ async fn what_fails_is_named_and_nothing_else_is_tried() {
 
     let machine = Machine::new(auth(None)).await.with_variable("AWS_EC2_METADATA_DISABLED", "true");
     let error = machine.send().await.unwrap_err().to_string();
-    assert!(error.contains("nothing on this node says who it is"), "{error}");
+    assert!(error.contains("this node has no cloud identity"), "{error}");
 }

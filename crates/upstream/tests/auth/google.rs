@@ -85,5 +85,5 @@ async fn a_machine_of_google_has_a_token() {
 async fn a_file_of_another_kind_is_not_repeated() {
     let (machine, _file) = with_file(&json!({ "type": "hunter2" })).await;
     let error = format!("{:?}", machine.send().await.unwrap_err());
-    assert!(error.contains("it is none of") && !error.contains("hunter2"), "{error}");
+    assert!(error.contains("it does not describe") && !error.contains("hunter2"), "{error}");
 }
