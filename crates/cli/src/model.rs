@@ -14,7 +14,7 @@ pub(crate) struct ModelFields {
     /// The provider that serves it.
     #[arg(long)]
     provider: Option<Name>,
-    /// What the provider calls it; by default the part of the name after the first slash.
+    /// The provider's name for the model. Default: the part of the name after the first slash.
     #[arg(long)]
     upstream_model: Option<String>,
     /// Dollars per million prompt tokens.
@@ -26,25 +26,25 @@ pub(crate) struct ModelFields {
     /// Dollars per million prompt tokens written into the provider's cache; by default the input price.
     #[arg(long)]
     cache_write_price: Option<String>,
-    /// Dollars per million tokens of the answer.
+    /// Dollars per million output tokens.
     #[arg(long)]
     output_price: Option<String>,
-    /// Dollars per million tokens thought; by default the output price.
+    /// Dollars per million reasoning tokens; by default the output price.
     #[arg(long)]
     reasoning_price: Option<String>,
-    /// Dollars per million prompt tokens that are sound; by default the input price.
+    /// Dollars per million audio tokens in the prompt; by default the input price.
     #[arg(long)]
     audio_input_price: Option<String>,
-    /// Dollars per million prompt tokens that are sound from the cache; by default as other sound.
+    /// Dollars per million audio tokens found in the provider's cache; by default the audio input price.
     #[arg(long)]
     cached_audio_input_price: Option<String>,
-    /// Dollars per million tokens of the answer that are sound; by default the output price.
+    /// Dollars per million audio output tokens; by default the output price.
     #[arg(long)]
     audio_output_price: Option<String>,
-    /// The most tokens that prompt and answer may have together.
+    /// The context window: the most tokens of prompt and output together.
     #[arg(long)]
     context_tokens: Option<u64>,
-    /// The most tokens that an answer may have.
+    /// The most output tokens in a response.
     #[arg(long)]
     output_tokens_max: Option<u64>,
     /// Tokens the provider bills for every request beyond its text.
@@ -53,10 +53,10 @@ pub(crate) struct ModelFields {
     /// Tokens the provider bills for every message beyond its text.
     #[arg(long)]
     overhead_per_message: Option<u64>,
-    /// How it cuts texts into tokens: o200k_base or cl100k_base; unknown, if it is not said.
+    /// The tokenizer for counting prompts. Default: the model catalogue's, if any.
     #[arg(long, value_parser = ["o200k_base", "cl100k_base", "-"])]
     tokenizer: Option<String>,
-    /// The parameter in which it takes the limit of an answer: max_tokens (the default) or max_completion_tokens.
+    /// The request parameter that carries the output limit.
     #[arg(long, value_parser = ["max_tokens", "max_completion_tokens"])]
     output_limit_parameter: Option<String>,
     /// The most tokens that an image of a prompt can cost; without it a request with an image reserves the context window.
@@ -68,13 +68,13 @@ pub(crate) struct ModelFields {
     /// The most tokens that a file of a prompt can cost; without it a request with a file reserves the context window.
     #[arg(long)]
     file_tokens_max: Option<u64>,
-    /// What it takes besides text. Can be repeated; everything, if it is not said.
+    /// What the model accepts besides text. Can be repeated. Default: everything.
     #[arg(long, value_parser = ["tools", "images", "audio", "files", "json_schema", "none", "-"])]
     takes: Vec<String>,
-    /// Where it is, by a name of your own; keys and requests can demand it.
+    /// The model's region, by a name that you choose. Keys and requests can require it.
     #[arg(long)]
     region: Option<String>,
-    /// Whether it is certain that nothing of a request is kept there; keys and requests can demand it.
+    /// Whether the provider retains no request data. Keys and requests can require it.
     #[arg(long)]
     zero_retention: Option<bool>,
 }
@@ -113,6 +113,24 @@ fn add_rows(rows: &mut Vec<Value>, path: &str, value: &Value, completed: &Value)
     }
 }
 
+/// Returns a model's row in `model list`: unit prices are added, and replace token rates that are both 0.
+fn list_row(model: &Value) -> Value {
+    let unit_price = |unit: &str| {
+        let price = model["price"][format!("per_{unit}")].as_str()?;
+        Some(format!("${price}/{unit}"))
+    };
+    let prices: Vec<_> =
+        ["image", "second", "character", "search"].into_iter().filter_map(unit_price).collect();
+    let mut row = model.clone();
+    if !prices.is_empty() {
+        row["unit_price"] = json!(prices);
+        if model["price"]["input"] == "0" && model["price"]["output"] == "0" {
+            row["price"] = Value::Null;
+        }
+    }
+    row
+}
+
 impl Fields for ModelFields {
     const PATH: &'static str = "/models";
     const KIND: &'static str = "model";
@@ -124,6 +142,7 @@ impl Fields for ModelFields {
         ("OUTPUT $/M", "/price/output"),
         ("CONTEXT", "/context_tokens"),
         ("REVISION", "/revision"),
+        ("UNIT PRICE", "/unit_price"),
     ];
 
     fn given(&self) -> Parts {
@@ -158,6 +177,14 @@ impl Fields for ModelFields {
             .with("zero_retention", self.zero_retention)
     }
 
+    fn list(models: &Value, output: &Output) {
+        if !output.is_table() {
+            return output.list(models, Self::COLUMNS);
+        }
+        let rows: Vec<_> = models["items"].as_array().into_iter().flatten().map(list_row).collect();
+        output.list(&json!({ "items": rows }), Self::COLUMNS);
+    }
+
     fn show(model: &Value, output: &Output) {
         if !output.is_table() {
             return output.show(model);
@@ -176,5 +203,21 @@ impl Fields for ModelFields {
         let name = name.as_str();
         let upstream = name.split_once('/').map_or(name, |(_, rest)| rest);
         parts.entry("upstream_model").or_insert_with(|| Value::String(upstream.to_owned()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_model_with_a_unit_price_is_not_listed_as_free() {
+        let image = list_row(&json!({ "price": { "input": "0", "output": "0", "per_image": "0.04" } }));
+        assert_eq!(image, json!({ "price": null, "unit_price": ["$0.04/image"] }));
+        let both = json!({ "input": "2", "output": "0", "per_search": "0.002" });
+        let row = list_row(&json!({ "price": both }));
+        assert_eq!(row, json!({ "price": both, "unit_price": ["$0.002/search"] }));
+        let free = json!({ "price": { "input": "0", "output": "0" } });
+        assert_eq!(list_row(&free), free);
     }
 }

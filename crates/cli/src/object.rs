@@ -24,7 +24,7 @@ pub(crate) enum Verb<F: Args> {
         /// Its name.
         name: Name,
     },
-    /// Change the parts that are given; a value of `-` takes a part away.
+    /// Change only the options that you give; the value `-` clears one.
     Set {
         /// Its name.
         name: Name,
@@ -52,6 +52,11 @@ pub(crate) trait Fields: Args {
 
     /// Fills in what a new object can do without being told.
     fn complete(_name: &Name, _parts: &mut Map<String, Value>) {}
+
+    /// Prints a list of objects.
+    fn list(objects: &Value, output: &Output) {
+        output.list(objects, Self::COLUMNS);
+    }
 
     /// Prints one object.
     fn show(object: &Value, output: &Output) {
@@ -98,7 +103,7 @@ impl<F: Fields> Verb<F> {
                 F::complete(&name, &mut parts);
                 F::show(&client.post(F::PATH, &Value::Object(parts)).await?, output);
             }
-            Self::List => output.list(&client.get(F::PATH).await?, F::COLUMNS),
+            Self::List => F::list(&client.get(F::PATH).await?, output),
             Self::Show { name } => F::show(&client.get(&path(&name)).await?, output),
             Self::Set { name, fields } => F::show(&set(client, &path(&name), fields.given()).await?, output),
             Self::Delete { name } => {
@@ -114,7 +119,7 @@ impl<F: Fields> Verb<F> {
 async fn set(client: &Client, path: &str, given: Parts) -> Result<Value, CliError> {
     let given = given.into_map();
     if given.is_empty() {
-        return Err(CliError::Usage("nothing to change was given".to_owned()));
+        return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
     }
     let mut object = client.get(path).await?;
     let revision = object["revision"].clone();
