@@ -14,6 +14,7 @@ use quorate_consensus::{
     Runner, Settings, SnapshotPolicy, Start, StartError, Timings,
 };
 use quorate_domain::{Clock, NodeId, SessionId, Span};
+use quorate_gateway::simulation::{Admission, BudgetQueue, NodeContext};
 use quorate_gateway::{Funds, Treasurer};
 use quorate_lease::RevocationBound;
 use quorate_ledger::Mark;
@@ -41,6 +42,8 @@ pub(crate) struct Alive {
     pub(crate) replica: Replica,
     pub(crate) bridged: Arc<dyn quorate_gateway::replica::Replica>,
     pub(crate) funds: Funds,
+    pub(crate) admission: Arc<Admission>,
+    pub(crate) queue: BudgetQueue,
     pub(crate) journal: Journal,
     pub(crate) clock: Arc<dyn Clock>,
     /// Requests under way.
@@ -88,12 +91,17 @@ impl World {
         self.look_at_journal(&journal, replica.node());
         let bridge = Arc::new(BridgedJournal(journal.clone()));
         let (funds, treasurer) = Funds::new(bridged.clone(), bridge, clock.clone());
+        let metrics = quorate_gateway::Metrics::new(&mut Registry::default());
+        let context = NodeContext::new(bridged.clone(), funds.clone(), clock.clone(), metrics.into());
+        let admission = Arc::new(Admission::new(&context));
         let token = CancellationToken::new;
         let alive = Arc::new(Alive {
             life: life.clone(),
             replica,
             bridged,
             funds,
+            queue: BudgetQueue::new(&context, &admission),
+            admission,
             journal,
             clock,
             busy: AtomicUsize::new(0),

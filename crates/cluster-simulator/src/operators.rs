@@ -4,6 +4,7 @@
 use crate::node::Alive;
 use crate::plan::RequestPlan;
 use crate::reached::Reached;
+use crate::traffic::ROUTE;
 use crate::world::World;
 use quorate_catalog::{
     Actor, ApiKeyText, Apply, Change, Command as CatalogCommand, Expected as CatalogExpected, KeySpec,
@@ -15,6 +16,7 @@ use quorate_lease::Standing;
 use quorate_ledger::{
     AutoResolve, BudgetSpec, Command, Expected, Kind, Ledger, Outcome, PutBudget, Rejection, Reserve,
 };
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +41,25 @@ pub(crate) fn pepper() -> Secret<[u8; 32]> {
 pub(crate) fn key_text(number: u64) -> ApiKeyText {
     let secret = [u8::try_from(number % 250).unwrap_or(0); 32];
     ApiKeyText::mint(ApiKeyText::draw_id(0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(number + 1)), &secret)
+}
+
+/// Returns the changes that create the route of all requests. Its provider is never called.
+pub(crate) fn new_route() -> [Change; 3] {
+    fn spec<T: serde::de::DeserializeOwned>(value: Value) -> T {
+        serde_json::from_value(value).expect("the specs below are valid")
+    }
+    let provider = json!({ "name": "provider", "base_url": "http://localhost/v1" });
+    let model = json!({
+        "name": "model", "provider": "provider", "upstream_model": "model", "context_tokens": 1_000,
+        "output_tokens_max": 1_000, "price": { "input": "1", "output": "1" },
+    });
+    let route = json!({ "name": ROUTE, "targets": [{ "model": "model" }] });
+    let expected = CatalogExpected::Absent;
+    [
+        Change::PutProvider { expected, spec: spec(provider) },
+        Change::PutModel { expected, spec: spec(model) },
+        Change::PutRoute { expected, spec: spec(route) },
+    ]
 }
 
 /// The organisation that all traffic belongs to.

@@ -1,17 +1,14 @@
-//! Keys that may overspend: on a node that reaches no majority their requests go on, in the same steps as in `gateway::proxy`.
+//! Reserves through the gateway's budget queue, and tells the checker what a key without a quorum may overspend.
 
 use crate::node::Alive;
 use crate::reached::Reached;
+use crate::traffic::ROUTE;
 use crate::world::World;
-use quorate_catalog::{ApiKey, WithoutQuorum};
-use quorate_domain::{BudgetId, MonoTime, NodeId, Span, Unit};
-use quorate_gateway::{Funds, Refusal};
-use quorate_wallet::{Charge, Need, Reservation};
+use quorate_domain::{BudgetId, NodeId, Span, Unit};
+use quorate_gateway::simulation::{NotReserved, Payer, Queued};
+use quorate_wallet::{Need, Reservation};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// How often it is looked whether nobody can be asked.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// What a request may overspend, until its provider bills it. Dropped before, it may be told or not: a node that dies has it in
 /// its journal, whether the request was sent or not.
@@ -66,69 +63,35 @@ impl Drop for Foreseen {
 }
 
 impl World {
-    /// Reserves for a request: waits in line, and overspends if its key may and nobody can be asked.
+    /// Reserves for a request: from the grants at hand, after queueing, or by overspending.
     pub(crate) async fn reserve(
         self: &Arc<Self>,
         alive: &Alive,
-        (key, path): (&ApiKey, &[Charge]),
-        (need, mut patience): (&Need, Duration),
-    ) -> Result<(Reservation, Foreseen), Refusal> {
+        payer: &mut Payer,
+        need: &Need,
+        timeout: Duration,
+    ) -> Result<(Reservation, Foreseen), NotReserved> {
         let granted = |reservation| (reservation, Foreseen::new(self, alive, Vec::new()));
-        if key.spec.without_quorum != WithoutQuorum::Open {
-            return alive.funds.reserve(path, need, patience).await.map(granted);
-        }
-        if let Ok(reservation) = alive.funds.try_reserve(path, need) {
+        if let Some(reservation) = alive.queue.try_reserve(payer, need) {
             return Ok(granted(reservation));
         }
-        let mut known_until = None;
-        loop {
-            let reserved = tokio::select! {
-                biased;
-                reserved = alive.funds.reserve(path, need, patience) => reserved,
-                () = quorum_is_lost(alive) => return self.overspend(alive, path, need).await,
-            };
-            let now = alive.clock.mono();
-            match reserved {
-                Err(Refusal::Unavailable)
-                    if alive.funds.is_open() && now < *known_until.get_or_insert_with(|| known(alive)) =>
-                {
-                    patience = Duration::ZERO;
-                    tokio::time::sleep(LOOK_EVERY).await;
-                }
-                reserved => return reserved.map(granted),
+        if !alive.queue.may_overspend(payer) {
+            let deadline = alive.clock.mono().plus(Span::of(timeout));
+            match alive.queue.wait((payer, ROUTE), need, deadline, std::future::pending()).await? {
+                Queued::Reserved(reservation) => return Ok(granted(reservation)),
+                Queued::MayOverspend => {}
             }
         }
-    }
-
-    async fn overspend(
-        self: &Arc<Self>,
-        alive: &Alive,
-        path: &[Charge],
-        need: &Need,
-    ) -> Result<(Reservation, Foreseen), Refusal> {
-        let amounts = path.iter().filter(|charge| charge.unit != Unit::Permits);
+        alive.admission.readmit(payer, ROUTE).await?;
+        let amounts = payer.budgets.iter().filter(|charge| charge.unit != Unit::Permits);
         let amounts = amounts.map(|charge| (charge.budget, need.most.to_reserve(charge.unit).get()));
         // It is in the journal before it is reserved here.
         let foreseen = Foreseen::new(self, alive, amounts.collect());
-        let reservation = alive.funds.overspend(path, need).await?;
+        let reservation = alive.queue.overspend(payer, need).await?;
         let foreseen = foreseen.without_granted(&reservation);
         if !foreseen.is_empty() {
             self.reach(Reached::Overspent);
         }
         Ok((reservation, foreseen))
     }
-}
-
-/// Resolves when the node has heard from no majority for as long as a lease lasts, and has asked the ledger in vain since.
-async fn quorum_is_lost(alive: &Alive) {
-    while alive.replica.lease().0.is_fresh(alive.clock.mono()) || !alive.funds.is_out_of_reach() {
-        let left = alive.replica.lease().0.left(alive.clock.mono());
-        tokio::time::sleep(left.max(LOOK_EVERY)).await;
-    }
-}
-
-/// When it has come out whether the ledger can be asked.
-fn known(alive: &Alive) -> MonoTime {
-    let now = alive.clock.mono();
-    now.plus(Span::of(alive.replica.lease().0.left(now) + Funds::KNOWN_AFTER))
 }

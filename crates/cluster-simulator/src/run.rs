@@ -2,8 +2,8 @@
 
 use crate::life::Death;
 use crate::operators::{
-    Book, all_owner, apply, is_there, key_text, new_key, new_key_that, organisation, pepper, permits, put,
-    spec,
+    Book, all_owner, apply, is_there, key_text, new_key, new_key_that, new_route, organisation, pepper,
+    permits, put, spec,
 };
 use crate::plan::{Fault, KEYS, Plan, RequestPlan, What};
 use crate::reached::Reached;
@@ -212,6 +212,7 @@ impl World {
         let found = CatalogCommand::Found(Founding::new(alive.replica.cluster(), pepper(), &admin));
         let spec_of = OrganisationSpec { name: organisation(), description: None };
         let mut changes = vec![Change::PutOrganisation { expected: CatalogExpected::Absent, spec: spec_of }];
+        changes.extend(new_route());
         changes.extend(texts.iter().enumerate().map(|(number, text)| {
             let is_open = self.plan.open_keys.contains(&number);
             let without_quorum = if is_open { WithoutQuorum::Open } else { WithoutQuorum::Closed };

@@ -1,5 +1,5 @@
-//! Clients, and the provider with its bill. A request does what `gateway::proxy` does with keys and money, in the same order,
-//! but for HTTP: key and lease, path, reserve, key and lease again, send, settle.
+//! Clients, and the provider with its bill. Requests run the gateway's own admission, queue, send guard and settlement.
+//! Only HTTP, routing and the sizing of a request are simulated.
 
 use crate::judge::{Spot, Wait};
 use crate::node::Alive;
@@ -7,9 +7,12 @@ use crate::overspend::Foreseen;
 use crate::plan::{Provider, RequestPlan};
 use crate::reached::Reached;
 use crate::world::World;
-use quorate_catalog::{ApiKey, Claim, EndUser, WithoutQuorum};
+use http::HeaderMap;
+use http::header::AUTHORIZATION;
+use quorate_catalog::{Claim, EndUser};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Tags, Tokens, Unit};
-use quorate_gateway::{Cause, Refusal};
+use quorate_gateway::simulation::{NotReserved, Payer, SendGuard, Settlement};
+use quorate_gateway::{Cause, Refusal, RequestError};
 use quorate_simulator::Reserved;
 use quorate_wallet::{Charge, Cost, Need, Reservation};
 use std::collections::BTreeMap;
@@ -20,6 +23,9 @@ use tokio::sync::oneshot;
 
 /// A node waits no longer for a provider.
 const GIVES_UP_AFTER: Duration = Duration::from_secs(4);
+
+/// The route that all requests name.
+pub(crate) const ROUTE: &str = "gpt";
 
 /// What became of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -150,12 +156,12 @@ impl World {
     ) -> Ending {
         alive.busy.fetch_add(1, Ordering::Relaxed);
         let _busy = Busy(alive);
-        let Some(key) = self.let_in(alive, text) else { return Ending::Refused };
-        let subjects = alive.replica.state().catalog.read().subjects_of(&key, &claim());
-        // Only end users nobody has seen have yet to be met, and no request says that it is for one.
-        let Ok(path) = alive.funds.path_of(&subjects) else { return Ending::Refused };
+        let mut payer = match admit(alive, text).await {
+            Ok(payer) => payer,
+            Err(error) => return self.rejected(&error),
+        };
         let need_of = |charge: &Charge| (charge.budget, cost(request.least).to_reserve(charge.unit).get());
-        let budgets = path.iter().map(need_of).collect();
+        let budgets = payer.budgets.iter().map(need_of).collect();
         let session = alive.funds.wallet().map(|wallet| wallet.session()).unwrap_or_default();
         let patience = Duration::from_millis(request.patience_ms);
         let wait = Wait {
@@ -168,45 +174,46 @@ impl World {
         self.sample();
         let (least, expected) = (cost(request.least), Tokens::new(request.expected));
         let (need, came) = (Need { most: cost(request.most), least, expected }, self.at());
-        let reserved = self.reserve(alive, (&key, &path), (&need, patience)).await;
+        let reserved = self.reserve(alive, &mut payer, &need, patience).await;
         let (mut reservation, foreseen) = match reserved {
             Ok(reserved) => reserved,
-            Err(refusal) => {
+            Err(NotReserved::Refused(refusal)) => {
                 // Others that were served at this very moment have not said so yet.
                 tokio::time::sleep(Duration::from_millis(1)).await;
                 self.sample();
                 return self.refused(number, refusal);
             }
+            Err(NotReserved::Rejected(error)) => {
+                self.judge.lock().waits.remove(&number);
+                return self.rejected(&error);
+            }
+            Err(NotReserved::ClientGone) => unreachable!("simulated clients never disconnect"),
         };
-        let held = Held::new(self, alive, (&path, &mut reservation, request.most), foreseen);
+        let held = Held::new(self, alive, (&payer.budgets, &mut reservation, request.most), foreseen);
+        payer.permits.take_from(&mut reservation, &alive.funds);
         self.judge.lock().waits.remove(&number);
         let state = if self.at() > came { Reached::AdmittedInLine } else { Reached::AdmittedLocally };
         self.reach(state);
         alive.life.gate().await;
-        if self.let_in(alive, text).is_none() {
+        if let Err(error) = SendGuard::new(&alive.admission.keys, &payer).check() {
             alive.funds.cancel(reservation);
-            return Ending::Refused;
+            return self.rejected(&error);
         }
-        self.judge.lock().let_through(key.id, self.at(), revocation_limit());
+        self.judge.lock().let_through(payer.key.id, self.at(), revocation_limit());
         self.send(alive, (number, request), (reservation, held)).await;
         Ending::Served
     }
 
-    /// The key, if it opens anything and the node may go by what it knows.
-    fn let_in(&self, alive: &Alive, text: &str) -> Option<Arc<ApiKey>> {
-        let held = alive.replica.lease().0.hold();
-        let state = alive.replica.state();
-        let now = state.ledger.read().time();
-        let key = state.catalog.read().authenticate(text, now);
-        let Ok(key) = key else {
+    /// Records why admission rejected a request.
+    fn rejected(&self, error: &RequestError) -> Ending {
+        if *error == RequestError::InvalidKey {
             self.reach(Reached::RevokedKeyRefused);
-            return None;
-        };
-        if key.spec.without_quorum == WithoutQuorum::Closed && !held.lasts(alive.clock.mono()) {
+        } else if *error == RequestError::NotFresh {
             self.reach(Reached::NotFresh);
-            return None;
+        } else if *error != RequestError::QuotaUnavailable {
+            self.broken("live", format!("a request was rejected for an unexpected reason: {error}"));
         }
-        Some(key)
+        Ending::Refused
     }
 
     fn refused(&self, number: usize, refusal: Refusal) -> Ending {
@@ -272,14 +279,15 @@ impl World {
         alive.life.gate().await;
         // No provider works for a node that is gone, has heard the answer, or waits no longer (I11).
         drop(permits);
-        match heard {
-            Ok(Ok(Heard::Usage(actual))) => {
-                alive.funds.settle(reservation, &cost(actual)).await;
-                // Now the client would be told, and no crash may lose it.
-                self.judge.lock().told_overrun(&over, actual);
-            }
-            Ok(Ok(Heard::Failure)) => alive.funds.cancel(reservation),
-            Ok(Err(_)) | Err(_) => alive.funds.charge_in_full(reservation).await,
+        let (settlement, usage) = match heard {
+            Ok(Ok(Heard::Usage(actual))) => (Settlement::Reported(cost(actual)), Some(actual)),
+            Ok(Ok(Heard::Failure)) => (Settlement::Free, None),
+            Ok(Err(_)) | Err(_) => (Settlement::IN_FULL, None),
+        };
+        settlement.apply(&alive.funds, reservation, cost(bound)).await;
+        if let Some(actual) = usage {
+            // Now the client would be told, and no crash may lose it.
+            self.judge.lock().told_overrun(&over, actual);
         }
     }
 
@@ -381,8 +389,17 @@ fn revocation_limit() -> Duration {
     Duration::from(quorate_lease::RevocationBound::DEFAULT.span()).mul_f64(1.002)
 }
 
+/// Authenticates a request with this key, and finds its budgets.
+async fn admit(alive: &Alive, key: &str) -> Result<Payer, RequestError> {
+    let bearer = format!("Bearer {key}").parse().expect("a key is legal in a header");
+    let (headers, attribution) = (HeaderMap::from_iter([(AUTHORIZATION, bearer)]), claim());
+    let key = alive.admission.keys.authenticate(&headers)?;
+    let budgets = alive.admission.budgets(&key, &attribution).await?;
+    Ok(Payer::new(headers, key, attribution, budgets))
+}
+
 /// What requests say of whose budgets they spend: nothing.
 fn claim() -> Claim {
-    let route = "gpt".parse().expect("letters are a name");
+    let route = ROUTE.parse().expect("letters are a name");
     Claim { route, tags: Tags::default(), end_user: EndUser::Unsaid }
 }
