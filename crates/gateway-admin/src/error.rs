@@ -5,7 +5,7 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use quorate_catalog::Rejection;
 use quorate_domain::{NodeId, SessionId};
-use quorate_gateway_replica::{NotChanged, NotHandedOver, Unavailable};
+use quorate_gateway_replica::{MembershipError, TransferError, Unavailable};
 use quorate_membership::{Rejection as Membership, Unsuitable};
 use serde_json::json;
 
@@ -88,7 +88,7 @@ pub enum AdminError {
     OtherPlan(String),
     /// The leadership transfer failed.
     #[error("the leadership transfer failed: {0}")]
-    NotHandedOver(#[from] NotHandedOver),
+    TransferError(#[from] TransferError),
     /// The supplied certificate authority does not meet the requirements.
     #[error("nothing was changed: {0}")]
     Unsuitable(Unsuitable),
@@ -212,7 +212,7 @@ impl AdminError {
             Self::AlreadyAtNewestLevel(_) => NOTHING_TO_FINALIZE,
             Self::Unsafe(_) => UNSAFE_PLAN,
             Self::OtherPlan(_) => PLAN_CHANGED,
-            Self::NotHandedOver(_) => TRANSFER_FAILED,
+            Self::TransferError(_) => TRANSFER_FAILED,
             Self::Unsuitable(_) => {
                 (StatusCode::UNPROCESSABLE_ENTITY, "unsuitable_authority", SUPPLY_AUTHORITY)
             }
@@ -392,15 +392,15 @@ fn membership_info(rejection: &Membership) -> ErrorInfo {
     }
 }
 
-impl From<NotChanged> for AdminError {
-    fn from(error: NotChanged) -> Self {
+impl From<MembershipError> for AdminError {
+    fn from(error: MembershipError) -> Self {
         match error {
-            NotChanged::Unavailable(error) => Self::Replica(error),
-            NotChanged::Rejected(rejection) => Self::Membership(rejection),
-            NotChanged::Level { level, needs } => Self::Level { level, needs },
-            NotChanged::Unsuitable(cause) => Self::Unsuitable(cause),
-            NotChanged::AuthorityEnded => Self::AuthorityEnded,
-            NotChanged::Failed(cause) => Self::Failed(cause),
+            MembershipError::Unavailable(error) => Self::Replica(error),
+            MembershipError::Rejected(rejection) => Self::Membership(rejection),
+            MembershipError::Level { level, needs } => Self::Level { level, needs },
+            MembershipError::Unsuitable(cause) => Self::Unsuitable(cause),
+            MembershipError::AuthorityEnded => Self::AuthorityEnded,
+            MembershipError::Failed(cause) => Self::Failed(cause),
         }
     }
 }

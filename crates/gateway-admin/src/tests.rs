@@ -21,7 +21,7 @@ use quorate_catalog::{
     Role,
 };
 use quorate_domain::{Clock, ClusterId, KeyId, LogTime, MonoTime, NodeId, Secret};
-use quorate_gateway_replica::{Eventually, Unavailable};
+use quorate_gateway_replica::{BoxFuture, Unavailable};
 use quorate_lease::Lease;
 use quorate_ledger::Ledger;
 use quorate_membership::JoinToken;
@@ -44,12 +44,12 @@ impl Clock for StoppedClock {
 struct FakeSetup;
 
 impl Setup for FakeSetup {
-    fn init(&self) -> Eventually<'_, Result<Initialised, SetupError>> {
+    fn init(&self) -> BoxFuture<'_, Result<Initialised, SetupError>> {
         let admin_token = Secret::new(admin_key().expose().to_owned());
         Box::pin(async { Ok(Initialised { cluster: ClusterId::new(9), node: NodeId::new(1), admin_token }) })
     }
 
-    fn join(&self, token: JoinToken) -> Eventually<'_, Result<NodeId, SetupError>> {
+    fn join(&self, token: JoinToken) -> BoxFuture<'_, Result<NodeId, SetupError>> {
         let cause = token.seeds.join(", ");
         Box::pin(async move { Err(SetupError::NoAnswer { cause, next: "try again" }) })
     }

@@ -6,6 +6,7 @@
 //! | Module | Job |
 //! |---|---|
 //! | `admin_listener`, `proxy`, `server` | Construction, routers and listeners |
+//! | `simulation` | The steps that the cluster simulator calls |
 //! | `endpoints` | One handler per client route |
 //! | `pipeline` | The stages of a request, in order |
 //! | `gossip` | Applies what other nodes learned about providers |
@@ -45,6 +46,8 @@ pub use limits::{IdempotencyLimits, Limits, RealtimeLimits};
 pub use proxy::{Parts, Proxy};
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;
-pub use quorate_gateway_funds::{Cause, Funds, JournalFailure, Refusal, Treasurer};
+#[doc(hidden)]
+pub use quorate_gateway_funds::Treasurer;
+pub use quorate_gateway_funds::{Cause, Funds, FundsWorker, JournalFailure, Refusal};
 pub use quorate_gateway_replica as replica;
 pub use telemetry::Metrics;

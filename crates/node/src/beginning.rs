@@ -49,7 +49,7 @@ impl Beginning {
         }
         for (number, declared) in budgets.iter().enumerate() {
             let place = format!("budgets[{number}]");
-            let checked = declared.wanted().and_then(|wanted| beginning.check_budget(&trial, wanted));
+            let checked = declared.validate().and_then(|wanted| beginning.check_budget(&trial, wanted));
             beginning.budgets.extend(problems.take(&place, checked));
         }
         beginning.check_size(problems);

@@ -88,7 +88,7 @@ impl Leaving {
 
     async fn tell_of_requests(&self) -> Infallible {
         loop {
-            let requests = u64::try_from(self.proxy.under_way()).unwrap_or(u64::MAX);
+            let requests = u64::try_from(self.proxy.in_flight()).unwrap_or(u64::MAX);
             self.tell(Report::Progress(Progress::Finishing { requests })).await;
             tokio::time::sleep(REPORT_EVERY).await;
         }

@@ -140,7 +140,7 @@ struct Parts {
 /// Opens a session with the ledger, and keeps money flowing.
 fn treasury_of(funds: &Funds) -> Tasks {
     let mut treasury = Tasks::new(CancellationToken::new());
-    let (treasurer, end) = (funds.treasurer(), treasury.stop());
+    let (treasurer, end) = (funds.worker(), treasury.stop());
     treasury.spawn("treasurer", OnEnd::StopNode, async move { Ok(treasurer.run(end, RETURN_LIMIT).await?) });
     treasury
 }
@@ -200,15 +200,15 @@ impl Node {
         let funds = self.fund(&replica, journal, &mut money);
         let proxy = self.proxy(Arc::clone(&replica), funds.clone());
         self.operations.attach(&proxy);
-        self.admin.attach_work(Arc::clone(&proxy));
+        self.admin.attach_request_path(Arc::clone(&proxy));
         let work = Arc::downgrade(&proxy);
-        peers.tell_requests(move || work.upgrade().map_or(0, |proxy| proxy.under_way()));
+        peers.tell_requests(move || work.upgrade().map_or(0, |proxy| proxy.in_flight()));
         let mut edge = Tasks::new(CancellationToken::new());
         let (origins, grace) = (self.settings.cors_origins.clone(), self.settings.drain + CUT_LIMIT);
         let client_server =
             server::serve_clients(client_listener, proxy.router(), origins, edge.stop(), grace);
         spawn_server(&mut edge, "client server", client_server);
-        spawn_until_stop(&mut edge, "notices", Arc::clone(&proxy).heed_notices());
+        spawn_until_stop(&mut edge, "notices", Arc::clone(&proxy).receive_gossip());
         spawn_until_stop(&mut edge, "health checks", Arc::clone(&proxy).check_providers());
         tracing::info!(client = %self.settings.client_listen, admin = %self.settings.admin_listen, "serving");
 
@@ -360,7 +360,7 @@ impl Node {
             tokio::time::sleep(UNREADY_BEFORE_CLOSING.min(self.settings.unready)).await;
         }
         proxy.begin_drain();
-        proxy.clear_the_line();
+        proxy.reject_queued();
         // Connections end with their requests; and requests whose clients are gone, which have none, have the same deadline.
         let (connections, cut) =
             tokio::join!(edge.drain(self.settings.drain + CUT_LIMIT), proxy.finish(self.settings.drain));

@@ -109,7 +109,7 @@ impl Desk<'_> {
         let now = self.replica.ledger().read().time();
         let key = self.replica.catalog().read().authenticate(self.text, now)?;
         let subjects = self.replica.catalog().read().subjects_of(&key, &self.claim);
-        let path = self.funds.path_of(&subjects).map_err(|unmet| anyhow::anyhow!("{unmet:?}"))?;
+        let path = self.funds.budgets_of(&subjects).map_err(|unmet| anyhow::anyhow!("{unmet:?}"))?;
         ensure!(path.len() == 3, "three budgets limit the key, not {}", path.len());
         let Ok(reservation) = self.funds.try_reserve(&path, &cost(1_000).into()) else { return Ok(false) };
         self.funds.settle(reservation, &cost(100)).await;
@@ -120,7 +120,7 @@ impl Desk<'_> {
     async fn wait(&self) -> Result<bool> {
         let key = self.replica.catalog().read().authenticate(self.text, BEGINNING)?;
         let subjects = self.replica.catalog().read().subjects_of(&key, &self.claim);
-        let path = self.funds.path_of(&subjects).map_err(|unmet| anyhow::anyhow!("{unmet:?}"))?;
+        let path = self.funds.budgets_of(&subjects).map_err(|unmet| anyhow::anyhow!("{unmet:?}"))?;
         let reservation = self.funds.reserve(&path, &cost(1_000).into(), PATIENCE).await?;
         self.funds.settle(reservation, &cost(100)).await;
         Ok(true)

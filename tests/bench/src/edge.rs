@@ -148,7 +148,7 @@ impl Load {
         let now = self.local.ledger().read().time();
         let found = self.local.catalog().read().authenticate(self.texts[key].expose(), now)?;
         let subjects = self.local.catalog().read().subjects_of(&found, claim);
-        let path = funds.path_of(&subjects).map_err(|unmet| anyhow::anyhow!("{unmet:?}"))?;
+        let path = funds.budgets_of(&subjects).map_err(|unmet| anyhow::anyhow!("{unmet:?}"))?;
         if let Ok(reservation) = funds.try_reserve(&path, &cost(1_000).into()) {
             let took = u32::try_from(begun.elapsed().as_nanos())?;
             funds.settle(reservation, &cost(100)).now_or_never().context("a settlement waited")?;

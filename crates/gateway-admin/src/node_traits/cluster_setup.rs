@@ -1,16 +1,16 @@
 //! The interface through which a node with an empty data directory founds or joins a cluster.
 
 use quorate_domain::{ClusterId, NodeId, Secret};
-use quorate_gateway_replica::Eventually;
+use quorate_gateway_replica::BoxFuture;
 use quorate_membership::JoinToken;
 
 /// The bootstrap operations of a node. They are called only while it is not in a cluster.
 pub trait Setup: Send + Sync + 'static {
     /// Founds a cluster with this node as its only member.
-    fn init(&self) -> Eventually<'_, Result<Initialised, SetupError>>;
+    fn init(&self) -> BoxFuture<'_, Result<Initialised, SetupError>>;
 
     /// Joins the cluster that the token names.
-    fn join(&self, token: JoinToken) -> Eventually<'_, Result<NodeId, SetupError>>;
+    fn join(&self, token: JoinToken) -> BoxFuture<'_, Result<NodeId, SetupError>>;
 }
 
 /// A cluster that has just been founded.

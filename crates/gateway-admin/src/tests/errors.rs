@@ -7,7 +7,7 @@ use axum::response::IntoResponse;
 use http::Request;
 use http_body_util::BodyExt;
 use quorate_domain::{NodeId, SessionId};
-use quorate_gateway_replica::{Eventually, Unavailable};
+use quorate_gateway_replica::{BoxFuture, Unavailable};
 use quorate_ledger::Rejection;
 use quorate_membership::{JoinToken, Rejection as Members};
 use serde_json::{Value, json};
@@ -15,11 +15,11 @@ use serde_json::{Value, json};
 struct FailingSetup;
 
 impl Setup for FailingSetup {
-    fn init(&self) -> Eventually<'_, Result<Initialised, SetupError>> {
+    fn init(&self) -> BoxFuture<'_, Result<Initialised, SetupError>> {
         Box::pin(async { Err(SetupError::Failed("the disk is full".to_owned())) })
     }
 
-    fn join(&self, _token: JoinToken) -> Eventually<'_, Result<NodeId, SetupError>> {
+    fn join(&self, _token: JoinToken) -> BoxFuture<'_, Result<NodeId, SetupError>> {
         Box::pin(async { Err(SetupError::Failed("the disk is full".to_owned())) })
     }
 }

@@ -4,7 +4,9 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use quorate_catalog::{Catalog, Command};
 use quorate_domain::{BootId, LogTime, MonoTime, NodeId, Span};
-use quorate_gateway_replica::{ClusterStatus, Eventually, NotChanged, NotHandedOver, Replica, Unavailable};
+use quorate_gateway_replica::{
+    BoxFuture, ClusterStatus, MembershipError, Replica, TransferError, Unavailable,
+};
 use quorate_idempotency::Records;
 use quorate_lease::{Lease, RevocationBound, Standing};
 use quorate_ledger::Ledger;
@@ -49,7 +51,7 @@ impl Replica for FakeReplica {
         &self,
         command: Command,
         _limit: Duration,
-    ) -> Eventually<'_, Result<quorate_catalog::Outcome, Unavailable>> {
+    ) -> BoxFuture<'_, Result<quorate_catalog::Outcome, Unavailable>> {
         Box::pin(async move {
             if let Some(outage) = self.outage {
                 return Err(outage);
@@ -62,7 +64,7 @@ impl Replica for FakeReplica {
         &self,
         command: quorate_ledger::Command,
         _limit: Duration,
-    ) -> Eventually<'_, Result<quorate_ledger::Outcome, Unavailable>> {
+    ) -> BoxFuture<'_, Result<quorate_ledger::Outcome, Unavailable>> {
         Box::pin(async move { Ok(self.ledger.write().apply(NOW, command)) })
     }
 
@@ -74,7 +76,7 @@ impl Replica for FakeReplica {
         &self,
         command: quorate_idempotency::Command,
         _limit: Duration,
-    ) -> Eventually<'_, Result<quorate_idempotency::Outcome, Unavailable>> {
+    ) -> BoxFuture<'_, Result<quorate_idempotency::Outcome, Unavailable>> {
         Box::pin(async move { Ok(self.idempotency.write().apply(NOW, command, &|_| true)) })
     }
 
@@ -86,7 +88,7 @@ impl Replica for FakeReplica {
         &self,
         command: quorate_membership::Command,
         _limit: Duration,
-    ) -> Eventually<'_, Result<quorate_membership::Outcome, Unavailable>> {
+    ) -> BoxFuture<'_, Result<quorate_membership::Outcome, Unavailable>> {
         let outcome = self.members.write().apply(NOW, command);
         Box::pin(async move { Ok(outcome) })
     }
@@ -96,19 +98,19 @@ impl Replica for FakeReplica {
         _ttl: Span,
         _uses: u32,
         _actor: String,
-    ) -> Eventually<'_, Result<JoinToken, NotChanged>> {
-        Box::pin(async { Err(NotChanged::Failed("the fake creates no tokens".to_owned())) })
+    ) -> BoxFuture<'_, Result<JoinToken, MembershipError>> {
+        Box::pin(async { Err(MembershipError::Failed("the fake creates no tokens".to_owned())) })
     }
 
-    fn rotate_root(&self, supplied: Option<BroughtRoot>) -> Eventually<'_, Result<(), NotChanged>> {
+    fn rotate_root(&self, supplied: Option<BroughtRoot>) -> BoxFuture<'_, Result<(), MembershipError>> {
         let error = match supplied {
-            Some(_) => NotChanged::Unsuitable(Unsuitable::OtherKey),
-            None => NotChanged::Failed("the fake has no certificates".to_owned()),
+            Some(_) => MembershipError::Unsuitable(Unsuitable::OtherKey),
+            None => MembershipError::Failed("the fake has no certificates".to_owned()),
         };
         Box::pin(async { Err(error) })
     }
 
-    fn read_barrier(&self, _limit: Duration) -> Eventually<'_, Result<(), Unavailable>> {
+    fn read_barrier(&self, _limit: Duration) -> BoxFuture<'_, Result<(), Unavailable>> {
         Box::pin(async move {
             self.outage.map_or(Ok(()), Err)?;
             if let Some(command) = self.unapplied.lock().take() {
@@ -130,11 +132,11 @@ impl Replica for FakeReplica {
         RevocationBound::DEFAULT.span()
     }
 
-    fn everywhere(&self, _since: MonoTime) -> Eventually<'_, Standing> {
+    fn everywhere(&self, _since: MonoTime) -> BoxFuture<'_, Standing> {
         Box::pin(async { Standing::Acknowledged })
     }
 
-    fn snapshot(&self) -> Eventually<'_, Result<Vec<Bytes>, Unavailable>> {
+    fn snapshot(&self) -> BoxFuture<'_, Result<Vec<Bytes>, Unavailable>> {
         Box::pin(async { Ok(vec![Bytes::from_static(b"the "), Bytes::from_static(b"state")]) })
     }
 
@@ -158,7 +160,7 @@ impl Replica for FakeReplica {
         }
     }
 
-    fn sight(&self, _limit: Duration) -> Eventually<'_, Result<Sight, Unavailable>> {
+    fn sight(&self, _limit: Duration) -> BoxFuture<'_, Result<Sight, Unavailable>> {
         let table = self.members.read();
         let healthy = Seen { lag: Some(0), silent: Span::default(), caught_up: Some(Span::default()) };
         let nodes = table.iter().map(|(node, _)| (node, healthy)).collect();
@@ -167,7 +169,7 @@ impl Replica for FakeReplica {
         Box::pin(async move { self.outage.map_or(Ok(sight), Err) })
     }
 
-    fn transfer_leadership(&self, _to: Option<NodeId>) -> Eventually<'_, Result<NodeId, NotHandedOver>> {
-        Box::pin(async { Err(NotHandedOver::Failed("there is no other voter".to_owned())) })
+    fn transfer_leadership(&self, _to: Option<NodeId>) -> BoxFuture<'_, Result<NodeId, TransferError>> {
+        Box::pin(async { Err(TransferError::Failed("there is no other voter".to_owned())) })
     }
 }

@@ -44,7 +44,7 @@ impl Admission {
         self.check_attribution(key, attribution)?;
         for _ in 0..PROVISIONINGS_MAX {
             let subjects = self.node.catalog().subjects_of(key, attribution);
-            match self.node.funds.path_of(&subjects) {
+            match self.node.funds.budgets_of(&subjects) {
                 Ok(budgets) => {
                     self.keys.check_lease(self.node.replica.lease().hold(), key, Coverage::of(&budgets))?;
                     return Ok(budgets);

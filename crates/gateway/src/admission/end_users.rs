@@ -6,7 +6,7 @@ use crate::error::RequestError;
 use crate::node::NodeContext;
 use parking_lot::Mutex;
 use quorate_domain::{MonoTime, Name};
-use quorate_gateway_funds::Unmet;
+use quorate_gateway_funds::NewEndUser;
 use quorate_ledger::{Command, MeetEndUser, Outcome, Rejection};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -28,7 +28,7 @@ impl EndUsers {
     ///
     /// # Errors
     /// The organisation has too many end users, or the leader cannot be reached.
-    pub(super) async fn provision(&self, node: &NodeContext, user: &Unmet) -> Result<(), RequestError> {
+    pub(super) async fn provision(&self, node: &NodeContext, user: &NewEndUser) -> Result<(), RequestError> {
         if self.is_backing_off(&user.organisation, node.now()) {
             return Err(RequestError::TooManyEndUsers);
         }
@@ -37,8 +37,8 @@ impl EndUsers {
             .unwrap_or(Err(RequestError::QuotaUnavailable))
     }
 
-    async fn propose(&self, node: &NodeContext, user: &Unmet) -> Result<(), RequestError> {
-        let Unmet { organisation, end_user } = user.clone();
+    async fn propose(&self, node: &NodeContext, user: &NewEndUser) -> Result<(), RequestError> {
+        let NewEndUser { organisation, end_user } = user.clone();
         let mut applied = node.replica.applied();
         let command = Command::MeetEndUser(MeetEndUser { organisation, end_user });
         match node.replica.propose_ledger(command, TIMEOUT).await {
@@ -50,7 +50,7 @@ impl EndUsers {
             Ok(_) | Err(_) => return Err(RequestError::QuotaUnavailable),
         }
         // The leader has applied it. Wait for the local replica to follow.
-        while node.funds.is_unmet(user) {
+        while node.funds.is_new_end_user(user) {
             applied.changed().await.map_err(|_| RequestError::QuotaUnavailable)?;
         }
         Ok(())

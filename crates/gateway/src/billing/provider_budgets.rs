@@ -41,7 +41,7 @@ pub(crate) fn without_rate_limits(node: &NodeContext, subjects: &[Subject]) -> V
 
 fn of_subjects(node: &NodeContext, subjects: &[Subject]) -> Vec<Charge> {
     // Only an end user's budgets can be missing.
-    node.funds.path_of(subjects).unwrap_or_default()
+    node.funds.budgets_of(subjects).unwrap_or_default()
 }
 
 fn subjects_of(target: &Target) -> [Subject; 3] {

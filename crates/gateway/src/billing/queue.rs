@@ -165,7 +165,7 @@ impl BudgetQueue {
     ///
     /// An ended lease alone proves nothing: the process may have paused, or may only be unable to receive.
     fn is_quorum_lost(&self) -> bool {
-        !self.node.replica.lease().is_fresh(self.node.now()) && self.node.funds.is_out_of_reach()
+        !self.node.replica.lease().is_fresh(self.node.now()) && self.node.funds.is_ledger_unreachable()
     }
 
     /// Returns the time by which an unreachable ledger has either responded or counts as lost.

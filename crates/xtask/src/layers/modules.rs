@@ -29,9 +29,10 @@ pub(super) const CHECKED: &[(&str, Option<&[&str]>)] = &[
 /// The top-level modules of `gateway`, highest first.
 const GATEWAY: &[&str] = &[
     "compat",
-    "operations",
+    "admin_listener",
     "proxy",
     "server",
+    "simulation",
     "endpoints",
     "pipeline",
     "gossip",
