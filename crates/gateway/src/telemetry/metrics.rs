@@ -1,10 +1,10 @@
 //! Every metric of the request path: its name, unit, help and labels, on one screen. Labels are enums, so that their
 //! number is bounded by their type. Names carry the prefix `quorate_`, which the registry adds.
 
-mod each;
+mod indexed_family;
 
 use super::stopwatch::{Phase, Stopwatch};
-use each::Each;
+use indexed_family::Each;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
