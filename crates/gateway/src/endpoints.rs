@@ -1,4 +1,5 @@
-//! The routes of the client port. Every handler starts with `pipeline::accept` and ends with `pipeline::finish`.
+//! The routes of the client port. Every handler starts with `pipeline::accept` and ends with
+//! `pipeline::finish`.
 
 mod count_tokens;
 mod direct_call;

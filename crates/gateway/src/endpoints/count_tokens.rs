@@ -1,7 +1,7 @@
 //! Counts the tokens of a prompt, free of charge.
 //!
-//! Anthropic, Google and OpenAI count it themselves. For other providers the gateway uses the model's tokenizer, or
-//! estimates from the bytes.
+//! Anthropic, Google and OpenAI count it themselves. For other providers the gateway uses the model's
+//! tokenizer, or estimates from the bytes.
 
 use crate::admission::SendGuard;
 use crate::billing::CountTimeout;

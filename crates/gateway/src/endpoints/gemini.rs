@@ -1,4 +1,5 @@
-//! `POST /v1beta/models/MODEL:METHOD`, also below `/v1`. Gemini's API names the model and the method in the URL.
+//! `POST /v1beta/models/MODEL:METHOD`, also below `/v1`. Gemini's API names the model and the method in the
+//! URL.
 
 use super::{count_tokens, local};
 use crate::error::RequestError;

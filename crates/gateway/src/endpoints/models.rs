@@ -1,6 +1,7 @@
 //! Model lists: the routes that a key may use, in the format of the client's API.
 //!
-//! `/v1/models` always has OpenAI's fields. For a client of Anthropic's or Gemini's API it has theirs as well.
+//! `/v1/models` always has OpenAI's fields. For a client of Anthropic's or Gemini's API it has theirs as
+//! well.
 
 use super::local;
 use crate::error::{RequestError, excerpt};
@@ -43,7 +44,7 @@ struct Paging {
 }
 
 pub(super) async fn list(State(services): State<Arc<Services>>, request: Request) -> Response {
-    serve(&services, request, |key, head| listed(&services, key, head)).await
+    serve(&services, request, |key, head| list_body(&services, key, head)).await
 }
 
 pub(super) async fn show(
@@ -53,7 +54,7 @@ pub(super) async fn show(
 ) -> Response {
     // A path that is not UTF-8 names no model.
     let name = path.map_or_else(|_| String::new(), |Path(name)| name);
-    serve(&services, request, |key, head| found(&services, key, head, &name)).await
+    serve(&services, request, |key, head| model_body(&services, key, head, &name)).await
 }
 
 async fn serve(
@@ -85,7 +86,7 @@ fn is_beta_path(uri: &Uri) -> bool {
     uri.path().starts_with("/v1beta/")
 }
 
-fn found(services: &Services, key: &ApiKey, head: &Parts, name: &str) -> Result<Value, RequestError> {
+fn model_body(services: &Services, key: &ApiKey, head: &Parts, name: &str) -> Result<Value, RequestError> {
     let catalog = services.node.catalog();
     let route =
         catalog.route_for(name).filter(|route| key.spec.allowed_models.contains(route.spec.name.as_str()));
@@ -99,7 +100,7 @@ fn found(services: &Services, key: &ApiKey, head: &Parts, name: &str) -> Result<
     })
 }
 
-fn listed(services: &Services, key: &ApiKey, head: &Parts) -> Result<Value, RequestError> {
+fn list_body(services: &Services, key: &ApiKey, head: &Parts) -> Result<Value, RequestError> {
     let all: Vec<Model> = {
         let catalog = services.node.catalog();
         let may_use = |route: &&Arc<Route>| key.spec.allowed_models.contains(route.spec.name.as_str());

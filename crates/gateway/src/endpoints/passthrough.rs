@@ -1,10 +1,11 @@
-//! `/passthrough/PROVIDER/PATH`: whatever a provider offers and this gateway does not know. The caller's key is looked at, the cluster's credential put in,
-//! and nothing else is done.
+//! `/passthrough/PROVIDER/PATH`: forwards requests to provider APIs that the gateway does not support. The
+//! gateway only checks the client's key and adds the provider's credential.
 //!
-//! That reaches everything in the provider's account, also what others keep there. So a key has to be allowed to, by name; and as nobody knows
-//! what it costs, the key may have no budget of amounts, and the provider none at all.
+//! Passthrough reaches the provider's whole account, including other clients' stored objects, so the key must
+//! list the provider by name. The cost is unknown, so the key may have no budget of tokens, money or
+//! requests, and the provider no budget at all.
 
-use super::direct_call::{self, Call, Named, Visit};
+use super::direct_call::{self, DirectRequest, PathParams, ProviderCall};
 use crate::admission::Coverage;
 use crate::billing::provider_budgets;
 use crate::error::{RequestError, excerpt};
@@ -20,60 +21,67 @@ use std::sync::Arc;
 
 pub(super) async fn forward(
     State(services): State<Arc<Services>>,
-    Named((provider, _)): Named<(String, String)>,
+    PathParams((provider, _)): PathParams<(String, String)>,
     request: Request,
 ) -> Response {
     let method = request.method().clone();
-    direct_call::serve(services, request, async |visit| passed(visit, method, &provider).await).await
+    direct_call::serve(services, request, async |request| check_and_send(request, method, &provider).await)
+        .await
 }
 
-async fn passed(visit: &Visit, method: Method, provider: &str) -> Result<Response, RequestError> {
+async fn check_and_send(
+    request: &DirectRequest,
+    method: Method,
+    provider: &str,
+) -> Result<Response, RequestError> {
     let not_allowed = || RequestError::PassthroughNotAllowed(excerpt(provider));
     let provider = Name::parse(provider).map_err(|_| not_allowed())?;
-    // Where a path leads to, and what is kept there, nobody here knows.
-    if !visit.key.spec.passthrough.contains(&provider) || !Needs::of_key(&visit.key.spec).are_none() {
+    // The gateway cannot check a key's region or retention requirements for an unknown path.
+    if !request.key.spec.passthrough.contains(&provider) || !Needs::of_key(&request.key.spec).are_none() {
         return Err(not_allowed());
     }
-    if provider_budgets::limit_provider(&visit.services.node, &provider)
-        || is_key_limited(visit, &provider).await?
+    if provider_budgets::limit_provider(&request.services.node, &provider)
+        || is_key_limited(request, &provider).await?
     {
         return Err(Unbounded::PassedThrough.into());
     }
-    let path = below(visit.uri.path()).ok_or(RequestError::UnknownUrl)?;
-    let body = vec![visit.body.clone()];
-    let call = Call {
+    let path = relative_path(request.uri.path()).ok_or(RequestError::UnknownUrl)?;
+    let body = vec![request.body.clone()];
+    let call = ProviderCall {
         body,
-        is_callers: true,
-        is_unread: true,
-        ..Call::new(method, format!("{path}{}", visit.query()))
+        is_client_body: true,
+        is_opaque: true,
+        ..ProviderCall::new(method, format!("{path}{}", request.query()))
     };
-    visit.ask(&provider, call).await?.unchanged().await
+    call.send(request, &provider).await?.into_raw_response().await
 }
 
-/// Whether the key is under a budget of tokens, money or requests, whichever of its models that is for.
-async fn is_key_limited(visit: &Visit, provider: &Name) -> Result<bool, RequestError> {
+/// Returns whether a budget of tokens, money or requests applies to the key on any of its routes.
+async fn is_key_limited(request: &DirectRequest, provider: &Name) -> Result<bool, RequestError> {
     let routes: Vec<_> = {
-        let catalog = visit.services.node.catalog();
+        let catalog = request.services.node.catalog();
         let routes = catalog.routes().keys();
-        let routes = routes.filter(|route| visit.key.spec.allowed_models.contains(route.as_str()));
-        // Also once for no route at all: a key without any has budgets, too.
+        let routes = routes.filter(|route| request.key.spec.allowed_models.contains(route.as_str()));
+        // The provider's name stands for "no route", because a key without routes has budgets too.
         routes.chain([provider]).cloned().collect()
     };
     for route in routes {
-        let claim = attribution::read(visit.head.expose(), None, route)?;
-        if Coverage::of(&visit.services.admission.budgets(&visit.key, &claim).await?) == Coverage::Grants {
+        let attribution = attribution::read(request.headers.expose(), None, route)?;
+        if Coverage::of(&request.services.admission.budgets(&request.key, &attribution).await?)
+            == Coverage::Grants
+        {
             return Ok(true);
         }
     }
     Ok(false)
 }
 
-/// The path after the provider's name, as one that cannot lead to another place than below the provider's address.
-fn below(path: &str) -> Option<String> {
+/// Returns the path after the provider's name, or `None` if it could escape the provider's base URL.
+fn relative_path(path: &str) -> Option<String> {
     let (_provider, path) = path.strip_prefix("/passthrough/")?.split_once('/')?;
-    // Some servers decode a path before they go along it.
+    // Some servers percent-decode a path before they resolve it.
     let decoded = path.to_ascii_lowercase().replace("%2e", ".").replace("%2f", "/").replace("%5c", "/");
-    // Without the dot `//host` and `http:` would name another host.
+    // Without the leading `./`, `//host` and `http:` would name another host.
     (!decoded.split(['/', '\\']).any(|part| part == "..")).then(|| format!("./{path}"))
 }
 
@@ -82,8 +90,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_path_leads_away_from_the_providers_address() {
-        let of = |path: &str| below(&format!("/passthrough/openai/{path}"));
+    fn paths_cannot_escape_the_base_url() {
+        let of = |path: &str| relative_path(&format!("/passthrough/openai/{path}"));
         assert_eq!(of("vector_stores/vs_1").as_deref(), Some("./vector_stores/vs_1"));
         assert_eq!(of("/evil.example/a").as_deref(), Some(".//evil.example/a"));
         assert_eq!(of("http://evil.example").as_deref(), Some("./http://evil.example"));

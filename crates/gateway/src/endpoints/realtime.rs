@@ -1,7 +1,7 @@
 //! `GET /v1/realtime`: OpenAI's Realtime API, a conversation over a WebSocket.
 //!
-//! The provider starts a response only when the gateway asks for one, after reserving the most that it can cost. That
-//! includes responses to the end of speech (ADR 40).
+//! The provider starts a response only when the gateway asks for one, after reserving the most that it can
+//! cost. That includes responses to the end of speech (ADR 40).
 
 mod close;
 mod connect;
@@ -44,7 +44,7 @@ struct Parameters {
 }
 
 pub(super) async fn open(State(services): State<Arc<Services>>, mut request: Request) -> Response {
-    adopt_key(request.headers_mut());
+    copy_key_from_protocol(request.headers_mut());
     let Services { node, limits, admission, targets, .. } = &*services;
     let Accepted { mut exchange, responder, request } =
         accept(node, Kind::Realtime, Surface::OpenAi, request);
@@ -73,7 +73,8 @@ async fn parse(
     services: &Services,
     Authenticated { key, mut head, body }: Authenticated,
 ) -> Result<(Parsed, WebSocketUpgrade), RequestError> {
-    let no_websocket = |_| RequestError::InvalidHeader { name: UPGRADE, takes: "websocket, at this address" };
+    let no_websocket =
+        |_| RequestError::InvalidHeader { name: UPGRADE, takes: "websocket, at this endpoint" };
     let upgrade = WebSocketUpgrade::from_request_parts(&mut head, &()).await.map_err(no_websocket)?;
     let options = RequestOptions::read(&head.headers, &services.limits)?;
     let inference = Inference::Turn(Turn::new(model(&head.uri)?, Bound::default(), None));
@@ -91,14 +92,8 @@ async fn run(
     upgrade: WebSocketUpgrade,
     client: &mut Client,
 ) -> Outcome {
-    let provider = match connect::find_partner(&mut DispatchState::new(
-        services,
-        exchange,
-        &mut request,
-        client,
-    ))
-    .await
-    {
+    let connected = connect::connect(&mut DispatchState::new(services, exchange, &mut request, client)).await;
+    let provider = match connected {
         Ok(provider) => provider,
         Err(outcome) => return outcome,
     };
@@ -120,15 +115,15 @@ async fn run(
     Outcome::streamed(status)
 }
 
-fn model(address: &Uri) -> Result<String, RequestError> {
-    let asked = Query::<Parameters>::try_from_uri(address);
-    let refused =
-        InvalidRequest::WrongType { field: "model", expected: "all that the address says: ?model=NAME" };
-    asked.map(|Query(Parameters { model })| model).map_err(|_| refused.into())
+fn model(uri: &Uri) -> Result<String, RequestError> {
+    let query = Query::<Parameters>::try_from_uri(uri);
+    let invalid =
+        InvalidRequest::WrongType { field: "model", expected: "the only query parameter: ?model=NAME" };
+    query.map(|Query(Parameters { model })| model).map_err(|_| invalid.into())
 }
 
-/// Puts a key where all others are, if it is nowhere else.
-fn adopt_key(headers: &mut HeaderMap) {
+/// Copies a key from the subprotocols to `Authorization`, unless another header already has one.
+fn copy_key_from_protocol(headers: &mut HeaderMap) {
     if key_text(headers) != Err(RequestError::MissingKey) {
         return;
     }
@@ -147,13 +142,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_among_the_protocols_is_one_unless_there_is_another() {
+    fn subprotocol_key_is_used_only_without_a_header_key() {
         let key = |headers: &[(&'static str, &'static str)]| {
             let mut headers: HeaderMap = headers
                 .iter()
                 .map(|(name, value)| (name.parse().unwrap(), HeaderValue::from_static(value)))
                 .collect();
-            adopt_key(&mut headers);
+            copy_key_from_protocol(&mut headers);
             key_text(&headers).map(str::to_owned)
         };
         let protocols = ("sec-websocket-protocol", "realtime, openai-insecure-api-key.qk_a");
@@ -163,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn the_address_names_the_model_and_nothing_else() {
+    fn query_accepts_only_the_model() {
         let of = |query: &str| model(&format!("/v1/realtime{query}").parse().unwrap()).ok();
         assert_eq!(of("?model=a%2Fb"), Some("a/b".to_owned()));
         assert_eq!([of(""), of("?model=a&intent=transcription"), of("?call_id=c")], [None, None, None]);

@@ -5,6 +5,8 @@ mod batch_reservation;
 mod batches;
 mod files;
 mod list;
+mod ownership;
+mod providers;
 mod responses;
 
 use crate::pipeline::Services;

@@ -1,4 +1,5 @@
-//! The end of a session: what brings it about, what the client is told, and what an answer is charged that was under way.
+//! Closes a realtime session: detects when it must end, reports the reason to the client, and settles the
+//! response in progress.
 
 use super::state::Session;
 use crate::admission::SendGuard;
@@ -14,28 +15,28 @@ use quorate_upstream::{Hearing, Saying};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// For so long a client is waited for that is told why its session ends, and a provider that is to say what an answer has cost that was cut
-/// off. Less than a node that stops leaves to its requests.
-const GOODBYE_LIMIT: Duration = Duration::from_secs(1);
+/// The longest wait for the client to read the close reason, and for the provider to report the usage of a
+/// cancelled response. It is shorter than the time that a stopping node gives its requests.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Why a session ends.
+/// The reason why a session ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum End {
-    /// The client has hung up.
-    ClientLeft,
-    /// It has lasted as long as it may.
+pub(super) enum CloseReason {
+    /// The client disconnected.
+    ClientGone,
+    /// The session reached its maximum duration or its idle timeout. Holds the message for the client.
     Expired(&'static str),
-    /// As it says.
+    /// The session failed with this error.
     Failed(RequestError),
 }
 
-impl End {
-    /// What the client is told, and the code that its connection is closed with.
-    fn told(&self) -> Option<(ErrorBody, u16)> {
+impl CloseReason {
+    /// Returns the error for the client, and the WebSocket close code.
+    fn error_and_code(&self) -> Option<(ErrorBody, u16)> {
         match self {
-            Self::ClientLeft => None,
-            Self::Expired(why) => {
-                let error = ErrorBody::new(ErrorKind::InvalidRequestError, *why).coded("session_expired");
+            Self::ClientGone => None,
+            Self::Expired(reason) => {
+                let error = ErrorBody::new(ErrorKind::InvalidRequestError, *reason).coded("session_expired");
                 Some((error, close_code::AWAY))
             }
             Self::Failed(error) => {
@@ -52,128 +53,129 @@ impl End {
     }
 }
 
-impl Session {
-    /// Resolves when the session is to end, whoever still has something to say.
-    pub(super) async fn over(&self, pass: &SendGuard) -> End {
-        let (limits, closing, cut) = (
-            self.services.limits.realtime,
-            self.services.node.drain.stop_waiting(),
-            self.services.node.drain.cut_off(),
+/// Resolves when the session must end, even if both sides are still sending.
+pub(super) async fn must_close(session: &Session, guard: &SendGuard) -> CloseReason {
+    let (limits, stop_waiting, cut_off) = (
+        session.services.limits.realtime,
+        session.services.node.drain.stop_waiting(),
+        session.services.node.drain.cut_off(),
+    );
+    tokio::select! {
+        biased;
+        reason = revoked(session, guard) => CloseReason::Failed(reason),
+        () = cut_off.cancelled() => CloseReason::Failed(RequestError::CutOff),
+        () = drained(session, &stop_waiting) => CloseReason::Failed(RequestError::NotReady),
+        () = tokio::time::sleep(limits.total) => CloseReason::Expired("the session reached its maximum duration"),
+        () = idle_for(session, limits.idle) => CloseReason::Expired("the session was idle for too long"),
+    }
+}
+
+/// Resolves when the key is revoked. Unless the key cuts streams, the response in progress may finish first.
+async fn revoked(session: &Session, guard: &SendGuard) -> RequestError {
+    let reason = guard.revoked().await;
+    if !guard.cuts_streams() {
+        no_active_response(session).await;
+    }
+    reason
+}
+
+/// Resolves when the node is shutting down and no response is in progress.
+async fn drained(session: &Session, stop_waiting: &CancellationToken) {
+    stop_waiting.cancelled().await;
+    no_active_response(session).await;
+}
+
+/// Resolves when no response is in progress.
+async fn no_active_response(session: &Session) {
+    loop {
+        let changed = session.changed.notified();
+        if session.active_response.lock().is_none() {
+            return;
+        }
+        changed.await;
+    }
+}
+
+/// Resolves when a response has been in progress for the provider's idle timeout. The caller restarts it
+/// after each event.
+pub(super) async fn stalled(session: &Session) {
+    loop {
+        let changed = session.changed.notified();
+        if session.active_response.lock().is_some() {
+            return tokio::time::sleep(session.target.config.spec.timeouts.idle.into()).await;
+        }
+        changed.await;
+    }
+}
+
+async fn idle_for(session: &Session, idle: Duration) {
+    loop {
+        let elapsed = session.services.node.now().since(*session.last_activity.lock());
+        match idle.checked_sub(elapsed) {
+            Some(left) if !left.is_zero() => tokio::time::sleep(left).await,
+            Some(_) | None => return,
+        }
+    }
+}
+
+/// Reports the reason to the client, stops the provider, and settles the response in progress.
+pub(super) async fn close(
+    session: &Session,
+    reason: CloseReason,
+    mut client: SplitStream<WebSocket>,
+    mut sender: Saying,
+    mut receiver: Hearing,
+) {
+    let error_and_code = reason.error_and_code();
+    if let Some((error, _)) = &error_and_code {
+        let is_answering = session.active_response.lock().is_some();
+        if is_answering {
+            session.services.node.metrics.stream_cut();
+        }
+        tracing::info!(
+            request = session.target.label.request(),
+            key = session.target.label.key(),
+            route = session.target.label.route(),
+            code = error.code.as_deref(),
+            is_answering,
+            "session ended"
         );
-        tokio::select! {
-            biased;
-            why = self.revoked(pass) => End::Failed(why),
-            () = cut.cancelled() => End::Failed(RequestError::CutOff),
-            () = self.left_by(&closing) => End::Failed(RequestError::NotReady),
-            () = tokio::time::sleep(limits.total) => End::Expired("the session has lasted as long as it may"),
-            () = self.silence(limits.idle) => End::Expired("nothing was said in the session for too long"),
-        }
     }
-
-    /// A key whose streams may end by themselves lets an answer end, and no other begin.
-    async fn revoked(&self, pass: &SendGuard) -> RequestError {
-        let why = pass.revoked().await;
-        if !pass.cuts_streams() {
-            self.quiet().await;
-        }
-        why
+    let close_client = async {
+        let Some((error, code)) = error_and_code else { return };
+        session.send_to_client(error_event(&error, None)).await;
+        let reason = error.code.unwrap_or_default().into_owned().into();
+        drop(session.client.lock().await.send(Message::Close(Some(CloseFrame { code, reason }))).await);
+        // Drain the client's pending messages. Otherwise its connection could be reset before it reads the
+        // reason.
+        while let Some(Ok(_)) = client.next().await {}
+    };
+    let close_provider = close_provider(session, &mut sender, &mut receiver);
+    let _ = tokio::join!(
+        tokio::time::timeout(CLOSE_TIMEOUT, close_client),
+        tokio::time::timeout(CLOSE_TIMEOUT, close_provider),
+    );
+    // Close the provider's connection before its permit goes to another request (I11).
+    drop((sender, receiver));
+    if session.active_response.lock().is_some() {
+        session.settle(ReportedUsage::Absent, WithoutUsage::BOUND).await;
     }
+}
 
-    /// The node leaves: between two answers, as long as there is time.
-    async fn left_by(&self, closing: &CancellationToken) {
-        closing.cancelled().await;
-        self.quiet().await;
-    }
-
-    /// Resolves when no answer is under way.
-    async fn quiet(&self) {
-        loop {
-            let changed = self.changed.notified();
-            if self.answering.lock().is_none() {
-                return;
-            }
-            changed.await;
-        }
-    }
-
-    /// Resolves when an answer is under way and nothing comes of it.
-    pub(super) async fn stalled(&self) {
-        loop {
-            let changed = self.changed.notified();
-            if self.answering.lock().is_some() {
-                return tokio::time::sleep(self.target.config.spec.timeouts.idle.into()).await;
-            }
-            changed.await;
-        }
-    }
-
-    async fn silence(&self, idle: Duration) {
-        loop {
-            let silent = self.services.node.now().since(*self.last_said.lock());
-            match idle.checked_sub(silent) {
-                Some(left) if !left.is_zero() => tokio::time::sleep(left).await,
-                Some(_) | None => return,
+/// Cancels the response in progress and settles the usage that the provider reports. Otherwise closes the
+/// socket.
+async fn close_provider(session: &Session, sender: &mut Saying, receiver: &mut Hearing) {
+    let is_answering = session.active_response.lock().is_some();
+    if is_answering && sender.say(cancel_event()).await.is_ok() {
+        while let Ok(Some(event)) = receiver.hear().await {
+            let news = session.conversation.lock().told(&event).news;
+            match news {
+                News::Ended(usage) => return session.settle(usage, WithoutUsage::BOUND).await,
+                News::Failed(usage) => return session.settle(usage, WithoutUsage::Nothing).await,
+                News::NotBegun => return session.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await,
+                News::Nothing | News::Spoken | News::Begun => {}
             }
         }
     }
-
-    /// Tells the client why, has the provider stop, and settles what was under way.
-    pub(super) async fn end(
-        &self,
-        end: End,
-        mut client: SplitStream<WebSocket>,
-        mut saying: Saying,
-        mut hearing: Hearing,
-    ) {
-        let told = end.told();
-        if let Some((error, _)) = &told {
-            let is_answering = self.answering.lock().is_some();
-            if is_answering {
-                self.services.node.metrics.stream_cut();
-            }
-            tracing::info!(
-                request = self.target.label.request(),
-                key = self.target.label.key(),
-                route = self.target.label.route(),
-                code = error.code.as_deref(),
-                is_answering,
-                "session ended"
-            );
-        }
-        let goodbye = async {
-            let Some((error, code)) = told else { return };
-            self.tell(error_event(&error, None)).await;
-            let reason = error.code.unwrap_or_default().into_owned().into();
-            drop(self.client.lock().await.send(Message::Close(Some(CloseFrame { code, reason }))).await);
-            // What it has said meanwhile is read: else its side of the connection would break before it has heard why.
-            while let Some(Ok(_)) = client.next().await {}
-        };
-        let last_words = self.last_words(&mut saying, &mut hearing);
-        let _ = tokio::join!(
-            tokio::time::timeout(GOODBYE_LIMIT, goodbye),
-            tokio::time::timeout(GOODBYE_LIMIT, last_words),
-        );
-        // The provider is left before its place goes to somebody else (I11).
-        drop((saying, hearing));
-        if self.answering.lock().is_some() {
-            self.settle(ReportedUsage::Absent, WithoutUsage::BOUND).await;
-        }
-    }
-
-    /// Has the provider end its answer, and say what it has cost.
-    async fn last_words(&self, saying: &mut Saying, hearing: &mut Hearing) {
-        let is_answering = self.answering.lock().is_some();
-        if is_answering && saying.say(cancel_event()).await.is_ok() {
-            while let Ok(Some(event)) = hearing.hear().await {
-                let news = self.conversation.lock().told(&event).news;
-                match news {
-                    News::Ended(usage) => return self.settle(usage, WithoutUsage::BOUND).await,
-                    News::Failed(usage) => return self.settle(usage, WithoutUsage::Nothing).await,
-                    News::NotBegun => return self.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await,
-                    News::Nothing | News::Spoken | News::Begun => {}
-                }
-            }
-        }
-        saying.close().await;
-    }
+    sender.close().await;
 }

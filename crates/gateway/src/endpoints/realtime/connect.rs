@@ -1,4 +1,5 @@
-//! The beginning of a session: finds a provider that takes it, and has it promise not to answer by itself. Until then another one can be tried.
+//! Connects a realtime session to a provider, and turns off that provider's automatic responses. Until both
+//! succeed, another target can be tried.
 
 use super::state::is_counted;
 use crate::billing::AttemptReservation;
@@ -20,29 +21,29 @@ use quorate_upstream::{AttemptError, Connected, Hearing, Reply, Saying};
 use quorate_wallet::Cost;
 use std::time::Duration;
 
-/// A provider that has begun a session.
-pub(super) struct Partner {
+/// An open session with a provider.
+pub(super) struct ProviderSession {
     pub(super) target: Target,
     pub(super) conversation: Conversation,
-    /// Its first event, which the client is to see, too.
+    /// The provider's first event, which is forwarded to the client.
     pub(super) created: String,
-    pub(super) saying: Saying,
-    pub(super) hearing: Hearing,
+    pub(super) sender: Saying,
+    pub(super) receiver: Hearing,
 }
 
 /// Tries the route's targets until one starts a session.
-pub(super) async fn find_partner(state: &mut DispatchState<'_>) -> Result<Partner, Outcome> {
+pub(super) async fn connect(state: &mut DispatchState<'_>) -> Result<ProviderSession, Outcome> {
     let services = state.services;
-    let (mut plan, mut last) = (plan(services, state.request, state.exchange), None);
+    let (mut plan, mut last_error) = (plan(services, state.request, state.exchange), None);
     while !state.client.is_gone() {
         let started = services.node.now();
         match plan.next_step(&services.targets.retry_budget) {
-            Step::Send(index) => match begin_at(state, index, plan.leisure()).await {
-                Ok(partner) => return Ok(partner),
+            Step::Send(index) => match attempt(state, index, plan.leisure()).await {
+                Ok(provider) => return Ok(provider),
                 Err(FailedAttempt::Target { failure, response, .. }) => {
                     record_failure(state, &mut plan, failure);
                     if !failure.cause.refuses_us() {
-                        last = Some(response);
+                        last_error = Some(response);
                     }
                 }
                 Err(FailedAttempt::HeldBack(cooldown)) => {
@@ -58,7 +59,7 @@ pub(super) async fn find_partner(state: &mut DispatchState<'_>) -> Result<Partne
             Step::GiveUp(reason) => {
                 let error =
                     || no_target::error(&services.targets.models, state.request, reason).into_response();
-                return Err(last.unwrap_or_else(error).into());
+                return Err(last_error.unwrap_or_else(error).into());
             }
         }
         state.exchange.skip_wait();
@@ -67,11 +68,11 @@ pub(super) async fn find_partner(state: &mut DispatchState<'_>) -> Result<Partne
 }
 
 /// Starts a session with the target at this index of the route.
-async fn begin_at(
+async fn attempt(
     state: &mut DispatchState<'_>,
     index: usize,
     capacity_wait: Duration,
-) -> Result<Partner, FailedAttempt> {
+) -> Result<ProviderSession, FailedAttempt> {
     let services = state.services;
     let (targets, node) = (&services.targets, &services.node);
     if state.request.was_sent {
@@ -82,21 +83,21 @@ async fn begin_at(
         return Err(FailedAttempt::skipped(Cause::Unusable, RequestError::NoUsableProvider));
     };
     if !target.provider.dialect().is_openai() {
-        return Err(unsuited(&target));
+        return Err(unsupported(&target));
     }
     targets
         .health
         .begin_attempt(state.request, &mut target, state.exchange)
         .map_err(FailedAttempt::HeldBack)?;
-    // The budgets must cover a first response, or the session is not worth starting. Only the permits are kept,
-    // because connecting costs nothing.
+    // The budgets must cover a first response, or the session is not worth starting. Only the permits are
+    // kept, because connecting costs nothing.
     let mut reserved = reserve_with_any_credential(state, &mut target, capacity_wait).await?;
     reserved.request_slot.take().into_iter().for_each(|slot| node.funds.cancel(slot));
     node.funds.shrink(&mut reserved.reservation, &Cost::NOTHING);
     reserved.bound = Cost::NOTHING;
     state.request.was_sent = true;
     let sent_to = target.sent_at(node.now(), true);
-    let mut result = shake_hands(services, state.request, target, reserved, state.exchange).await;
+    let mut result = open_session(services, state.request, target, reserved, state.exchange).await;
     match &mut result {
         Ok(_) => targets.health.record_success(&sent_to),
         Err(FailedAttempt::Target { failure, .. }) => {
@@ -110,93 +111,95 @@ async fn begin_at(
     result
 }
 
-async fn shake_hands(
+/// Opens the provider's WebSocket and negotiates the session. Of the reservation, only the permits are kept.
+async fn open_session(
     services: &Services,
-    admitted: &mut Admitted,
+    request: &mut Admitted,
     target: Target,
-    mut stake: AttemptReservation,
+    mut reserved: AttemptReservation,
     exchange: &Exchange,
-) -> Result<Partner, FailedAttempt> {
+) -> Result<ProviderSession, FailedAttempt> {
     let query = [("model", target.model.spec.upstream_model.as_str())];
-    let headers = admitted.upstream_headers(&exchange.label);
+    let headers = request.upstream_headers(&exchange.label);
     let socket = match target.provider.connect(target.credential.index, realtime::PATH, &query, headers).await
     {
         Ok(Connected::Socket(socket)) => socket,
         Ok(Connected::Refused(response)) => {
-            let has_none = matches!(response.status.as_u16(), 404 | 405 | 426 | 501);
-            if has_none || matches!(response.reply(), Reply::Answer | Reply::Unexpected) {
-                services.node.funds.cancel(stake.reservation);
-                return Err(unsuited(&target));
+            let is_unsupported = matches!(response.status.as_u16(), 404 | 405 | 426 | 501);
+            if is_unsupported || matches!(response.reply(), Reply::Answer | Reply::Unexpected) {
+                services.node.funds.cancel(reserved.reservation);
+                return Err(unsupported(&target));
             }
-            return Err(failure::error_response(services, &target, stake, *response).await);
+            return Err(failure::error_response(services, &target, reserved, *response).await);
         }
-        Err(error) => return Err(failure::no_response(services, &target, stake, &error).await),
+        Err(error) => return Err(failure::no_response(services, &target, reserved, &error).await),
     };
-    stake.permits.take_from(&mut stake.reservation, &services.node.funds);
-    services.node.funds.cancel(stake.reservation);
-    let extras = if is_counted(services, admitted, &target) { Extras::Refused } else { Extras::Allowed };
-    let (mut saying, mut hearing) = socket.split();
-    let agreed = agree(&mut saying, &mut hearing, admitted.inference.model(), extras);
-    match tokio::time::timeout(target.config.spec.timeouts.first_byte.into(), agreed).await {
-        Ok(Ok(Agreement::Made(conversation, created))) => {
-            // Those of the target, too: only now is it sure that the session stays there.
-            admitted.payer.permits = stake.permits;
-            Ok(Partner { target, conversation, created, saying, hearing })
+    reserved.permits.take_from(&mut reserved.reservation, &services.node.funds);
+    services.node.funds.cancel(reserved.reservation);
+    let extras = if is_counted(services, request, &target) { Extras::Refused } else { Extras::Allowed };
+    let (mut sender, mut receiver) = socket.split();
+    let negotiation = negotiate(&mut sender, &mut receiver, request.inference.model(), extras);
+    match tokio::time::timeout(target.config.spec.timeouts.first_byte.into(), negotiation).await {
+        Ok(Ok(Negotiation::Agreed(conversation, created))) => {
+            // The session now stays on this target, so it keeps the target's permits as well.
+            request.payer.permits = reserved.permits;
+            Ok(ProviderSession { target, conversation, created, sender, receiver })
         }
-        Ok(Ok(Agreement::Refused(error, event))) => {
-            let said = (HeaderMap::new(), event);
-            Err(failure::embedded_error(services, &target, &error, said, Charged::NOTHING))
+        Ok(Ok(Negotiation::Rejected(error, event))) => {
+            let response = (HeaderMap::new(), event);
+            Err(failure::embedded_error(services, &target, &error, response, Charged::NOTHING))
         }
-        Ok(Ok(Agreement::None)) => Err(unsuited(&target)),
-        Ok(Ok(Agreement::HungUp) | Err(_)) | Err(_) => {
+        Ok(Ok(Negotiation::Unsupported)) => Err(unsupported(&target)),
+        Ok(Ok(Negotiation::Disconnected) | Err(_)) | Err(_) => {
             let provider = target.provider.name().to_string();
-            let told = RequestError::ProviderUnreachable { provider, may_have_been_charged: false };
-            Err(target.failed(Cause::Broken.into(), told.into_response(), Charged::NOTHING))
+            let error = RequestError::ProviderUnreachable { provider, may_have_been_charged: false };
+            Err(target.failed(Cause::Broken.into(), error.into_response(), Charged::NOTHING))
         }
     }
 }
 
-/// How a session begins, or why it does not.
-enum Agreement {
-    /// The provider has promised not to answer by itself; with the event that began it.
-    Made(Conversation, String),
-    /// Its first word is an error, as OpenAI's is of a key that it does not know; with that event.
-    Refused(ProviderError, Bytes),
-    HungUp,
-    /// It does not speak this API, or does not promise.
-    None,
+/// The result of the first events on a provider's socket.
+enum Negotiation {
+    /// The provider will not respond by itself. Holds its first event.
+    Agreed(Conversation, String),
+    /// The first event is an error, which is how OpenAI reports an unknown key. Holds that event.
+    Rejected(ProviderError, Bytes),
+    Disconnected,
+    /// The provider does not implement this API, or did not turn off automatic responses.
+    Unsupported,
 }
 
-/// Hears how the session begins, and has the provider promise not to answer by itself.
-async fn agree(
-    saying: &mut Saying,
-    hearing: &mut Hearing,
+/// Reads the provider's first event, and turns off its automatic responses.
+async fn negotiate(
+    sender: &mut Saying,
+    receiver: &mut Hearing,
     model: &str,
     extras: Extras,
-) -> Result<Agreement, AttemptError> {
-    let Some(created) = hearing.hear().await? else { return Ok(Agreement::HungUp) };
+) -> Result<Negotiation, AttemptError> {
+    let Some(created) = receiver.hear().await? else { return Ok(Negotiation::Disconnected) };
     let Some(conversation) = Conversation::open(&created, model, extras) else {
         let event = Bytes::copy_from_slice(created.as_bytes());
-        // The client has said nothing yet: what is invalid here may be in order at the next target.
+        // The client has sent nothing yet, so the next target may accept what this one finds invalid.
         let error = read_answer(&event)
             .error
             .filter(|error| !matches!(error.status(), Some(400 | 404 | 422)) || error.refuses_us());
-        return Ok(error.map_or(Agreement::None, |error| Agreement::Refused(error, event)));
+        return Ok(error.map_or(Negotiation::Unsupported, |error| Negotiation::Rejected(error, event)));
     };
     if let Some(opening) = conversation.opening(&created) {
-        saying.say(opening).await?;
-        let Some(updated) = hearing.hear().await? else { return Ok(Agreement::HungUp) };
+        sender.say(opening).await?;
+        let Some(updated) = receiver.hear().await? else { return Ok(Negotiation::Disconnected) };
         if !conversation.is_agreed(&updated) {
-            return Ok(Agreement::None);
+            return Ok(Negotiation::Unsupported);
         }
     }
-    Ok(Agreement::Made(conversation, created.as_str().to_owned()))
+    Ok(Negotiation::Agreed(conversation, created.as_str().to_owned()))
 }
 
-/// The provider has no such sessions, or none whose cost could be bounded.
-fn unsuited(target: &Target) -> FailedAttempt {
+/// Returns the failure for a provider without realtime sessions, or without sessions whose cost can be
+/// bounded.
+fn unsupported(target: &Target) -> FailedAttempt {
     let provider = target.provider.name().to_string();
     let source = Untranslatable::Unsupported { field: realtime::PATH };
-    let told = RequestError::UnsupportedParameter { provider, source };
-    target.failed(Cause::Unsuited.into(), told.into_response(), Charged::NOTHING)
+    let error = RequestError::UnsupportedParameter { provider, source };
+    target.failed(Cause::Unsuited.into(), error.into_response(), Charged::NOTHING)
 }

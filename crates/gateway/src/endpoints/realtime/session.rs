@@ -1,7 +1,8 @@
-//! A session under way: events go both ways, each side no faster than the other takes them, and an answer is asked for when it is paid for.
+//! Relays the events of a realtime session in both directions, with backpressure. A response is requested
+//! from the provider only after its cost is reserved.
 
-use super::close::End;
-use super::connect::Partner;
+use super::close::{self, CloseReason};
+use super::connect::ProviderSession;
 use super::state::{Session, is_counted};
 use crate::admission::SendGuard;
 use crate::billing::{AttemptReservation, WithoutUsage};
@@ -20,249 +21,265 @@ use quorate_upstream::{Hearing, Saying};
 use std::sync::Arc;
 use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};
 
-/// What only the client's direction needs.
-pub(super) struct Mouth {
-    pub(super) saying: Saying,
-    /// `None` while it is being reserved for.
-    admitted: Option<Admitted>,
+/// The state that only the client-to-provider direction uses.
+struct ClientToProvider {
+    sender: Saying,
+    /// `None` while the task that reserves for a response owns it.
+    request: Option<Admitted>,
 }
 
-/// Passes events on until one side, or this node, ends the session.
+/// Relays events until the client, the provider or this node ends the session. Returns the total charge.
 pub(super) async fn run(
     services: &Arc<Services>,
-    admitted: Admitted,
-    partner: Partner,
+    request: Admitted,
+    provider: ProviderSession,
     socket: WebSocket,
 ) -> Charged {
     let _open = services.node.metrics.stream_open();
-    let Partner { target, conversation, created, saying, mut hearing } = partner;
+    let ProviderSession { target, conversation, created, sender, mut receiver } = provider;
     let (sink, mut client) = socket.split();
     let session = Session {
         services: Arc::clone(services),
         target: Arc::new(target),
         conversation: Mutex::new(conversation),
-        answering: Mutex::new(None),
+        active_response: Mutex::new(None),
         changed: Notify::new(),
-        spoken: Notify::new(),
+        speech_ended: Notify::new(),
         client: AsyncMutex::new(sink),
-        last_said: Mutex::new(services.node.now()),
+        last_activity: Mutex::new(services.node.now()),
         charged: Mutex::new(Charged::NOTHING),
     };
-    let pass = SendGuard::new(&services.admission.keys, &admitted.payer);
-    let mut mouth = Mouth { saying, admitted: Some(admitted) };
-    let end = tokio::select! {
-        // Its end first: nothing more is passed on once it has come.
+    let guard = SendGuard::new(&services.admission.keys, &request.payer);
+    let mut outbound = ClientToProvider { sender, request: Some(request) };
+    let reason = tokio::select! {
+        // Poll this first, so that nothing is relayed once the session must end.
         biased;
-        end = session.over(&pass) => end,
-        end = session.hear_provider(&created, &mut hearing) => end,
-        end = session.hear_client(&mut client, &mut mouth) => end,
+        reason = close::must_close(&session, &guard) => reason,
+        reason = relay_provider(&session, &created, &mut receiver) => reason,
+        reason = relay_client(&session, &mut client, &mut outbound) => reason,
     };
-    session.end(end, client, mouth.saying, hearing).await;
+    close::close(&session, reason, client, outbound.sender, receiver).await;
     session.charged.into_inner()
 }
 
-impl Session {
-    async fn hear_client(&self, client: &mut SplitStream<WebSocket>, mouth: &mut Mouth) -> End {
-        loop {
-            let wish = tokio::select! {
-                () = self.spoken.notified() => Ok(Some(self.conversation.lock().answer_to_speech())),
-                said = client.next() => match said {
-                    Some(Ok(message)) => self.take(message, mouth).await,
-                    Some(Err(_)) | None => Err(End::ClientLeft),
-                }
-            };
-            let done = match wish {
-                Ok(Some(wish)) => self.ask(wish, mouth).await,
-                Ok(None) => Ok(()),
-                Err(end) => Err(end),
-            };
-            if let Err(end) = done {
-                return end;
-            }
-        }
-    }
-
-    /// Passes on what a client says, unless it wants an answer.
-    async fn take(&self, message: Message, mouth: &mut Mouth) -> Result<Option<Wish>, End> {
-        self.was_active();
-        let text = match message {
-            Message::Text(text) => text,
-            Message::Close(_) => return Err(End::ClientLeft),
-            Message::Ping(_) | Message::Pong(_) => return Ok(None),
-            Message::Binary(_) => {
-                self.object(&InvalidRequest::NotAnObject.into(), None).await;
-                return Ok(None);
+async fn relay_client(
+    session: &Session,
+    client: &mut SplitStream<WebSocket>,
+    outbound: &mut ClientToProvider,
+) -> CloseReason {
+    loop {
+        let create = tokio::select! {
+            () = session.speech_ended.notified() => Ok(Some(session.conversation.lock().answer_to_speech())),
+            message = client.next() => match message {
+                Some(Ok(message)) => handle_message(session, message, outbound).await,
+                Some(Err(_)) | None => Err(CloseReason::ClientGone),
             }
         };
-        let heard = self.conversation.lock().hear(&text);
-        match heard {
-            Ok(Said::Answer(wish)) => return Ok(Some(wish)),
-            Ok(Said::Plain(event)) => {
-                let said = mouth.saying.say(event.into_owned()).await;
-                said.map_err(|_| self.provider_left())?;
-            }
-            Err(refused) => {
-                let error = match refused {
-                    Refused::Invalid(invalid) => invalid.into(),
-                    Refused::Unbounded(unbounded) => unbounded.into(),
-                };
-                self.object(&error, event_id(&text).as_deref()).await;
-            }
-        }
-        Ok(None)
-    }
-
-    /// Has the provider answer, if that can be paid for.
-    async fn ask(&self, wish: Wish, mouth: &mut Mouth) -> Result<(), End> {
-        if self.answering.lock().is_some() {
-            let error = ErrorBody::new(
-                ErrorKind::InvalidRequestError,
-                "an answer is under way: wait for response.done, or cancel it",
-            );
-            let error = error.coded("conversation_already_has_active_response");
-            self.tell(error_event(&error, wish.event_id())).await;
-            return Ok(());
-        }
-        match self.reserve(&wish, mouth).await {
-            Ok(stake) => {
-                let event = {
-                    let mut conversation = self.conversation.lock();
-                    // Where budgets count, nobody's word is taken for how long an answer gets without a limit.
-                    let is_bounded = conversation.extras() != Extras::Allowed && wish.limit.is_none();
-                    let limit = is_bounded.then_some(self.target.model.spec.output_tokens_max);
-                    conversation.ask(wish, stake.lowered_limit.or(limit))
-                };
-                *self.answering.lock() = Some(stake);
-                self.changed.notify_waiters();
-                mouth.saying.say(event).await.map_err(|_| self.provider_left())
-            }
-            Err(error) => {
-                self.object(&error, wish.event_id()).await;
-                Ok(())
-            }
-        }
-    }
-
-    /// Reserves the most that an answer can cost. In a task of its own: when the session ends meanwhile, that gives everything back.
-    async fn reserve(&self, wish: &Wish, mouth: &mut Mouth) -> Result<AttemptReservation, RequestError> {
-        let Some(mut admitted) = mouth.admitted.take() else { return Err(RequestError::NotReady) };
-        let (bound, extras) = {
-            let conversation = self.conversation.lock();
-            (conversation.bound(), conversation.extras())
+        let done = match create {
+            Ok(Some(create)) => create_response(session, create, outbound).await,
+            Ok(None) => Ok(()),
+            Err(reason) => Err(reason),
         };
-        let model = admitted.inference.model().to_owned();
-        admitted.inference = Inference::Turn(Turn::new(model, bound, wish.limit));
-        let (services, target) = (Arc::clone(&self.services), Arc::clone(&self.target));
-        let (mut client, _waiting) = Client::new();
-        let (give, reserved) = oneshot::channel();
-        self.services.node.drain.spawn(async move {
-            let stake = reserve_answer(&services, &mut admitted, (&target, extras), &mut client).await;
-            if let Err((_, Ok(stake))) = give.send((admitted, stake)) {
-                services.node.funds.cancel(stake.reservation);
-            }
-        });
-        let (admitted, stake) = reserved.await.map_err(|_| RequestError::NotReady)?;
-        mouth.admitted = Some(admitted);
-        stake
-    }
-
-    async fn hear_provider(&self, created: &str, hearing: &mut Hearing) -> End {
-        if let Err(end) = self.pass_on(created).await {
-            return end;
+        if let Err(reason) = done {
+            return reason;
         }
-        loop {
-            let event = tokio::select! {
-                event = hearing.hear() => event,
-                () = self.stalled() => {
-                    let provider = self.target.provider.name().to_string();
-                    return End::Failed(RequestError::ProviderTimeout { provider, may_have_been_charged: true });
-                }
-            };
-            let Ok(Some(event)) = event else { return self.provider_left() };
-            self.was_active();
-            if let Err(end) = self.pass_on(&event).await {
-                return end;
-            }
-        }
-    }
-
-    /// Learns from an event of the provider, and passes it on. The end of an answer is told when that is settled.
-    async fn pass_on(&self, event: &str) -> Result<(), End> {
-        let told = self.conversation.lock().told(event);
-        match told.news {
-            News::Nothing => {}
-            News::Spoken => self.spoken.notify_one(),
-            News::Begun => self.check_asked()?,
-            News::Ended(usage) => self.settle(usage, WithoutUsage::BOUND).await,
-            News::Failed(usage) => self.settle(usage, WithoutUsage::Nothing).await,
-            News::NotBegun => self.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await,
-        }
-        if let Some(event) = told.forward {
-            self.tell(event.into_owned()).await;
-        }
-        Ok(())
-    }
-
-    /// An answer that nobody asked for is not paid for: no more of it is taken.
-    fn check_asked(&self) -> Result<(), End> {
-        if self.answering.lock().is_some() || self.conversation.lock().extras() == Extras::Allowed {
-            return Ok(());
-        }
-        let provider = self.target.provider.name().to_string();
-        tracing::error!(
-            request = self.target.label.request(),
-            provider,
-            "the provider answers in a session without having been asked: the session is ended"
-        );
-        Err(End::Failed(RequestError::ProviderBadAnswer(provider)))
-    }
-
-    /// Tells the client why something that it said does not reach the provider.
-    async fn object(&self, error: &RequestError, about: Option<&str>) {
-        self.tell(error_event(&error.body(), about)).await;
-    }
-
-    fn was_active(&self) {
-        *self.last_said.lock() = self.services.node.now();
-    }
-
-    fn provider_left(&self) -> End {
-        let provider = self.target.provider.name().to_string();
-        let may_have_been_charged = self.answering.lock().is_some();
-        End::Failed(RequestError::ProviderUnreachable { provider, may_have_been_charged })
     }
 }
 
-/// Reserves for an answer, by the key and the budgets of now.
-async fn reserve_answer(
-    services: &Services,
-    admitted: &mut Admitted,
-    (target, extras): (&Target, Extras),
-    caller: &mut Client,
+/// Forwards a client's event to the provider. A `response.create` is returned instead.
+async fn handle_message(
+    session: &Session,
+    message: Message,
+    outbound: &mut ClientToProvider,
+) -> Result<Option<Wish>, CloseReason> {
+    record_activity(session);
+    let text = match message {
+        Message::Text(text) => text,
+        Message::Close(_) => return Err(CloseReason::ClientGone),
+        Message::Ping(_) | Message::Pong(_) => return Ok(None),
+        Message::Binary(_) => {
+            send_error(session, &InvalidRequest::NotAnObject.into(), None).await;
+            return Ok(None);
+        }
+    };
+    let decoded = session.conversation.lock().hear(&text);
+    match decoded {
+        Ok(Said::Answer(create)) => return Ok(Some(create)),
+        Ok(Said::Plain(event)) => {
+            let sent = outbound.sender.say(event.into_owned()).await;
+            sent.map_err(|_| provider_disconnected(session))?;
+        }
+        Err(rejection) => {
+            let error = match rejection {
+                Refused::Invalid(invalid) => invalid.into(),
+                Refused::Unbounded(unbounded) => unbounded.into(),
+            };
+            send_error(session, &error, event_id(&text).as_deref()).await;
+        }
+    }
+    Ok(None)
+}
+
+/// Requests a response from the provider, if the budgets cover it.
+async fn create_response(
+    session: &Session,
+    create: Wish,
+    outbound: &mut ClientToProvider,
+) -> Result<(), CloseReason> {
+    if session.active_response.lock().is_some() {
+        let error = ErrorBody::new(
+            ErrorKind::InvalidRequestError,
+            "a response is in progress: wait for response.done, or cancel it",
+        );
+        let error = error.coded("conversation_already_has_active_response");
+        session.send_to_client(error_event(&error, create.event_id())).await;
+        return Ok(());
+    }
+    match reserve_detached(session, &create, outbound).await {
+        Ok(reserved) => {
+            let event = {
+                let mut conversation = session.conversation.lock();
+                // If budgets count the session, always send an output limit instead of trusting the
+                // provider's default.
+                let is_bounded = conversation.extras() != Extras::Allowed && create.limit.is_none();
+                let limit = is_bounded.then_some(session.target.model.spec.output_tokens_max);
+                conversation.ask(create, reserved.lowered_limit.or(limit))
+            };
+            *session.active_response.lock() = Some(reserved);
+            session.changed.notify_waiters();
+            outbound.sender.say(event).await.map_err(|_| provider_disconnected(session))
+        }
+        Err(error) => {
+            send_error(session, &error, create.event_id()).await;
+            Ok(())
+        }
+    }
+}
+
+/// Reserves the maximum cost of a response. A separate task does this, and releases the reservation if the
+/// session ends meanwhile.
+async fn reserve_detached(
+    session: &Session,
+    create: &Wish,
+    outbound: &mut ClientToProvider,
 ) -> Result<AttemptReservation, RequestError> {
-    let (payer, model) = admitted.payer_and_model();
+    let Some(mut request) = outbound.request.take() else { return Err(RequestError::NotReady) };
+    let (bound, extras) = {
+        let conversation = session.conversation.lock();
+        (conversation.bound(), conversation.extras())
+    };
+    let model = request.inference.model().to_owned();
+    request.inference = Inference::Turn(Turn::new(model, bound, create.limit));
+    let (services, target) = (Arc::clone(&session.services), Arc::clone(&session.target));
+    let (mut client, _waiting) = Client::new();
+    let (result_tx, result_rx) = oneshot::channel();
+    session.services.node.drain.spawn(async move {
+        let reserved = reserve_response(&services, &mut request, (&target, extras), &mut client).await;
+        if let Err((_, Ok(reserved))) = result_tx.send((request, reserved)) {
+            services.node.funds.cancel(reserved.reservation);
+        }
+    });
+    let (request, reserved) = result_rx.await.map_err(|_| RequestError::NotReady)?;
+    outbound.request = Some(request);
+    reserved
+}
+
+async fn relay_provider(session: &Session, created: &str, receiver: &mut Hearing) -> CloseReason {
+    if let Err(reason) = forward_event(session, created).await {
+        return reason;
+    }
+    loop {
+        let event = tokio::select! {
+            event = receiver.hear() => event,
+            () = close::stalled(session) => {
+                let provider = session.target.provider.name().to_string();
+                return CloseReason::Failed(RequestError::ProviderTimeout { provider, may_have_been_charged: true });
+            }
+        };
+        let Ok(Some(event)) = event else { return provider_disconnected(session) };
+        record_activity(session);
+        if let Err(reason) = forward_event(session, &event).await {
+            return reason;
+        }
+    }
+}
+
+/// Processes a provider's event and forwards it. The end of a response is forwarded only after it is settled.
+async fn forward_event(session: &Session, event: &str) -> Result<(), CloseReason> {
+    let decoded = session.conversation.lock().told(event);
+    match decoded.news {
+        News::Nothing => {}
+        News::Spoken => session.speech_ended.notify_one(),
+        News::Begun => check_requested(session)?,
+        News::Ended(usage) => session.settle(usage, WithoutUsage::BOUND).await,
+        News::Failed(usage) => session.settle(usage, WithoutUsage::Nothing).await,
+        News::NotBegun => session.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await,
+    }
+    if let Some(event) = decoded.forward {
+        session.send_to_client(event.into_owned()).await;
+    }
+    Ok(())
+}
+
+/// Ends a budgeted session if the provider starts a response by itself, because nothing is reserved for it.
+fn check_requested(session: &Session) -> Result<(), CloseReason> {
+    if session.active_response.lock().is_some() || session.conversation.lock().extras() == Extras::Allowed {
+        return Ok(());
+    }
+    let provider = session.target.provider.name().to_string();
+    tracing::error!(
+        request = session.target.label.request(),
+        provider,
+        "the provider started a response that was not requested: closing the session"
+    );
+    Err(CloseReason::Failed(RequestError::ProviderBadAnswer(provider)))
+}
+
+/// Sends the client the reason why one of its events was not forwarded.
+async fn send_error(session: &Session, error: &RequestError, event_id: Option<&str>) {
+    session.send_to_client(error_event(&error.body(), event_id)).await;
+}
+
+fn record_activity(session: &Session) {
+    *session.last_activity.lock() = session.services.node.now();
+}
+
+fn provider_disconnected(session: &Session) -> CloseReason {
+    let provider = session.target.provider.name().to_string();
+    let may_have_been_charged = session.active_response.lock().is_some();
+    CloseReason::Failed(RequestError::ProviderUnreachable { provider, may_have_been_charged })
+}
+
+/// Reserves for one response, using the current key and budgets.
+async fn reserve_response(
+    services: &Services,
+    request: &mut Admitted,
+    (target, extras): (&Target, Extras),
+    client: &mut Client,
+) -> Result<AttemptReservation, RequestError> {
+    let (payer, model) = request.payer_and_model();
     services.admission.readmit(payer, model).await?;
-    if extras == Extras::Allowed && is_counted(services, admitted, target) {
+    if extras == Extras::Allowed && is_counted(services, request, target) {
         return Err(Unbounded::BegunWithoutBudget.into());
     }
-    // No cheaper model can go on with it.
-    admitted.may_use_cheaper = false;
-    let leisure = admitted.options.budget_wait;
-    let mut stake = match services.reserver.reserve(admitted, target, leisure, caller).await {
-        Ok(stake) => stake,
+    // A session cannot move to a cheaper model.
+    request.may_use_cheaper = false;
+    let capacity_wait = request.options.budget_wait;
+    let mut reserved = match services.reserver.reserve(request, target, capacity_wait, client).await {
+        Ok(reserved) => reserved,
         Err(FailedAttempt::Rejected(error)) => return Err(error),
-        Err(FailedAttempt::HeldBack(cool_down)) => return Err(RequestError::CoolingDown(cool_down.left)),
+        Err(FailedAttempt::HeldBack(cooldown)) => return Err(RequestError::CoolingDown(cooldown.left)),
         Err(
             FailedAttempt::Abandoned { .. } | FailedAttempt::TakenByOtherLeg | FailedAttempt::Target { .. },
         ) => {
             return Err(RequestError::CutOff);
         }
     };
-    services.reserver.capacity.charge_request(&mut stake).await;
-    // It may have stood in line there, too.
-    if let Err(error) = SendGuard::new(&services.admission.keys, &admitted.payer).check() {
-        services.node.funds.cancel(stake.reservation);
+    services.reserver.capacity.charge_request(&mut reserved).await;
+    // The key may have been revoked while the request was queued.
+    if let Err(error) = SendGuard::new(&services.admission.keys, &request.payer).check() {
+        services.node.funds.cancel(reserved.reservation);
         return Err(error);
     }
-    Ok(stake)
+    Ok(reserved)
 }

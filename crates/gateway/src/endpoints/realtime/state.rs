@@ -15,34 +15,38 @@ use quorate_wallet::Cost;
 use std::sync::Arc;
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
-/// What both directions of a session share.
+/// The state that both directions of a session share.
 pub(super) struct Session {
     pub(super) services: Arc<Services>,
     pub(super) target: Arc<Target>,
     pub(super) conversation: Mutex<Conversation>,
-    /// What is reserved for the answer that was asked for. There is one at a time: what it costs is known before the next begins.
-    pub(super) answering: Mutex<Option<AttemptReservation>>,
-    /// An answer was asked for, or has ended.
+    /// The reservation of the response in progress. Only one runs at a time, so that its cost is known before
+    /// the next one starts.
+    pub(super) active_response: Mutex<Option<AttemptReservation>>,
+    /// Notified when a response is requested or has ended.
     pub(super) changed: Notify,
-    /// Somebody has stopped speaking and is to be answered.
-    pub(super) spoken: Notify,
+    /// Notified when the user has stopped speaking and a response is due.
+    pub(super) speech_ended: Notify,
     pub(super) client: AsyncMutex<SplitSink<WebSocket, Message>>,
-    pub(super) last_said: Mutex<MonoTime>,
+    pub(super) last_activity: Mutex<MonoTime>,
     /// The charges of all turns so far.
     pub(super) charged: Mutex<Charged>,
 }
 
 impl Session {
-    /// Charges what an answer has cost. In a task of its own: the end of the session does not end it.
+    /// Settles the response in progress. A separate task does this, so that closing the session cannot cancel
+    /// it.
     pub(super) async fn settle(&self, usage: ReportedUsage, otherwise: WithoutUsage) {
-        let stake = self.answering.lock().take();
-        let charged = match stake {
-            Some(stake) => {
+        let reserved = self.active_response.lock().take();
+        let charged = match reserved {
+            Some(reserved) => {
                 let (services, target) = (Arc::clone(&self.services), Arc::clone(&self.target));
-                let settled = async move { services.settler.settle(stake, usage, &target, otherwise).await };
+                let settled =
+                    async move { services.settler.settle(reserved, usage, &target, otherwise).await };
                 self.services.node.drain.spawn(settled).await.unwrap_or(Charged::NOTHING)
             }
-            // The provider began it by itself, where no budget counts.
+            // The provider started this response by itself, which is allowed only if no budget counts the
+            // session.
             None => {
                 let reported =
                     usage.found().map_or(Cost::NOTHING, |usage| chat_cost(&usage, &self.target.model.spec));
@@ -57,12 +61,12 @@ impl Session {
             request = self.target.label.request(),
             tokens = total.tokens.get(),
             nano_usd = total.money.get(),
-            "answer in a session settled"
+            "realtime response settled"
         );
     }
 
-    /// Tells the client something. One that is gone does not hear it, and is missed where it is listened to.
-    pub(super) async fn tell(&self, event: String) {
+    /// Sends an event to the client. Errors are ignored, because the read side detects a disconnect.
+    pub(super) async fn send_to_client(&self, event: String) {
         drop(self.client.lock().await.send(Message::text(event)).await);
     }
 

@@ -1,7 +1,8 @@
-//! The most that the lines of a batch can cost, and how much of that falls on each budget.
+//! Computes the maximum cost of a batch, and the amount to reserve from each budget.
 
+use super::providers::usable_models;
 use crate::billing::provider_budgets;
-use crate::endpoints::direct_call::Visit;
+use crate::endpoints::direct_call::DirectRequest;
 use crate::error::{RequestError, excerpt};
 use crate::pipeline::Services;
 use crate::request::{Inference, add_costs, attribution, max_costs};
@@ -16,122 +17,132 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU8;
 use std::sync::Arc;
 
-/// Each budget may have to be made and waited for, while those before it are held.
+/// The most budgets per batch. Each may have to be created and queued for while the earlier ones are held.
 const BUDGETS_MAX: usize = 256;
 
-/// What a batch takes of each budget.
+/// The amount that a batch needs from each budget.
 pub(super) type Amounts = BTreeMap<BudgetId, Amount>;
 
-/// The lines of a batch, added up by whose budgets they spend.
-pub(super) struct Tally {
+/// The maximum cost of a batch's lines, grouped by the budgets that they are charged to.
+pub(super) struct BatchBound {
     provider: Name,
-    sums: BTreeMap<Payers, Sum>,
+    groups: BTreeMap<GroupKey, GroupTotal>,
 }
 
-/// What decides the budgets of a line, besides the key and the headers.
+/// The attributes of a line that select its budgets, together with the key and the headers.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Payers {
+struct GroupKey {
     routes: Vec<Name>,
     models: Vec<Name>,
     end_user: Option<String>,
 }
 
 #[derive(Default)]
-struct Sum {
-    n_lines: u64,
-    /// Of the lines that have one.
+struct GroupTotal {
+    line_count: u64,
+    /// The sum of the bounds of the lines that have one.
     bound: Cost,
-    /// Why one of them has none.
+    /// The reason why a line has no bound.
     unbounded: Option<RequestError>,
 }
 
-/// How a key can come to a model of the provider.
-struct Way {
+/// A route by which the key can reach a model of the provider.
+struct Candidate {
     route: Name,
     model: Arc<Model>,
 }
 
-impl Tally {
-    /// Adds up a file as the provider keeps it.
+impl BatchBound {
+    /// Sums the lines of an input file as the provider stores it.
     ///
     /// # Errors
-    /// There is no line, or one that would be refused as a request with this key.
-    pub(super) async fn of(
-        visit: &Visit,
+    /// The file is empty, or a line would be rejected as a request with this key.
+    pub(super) async fn of_file(
+        request: &DirectRequest,
         provider: &Name,
         batch: &Batch,
         file: &Bytes,
     ) -> Result<Self, RequestError> {
-        let ways = ways(visit, provider);
-        let mut tally = Self { provider: provider.clone(), sums: BTreeMap::new() };
-        let vendor = vendor(visit, provider);
+        let candidates = candidates(request, provider);
+        let mut bound = Self { provider: provider.clone(), groups: BTreeMap::new() };
+        let vendor = vendor(request, provider);
         for body in batch.bodies(file, vendor) {
-            let mut line = heard(batch, &body?)?;
+            let mut line = decode_line(batch, &body?)?;
             // Lines are not rewritten, so no call limit can be added, and nothing would show an overrun.
             line.set_terms(Terms {
                 rules: BillingRules::of(vendor.map(|vendor| vendor.name), line.model()),
-                refuses_unknown_fields: visit.key.spec.bounds.unknown_fields == UnknownFields::Refuse,
+                refuses_unknown_fields: request.key.spec.bounds.unknown_fields == UnknownFields::Refuse,
                 ..Terms::default()
             });
-            tally.add(&visit.services, &line, &ways)?;
-            // Other requests do not wait for tens of thousands of lines.
+            bound.add(&request.services, &line, &candidates)?;
+            // Yield, so that a file with tens of thousands of lines does not block other requests.
             tokio::task::consume_budget().await;
         }
-        if tally.sums.is_empty() {
-            return Err(unfit_file("a file with at least one request"));
+        if bound.groups.is_empty() {
+            return Err(invalid_file("a file with at least one request"));
         }
-        Ok(tally)
+        Ok(bound)
     }
 
-    /// The file does not say by which way a line came: it counts for each that it may have taken.
-    fn add(&mut self, services: &Services, line: &Inference, ways: &[Way]) -> Result<(), RequestError> {
+    /// Adds a line. The file does not record its route, so it is charged to every route that it may have
+    /// used.
+    fn add(
+        &mut self,
+        services: &Services,
+        line: &Inference,
+        candidates: &[Candidate],
+    ) -> Result<(), RequestError> {
         let name = line.model();
-        let is_named = |way: &&Way| way.model.spec.upstream_model.as_str() == name;
-        let leads_there = |way: &&Way| is_named(way) || way.model.spec.is_wildcard();
-        let mut ways: Vec<_> = ways.iter().filter(leads_there).collect();
-        if ways.is_empty() {
+        let is_named = |candidate: &&Candidate| candidate.model.spec.upstream_model.as_str() == name;
+        let matches = |candidate: &&Candidate| is_named(candidate) || candidate.model.spec.is_wildcard();
+        let mut candidates: Vec<_> = candidates.iter().filter(matches).collect();
+        if candidates.is_empty() {
             return Err(RequestError::ModelNotAllowed(excerpt(name)));
         }
-        let (routes, models) =
-            ways.iter().map(|way| (way.route.clone(), way.model.spec.name.clone())).unzip();
+        let (routes, models) = candidates
+            .iter()
+            .map(|candidate| (candidate.route.clone(), candidate.model.spec.name.clone()))
+            .unzip();
         let end_user = line.end_user().map(str::to_owned);
-        let so_far = self.sums.entry(Payers { routes, models, end_user }).or_default();
-        so_far.n_lines += 1;
-        // A model that stands for any name has the prices of none in particular.
-        if ways.iter().any(is_named) {
-            ways.retain(is_named);
+        let total = self.groups.entry(GroupKey { routes, models, end_user }).or_default();
+        total.line_count += 1;
+        // Prefer exact matches, because a wildcard model's prices are not those of a specific model.
+        if candidates.iter().any(is_named) {
+            candidates.retain(is_named);
         }
-        let models: Vec<_> =
-            ways.iter().filter_map(|way| services.targets.models.complete(&way.model, name)).collect();
+        let models: Vec<_> = candidates
+            .iter()
+            .filter_map(|candidate| services.targets.models.complete(&candidate.model, name))
+            .collect();
         if models.is_empty() {
             return Err(RequestError::ModelNotPriced(excerpt(name)));
         }
         match largest_bound(line, &models) {
-            Ok(bound) => so_far.bound = add_costs(so_far.bound, bound),
-            Err(unbounded) => so_far.unbounded = Some(unbounded),
+            Ok(bound) => total.bound = add_costs(total.bound, bound),
+            Err(unbounded) => total.unbounded = Some(unbounded),
         }
         Ok(())
     }
 
-    /// The bound of all lines that have one.
-    pub(super) fn bound(&self) -> Cost {
-        self.sums.values().map(|each| each.bound).fold(Cost::NOTHING, add_costs)
+    /// Returns the sum of the bounds of all lines that have one.
+    pub(super) fn total(&self) -> Cost {
+        self.groups.values().map(|total| total.bound).fold(Cost::NOTHING, add_costs)
     }
 
-    /// What it takes of each budget, by the key and the budgets of now.
+    /// Returns the amount for each budget, using the current key and budgets.
     ///
     /// # Errors
-    /// The caller is not let in any more, a budget needs a bound that a line does not have, or there are too many budgets.
-    pub(super) async fn amounts(&self, visit: &Visit) -> Result<Amounts, RequestError> {
-        let key = visit.services.admission.keys.authenticate(visit.head.expose())?;
+    /// The key is no longer valid, a budget needs a bound that a line lacks, or there are too many budgets.
+    pub(super) async fn amounts(&self, request: &DirectRequest) -> Result<Amounts, RequestError> {
+        let key = request.services.admission.keys.authenticate(request.headers.expose())?;
         let mut amounts = Amounts::new();
-        for (payers, lines) in &self.sums {
-            for (budget, unit) in self.budgets(visit, &key, payers).await? {
+        for (group, lines) in &self.groups {
+            for (budget, unit) in self.budgets(request, &key, group).await? {
                 let amount = amounts.entry(budget).or_insert(Amount::ZERO);
                 *amount = amount.saturating_add(lines.amount(unit)?);
             }
             if amounts.len() > BUDGETS_MAX {
-                return Err(unfit_file("a file whose requests are charged to at most 256 budgets"));
+                return Err(invalid_file("a file whose requests are charged to at most 256 budgets"));
             }
             tokio::task::consume_budget().await;
         }
@@ -141,69 +152,73 @@ impl Tally {
 
     async fn budgets(
         &self,
-        visit: &Visit,
+        request: &DirectRequest,
         key: &ApiKey,
-        payers: &Payers,
+        group: &GroupKey,
     ) -> Result<BTreeMap<BudgetId, Unit>, RequestError> {
-        let models = payers.models.iter().cloned().map(Subject::Model);
-        // What a provider keeps is in the account of its first credential.
+        let models = group.models.iter().cloned().map(Subject::Model);
+        // Stored objects belong to the account of the provider's first credential.
         let account = Subject::Credential(self.provider.clone(), NonZeroU8::MIN);
-        let there: Vec<_> = models.chain([account, Subject::Provider(self.provider.clone())]).collect();
-        let mut path = provider_budgets::without_rate_limits(&visit.services.node, &there);
-        for route in &payers.routes {
+        let subjects: Vec<_> = models.chain([account, Subject::Provider(self.provider.clone())]).collect();
+        let mut budgets = provider_budgets::without_rate_limits(&request.services.node, &subjects);
+        for route in &group.routes {
             if !key.spec.allowed_models.contains(route.as_str()) {
                 return Err(RequestError::ModelNotAllowed(route.to_string()));
             }
-            let claim = attribution::read(visit.head.expose(), payers.end_user.as_deref(), route.clone())?;
-            path.extend(visit.services.admission.budgets(key, &claim).await?);
+            let attribution =
+                attribution::read(request.headers.expose(), group.end_user.as_deref(), route.clone())?;
+            budgets.extend(request.services.admission.budgets(key, &attribution).await?);
         }
-        Ok(path.iter().map(|charge| (charge.budget, charge.unit)).collect())
+        Ok(budgets.iter().map(|charge| (charge.budget, charge.unit)).collect())
     }
 }
 
-impl Sum {
+impl GroupTotal {
     fn amount(&self, unit: Unit) -> Result<Amount, RequestError> {
         match (unit, &self.unbounded) {
             (Unit::Tokens | Unit::NanoUsd, None) => Ok(self.bound.to_reserve(unit)),
             (Unit::Tokens | Unit::NanoUsd, Some(unbounded)) => Err(unbounded.clone()),
-            (Unit::Requests, _) => Ok(Amount::new(self.n_lines)),
-            // Nobody here sees a batch end, and could give them back.
+            (Unit::Requests, _) => Ok(Amount::new(self.line_count)),
+            // The gateway does not see a batch end, so it could never release a permit.
             (Unit::Permits, _) => Ok(Amount::ZERO),
         }
     }
 }
 
-fn vendor(visit: &Visit, provider: &Name) -> Option<&'static Vendor> {
-    let provider = visit.services.node.catalog().provider(provider.as_str())?;
+fn vendor(request: &DirectRequest, provider: &Name) -> Option<&'static Vendor> {
+    let provider = request.services.node.catalog().provider(provider.as_str())?;
     Vendor::named(provider.spec.vendor.as_ref()?.as_str())
 }
 
-fn ways(visit: &Visit, provider: &Name) -> Vec<Way> {
-    let catalog = visit.services.node.catalog();
+fn candidates(request: &DirectRequest, provider: &Name) -> Vec<Candidate> {
+    let catalog = request.services.node.catalog();
     let routes = catalog.routes().values().map(|route| &route.spec);
-    let routes = routes.filter(|route| visit.key.spec.allowed_models.contains(route.name.as_str()));
-    let ways = routes.flat_map(|route| {
-        visit.models(route, &catalog).into_iter().map(|model| Way { route: route.name.clone(), model })
+    let routes = routes.filter(|route| request.key.spec.allowed_models.contains(route.name.as_str()));
+    let candidates = routes.flat_map(|route| {
+        usable_models(request, route, &catalog)
+            .into_iter()
+            .map(|model| Candidate { route: route.name.clone(), model })
     });
-    ways.filter(|way| way.model.spec.provider == *provider).collect()
+    candidates.filter(|candidate| candidate.model.spec.provider == *provider).collect()
 }
 
-/// A request that its provider gets as it is written.
-fn heard(batch: &Batch, body: &Bytes) -> Result<Inference, RequestError> {
-    let said = (&HeaderMap::new(), body, &Address::default());
-    let (mut line, mut foreign) = Inference::decode(batch.surface, batch.operation, said)?;
-    // They are still in the line, and a provider that knows them would ask other models.
+/// Decodes a line, which the provider receives unchanged.
+fn decode_line(batch: &Batch, body: &Bytes) -> Result<Inference, RequestError> {
+    let input = (&HeaderMap::new(), body, &Address::default());
+    let (mut line, mut native) = Inference::decode(batch.surface, batch.operation, input)?;
+    // These fields would stay in the line, and a provider that supports them would call other models.
     if line.preferences().is_some() {
-        return Err(unfit_file("a file whose requests have neither 'models' nor 'provider'"));
+        return Err(invalid_file("a file whose requests have neither 'models' nor 'provider'"));
     }
-    // A batch is charged at the batch rate and its usage is never read, so a dearer tier would go unnoticed.
-    if let Some(tier) = line.as_chat().and_then(|request| request.rate_options().tier) {
+    // A batch is charged at the batch rate and its usage is never read, so a more expensive tier would go
+    // unnoticed.
+    if let Some(tier) = line.as_chat().and_then(|chat| chat.rate_options().tier) {
         return Err(RequestError::ServiceTier(tier.to_owned()));
     }
-    if let Some(foreign) = &mut foreign {
-        foreign.meet(true);
+    if let Some(native) = &mut native {
+        native.meet(true);
     }
-    line.bound_for(Dialect::OpenAi, foreign.as_ref());
+    line.bound_for(Dialect::OpenAi, native.as_ref());
     Ok(line)
 }
 
@@ -215,6 +230,6 @@ fn largest_bound(line: &Inference, models: &[Arc<Model>]) -> Result<Cost, Reques
     })
 }
 
-fn unfit_file(expected: &'static str) -> RequestError {
+fn invalid_file(expected: &'static str) -> RequestError {
     InvalidRequest::WrongType { field: "input_file_id", expected }.into()
 }

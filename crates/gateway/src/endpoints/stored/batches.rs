@@ -1,9 +1,11 @@
-//! `/v1/batches`: requests that a provider answers by and by. The most they can cost is charged when the batch is created
-//! (`docs/adr/0045-batches.md`).
+//! `/v1/batches`: requests that a provider processes asynchronously. Their maximum cost is charged when the
+//! batch is created (`docs/adr/0045-batches.md`).
 
-use super::batch_bound::Tally;
-use super::batch_reservation::Advance;
-use crate::endpoints::direct_call::{self, Call, Named, Visit, in_address};
+use super::batch_bound::BatchBound;
+use super::batch_reservation::BatchReservation;
+use super::list::list_own;
+use super::ownership::owner_tag;
+use crate::endpoints::direct_call::{self, DirectRequest, PathParams, ProviderCall, encode_id};
 use crate::error::RequestError;
 use crate::pipeline::Services;
 use crate::request::stored_ids;
@@ -16,72 +18,86 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Limits the batch files that are read back at once. A request of a few bytes makes the node buffer a whole file.
+/// Limits the batch files that are read back at once. A request of a few bytes makes the node buffer a whole
+/// file.
 static BATCH_FILES: Semaphore = Semaphore::const_new(8);
-/// Under this name a batch says whose it is.
-const MARK: &str = "quorate_owner";
-/// After waiting so long for the files of others, a client does better at another node.
-const ROOM_WAIT: Duration = Duration::from_secs(10);
+/// The metadata field that holds a batch's owner tag.
+const OWNER_FIELD: &str = "quorate_owner";
+/// The longest wait for a permit of [`BATCH_FILES`]. After that, the client should try another node.
+const FILE_PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) async fn create(State(services): State<Arc<Services>>, request: Request) -> Response {
-    direct_call::serve(services, request, begun).await
+    direct_call::serve(services, request, create_batch).await
 }
 
 pub(super) async fn list(State(services): State<Arc<Services>>, request: Request) -> Response {
-    direct_call::serve(services, request, async |visit| visit.list("batches", &[DepositKind::Batch]).await)
-        .await
+    direct_call::serve(services, request, async |request| {
+        list_own(request, "batches", &[DepositKind::Batch]).await
+    })
+    .await
 }
 
 pub(super) async fn show(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    direct_call::serve(services, request, async |visit| about(visit, Method::GET, &id, "").await).await
+    direct_call::serve(services, request, async |request| forward(request, Method::GET, &id, "").await).await
 }
 
 pub(super) async fn cancel(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    direct_call::serve(services, request, async |visit| about(visit, Method::POST, &id, "/cancel").await)
-        .await
+    direct_call::serve(services, request, async |request| {
+        forward(request, Method::POST, &id, "/cancel").await
+    })
+    .await
 }
 
-async fn about(visit: &Visit, method: Method, id: &str, below: &str) -> Result<Response, RequestError> {
-    let batch = visit.open(id, &[DepositKind::Batch])?;
-    let path = format!("batches/{}{below}", in_address(&batch.id));
-    visit.ask_by_own_ids(&batch.provider, Call::new(method, path)).await
+/// Calls the provider that runs the batch with this sealed id.
+async fn forward(
+    request: &DirectRequest,
+    method: Method,
+    id: &str,
+    suffix: &str,
+) -> Result<Response, RequestError> {
+    let batch = request.unseal(id, &[DepositKind::Batch])?;
+    let path = format!("batches/{}{suffix}", encode_id(&batch.id));
+    ProviderCall::new(method, path).send_and_seal(request, &batch.provider).await
 }
 
-/// Has a provider begin with a batch.
-async fn begun(visit: &Visit) -> Result<Response, RequestError> {
-    let batch = Batch::parse(&visit.body)?;
-    // Only in these files the ids of what providers keep were opened.
-    let file = visit.open(&batch.file, &[DepositKind::Requests])?;
+/// Reads the input file back from the provider, reserves its maximum cost, and creates the batch.
+async fn create_batch(request: &DirectRequest) -> Result<Response, RequestError> {
+    let batch = Batch::parse(&request.body)?;
+    // Only files uploaded for a batch had the stored-object ids in their lines checked and unsealed.
+    let file = request.unseal(&batch.file, &[DepositKind::Requests])?;
     let open = |id: &str| (id == batch.file).then(|| file.id.clone());
-    let body = opened(Surface::OpenAi, &visit.body, open).map_err(stored_ids::open_error)?;
-    let body = vec![marked(&body, MARK, &visit.mark()?)];
-    let content = Call { is_unread: true, ..Call::get(format!("files/{}/content", in_address(&file.id))) };
-    let reading = room_for_a_file(&visit.services).await.ok_or(RequestError::NotReady)?;
-    let tally = match visit.ask(&file.provider, content).await?.read().await {
-        Ok((lines, ..)) => Tally::of(visit, &file.provider, &batch, &lines).await?,
-        Err(not_read) => return not_read.told(),
+    let body = opened(Surface::OpenAi, &request.body, open).map_err(stored_ids::open_error)?;
+    let body = vec![marked(&body, OWNER_FIELD, &owner_tag(request)?)];
+    let content = ProviderCall {
+        is_opaque: true,
+        ..ProviderCall::get(format!("files/{}/content", encode_id(&file.id)))
     };
-    drop(reading);
-    let seal = Some(Arc::new(visit.sealer(&file.provider)) as _);
-    let call = Call { body, seal, ..Call::new(Method::POST, "batches".to_owned()) };
-    Advance::reserve(visit, &tally).await?.spend(&file.provider, call).await
+    let permit = acquire_file_permit(&request.services).await.ok_or(RequestError::NotReady)?;
+    let bound = match content.send(request, &file.provider).await?.buffer().await {
+        Ok((lines, ..)) => BatchBound::of_file(request, &file.provider, &batch, &lines).await?,
+        Err(error) => return error.into_result(),
+    };
+    drop(permit);
+    let seal = Some(Arc::new(request.sealer(&file.provider)) as _);
+    let call = ProviderCall { body, seal, ..ProviderCall::new(Method::POST, "batches".to_owned()) };
+    BatchReservation::reserve(request, &bound).await?.send(&file.provider, call).await
 }
 
-/// Waits until one more file may be held in memory; `None` if that takes too long, or the node is to stop.
-async fn room_for_a_file(services: &Services) -> Option<SemaphorePermit<'static>> {
-    let closing = services.node.drain.stop_waiting();
+/// Waits until one more file may be buffered. Returns `None` on a timeout, or if the node is shutting down.
+async fn acquire_file_permit(services: &Services) -> Option<SemaphorePermit<'static>> {
+    let stop_waiting = services.node.drain.stop_waiting();
     tokio::select! {
         biased;
-        room = BATCH_FILES.acquire() => room.ok(),
-        () = closing.cancelled() => None,
-        () = tokio::time::sleep(ROOM_WAIT) => None,
+        permit = BATCH_FILES.acquire() => permit.ok(),
+        () = stop_waiting.cancelled() => None,
+        () = tokio::time::sleep(FILE_PERMIT_TIMEOUT) => None,
     }
 }

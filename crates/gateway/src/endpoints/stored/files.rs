@@ -1,8 +1,11 @@
-//! `/v1/files`: files that a provider keeps. They cost no tokens, and are charged to no budget.
+//! `/v1/files`: files that a provider stores. They cost no tokens, and are charged to no budget.
 //!
-//! A file of requests, which is to be a batch, is looked at when it comes: nobody asks a model in a batch that he could not ask otherwise.
+//! A batch input file is checked on upload, so that a batch cannot reach a model that its key may not use.
 
-use crate::endpoints::direct_call::{self, Call, Named, Visit, in_address};
+use super::list::list_own;
+use super::ownership::{client_view, owner_tag};
+use super::providers::{storage_provider, usable_models};
+use crate::endpoints::direct_call::{self, DirectRequest, PathParams, ProviderCall, encode_id};
 use crate::error::{RequestError, excerpt};
 use crate::pipeline::Services;
 use crate::request::{response_from, stored_ids};
@@ -17,98 +20,111 @@ use quorate_dialect::{BadLine, requests};
 use quorate_domain::Name;
 use std::sync::Arc;
 
-/// What is a file.
-const FILES: [DepositKind; 2] = [DepositKind::File, DepositKind::Requests];
+/// The kinds of stored object that are files.
+const FILE_KINDS: [DepositKind; 2] = [DepositKind::File, DepositKind::Requests];
 
 pub(super) async fn upload(State(services): State<Arc<Services>>, request: Request) -> Response {
-    direct_call::serve(services, request, kept).await
+    direct_call::serve(services, request, upload_file).await
 }
 
 pub(super) async fn list(State(services): State<Arc<Services>>, request: Request) -> Response {
-    direct_call::serve(services, request, async |visit| visit.list("files", &FILES).await).await
+    direct_call::serve(services, request, async |request| list_own(request, "files", &FILE_KINDS).await).await
 }
 
 pub(super) async fn show(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    direct_call::serve(services, request, async |visit| about(visit, Method::GET, &id).await).await
+    direct_call::serve(services, request, async |request| forward(request, Method::GET, &id).await).await
 }
 
 pub(super) async fn delete(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    direct_call::serve(services, request, async |visit| about(visit, Method::DELETE, &id).await).await
+    direct_call::serve(services, request, async |request| forward(request, Method::DELETE, &id).await).await
 }
 
 pub(super) async fn content(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    let content = async |visit: &Visit| {
-        let file = visit.open(&id, &FILES)?;
-        let call = Call::get(format!("files/{}/content", in_address(&file.id)));
-        visit.ask(&file.provider, call).await?.passed_on().await
+    let content = async |request: &DirectRequest| {
+        let file = request.unseal(&id, &FILE_KINDS)?;
+        let call = ProviderCall::get(format!("files/{}/content", encode_id(&file.id)));
+        call.send(request, &file.provider).await?.into_client_response().await
     };
     direct_call::serve(services, request, content).await
 }
 
-async fn about(visit: &Visit, method: Method, id: &str) -> Result<Response, RequestError> {
-    let file = visit.open(id, &FILES)?;
-    let call = Call::new(method, format!("files/{}", in_address(&file.id)));
-    shown(visit, &file.provider, call).await
+/// Calls the provider that stores the file with this sealed id.
+async fn forward(request: &DirectRequest, method: Method, id: &str) -> Result<Response, RequestError> {
+    let file = request.unseal(id, &FILE_KINDS)?;
+    let call = ProviderCall::new(method, format!("files/{}", encode_id(&file.id)));
+    send_and_show(request, &file.provider, call).await
 }
 
-/// Asks about a file, and shows the answer as its owner is to see it.
-async fn shown(visit: &Visit, holder: &Name, call: Call) -> Result<Response, RequestError> {
-    match visit.ask(holder, call).await?.read().await {
+/// Sends a call that returns a file object, and converts that for the client.
+async fn send_and_show(
+    request: &DirectRequest,
+    provider: &Name,
+    call: ProviderCall,
+) -> Result<Response, RequestError> {
+    match call.send(request, provider).await?.buffer().await {
         Ok((body, status, headers)) => {
-            let body = visit.shown_text(&body, holder, &visit.mark()?);
+            let body = client_view(request, &body, provider, &owner_tag(request)?);
             Ok(response_from(status, headers, body.into()))
         }
-        Err(not_read) => not_read.told(),
+        Err(error) => error.into_result(),
     }
 }
 
-/// Gives a provider a file to keep, under a name that says whose it is.
-async fn kept(visit: &Visit) -> Result<Response, RequestError> {
-    let holder = visit.holder()?;
-    let content_type = visit.head.expose().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    let form = Form::parse(content_type.unwrap_or_default(), &visit.body)?;
+/// Uploads a file, with the owner tag as the prefix of its name.
+async fn upload_file(request: &DirectRequest) -> Result<Response, RequestError> {
+    let provider = storage_provider(request)?;
+    let content_type = request.headers.expose().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let form = Form::parse(content_type.unwrap_or_default(), &request.body)?;
     let mut files = form.files();
     let (Some(file), None) = (files.next(), files.next()) else {
         return Err(InvalidRequest::Missing { field: "file" }.into());
     };
-    let mark = visit.mark()?;
-    let name = file.name.start..file.name.start;
-    let mut changes = vec![(name, Bytes::from(format!("{mark}-")))];
+    let tag = owner_tag(request)?;
+    let name_start = file.name.start..file.name.start;
+    let mut changes = vec![(name_start, Bytes::from(format!("{tag}-")))];
     if form.text("purpose")?.ok_or(InvalidRequest::Missing { field: "purpose" })? == "batch" {
-        let requests = requests_for(visit, &holder, &visit.body[file.content.clone()])?;
+        let requests = rewrite_batch_file(request, &provider, &request.body[file.content.clone()])?;
         changes.push((file.content, requests.into()));
     }
-    let body = replaced(&visit.body, changes);
-    let call = Call { body, is_callers: true, ..Call::new(Method::POST, "files".to_owned()) };
-    shown(visit, &holder, call).await
+    let body = replaced(&request.body, changes);
+    let call =
+        ProviderCall { body, is_client_body: true, ..ProviderCall::new(Method::POST, "files".to_owned()) };
+    send_and_show(request, &provider, call).await
 }
 
-/// The requests of a file, as this provider is to have them.
-fn requests_for(visit: &Visit, holder: &Name, file: &[u8]) -> Result<Vec<u8>, RequestError> {
-    let open = |id: &str| stored_ids::open(&visit.services.node, id, &visit.key, &mut Some(holder.clone()));
-    requests(file, |model| upstream_model(visit, holder, model), open).map_err(|why| match why {
-        BadLine::Unreadable(why) => stored_ids::open_error(why),
-        BadLine::Model(refused) => refused,
+/// Rewrites the lines of a batch input file with this provider's model names and ids.
+fn rewrite_batch_file(
+    request: &DirectRequest,
+    provider: &Name,
+    file: &[u8],
+) -> Result<Vec<u8>, RequestError> {
+    let open =
+        |id: &str| stored_ids::open(&request.services.node, id, &request.key, &mut Some(provider.clone()));
+    requests(file, |model| upstream_model(request, provider, model), open).map_err(|error| match error {
+        BadLine::Unreadable(error) => stored_ids::open_error(error),
+        BadLine::Model(error) => error,
     })
 }
 
-/// What the provider calls the model behind a route.
-fn upstream_model(visit: &Visit, holder: &Name, model: &str) -> Result<String, RequestError> {
-    let route = visit.services.admission.keys.route(&visit.key, model)?;
-    let catalog = visit.services.node.catalog();
-    let found = visit.models(&route.spec, &catalog).into_iter().find(|model| model.spec.provider == *holder);
+/// Returns the provider's name for the model behind a route.
+fn upstream_model(request: &DirectRequest, provider: &Name, model: &str) -> Result<String, RequestError> {
+    let route = request.services.admission.keys.route(&request.key, model)?;
+    let catalog = request.services.node.catalog();
+    let found = usable_models(request, &route.spec, &catalog)
+        .into_iter()
+        .find(|model| model.spec.provider == *provider);
     let found = found.ok_or_else(|| RequestError::ModelNotFound(excerpt(model)))?;
     let named = route.spec.rest_of(model).and_then(|rest| found.spec.named(rest));
     Ok(named.as_ref().unwrap_or(&found.spec).upstream_model.as_str().to_owned())

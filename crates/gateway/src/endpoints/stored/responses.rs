@@ -1,6 +1,6 @@
-//! `GET` and `DELETE /v1/responses/ID`, `/input_items` and `/cancel`: what a provider keeps of an answer that it gave.
+//! `/v1/responses/ID`: retrieves, deletes or cancels a stored response, or lists its input items.
 
-use crate::endpoints::direct_call::{self, Call, Named, Visit, in_address};
+use crate::endpoints::direct_call::{self, DirectRequest, PathParams, ProviderCall, encode_id};
 use crate::error::RequestError;
 use crate::pipeline::Services;
 use axum::extract::{Request, State};
@@ -11,40 +11,51 @@ use std::sync::Arc;
 
 pub(super) async fn show(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    direct_call::serve(services, request, async |visit| about(visit, Method::GET, &id, "").await).await
+    direct_call::serve(services, request, async |request| forward(request, Method::GET, &id, "").await).await
 }
 
 pub(super) async fn delete(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    direct_call::serve(services, request, async |visit| about(visit, Method::DELETE, &id, "").await).await
+    direct_call::serve(services, request, async |request| forward(request, Method::DELETE, &id, "").await)
+        .await
 }
 
 pub(super) async fn input_items(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    direct_call::serve(services, request, async |visit| about(visit, Method::GET, &id, "/input_items").await)
-        .await
+    direct_call::serve(services, request, async |request| {
+        forward(request, Method::GET, &id, "/input_items").await
+    })
+    .await
 }
 
 pub(super) async fn cancel(
     State(services): State<Arc<Services>>,
-    Named(id): Named<String>,
+    PathParams(id): PathParams<String>,
     request: Request,
 ) -> Response {
-    direct_call::serve(services, request, async |visit| about(visit, Method::POST, &id, "/cancel").await)
-        .await
+    direct_call::serve(services, request, async |request| {
+        forward(request, Method::POST, &id, "/cancel").await
+    })
+    .await
 }
 
-async fn about(visit: &Visit, method: Method, id: &str, below: &str) -> Result<Response, RequestError> {
-    let response = visit.open(id, &[DepositKind::Response])?;
-    let path = format!("responses/{}{below}{}", in_address(&response.id), visit.query());
-    visit.ask_by_own_ids(&response.provider, Call::new(method, path)).await
+/// Calls the provider that stores the response with this sealed id.
+async fn forward(
+    request: &DirectRequest,
+    method: Method,
+    id: &str,
+    suffix: &str,
+) -> Result<Response, RequestError> {
+    let response = request.unseal(id, &[DepositKind::Response])?;
+    let path = format!("responses/{}{suffix}{}", encode_id(&response.id), request.query());
+    ProviderCall::new(method, path).send_and_seal(request, &response.provider).await
 }

@@ -1,0 +1,34 @@
+//! The owner tag, which separates the objects of different clients within one provider account.
+
+use crate::endpoints::direct_call::DirectRequest;
+use crate::error::RequestError;
+use bytes::Bytes;
+use quorate_catalog::DepositKind;
+use quorate_dialect::sealed;
+use quorate_domain::Name;
+use serde::Deserialize;
+
+/// The fields of a stored object that the gateway reads.
+#[derive(Deserialize)]
+pub(super) struct StoredObject {
+    pub(super) id: String,
+    #[serde(default)]
+    purpose: Option<String>,
+}
+
+/// Returns the tag that identifies the client's objects in a provider account that all clients share.
+pub(super) fn owner_tag(request: &DirectRequest) -> Result<String, RequestError> {
+    request.services.node.catalog().mark_of(&request.key).ok_or(RequestError::NotReady)
+}
+
+/// Converts a stored object for the client: removes the owner tag from its name, and seals its ids.
+pub(super) fn client_view(request: &DirectRequest, object: &Bytes, provider: &Name, tag: &str) -> Bytes {
+    let purpose = serde_json::from_slice::<StoredObject>(object).ok().and_then(|object| object.purpose);
+    let mut seal = request.sealer(provider);
+    if purpose.as_deref() == Some("batch") {
+        seal.file_kind = DepositKind::Requests;
+    }
+    let prefix = format!("{tag}-");
+    let text = String::from_utf8_lossy(object).replace(&prefix, "");
+    sealed(&text.into(), &seal)
+}
