@@ -1,7 +1,8 @@
 //! Bounds, reserves and settles the cost of attempts.
 //!
-//! Every attempt has its own reservation. It is released if the provider did no work, charged by the usage that the
-//! provider reports, and charged in full if the usage is unknown. Start with [`Reserver`], then [`Settler`].
+//! Every attempt has its own reservation. It is released if the provider did no work, charged by the usage
+//! that the provider reports, and charged in full if the usage is unknown. Start with [`Reserver`], then
+//! [`Settler`].
 
 mod cost_bound;
 mod estimates;

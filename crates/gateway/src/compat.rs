@@ -1,6 +1,9 @@
 //! Released names of renamed items.
 
+use crate::error::{ErrorCode, RequestError, Retry, Source};
 use crate::proxy::Proxy;
+use http::StatusCode;
+use quorate_dialect::ErrorKind;
 use std::sync::Arc;
 
 impl Proxy {
@@ -21,5 +24,14 @@ impl Proxy {
     #[deprecated(note = "renamed to `receive_gossip`")]
     pub async fn heed_notices(self: Arc<Self>) {
         self.receive_gossip().await;
+    }
+}
+
+impl RequestError {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `classify`")]
+    #[must_use]
+    pub fn answer(&self) -> (StatusCode, ErrorKind, ErrorCode, Source, Retry) {
+        self.classify()
     }
 }

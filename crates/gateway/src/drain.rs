@@ -71,7 +71,8 @@ impl Drain {
 
     /// Returns a token that is cancelled when running requests are cut off.
     ///
-    /// Each attempt gets a child token, because streams poll it for every chunk and would contend for one lock.
+    /// Each attempt gets a child token, because streams poll it for every chunk and would contend for one
+    /// lock.
     pub(crate) fn cut_off(&self) -> CancellationToken {
         self.cut_off.lock().child_token()
     }
@@ -100,7 +101,8 @@ impl Drain {
 
 /// Moves a request into a task of its own, so that a client that disconnects does not cancel it.
 ///
-/// The future must own the request's token from [`Drain::track`]. A drain then waits for it and counts it once.
+/// The future must own the request's token from [`Drain::track`]. A drain then waits for it and counts it
+/// once.
 #[expect(clippy::disallowed_methods, reason = "the drain waits for the token that the future owns")]
 pub(crate) fn detach(request: impl Future<Output = ()> + Send + 'static) {
     // Tokio copies a task's future several times while spawning it, and these have many kilobytes.

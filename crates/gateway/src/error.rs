@@ -1,7 +1,7 @@
 //! The errors that clients get.
 //!
-//! Bodies, types and codes are OpenAI's where OpenAI has one. Its SDKs retry by the status alone unless
-//! `x-should-retry` says otherwise, so every error sets that header. `docs/errors` explains each code.
+//! Bodies, types and codes follow OpenAI's where it defines one. Its SDKs retry by status alone unless
+//! `x-should-retry` overrides that, so every error sets the header. `docs/errors` explains each code.
 
 mod advice;
 mod attempt;

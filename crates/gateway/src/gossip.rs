@@ -1,4 +1,5 @@
-//! Applies what other nodes gossip about providers: cooldowns, prompt overheads and origins of encrypted reasoning.
+//! Applies what other nodes gossip about providers: cooldowns, prompt overheads and origins of encrypted
+//! reasoning.
 //!
 //! Gossip is only a hint. A node that misses a message learns the same from the provider.
 

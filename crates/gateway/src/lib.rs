@@ -1,7 +1,7 @@
 //! The request path of a node: client endpoints, admission, routing, billing and metrics.
 //!
-//! Start with `pipeline::serve_inference`, which shows the life of a request. Modules import only from modules
-//! further down this list, which `cargo xtask layers` checks:
+//! Start with `pipeline::serve_inference`, which shows the life of a request. Modules import only from
+//! modules further down this list, which `cargo xtask layers` checks:
 //!
 //! | Module | Job |
 //! |---|---|

@@ -1,8 +1,9 @@
-//! The stages of a request. [`serve_inference`] calls all of them in order, and other endpoints call those they need.
+//! The stages of a request. [`serve_inference`] calls all of them in order, and other endpoints call those
+//! they need.
 //!
 //! | Stage | Produces | Job |
 //! |---|---|---|
-//! | [`accept`] | [`Accepted`] | Assigns the request id, counts the request as in flight, checks for a drain |
+//! | [`accept`] | [`Accepted`] | Assigns an id, counts the request as in flight, checks for a drain |
 //! | [`authenticate`] | [`Authenticated`] | Checks the key, reads the body, checks the key again |
 //! | [`parse`] | [`Parsed`] | Decodes the options and the body |
 //! | [`authorize`] | `Admitted` | Finds the route, the attribution and the budgets |
@@ -60,8 +61,8 @@ pub(crate) async fn serve_inference(
     };
     responder.enable_keep_alive(limits, &mut request);
 
-    // One task owns the reservation from here on. A client that disconnects must not cancel it, because the provider
-    // keeps billing.
+    // One task owns the reservation from here on. A client that disconnects must not cancel it, because the
+    // provider keeps billing.
     let (mut client, response) = Client::new();
     detach(async move {
         let outcome = async {

@@ -86,12 +86,14 @@ impl Proxy {
         self.services.node.drain.begin();
     }
 
-    /// Rejects requests that queue for budget. Another node can serve them before this one would cut them off.
+    /// Rejects requests that queue for budget. Another node can serve them before this one would cut them
+    /// off.
     pub fn reject_queued(&self) {
         self.services.node.drain.reject_queued();
     }
 
-    /// Rejects new and queued requests. Running requests continue, and the listener stays open for [`Self::reopen`].
+    /// Rejects new and queued requests. Running requests continue, and the listener stays open for
+    /// [`Self::reopen`].
     pub fn close(&self) {
         self.services.node.drain.close();
     }
@@ -103,8 +105,8 @@ impl Proxy {
 
     /// Waits until every request has ended and is settled.
     ///
-    /// Requests that still run after `grace` are cut off: their clients get an error, and unknown usage is charged in
-    /// full. Returns their number.
+    /// Requests that still run after `grace` are cut off: their clients get an error, and unknown usage is
+    /// charged in full. Returns their number.
     pub async fn finish(&self, grace: Duration) -> usize {
         self.services.node.drain.finish(grace).await
     }

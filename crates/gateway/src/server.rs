@@ -1,4 +1,4 @@
-//! A listener and its connections: accepts, serves, and at the end lets requests finish.
+//! The HTTP server: accepts connections, serves them, and shuts down gracefully.
 
 mod cors;
 mod target;
@@ -27,27 +27,27 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// How long a client may take to send the head of its first request. hyper has no such limit before it has seen which
-/// HTTP the client speaks.
-const FIRST_HEAD_LIMIT: Duration = Duration::from_secs(10);
-/// How long a connection may wait for the head of a further request, idle or not. Longer than the minute for which load
-/// balancers keep idle connections: else one would send a request on a connection that is just being closed.
-const IDLE_LIMIT: Duration = Duration::from_secs(75);
-/// Connections at a time. Each holds a file descriptor and some 16 KiB of buffers.
+/// The timeout for the head of a connection's first request. hyper applies none until it has detected the
+/// HTTP version.
+const FIRST_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout for the head of each later request, including idle time. It exceeds the minute for which load
+/// balancers keep idle connections, so that they never send a request on a connection that is closing.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+/// The most concurrent connections. Each holds a file descriptor and about 16 KiB of buffers.
 const CONNECTIONS_MAX: usize = 16_384;
-/// After an error of `accept` (out of descriptors, say) the listener rests instead of spinning.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// The delay after `accept` fails, for example for lack of file descriptors. It prevents a busy loop.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Binds a listener, with an error that names the address.
 ///
 /// # Errors
-/// When the address is taken, not ours, or needs rights we do not have.
+/// The address is in use, is not local, or needs privileges that the process lacks.
 pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     TcpListener::bind(address).await.map_err(|cause| {
         let hint = if cause.kind() == io::ErrorKind::AddrInUse {
-            "; another process listens there: choose another port or stop it"
+            "; another process is listening on it: stop that process or choose another port"
         } else if cause.kind() == io::ErrorKind::PermissionDenied {
-            "; ports below 1024 need extra rights"
+            "; ports below 1024 need elevated privileges"
         } else {
             ""
         };
@@ -55,8 +55,9 @@ pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     })
 }
 
-/// Serves connections until `stop`; then lets requests under way finish for at most `grace`. Says how many
-/// connections were cut off.
+/// Serves connections until `stop` is cancelled, then gives requests in flight up to `grace` to finish.
+///
+/// Returns the number of connections that were aborted.
 pub async fn serve(listener: TcpListener, router: Router, stop: CancellationToken, grace: Duration) -> usize {
     let router = TowerToHyperService::new(router);
     serve_with(listener, move |request| router.call(request), stop, grace).await
@@ -94,45 +95,45 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
     stop: CancellationToken,
     grace: Duration,
 ) -> usize {
-    let leaving = CancellationToken::new();
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let shutdown = CancellationToken::new();
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
-            accepted = accept(&listener, &places) => accepted,
+            accepted = accept(&listener, &permits) => accepted,
             () = stop.cancelled() => break,
         };
-        let Ok((stream, place)) = accepted else {
-            tokio::time::sleep(ACCEPT_PAUSE).await;
+        let Ok((stream, permit)) = accepted else {
+            tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };
-        let has_asked = Arc::new(AtomicBool::new(false));
-        let asked = Arc::clone(&has_asked);
+        let has_request = Arc::new(AtomicBool::new(false));
+        let request_seen = Arc::clone(&has_request);
         let handle = handle.clone();
         let service = service_fn(move |request| {
-            asked.store(true, Ordering::Release);
+            request_seen.store(true, Ordering::Release);
             handle(request)
         });
         let connection = builder().serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned();
-        let leaving = leaving.clone();
+        let shutdown = shutdown.clone();
         connections.spawn(async move {
             let mut connection = pin!(connection);
             let served = async {
                 tokio::select! {
                     ended = connection.as_mut() => return ended,
-                    () = leaving.cancelled() => connection.as_mut().graceful_shutdown(),
+                    () = shutdown.cancelled() => connection.as_mut().graceful_shutdown(),
                 }
                 connection.await
             };
-            // A connection that breaks is the client's affair; requests on it have been settled by their owner.
-            drop(unless_silent(served, &has_asked).await);
-            drop(place);
+            // Connection errors need no handling: each request's own task settles it.
+            drop(with_first_head_timeout(served, &has_request).await);
+            drop(permit);
         });
         while connections.try_join_next().is_some() {}
     }
     drop(listener);
     let finished = async {
-        leaving.cancel();
+        shutdown.cancel();
         while connections.join_next().await.is_some() {}
     };
     match tokio::time::timeout(grace, finished).await {
@@ -141,27 +142,27 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
     }
 }
 
-/// Drives a connection to its end; gives it up when its first request has not come in time.
-async fn unless_silent<C: Future>(connection: C, has_asked: &AtomicBool) -> Option<C::Output> {
+/// Drives a connection to completion, or drops it if its first request does not arrive in time.
+async fn with_first_head_timeout<C: Future>(connection: C, has_request: &AtomicBool) -> Option<C::Output> {
     tokio::pin!(connection);
-    if let Ok(ended) = tokio::time::timeout(FIRST_HEAD_LIMIT, &mut connection).await {
+    if let Ok(ended) = tokio::time::timeout(FIRST_HEAD_TIMEOUT, &mut connection).await {
         return Some(ended);
     }
-    if has_asked.load(Ordering::Acquire) { Some(connection.await) } else { None }
+    if has_request.load(Ordering::Acquire) { Some(connection.await) } else { None }
 }
 
 type Accepted = (TcpStream, tokio::sync::OwnedSemaphorePermit);
 
-async fn accept(listener: &TcpListener, places: &Arc<Semaphore>) -> io::Result<Accepted> {
-    let place = Arc::clone(places).acquire_owned().await.map_err(io::Error::other)?;
+async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> io::Result<Accepted> {
+    let permit = Arc::clone(permits).acquire_owned().await.map_err(io::Error::other)?;
     let (stream, _peer) = listener.accept().await?;
     stream.set_nodelay(true)?;
-    Ok((stream, place))
+    Ok((stream, permit))
 }
 
 fn builder() -> auto::Builder<TokioExecutor> {
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_LIMIT);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
     builder.http2().timer(TokioTimer::new());
     builder
 }

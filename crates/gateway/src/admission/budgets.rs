@@ -9,7 +9,8 @@ use quorate_catalog::{ApiKey, Claim, EndUser, EndUserPolicy};
 use quorate_wallet::Charge;
 use std::sync::Arc;
 
-/// How often an end user's budgets are created for one request. They vanish again if an operator changes the template.
+/// How often an end user's budgets are created for one request. They vanish again if an operator changes the
+/// template.
 const PROVISIONINGS_MAX: usize = 8;
 
 /// Admits requests: checks their keys and finds their budgets.
@@ -36,10 +37,12 @@ impl Admission {
         Self { keys: Keys { node: Arc::clone(node) }, end_users: EndUsers::default(), node: Arc::clone(node) }
     }
 
-    /// Returns the budgets that a request is charged to. Waits only if a new end user's budgets must be created.
+    /// Returns the budgets that a request is charged to. Waits only if a new end user's budgets must be
+    /// created.
     ///
     /// # Errors
-    /// The key does not allow the attribution, the lease has ended, or the end user's budgets cannot be created.
+    /// The key does not allow the attribution, the lease has ended, or the end user's budgets cannot be
+    /// created.
     pub async fn budgets(&self, key: &ApiKey, attribution: &Claim) -> Result<Vec<Charge>, RequestError> {
         self.check_attribution(key, attribution)?;
         for _ in 0..PROVISIONINGS_MAX {

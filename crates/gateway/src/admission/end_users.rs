@@ -1,6 +1,7 @@
 //! Creates the budgets of an end user on first use, through the Raft log, before anything is reserved.
 //!
-//! No request passes without them. If the organisation has reached its limit of end users, the request is rejected.
+//! No request passes without them. If the organisation has reached its limit of end users, the request is
+//! rejected.
 
 use crate::error::RequestError;
 use crate::node::NodeContext;

@@ -1,7 +1,8 @@
 //! Authenticates API keys against the local replica, and checks that the node's lease allows trusting it.
 //!
-//! Every check takes hold of the lease before it reads the key, and requires that same lease to last afterwards.
-//! Otherwise a process that paused between the two steps could trust an old key under a renewed lease.
+//! Every check takes hold of the lease before it reads the key, and requires that same lease to last
+//! afterwards. Otherwise a process that paused between the two steps could trust an old key under a renewed
+//! lease.
 
 use crate::error::{RequestError, excerpt};
 use crate::node::NodeContext;

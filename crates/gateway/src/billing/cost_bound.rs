@@ -12,7 +12,7 @@ use quorate_domain::{NanoUsd, PicoUsdPerToken, ServiceTier, Tokens, Unit};
 use quorate_tokenizer::Encoding;
 use quorate_wallet::{Cost, Need, Reservation};
 
-/// What an attempt's bound depends on, besides the request, the model and the output limit.
+/// The inputs of an attempt's bound, besides the request, the model and the output limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Size {
     /// The most tokens of the first prompt.
@@ -87,7 +87,8 @@ impl Inference {
         Ok(())
     }
 
-    /// Returns the cost at plain text rates, with `prompt` tokens of input and `choice` tokens in each choice.
+    /// Returns the cost at plain text rates, with `prompt` tokens of input and `choice` tokens in each
+    /// choice.
     pub(crate) fn likely_cost(&self, model: &ModelSpec, prompt: Tokens, choice: Tokens) -> NanoUsd {
         let output = choice.saturating_mul(self.output_extent(model, None).choices);
         PicoUsdPerToken::cost_of(&[(prompt, model.price.input), (output, model.price.output)])
@@ -172,7 +173,7 @@ impl Inference {
             Self::NonChat(request) => {
                 UsageLimits { audio_prompt: request.objects_bound(&model_bounds(model)), ..plain }
             }
-            // A form has no field for an output limit, so its response cannot be cut.
+            // A form has no field for an output limit, so its response cannot be limited.
             Self::Form(request) => UsageLimits {
                 audio_prompt: request.sound_bound(&model_bounds(model)),
                 output: model.output_tokens_max,
@@ -184,7 +185,8 @@ impl Inference {
         }
     }
 
-    /// Returns the request's bound, its bound with the shortest response worth sending, and its expected usage.
+    /// Returns the request's bound, its bound with the shortest response worth sending, and its expected
+    /// usage.
     pub(crate) fn need(
         &self,
         model: &ModelSpec,
@@ -209,7 +211,8 @@ impl Inference {
 
     /// Returns the highest output limit that the reservation covers, and the bound at that limit.
     ///
-    /// Returns `None` if that is the client's own limit. The shortest response worth sending is always covered.
+    /// Returns `None` if that is the client's own limit. The shortest response worth sending is always
+    /// covered.
     pub(crate) fn covered_limit(
         &self,
         model: &ModelSpec,

@@ -1,5 +1,7 @@
-//! What requests are expected to use, as this node has learned it of each model from the answers it has seen. Only budgets that go
-//! by estimates are reserved by it: nothing is promised of how good it is ([ADR 22](../../../../docs/adr/0022-estimates.md)).
+//! Estimates the usage of requests from the responses that this node has seen for each model.
+//!
+//! Only budgets that reserve estimates use them, and their accuracy is not guaranteed
+//! ([ADR 22](../../../../docs/adr/0022-estimates.md)).
 
 use super::cost_bound::Size;
 use super::expected_usage::{Expected, UNKNOWN};
@@ -15,21 +17,21 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// So many of the latest answers are kept of each model.
-const KEPT: usize = 512;
-/// Fewer say nothing of one in a hundred.
-const KNOWN_MIN: usize = 100;
-/// It is worked out anew after so many answers, in some tens of microseconds.
-const WORKED_OUT_EVERY: u64 = 16;
-/// Of a hundred answers, one may be longer than is expected; with what adding up fractions leaves.
-const MAY_BE_LONGER: f64 = 0.01 + 1e-9;
-/// Tokens of a prompt are counted for so many bytes of its bound.
-const BYTES: u64 = 1_024;
+/// The number of recent samples kept for each model.
+const SAMPLES_MAX: usize = 512;
+/// The fewest samples that give a 99th percentile.
+const SAMPLES_MIN: usize = 100;
+/// The number of samples between recomputations, each of which takes tens of microseconds.
+const RECOMPUTE_EVERY: u64 = 16;
+/// The share of responses that may exceed the estimate, plus a margin for rounding errors.
+const TAIL_SHARE: f64 = 0.01 + 1e-9;
+/// The scale of prompt ratios, which are billed tokens per this much of the prompt's visible size.
+const RATIO_SCALE: u64 = 1_024;
 
-/// How much an attempt could have used: by that its usage is measured.
+/// The size of an attempt, against which its usage is measured.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AttemptSize {
-    /// The size of its prompt that its body shows.
+    /// The prompt size that the body shows.
     pub(crate) prompt: Tokens,
     pub(crate) extent: OutputExtent,
     /// The bound that the billed prompt must not exceed; `None` if the provider may run the model again.
@@ -56,10 +58,10 @@ impl AttemptSize {
     }
 }
 
-/// What is known of all models.
+/// The usage estimates of all models.
 #[derive(Debug, Default)]
 pub(crate) struct Estimates {
-    models: RwLock<HashMap<Name, Arc<Learned>>>,
+    models: RwLock<HashMap<Name, Arc<ModelStats>>>,
     pub(crate) overheads: PromptOverheads,
 }
 
@@ -72,131 +74,138 @@ impl Estimates {
         let visible = inference.prompt_visible(&model.spec);
         match self.expected(model, visible) {
             Expected::BOUND if inference.as_chat().is_some() => Expected::typical(visible),
-            learned => learned,
+            stats => stats,
         }
     }
 
-    /// What a request with this bound of its prompt is expected to use of a model.
+    /// Returns the expected usage of a request whose prompt has this visible size.
     pub(crate) fn expected(&self, model: &Model, prompt: Tokens) -> Expected {
-        self.learned(model).map_or(Expected::BOUND, |learned| learned.expected(prompt))
+        self.stats(model).map_or(Expected::BOUND, |stats| stats.expected(prompt))
     }
 
-    /// Learns from an answer. `is_there` tells whether a model is in the catalogue still: what is not is forgotten, at the
-    /// latest when another is met.
+    /// Records a response's usage.
+    ///
+    /// `exists` reports whether a model is still in the catalogue. Deleted models are dropped when the next
+    /// model or revision is inserted.
     pub(crate) fn learn(
         &self,
         model: &Model,
-        asked: &AttemptSize,
+        attempt: &AttemptSize,
         usage: &Usage,
-        is_there: impl Fn(&Name) -> bool,
+        exists: impl Fn(&Name) -> bool,
     ) {
-        let learned = self.learned(model).or_else(|| self.meet(model, is_there));
-        learned.into_iter().for_each(|learned| learned.learn(Answer::new(asked, usage)));
+        let stats = self.stats(model).or_else(|| self.insert(model, exists));
+        stats.into_iter().for_each(|stats| stats.learn(Sample::new(attempt, usage)));
     }
 
-    fn learned(&self, model: &Model) -> Option<Arc<Learned>> {
+    fn stats(&self, model: &Model) -> Option<Arc<ModelStats>> {
         let models = self.models.read();
-        models.get(&model.spec.name).filter(|learned| learned.revision == model.revision).cloned()
+        models.get(&model.spec.name).filter(|stats| stats.revision == model.revision).cloned()
     }
 
-    /// Begins to learn of a model, or anew of one that was changed; of an earlier version no more.
-    fn meet(&self, model: &Model, is_there: impl Fn(&Name) -> bool) -> Option<Arc<Learned>> {
+    /// Starts the statistics of a new model or revision. Returns `None` for a deleted model or an outdated
+    /// revision.
+    fn insert(&self, model: &Model, exists: impl Fn(&Name) -> bool) -> Option<Arc<ModelStats>> {
         let mut models = self.models.write();
-        models.retain(|name, _| is_there(name));
-        let is_old = |learned: &Arc<Learned>| learned.revision > model.revision;
-        if !is_there(&model.spec.name) || models.get(&model.spec.name).is_some_and(is_old) {
+        models.retain(|name, _| exists(name));
+        let is_newer = |stats: &Arc<ModelStats>| stats.revision > model.revision;
+        if !exists(&model.spec.name) || models.get(&model.spec.name).is_some_and(is_newer) {
             return None;
         }
-        let learned = Arc::new(Learned::new(model.revision));
-        models.insert(model.spec.name.clone(), Arc::clone(&learned));
-        Some(learned)
+        let stats = Arc::new(ModelStats::new(model.revision));
+        models.insert(model.spec.name.clone(), Arc::clone(&stats));
+        Some(stats)
     }
 }
 
-/// What is known of one version of a model.
+/// The usage statistics of one revision of a model.
 #[derive(Debug)]
-struct Learned {
+struct ModelStats {
     revision: Revision,
-    /// Of prompts, tokens for [`BYTES`] of the bound. What a request reads.
+    /// The estimated prompt tokens per [`RATIO_SCALE`] of visible size. Atomic, so that requests read it
+    /// without a lock.
     prompt: AtomicU64,
-    /// Tokens of a choice.
+    /// The estimated tokens of one choice.
     choice: AtomicU64,
-    answers: Mutex<Answers>,
+    samples: Mutex<Samples>,
 }
 
 #[derive(Debug, Default)]
-struct Answers {
-    latest: VecDeque<Answer>,
-    noted: u64,
+struct Samples {
+    latest: VecDeque<Sample>,
+    total: u64,
 }
 
-/// What an answer says.
+/// The usage of one response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Answer {
-    /// Tokens for [`BYTES`] of the prompt's bound.
+struct Sample {
+    /// The billed prompt tokens per [`RATIO_SCALE`] of visible size.
     prompt: u64,
     choice: Length,
 }
 
-/// How long the choices of an answer were, in tokens. Their order is that of the product-limit estimate.
+/// The length of a response's choices, in tokens. The derived order is the one that [`percentile`] needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Length {
     tokens: u64,
-    /// It would have been longer without its limit.
+    /// Whether the output limit ended the response.
     was_limited: bool,
 }
 
-impl Answer {
-    fn new(asked: &AttemptSize, usage: &Usage) -> Self {
-        let tokens = usage.completion.get().div_ceil(asked.extent.choices.max(1));
-        let is_text = asked.extent.choices > 0;
+impl Sample {
+    fn new(attempt: &AttemptSize, usage: &Usage) -> Self {
+        let tokens = usage.completion.get().div_ceil(attempt.extent.choices.max(1));
+        let is_text = attempt.extent.choices > 0;
         Self {
-            prompt: usage.prompt.get().saturating_mul(BYTES).div_ceil(asked.prompt.get().max(1)),
-            choice: Length { tokens, was_limited: is_text && tokens >= asked.extent.limit.get() },
+            prompt: usage.prompt.get().saturating_mul(RATIO_SCALE).div_ceil(attempt.prompt.get().max(1)),
+            choice: Length { tokens, was_limited: is_text && tokens >= attempt.extent.limit.get() },
         }
     }
 }
 
-impl Learned {
+impl ModelStats {
     const fn new(revision: Revision) -> Self {
-        let answers = Answers { latest: VecDeque::new(), noted: 0 };
+        let samples = Samples { latest: VecDeque::new(), total: 0 };
         Self {
             revision,
             prompt: AtomicU64::new(UNKNOWN),
             choice: AtomicU64::new(UNKNOWN),
-            answers: Mutex::new(answers),
+            samples: Mutex::new(samples),
         }
     }
 
     fn expected(&self, prompt: Tokens) -> Expected {
         let prompt = match self.prompt.load(Ordering::Relaxed) {
             UNKNOWN => Tokens::new(UNKNOWN),
-            each => Tokens::new(prompt.get().saturating_mul(each).div_ceil(BYTES)),
+            ratio => Tokens::new(prompt.get().saturating_mul(ratio).div_ceil(RATIO_SCALE)),
         };
         Expected { prompt, choice: Tokens::new(self.choice.load(Ordering::Relaxed)) }
     }
 
-    fn learn(&self, answer: Answer) {
-        let mut answers = self.answers.lock();
-        if answers.latest.len() == KEPT {
-            answers.latest.pop_front();
+    fn learn(&self, sample: Sample) {
+        let mut samples = self.samples.lock();
+        if samples.latest.len() == SAMPLES_MAX {
+            samples.latest.pop_front();
         }
-        answers.latest.push_back(answer);
-        answers.noted += 1;
-        let is_first = answers.latest.len() == KNOWN_MIN;
-        if answers.latest.len() < KNOWN_MIN || !(is_first || answers.noted.is_multiple_of(WORKED_OUT_EVERY)) {
+        samples.latest.push_back(sample);
+        samples.total += 1;
+        let is_first = samples.latest.len() == SAMPLES_MIN;
+        if samples.latest.len() < SAMPLES_MIN || !(is_first || samples.total.is_multiple_of(RECOMPUTE_EVERY))
+        {
             return;
         }
-        let whole = |answer: &Answer| Length { tokens: answer.prompt, was_limited: false };
-        let prompt = percentile(answers.latest.iter().map(whole).collect());
-        let choice = percentile(answers.latest.iter().map(|answer| answer.choice).collect());
+        let prompt_ratio = |sample: &Sample| Length { tokens: sample.prompt, was_limited: false };
+        let prompt = percentile(samples.latest.iter().map(prompt_ratio).collect());
+        let choice = percentile(samples.latest.iter().map(|sample| sample.choice).collect());
         self.prompt.store(prompt.unwrap_or(UNKNOWN), Ordering::Relaxed);
         self.choice.store(choice.unwrap_or(UNKNOWN), Ordering::Relaxed);
     }
 }
 
-/// What all but one in a hundred do not exceed, by the product-limit estimate (Kaplan and Meier 1958): of those that were limited it is
-/// known only that they would have been longer. `None` if too few were not.
+/// Returns the 99th percentile by the product-limit estimator (Kaplan and Meier 1958).
+///
+/// A response that reached its limit is censored: its length is only a lower bound. Returns `None` if too
+/// many are censored.
 fn percentile(mut lengths: Vec<Length>) -> Option<u64> {
     lengths.sort_unstable();
     let mut longer = 1.0;
@@ -205,7 +214,7 @@ fn percentile(mut lengths: Vec<Length>) -> Option<u64> {
         if !length.was_limited {
             longer *= 1.0 - 1.0 / f64::from(count);
         }
-        (!length.was_limited && longer <= MAY_BE_LONGER).then_some(length.tokens)
+        (!length.was_limited && longer <= TAIL_SHARE).then_some(length.tokens)
     })
 }
 
@@ -223,8 +232,8 @@ mod tests {
         Model { spec: spec.unwrap(), revision: Revision::new(revision), created_at: now, updated_at: now }
     }
 
-    /// A prompt that is bound to a thousand.
-    fn asked(limit: u64, choices: u64) -> AttemptSize {
+    /// Creates an attempt with a prompt size of 1,000.
+    fn attempt(limit: u64, choices: u64) -> AttemptSize {
         AttemptSize {
             prompt: Tokens::new(1_000),
             extent: OutputExtent { limit: Tokens::new(limit), choices },
@@ -236,7 +245,7 @@ mod tests {
         Usage { prompt: Tokens::new(prompt), completion: Tokens::new(completion), ..Usage::default() }
     }
 
-    /// What a prompt that is bound to a thousand, and a choice, are expected to have.
+    /// Returns the expected prompt and choice tokens for a prompt size of 1,000.
     fn expected(estimates: &Estimates, model: &Model) -> Option<(u64, u64)> {
         let expected = estimates.expected(model, Tokens::new(1_000));
         (expected != Expected::BOUND).then_some((expected.prompt.get(), expected.choice.get()))
@@ -248,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn one_in_a_hundred_is_longer() {
+    fn the_estimate_is_the_99th_percentile() {
         assert_eq!(percentile(lengths(1..=100, 0..0)), Some(99));
         assert_eq!(percentile(lengths((1..=500).rev(), 0..0)), Some(495));
         assert_eq!(percentile(lengths(std::iter::repeat_n(7, 512), 0..0)), Some(7));
@@ -256,65 +265,65 @@ mod tests {
     }
 
     #[test]
-    fn those_that_were_limited_count_as_long_as_the_longer_ones_are() {
-        // Half are cut at ten; of the others one in a hundred is longer than 990.
+    fn limited_responses_are_censored() {
+        // Half are censored below ten. Of the others, 1% exceed 990.
         assert_eq!(percentile(lengths((1..=100).map(|n| n * 10), std::iter::repeat_n(9, 100))), Some(990));
-        // All but three were cut, and those three may be the shortest.
+        // All but three are censored, and those three may be the shortest.
         assert_eq!(percentile(lengths(1..=3, std::iter::repeat_n(10, 100))), None);
-        // The longest were: how much longer they would have been nobody knows.
+        // The longest are censored, so their true length is unknown.
         assert_eq!(percentile(lengths(1..=98, std::iter::repeat_n(8_000, 2))), None);
     }
 
     #[test]
-    fn nothing_is_expected_of_a_model_before_a_hundred_answers_are_known() {
+    fn an_estimate_needs_a_hundred_samples() {
         let (estimates, model) = (Estimates::default(), model("m", 1));
         for n in 0..100 {
             assert_eq!(expected(&estimates, &model), None, "after {n}");
-            estimates.learn(&model, &asked(8_000, 1), &usage(250, 300), |_| true);
+            estimates.learn(&model, &attempt(8_000, 1), &usage(250, 300), |_| true);
         }
         assert_eq!(expected(&estimates, &model), Some((250, 300)));
     }
 
     #[test]
-    fn what_is_expected_follows_the_latest_answers_and_a_choice_is_one_of_several() {
+    fn estimates_follow_recent_samples_and_are_per_choice() {
         let (estimates, model) = (Estimates::default(), model("m", 1));
         let learn = |count, prompt, completion, choices| {
             for _ in 0..count {
-                estimates.learn(&model, &asked(8_000, choices), &usage(prompt, completion), |_| true);
+                estimates.learn(&model, &attempt(8_000, choices), &usage(prompt, completion), |_| true);
             }
         };
         learn(512, 100, 1_000, 1);
-        assert_eq!(expected(&estimates, &model), Some((101, 1_000)), "parts of a token are one");
+        assert_eq!(expected(&estimates, &model), Some((101, 1_000)), "fractions round up");
         learn(512, 500, 1_201, 4);
         assert_eq!(expected(&estimates, &model), Some((500, 301)));
     }
 
     #[test]
-    fn an_answer_of_embeddings_has_no_choices_that_a_limit_could_end() {
-        let answer = Answer::new(&asked(0, 0), &usage(500, 0));
-        assert_eq!(answer, Answer { prompt: 512, choice: Length { tokens: 0, was_limited: false } });
-        assert!(Answer::new(&asked(10, 1), &usage(500, 10)).choice.was_limited);
-        assert!(!Answer::new(&asked(11, 1), &usage(500, 10)).choice.was_limited);
+    fn an_embeddings_response_is_never_censored() {
+        let sample = Sample::new(&attempt(0, 0), &usage(500, 0));
+        assert_eq!(sample, Sample { prompt: 512, choice: Length { tokens: 0, was_limited: false } });
+        assert!(Sample::new(&attempt(10, 1), &usage(500, 10)).choice.was_limited);
+        assert!(!Sample::new(&attempt(11, 1), &usage(500, 10)).choice.was_limited);
     }
 
     #[test]
-    fn a_model_is_learned_anew_when_it_is_changed_and_forgotten_when_it_is_gone() {
+    fn statistics_reset_on_a_new_revision_and_are_dropped_with_their_model() {
         let estimates = Estimates::default();
         let (old, new, other) = (model("m", 1), model("m", 2), model("n", 3));
         let learn = |model: &Model| {
             for _ in 0..100 {
-                estimates.learn(model, &asked(8_000, 1), &usage(250, 300), |_| true);
+                estimates.learn(model, &attempt(8_000, 1), &usage(250, 300), |_| true);
             }
         };
         learn(&old);
         assert!(expected(&estimates, &old).is_some() && expected(&estimates, &new).is_none());
         learn(&new);
         learn(&old);
-        assert!(expected(&estimates, &new).is_some(), "what ends late is of a version that is gone");
-        estimates.learn(&other, &asked(8_000, 1), &usage(250, 300), |name| name.as_str() == "n");
+        assert!(expected(&estimates, &new).is_some(), "a late response of an old revision is ignored");
+        estimates.learn(&other, &attempt(8_000, 1), &usage(250, 300), |name| name.as_str() == "n");
         let known: Vec<_> = estimates.models.read().keys().map(ToString::to_string).collect();
         assert_eq!(known, ["n"]);
-        estimates.learn(&old, &asked(8_000, 1), &usage(250, 300), |name| name.as_str() == "n");
+        estimates.learn(&old, &attempt(8_000, 1), &usage(250, 300), |name| name.as_str() == "n");
         assert_eq!(estimates.models.read().len(), 1);
     }
 }

@@ -1,7 +1,9 @@
-//! Decides how much of a budget one request may reserve, so that parallel requests do not lock each other out.
+//! Decides how much of a budget one request may reserve, so that parallel requests do not lock each other
+//! out.
 //!
-//! Coding agents allow 128,000 output tokens and use a few hundred. Reserving that limit takes most of a small
-//! budget, so the limit is lowered to a share of what is left. This module is pure; `sizing` applies it.
+//! Coding agents allow 128,000 output tokens and use a few hundred. Reserving that limit takes most of a
+//! small budget, so the limit is lowered to a share of what is left. This module is pure; `sizing` applies
+//! it.
 
 use quorate_domain::Tokens;
 use quorate_wallet::Cost;
@@ -9,12 +11,12 @@ use quorate_wallet::Cost;
 /// Sharing never lowers an output limit below this. Only a budget that is nearly spent does.
 pub(crate) const SHARED_OUTPUT_MIN: Tokens = Tokens::new(4_096);
 
-/// What is left of a request's budgets of one unit.
+/// The remainder of a request's budgets, by unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Room {
-    /// The least that any of its token budgets has left; the largest count if it has none.
+    /// The smallest remainder of its token budgets; `u64::MAX` if it has none.
     pub(crate) tokens: u64,
-    /// The same of its money budgets, in nano-USD.
+    /// The smallest remainder of its money budgets, in nano-USD.
     pub(crate) money: u64,
 }
 
@@ -26,10 +28,12 @@ impl Room {
         cost.tokens.get() <= self.tokens / requests && cost.money.get() <= self.money / requests
     }
 
-    /// Returns the output limit, from `floor` to `limit`, that leaves room for `parallel` requests like this one.
+    /// Returns the output limit, from `floor` to `limit`, that leaves room for `parallel` requests like this
+    /// one.
     ///
-    /// If fewer fit even at the floor, the room is divided among those. A request that fits only once takes half
-    /// of what its prompt leaves. `bound` gives the cost at an output limit, and must not fall as that rises.
+    /// If fewer fit even at the floor, the room is divided among those. A request that fits only once takes
+    /// half of what its prompt leaves. `bound` gives the cost at an output limit, and must not fall as that
+    /// rises.
     pub(crate) fn output_share(
         self,
         parallel: u64,
@@ -75,7 +79,7 @@ mod tests {
     const DOLLAR: u64 = 1_000_000_000;
     const LIMITS: (Tokens, Tokens) = (SHARED_OUTPUT_MIN, Tokens::new(128_000));
 
-    /// USD 5 in and 25 out per million tokens.
+    /// Prices a request at USD 5 per million input tokens and USD 25 per million output tokens.
     fn bound(prompt: u64) -> impl Fn(Tokens) -> Cost {
         move |limit| Cost {
             tokens: Tokens::new(prompt + limit.get()),

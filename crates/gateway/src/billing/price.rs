@@ -7,7 +7,7 @@ use quorate_domain::{PicoUsdPerToken, Tokens};
 use quorate_wallet::Cost;
 
 /// The vendors whose responses are known to state the whole bill in US dollars.
-const STATE_THEIR_COST: [&str; 3] = ["openrouter", "perplexity", "xai"];
+const COST_REPORTING_VENDORS: [&str; 3] = ["openrouter", "perplexity", "xai"];
 /// The rates assumed for an unknown adviser, in pico-USD per token: the highest that Anthropic has published.
 const OTHER_INPUT_ASSUMED: PicoUsdPerToken = PicoUsdPerToken::new(15_000_000);
 const OTHER_WRITE_ASSUMED: PicoUsdPerToken = PicoUsdPerToken::new(18_750_000);
@@ -18,27 +18,27 @@ pub(crate) fn chat_cost(usage: &Usage, model: &ModelSpec) -> Cost {
     Cost { tokens: usage.total(), money: Pricing::of(model).price(usage).money }
 }
 
-/// Everything besides the usage that decides a charge.
+/// The inputs of a charge, besides the usage.
 #[derive(Clone, Copy)]
 pub(crate) struct Pricing<'a> {
     pub(crate) model: &'a ModelSpec,
     /// The vendor of the model's provider.
     pub(crate) vendor: Option<&'a str>,
-    /// The size of the request, unless it is a conversation.
+    /// The size of a non-chat request.
     pub(crate) workload: Option<Workload>,
     /// The prices of the usage's `other_model`, if they are known.
     pub(crate) other_prices: Option<&'a Prices>,
 }
 
 impl<'a> Pricing<'a> {
-    /// Creates the terms of a conversation with this model.
+    /// Creates the pricing of a chat request to this model.
     pub(crate) const fn of(model: &'a ModelSpec) -> Self {
         Self { model, vendor: None, workload: None, other_prices: None }
     }
 
     /// Computes what a usage costs.
     pub(crate) fn price(&self, usage: &Usage) -> Priced {
-        let is_trusted = |_: &_| self.vendor.is_some_and(|vendor| STATE_THEIR_COST.contains(&vendor));
+        let is_trusted = |_: &_| self.vendor.is_some_and(|vendor| COST_REPORTING_VENDORS.contains(&vendor));
         if let Some(money) = usage.stated_cost.filter(is_trusted) {
             return Priced { money, ..Priced::default() };
         }
@@ -52,7 +52,7 @@ impl<'a> Pricing<'a> {
         }
     }
 
-    /// Applies the rules of an operation that is not a conversation.
+    /// Applies the billing rules of a non-chat operation.
     fn adapt(&self, billable: &mut BillableUsage, workload: Workload) {
         let price = &self.model.price;
         let reported = std::mem::replace(&mut billable.units, unit_bounds::requested(workload, self.model));
@@ -88,7 +88,7 @@ impl<'a> Pricing<'a> {
 
     /// Prices the other model's tokens at its own rates, and the rest at this model's.
     fn price_two_models(&self, mut own: BillableUsage, other: &OtherModelUsage) -> Priced {
-        let mut theirs = BillableUsage { region: own.region, ..BillableUsage::default() };
+        let mut other_part = BillableUsage { region: own.region, ..BillableUsage::default() };
         for (class, tokens) in [
             (TokenClass::Input, other.input_tokens),
             (TokenClass::CachedInput, other.cached_tokens),
@@ -98,13 +98,17 @@ impl<'a> Pricing<'a> {
         ] {
             let tokens = tokens.min(own.tokens[class as usize]);
             own.tokens[class as usize] = own.tokens[class as usize].saturating_sub(tokens);
-            theirs = theirs.with(class, tokens);
+            other_part = other_part.with(class, tokens);
         }
-        own.prompt = own.prompt.saturating_sub(theirs.prompt);
+        own.prompt = own.prompt.saturating_sub(other_part.prompt);
         let own = self.model.price.cost(&own);
-        let theirs =
-            self.other_prices.map_or_else(|| self.price_unknown_model(&theirs), |known| known.cost(&theirs));
-        Priced { money: own.money.saturating_add(theirs.money), missing: own.missing.union(theirs.missing) }
+        let other_part = self
+            .other_prices
+            .map_or_else(|| self.price_unknown_model(&other_part), |known| known.cost(&other_part));
+        Priced {
+            money: own.money.saturating_add(other_part.money),
+            missing: own.missing.union(other_part.missing),
+        }
     }
 
     fn price_unknown_model(&self, usage: &BillableUsage) -> Priced {

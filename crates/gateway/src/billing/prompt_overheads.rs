@@ -12,7 +12,8 @@ use quorate_domain::{Name, Revision, Tokens};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
-/// No chat template is longer. A larger excess comes from one odd request, which must not block the model for all keys.
+/// No chat template is longer. A larger excess comes from one odd request, which must not block the model for
+/// all keys.
 const OVERHEAD_MAX: Tokens = Tokens::new(8_192);
 /// The most entries for one model. Only a wildcard model has more than one for each kind of prompt.
 const ENTRIES_PER_MODEL_MAX: usize = 256;
@@ -107,7 +108,7 @@ impl PromptOverheads {
             bounded = bounded.tokens.get(),
             billed = billed.get(),
             overhead = overhead.get(),
-            "the provider billed more prompt than was bounded: raising the model's overhead; set prompt_overhead to keep it"
+            "the billed prompt exceeded its bound: raising the model's overhead; set prompt_overhead to make it permanent"
         );
         node.gossip(&learned);
     }

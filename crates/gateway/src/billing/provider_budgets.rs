@@ -1,4 +1,5 @@
-//! Finds the budgets of providers, models and credentials, which every attempt is charged to, whatever its key.
+//! Finds the budgets of providers, models and credentials, which every attempt is charged to, whatever its
+//! key.
 
 use crate::node::NodeContext;
 use crate::targets::Target;

@@ -1,7 +1,7 @@
 //! Reserves on the budgets of a target's provider, model and credential.
 //!
-//! An exhausted budget here rejects no request. It acts like a 429 from the provider: the request moves on to the
-//! next credential or target, and queues only at the last one.
+//! An exhausted budget here rejects no request. It acts like a 429 from the provider: the request moves on to
+//! the next credential or target, and queues only at the last one.
 
 use super::cost_bound::Size;
 use super::estimates::Estimates;
@@ -55,7 +55,8 @@ impl ProviderCapacity {
         }
     }
 
-    /// Adds the target's budgets to a reservation, queueing at most `wait`. Releases the reservation on failure.
+    /// Adds the target's budgets to a reservation, queueing at most `wait`. Releases the reservation on
+    /// failure.
     pub(super) async fn reserve(
         &self,
         request: &mut Admitted,
@@ -174,10 +175,11 @@ impl ProviderCapacity {
     }
 }
 
-/// Returns whether a token or money limit applies, and the request is unbounded only for want of an output limit.
+/// Returns whether a token or money limit applies, and the request is unbounded only for want of an output
+/// limit.
 ///
-/// Rate limits admit requests that cannot have a bound, such as images. If they also admitted every chat request
-/// without an output limit, they would limit nothing.
+/// Rate limits admit requests that cannot have a bound, such as images. If they also admitted every chat
+/// request without an output limit, they would limit nothing.
 fn lacks_only_a_limit(unbounded: &RequestError, budgets: &[Charge]) -> bool {
     *unbounded == Unbounded::NoOutputLimit.into() && needs_a_bound(budgets)
 }

@@ -1,4 +1,5 @@
-//! Asks a provider's free counting endpoint for the size of a prompt, before the request is limited or rejected.
+//! Asks a provider's free counting endpoint for the size of a prompt, before the request is limited or
+//! rejected.
 
 use super::token_counter::CountTimeout;
 use crate::admission::{Keys, SendGuard};
@@ -14,7 +15,8 @@ use std::time::Duration;
 /// The longest wait for a count. The rest of the request's wait timeout is left for the queue.
 const TIMEOUT: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
-/// Anthropic calls its count an estimate that may differ slightly from the bill. One part in this many is added.
+/// Anthropic calls its count an estimate that may differ slightly from the bill. One part in this many is
+/// added.
 const MARGIN_ONE_IN: u64 = 50;
 
 /// Returns a bound of the prompt by the provider's count.

@@ -1,6 +1,7 @@
 //! Reserves on a request's budgets: at once, after queueing for grants, or by overspending without a quorum.
 //!
-//! A request may queue for seconds. Its key, permissions and budgets are those that apply when it leaves the queue.
+//! A request may queue for seconds. Its key, permissions and budgets are those that apply when it leaves the
+//! queue.
 
 use crate::admission::{Admission, BudgetSet};
 use crate::error::{Denial, RequestError};
@@ -67,8 +68,8 @@ impl BudgetQueue {
 
     /// Queues for grants until `deadline`, and repeats admission for `model` once they arrive.
     ///
-    /// If the key allows overspending, the wait ends as soon as the quorum is known to be lost. While that is still
-    /// undecided, an unreachable ledger does not reject the request.
+    /// If the key allows overspending, the wait ends as soon as the quorum is known to be lost. While that is
+    /// still undecided, an unreachable ledger does not reject the request.
     ///
     /// # Errors
     /// See [`NotReserved`].
@@ -115,7 +116,8 @@ impl BudgetQueue {
         Err(RequestError::QuotaUnavailable.into())
     }
 
-    /// Returns whether the request may spend more than was granted: its key allows it, and the quorum is lost.
+    /// Returns whether the request may spend more than was granted: its key allows it, and the quorum is
+    /// lost.
     #[must_use]
     pub fn may_overspend(&self, payer: &Payer) -> bool {
         allows_overspending(payer) && self.is_quorum_lost()

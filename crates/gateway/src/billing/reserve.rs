@@ -44,10 +44,11 @@ impl Reserver {
         }
     }
 
-    /// Reserves everything that an attempt needs. Queues at most `capacity_wait` for the target's own budgets.
+    /// Reserves everything that an attempt needs. Queues at most `capacity_wait` for the target's own
+    /// budgets.
     ///
-    /// If a budget does not cover the whole response, a route with cheaper models falls back to them once before
-    /// the output limit is lowered or the request is rejected.
+    /// If a budget does not cover the whole response, a route with cheaper models falls back to them once
+    /// before the output limit is lowered or the request is rejected.
     pub(crate) async fn reserve(
         &self,
         request: &mut Admitted,

@@ -16,10 +16,10 @@ use quorate_domain::{BilledUnits, HostedTool, Name, ServiceTier, ToolCalls};
 use quorate_wallet::Cost;
 use std::sync::Arc;
 
-/// What to charge for a response that reports no usage.
+/// The charge for a response that reports no usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WithoutUsage {
-    /// The provider says that it failed.
+    /// The provider reported a failure, so nothing is charged.
     Nothing,
     /// The provider did the work. The bound is charged, or this cost if it is higher.
     AtLeast(Cost),
@@ -77,7 +77,7 @@ impl Settler {
         held.for_each(|reservation| self.node.funds.cancel(reservation));
     }
 
-    /// The attempt's permits are released only after its charge is durable.
+    /// Applies a settlement. The attempt's permits are released only after its charge is durable.
     async fn apply(&self, reserved: AttemptReservation, settlement: Settlement) -> Charged {
         let AttemptReservation { reservation, bound, permits, .. } = reserved;
         if let Some(estimated) = reservation.estimated() {
@@ -102,7 +102,8 @@ impl Settler {
         Cost { tokens: usage.total(), money }
     }
 
-    /// Looks up the prices of another model of the target's provider: the operator's, or else the catalogue's.
+    /// Looks up the prices of another model of the target's provider: the operator's, or else the
+    /// catalogue's.
     #[cold]
     fn prices_of(&self, upstream_model: &str, target: &Target) -> Option<Box<Prices>> {
         let own = &target.model.spec;
@@ -141,7 +142,7 @@ impl Settler {
         self.node.metrics.usage_missing(usage);
         let why = match usage {
             ReportedUsage::Absent => return,
-            // It is in a unit for which the model has no price.
+            // The usage is in a unit for which the model has no price.
             ReportedUsage::Found(_) => return self.node.metrics.usage_unpriced(MissingRate::Unit),
             ReportedUsage::Unreadable => "it is unreadable",
             ReportedUsage::Impossible => "no model can produce it",
@@ -175,7 +176,7 @@ impl Settler {
             provider = model.spec.provider.as_str(),
             model = model.spec.name.as_str(),
             tier = tier.name(),
-            "served at a tier without prices: a high multiple is charged; set price.service_tiers"
+            "the response was served at a tier without prices: charging a high multiple; set price.service_tiers"
         );
     }
 }
@@ -203,7 +204,7 @@ fn billable(
         let prompt = unit_bounds::limits(workload, model)?.ok()?.prompt;
         return (!has_failed).then(|| reported.found().unwrap_or(Usage { prompt, ..Usage::default() }));
     }
-    // Token counts do not tell the bill of a model that is priced per second or per search.
+    // Token counts do not determine the bill of a model that is priced per second or per search.
     let needs_seconds = matches!(workload, Workload::Transcription { .. })
         && model.price.per_second.is_some()
         && model.price.audio_input.is_none();
@@ -235,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn another_tier_is_charged_threefold_in_money_and_as_it_is_in_tokens() {
+    fn an_unpriced_tier_triples_the_money_but_not_the_tokens() {
         let model = model("1", "2");
         let ordinary = chat_cost(&usage(100, 10, ServedTier::Ordinary), &model);
         let other = chat_cost(&usage(100, 10, ServedTier::Other), &model);
@@ -284,7 +285,7 @@ mod tests {
 
     #[test]
     fn the_largest_credible_usage_does_not_saturate_at_any_published_price() {
-        let dearest = chat_cost(&usage(1 << 32, 1 << 32, ServedTier::Other), &model("1000", "1000"));
-        assert!(dearest.money < NanoUsd::new(u64::MAX / 100), "{}", dearest.money);
+        let highest = chat_cost(&usage(1 << 32, 1 << 32, ServedTier::Other), &model("1000", "1000"));
+        assert!(highest.money < NanoUsd::new(u64::MAX / 100), "{}", highest.money);
     }
 }

@@ -1,6 +1,6 @@
 //! Sizes an attempt for its budgets: sets its terms, counts its prompt, and limits it to a fair share.
 //!
-//! A request that fits its budgets many times over is sized by its bytes and nothing else happens to it.
+//! A request that fits its budgets many times over is only sized by its bytes.
 
 use super::cost_bound::Size;
 use super::estimates::Estimates;
@@ -21,7 +21,8 @@ use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost};
 use std::sync::Arc;
 
-/// TokenCounter a shorter prompt frees too little to be worth a round trip, unless the request does not fit at all.
+/// Counting a shorter prompt frees too little to be worth a round trip, unless the request does not fit at
+/// all.
 const LONG_PROMPT: Tokens = Tokens::new(2_048);
 /// Vertex AI takes the service tier in this header.
 const VERTEX_TIER: &str = "x-vertex-ai-llm-shared-request-type";
@@ -104,9 +105,10 @@ impl Sizer {
         Some(room)
     }
 
-    /// Replaces the prompt's bound by bytes with a count, if one can be had in time.
+    /// Replaces the prompt's bound by bytes with a count, if one is available in time.
     ///
-    /// The tokenizer counts text. The provider is by_provider only where the bytes would get the request limited or rejected.
+    /// The tokenizer counts text. The provider is asked only where the bytes would get the request limited or
+    /// rejected.
     pub(crate) async fn counted(&self, request: &Admitted, target: &Target, size: Size) -> Size {
         if size.allowance.is_some() || !needs_a_bound(&request.payer.budgets) {
             return size;
@@ -122,7 +124,7 @@ impl Sizer {
         let size = Size { prompt: tokenized.unwrap_or(size.prompt), ..size };
         let shows_its_size = size.prompt <= request.inference.prompt_visible(&target.model.spec);
         if (tokenized.is_some() && shows_its_size)
-            || !self.is_worth_asking(request, &target.model.spec, &size)
+            || !self.needs_provider_count(request, &target.model.spec, &size)
         {
             return size;
         }
@@ -132,7 +134,7 @@ impl Sizer {
         Size { prompt: by_provider.map_or(size.prompt, |counted| counted.min(size.prompt)), ..size }
     }
 
-    fn is_worth_asking(&self, request: &Admitted, model: &ModelSpec, size: &Size) -> bool {
+    fn needs_provider_count(&self, request: &Admitted, model: &ModelSpec, size: &Size) -> bool {
         let Some(room) = self.room(&request.payer.budgets) else { return false };
         let shortest = size.output.min(request.options.output_tokens_min);
         let fits =
@@ -210,7 +212,7 @@ pub(crate) fn bounded_size(request: &Admitted, model: &ModelSpec) -> Result<Size
     request.inference.size(model, tier_in(&request.forwarded_headers))
 }
 
-/// Names the field in which the client by_provider for something without a bound.
+/// Names the field in which the client asked for something without a bound.
 fn field_of(request: &Admitted, reason: Unbounded) -> String {
     let named = request.inference.as_chat().and_then(|chat| chat.field_of(reason));
     let elsewhere = [(Unbounded::UnknownPart, "input"), (Unbounded::UnpricedTier, VERTEX_TIER)];

@@ -1,7 +1,7 @@
-//! TokenCounter the tokens of prompts, for requests whose bytes no grant at hand covers (docs/adr/0014-exact-prompts.md).
+//! Counts the tokens of prompts whose bound by bytes no local grant covers (docs/adr/0014-exact-prompts.md).
 //!
-//! A prompt of a megabyte takes tens of milliseconds: it is counted off the threads that serve requests, and so few at a
-//! time that those keep their cores.
+//! A megabyte of prompt takes tens of milliseconds. Counting therefore runs on blocking threads, with a
+//! concurrency limit that leaves cores free to serve requests.
 
 use crate::request::Inference;
 use crate::telemetry::Metrics;
@@ -14,27 +14,27 @@ use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-/// So many prompts are counted at the same time.
-const AT_ONCE_MAX: usize = 2;
-/// The longest body that is counted: a million tokens of prose. The worst text takes some 60 ms for each MiB.
+/// The most prompts that are counted concurrently.
+const CONCURRENT_MAX: usize = 2;
+/// The largest body that is counted: a million tokens of prose. The worst case takes about 60 ms per MiB.
 const BODY_BYTES_MAX: usize = 4 << 20;
-/// The longest wait for a turn. After it the request queues with its bound by bytes.
-const TURN_TIMEOUT: Duration = Duration::from_millis(500);
+/// The longest wait for a permit. After it, the request queues with its bound by bytes.
+const PERMIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The longest body that is counted for whoever does not wait: some 0.2 ms.
-const AT_ONCE_BYTES_MAX: usize = 4 << 10;
+/// The largest body that is counted inline, for a request that may not wait. It takes about 0.2 ms.
+const INLINE_BYTES_MAX: usize = 4 << 10;
 
-/// CountTimeout when a count is worth waiting for: a request waits for it and in line with the same timeout.
+/// The limit on waiting for a count. Counting and queueing for budget share one timeout.
 pub(crate) struct CountTimeout<'a> {
-    /// What is left of it.
+    /// The remaining time.
     pub(crate) timeout: Duration,
-    /// Cancelled when nobody may wait any longer.
+    /// Cancelled when the node rejects its queued requests.
     pub(crate) stop_waiting: &'a CancellationToken,
 }
 
-/// Where prompts are counted.
+/// The node's tokenizers, behind a concurrency limit.
 pub(crate) struct TokenCounter {
-    turns: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     o200k_base: OnceCell<()>,
     cl100k_base: OnceCell<()>,
 }
@@ -42,43 +42,45 @@ pub(crate) struct TokenCounter {
 impl TokenCounter {
     pub(crate) fn new() -> Self {
         Self {
-            turns: Arc::new(Semaphore::new(AT_ONCE_MAX)),
+            permits: Arc::new(Semaphore::new(CONCURRENT_MAX)),
             o200k_base: OnceCell::new(),
             cl100k_base: OnceCell::new(),
         }
     }
 
-    /// The most tokens of a prompt by its text. `None` where its bytes must do: the model says no tokenizer, the body
-    /// is too long, has no bound, or is not counted in time.
+    /// Returns the prompt's bound with its text tokenized.
+    ///
+    /// Returns `None` if the bound by bytes must be used: the model names no tokenizer, the body is too
+    /// large, the request has no bound, or the count times out.
     pub(crate) async fn count(
         &self,
         inference: &Inference,
         model: &Arc<Model>,
-        until: &CountTimeout<'_>,
+        limit: &CountTimeout<'_>,
         metrics: &Metrics,
     ) -> Option<Tokens> {
         let encoding = encoding(model.spec.tokenizer?);
         if inference.body().len() > BODY_BYTES_MAX {
             return None;
         }
-        let counted = if until.timeout.is_zero() {
-            self.count_at_once(inference, model, encoding)
+        let counted = if limit.timeout.is_zero() {
+            self.count_inline(inference, model, encoding)
         } else {
-            until.wait_for(self.count_in_turn(inference, model, encoding)).await
+            limit.wait_for(self.count_blocking(inference, model, encoding)).await
         };
         counted.inspect(|_| metrics.prompt_counted())
     }
 
-    /// For whoever does not wait at all: only what takes no time.
-    fn count_at_once(&self, inference: &Inference, model: &Model, encoding: Encoding) -> Option<Tokens> {
-        if inference.body().len() > AT_ONCE_BYTES_MAX || !self.loaded(encoding).initialized() {
+    /// Counts a short prompt on the current thread, if that needs no waiting.
+    fn count_inline(&self, inference: &Inference, model: &Model, encoding: Encoding) -> Option<Tokens> {
+        if inference.body().len() > INLINE_BYTES_MAX || !self.loaded(encoding).initialized() {
             return None;
         }
-        let _turn = self.turns.try_acquire().ok()?;
+        let _permit = self.permits.try_acquire().ok()?;
         inference.prompt_counted(&model.spec, encoding).ok()
     }
 
-    async fn count_in_turn(
+    async fn count_blocking(
         &self,
         inference: &Inference,
         model: &Arc<Model>,
@@ -86,17 +88,20 @@ impl TokenCounter {
     ) -> Option<Tokens> {
         self.load(encoding).await;
         let (inference, model) = (inference.clone(), Arc::clone(model));
-        let turn =
-            tokio::time::timeout(TURN_TIMEOUT, Arc::clone(&self.turns).acquire_owned()).await.ok()?.ok()?;
+        let permit = tokio::time::timeout(PERMIT_TIMEOUT, Arc::clone(&self.permits).acquire_owned())
+            .await
+            .ok()?
+            .ok()?;
         let counting = tokio::task::spawn_blocking(move || {
-            // Kept to the end, even if the request has left.
-            let _turn = turn;
+            // Held until the count finishes, even if the request is cancelled.
+            let _permit = permit;
             inference.prompt_counted(&model.spec, encoding)
         });
         counting.await.ok()?.ok()
     }
 
-    /// Waits until an encoding is loaded, which is so once in the life of a node: it does not count as time for a prompt.
+    /// Waits until an encoding is loaded. That happens once per process, and is not part of
+    /// [`PERMIT_TIMEOUT`].
     async fn load(&self, encoding: Encoding) {
         let load = async || drop(tokio::task::spawn_blocking(move || encoding.load()).await);
         self.loaded(encoding).get_or_init(load).await;
@@ -149,11 +154,11 @@ mod tests {
         Arc::new(Model { spec, revision: Revision::new(1), created_at: now, updated_at: now })
     }
 
-    fn saying(text: &str) -> Inference {
+    fn chat_request(text: &str) -> Inference {
         let body = json!({"model": "m", "messages": [{"role": "user", "content": text}]});
         {
-            let heard = (&HeaderMap::new(), &Bytes::from(body.to_string()), &Address::default());
-            Inference::decode(Surface::OpenAi, Operation::Chat, heard).unwrap().0
+            let parts = (&HeaderMap::new(), &Bytes::from(body.to_string()), &Address::default());
+            Inference::decode(Surface::OpenAi, Operation::Chat, parts).unwrap().0
         }
     }
 
@@ -161,20 +166,21 @@ mod tests {
         Metrics::new(&mut Registry::default())
     }
 
-    /// How one counts who has this much timeout on a node that goes on.
-    async fn within(counting: &TokenCounter, millis: u64, text: &str) -> Option<u64> {
+    /// Counts with this timeout, on a node that is not draining.
+    async fn count_within(counting: &TokenCounter, millis: u64, text: &str) -> Option<u64> {
         let (model, stop_waiting) = (model(Some("o200k_base")), CancellationToken::new());
-        let until = CountTimeout { timeout: Duration::from_millis(millis), stop_waiting: &stop_waiting };
-        counting.count(&saying(text), &model, &until, &metrics()).await.map(Tokens::get)
+        let limit = CountTimeout { timeout: Duration::from_millis(millis), stop_waiting: &stop_waiting };
+        counting.count(&chat_request(text), &model, &limit, &metrics()).await.map(Tokens::get)
     }
 
     async fn count(text: &str, tokenizer: Option<&str>) -> Option<u64> {
-        let until = CountTimeout { timeout: TIMEOUT, stop_waiting: &CancellationToken::new() };
-        let counted = TokenCounter::new().count(&saying(text), &model(tokenizer), &until, &metrics()).await;
+        let limit = CountTimeout { timeout: TIMEOUT, stop_waiting: &CancellationToken::new() };
+        let counted =
+            TokenCounter::new().count(&chat_request(text), &model(tokenizer), &limit, &metrics()).await;
         counted.map(Tokens::get)
     }
 
-    /// Eight for the request and eight for its message.
+    /// The overhead is eight tokens for the request and eight for its message.
     #[tokio::test]
     async fn a_prompt_is_counted_in_the_encoding_of_its_model() {
         assert_eq!(count("Grüße aus Köln 你好 🎉", Some("o200k_base")).await, Some(16 + 9));
@@ -182,42 +188,42 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn bytes_must_do_without_a_tokenizer_and_for_a_body_that_is_too_long() {
+    async fn nothing_is_counted_without_a_tokenizer_or_for_an_oversized_body() {
         assert_eq!(count("hello", None).await, None);
         assert_eq!(count(&"x".repeat(BODY_BYTES_MAX), Some("o200k_base")).await, None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn bytes_must_do_for_whoever_does_not_get_a_turn_in_time_or_within_its_patience() {
+    async fn the_wait_for_a_permit_ends_at_the_shorter_timeout() {
         let counting = TokenCounter::new();
         counting.load(Encoding::O200kBase).await;
-        let turns = counting.turns.acquire_many(2).await.unwrap();
-        for (patience_ms, waits_ms) in [(2_000, 500), (300, 300), (0, 0)] {
+        let permits = counting.permits.acquire_many(2).await.unwrap();
+        for (timeout_ms, waits_ms) in [(2_000, 500), (300, 300), (0, 0)] {
             let limit = Duration::from_millis(waits_ms + 1);
-            let counted = tokio::time::timeout(limit, within(&counting, patience_ms, "hello")).await;
-            assert_eq!(counted, Ok(None), "with a timeout of {patience_ms} ms");
+            let counted = tokio::time::timeout(limit, count_within(&counting, timeout_ms, "hello")).await;
+            assert_eq!(counted, Ok(None), "with a timeout of {timeout_ms} ms");
         }
-        drop(turns);
-        assert_eq!(within(&counting, 2_000, "hello").await, Some(17));
+        drop(permits);
+        assert_eq!(count_within(&counting, 2_000, "hello").await, Some(17));
     }
 
     #[tokio::test]
-    async fn for_whoever_does_not_wait_a_short_prompt_is_counted_if_the_vocabulary_is_there() {
+    async fn a_zero_timeout_counts_only_short_prompts_with_a_loaded_encoding() {
         let counting = TokenCounter::new();
-        assert_eq!(within(&counting, 0, "hello").await, None, "it would have to be loaded");
+        assert_eq!(count_within(&counting, 0, "hello").await, None, "the encoding is not loaded yet");
         counting.load(Encoding::O200kBase).await;
-        assert_eq!(within(&counting, 0, "hello").await, Some(17));
-        assert_eq!(within(&counting, 0, &"x".repeat(AT_ONCE_BYTES_MAX)).await, None);
+        assert_eq!(count_within(&counting, 0, "hello").await, Some(17));
+        assert_eq!(count_within(&counting, 0, &"x".repeat(INLINE_BYTES_MAX)).await, None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nobody_waits_for_a_count_on_a_node_that_clears_its_line() {
+    async fn a_drain_ends_the_wait_for_a_count() {
         let (counting, stop_waiting) = (TokenCounter::new(), CancellationToken::new());
-        let _turns = counting.turns.acquire_many(2).await.unwrap();
+        let _permits = counting.permits.acquire_many(2).await.unwrap();
         stop_waiting.cancel();
-        let (prompt, model, metrics) = (saying("hello"), model(Some("o200k_base")), metrics());
-        let until = CountTimeout { timeout: TIMEOUT, stop_waiting: &stop_waiting };
-        let counted = counting.count(&prompt, &model, &until, &metrics);
+        let (prompt, model, metrics) = (chat_request("hello"), model(Some("o200k_base")), metrics());
+        let limit = CountTimeout { timeout: TIMEOUT, stop_waiting: &stop_waiting };
+        let counted = counting.count(&prompt, &model, &limit, &metrics);
         assert_eq!(tokio::time::timeout(Duration::ZERO, counted).await, Ok(None));
     }
 }

@@ -21,11 +21,11 @@ const SPEECH_TOKENS_MIN: Tokens = Tokens::new(128);
 const AUDIO_BYTES_PER_SECOND_MIN: u64 = 500;
 /// Some providers bill at least this many seconds for a file.
 const AUDIO_SECONDS_MIN: u64 = 10;
-/// The most tokens that a second of audio is cut into.
+/// The most tokens that a second of audio is encoded as.
 const AUDIO_TOKENS_PER_SECOND: u64 = 32;
 
 impl Inference {
-    /// Returns the most that it can use, or `None` if it is billed by text tokens only.
+    /// Returns the most that the request can use, or `None` if it is billed by text tokens only.
     pub(crate) fn unit_limits(&self, model: &ModelSpec) -> Option<Result<UsageLimits, Unbounded>> {
         limits(self.workload()?, model)
     }
@@ -51,8 +51,9 @@ pub(crate) fn limits(workload: Workload, model: &ModelSpec) -> Option<Result<Usa
         }
         Workload::Speech { .. } if price.audio_output.is_none() => return Some(Err(Unbounded::NotByTokens)),
         Workload::Speech { slowed_bytes, text_bytes, .. } => {
-            let spoken = Tokens::new(slowed_bytes).saturating_mul(SPEECH_TOKENS_PER_BYTE);
-            (limits.prompt, limits.output) = (text(text_bytes), spoken.saturating_add(SPEECH_TOKENS_MIN));
+            let audio_tokens = Tokens::new(slowed_bytes).saturating_mul(SPEECH_TOKENS_PER_BYTE);
+            (limits.prompt, limits.output) =
+                (text(text_bytes), audio_tokens.saturating_add(SPEECH_TOKENS_MIN));
             limits.audio_output = true;
         }
         Workload::Transcription { .. } if price.per_second.is_none() && price.audio_input.is_none() => {
@@ -111,7 +112,7 @@ pub(crate) const fn requested(workload: Workload, model: &ModelSpec) -> BilledUn
     }
 }
 
-/// Returns whether these units are billed instead of tokens. Searches are billed beside any tokens.
+/// Returns whether these units are billed instead of tokens. Searches are billed in addition to any tokens.
 pub(crate) const fn replaces_tokens(units: BilledUnits) -> bool {
     units.images > 0 || units.characters > 0 || units.seconds > 0
 }

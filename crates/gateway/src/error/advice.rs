@@ -4,10 +4,10 @@ use super::code::ErrorCode;
 use http::StatusCode;
 use quorate_dialect::ErrorKind;
 
-/// Who has to do something about it. Told in `x-quorate-error-source`.
+/// The party that must act on an error. Sent in `x-quorate-error-source`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The one who sent the request.
+    /// The client.
     Caller,
     /// This cluster.
     Gateway,
@@ -15,25 +15,25 @@ pub enum Source {
     Provider,
 }
 
-/// What sending the same request again would do. Told in `x-should-retry` and `retry-after`.
+/// The effect of retrying a request. Sent in `x-should-retry` and `retry-after`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
-    /// Nothing: it fails again.
+    /// A retry fails again.
     Useless,
-    /// It may succeed, and nothing was charged for this one.
+    /// A retry may succeed, and the failed request was not charged.
     Safe,
-    /// It may succeed, but the provider may bill both.
+    /// A retry may succeed, but the provider may bill both requests.
     MayChargeTwice,
 }
 
-/// How an answer is given: status, type, code, who, and whether to try again.
-pub(super) type Row = (StatusCode, ErrorKind, ErrorCode, Source, Retry);
+/// The status, type, code, source and retry advice of an error.
+pub(super) type Classification = (StatusCode, ErrorKind, ErrorCode, Source, Retry);
 
 impl Retry {
     pub(super) const fn as_header(self) -> &'static str {
         match self {
             Self::Safe => "true",
-            // A second bill is not ours to decide on.
+            // Only the client may decide to risk a second charge.
             Self::Useless | Self::MayChargeTwice => "false",
         }
     }

@@ -1,45 +1,45 @@
-//! The names of all failures. Clients go by them, so that they never change.
+//! The error codes. Clients match on them, so they never change.
 
-/// The stable name of a failure.
+/// The stable code of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorCode {
-    /// No key in the request.
+    /// The request has no API key.
     MissingApiKey,
-    /// A key that opens nothing.
+    /// The API key is not valid.
     InvalidApiKey,
     /// The key may not use the model.
     ModelNotAllowed,
-    /// There is no such model.
+    /// No route has the requested name.
     ModelNotFound,
-    /// The path is not one of ours.
+    /// No endpoint has this path.
     UnknownUrl,
-    /// The path does not take the method.
+    /// The endpoint does not support the HTTP method.
     MethodNotSupported,
     /// The body is larger than allowed.
     RequestTooLarge,
-    /// The body broke off or could not be read.
+    /// The body could not be read completely.
     UnreadableBody,
-    /// The body is not what the path takes; its own code says more.
+    /// The body is not valid for the endpoint. The response carries a more specific code.
     InvalidBody,
-    /// A header for the gateway itself is not what it takes.
+    /// A header that the gateway reads has an invalid value.
     InvalidHeader,
-    /// The key's requests may not give themselves the tag.
+    /// The request sets a tag that its key does not allow.
     TagNotAllowed,
-    /// The request must say whom it is for.
+    /// The key requires an end user, and the request names none.
     EndUserRequired,
-    /// What it says of that is unusable.
+    /// The end user id is invalid.
     InvalidEndUser,
-    /// The organisation has as many end users as it may.
+    /// The organisation has reached its limit of end users.
     TooManyEndUsers,
     /// The cost of the request has no upper bound, and a budget is hard.
     UnboundedCost,
-    /// A processing tier with prices of its own.
+    /// The requested service tier has no configured prices.
     UnsupportedServiceTier,
-    /// The provider has no word for a field of the request.
+    /// The provider's dialect cannot express a field of the request.
     UnsupportedParameter,
-    /// Nothing that the client keeps at a provider has the id.
+    /// The id names no stored object of this client.
     UnknownId,
-    /// The key may not ask the provider whatever it likes.
+    /// The key may not send passthrough requests to the provider.
     PassthroughNotAllowed,
     /// The request is larger than the whole budget.
     RequestExceedsBudget,
@@ -49,58 +49,58 @@ pub enum ErrorCode {
     TeamBudgetExhausted,
     /// The budget of an organisation is spent.
     OrganisationBudgetExhausted,
-    /// A bucket is empty, and fills again by itself.
+    /// A rate limit is exhausted until it refills.
     RateLimitExceeded,
-    /// What is left of the budget is held by requests in flight.
+    /// Requests in flight have reserved the rest of the budget.
     BudgetHeld,
-    /// What is left of the budget is with a node that died.
+    /// A dead node holds the rest of the budget.
     BudgetInDoubt,
-    /// The ledger cannot be reached.
+    /// The ledger is unreachable.
     QuotaUnavailable,
-    /// The request wants none of the providers.
+    /// The request's preferences and attributes exclude every target of the route.
     NoMatchingProvider,
-    /// No model behind the name has all that the request needs.
+    /// No model of the route has every capability that the request needs.
     MissingCapability,
-    /// No provider could be used.
+    /// No target of the route is usable from this node.
     NoUsableProvider,
-    /// The provider could not be reached, or broke off.
+    /// The connection to the provider failed or broke.
     ProviderUnreachable,
-    /// The provider did not answer in time.
+    /// The provider did not respond in time.
     ProviderTimeout,
-    /// The time for the whole request was over.
+    /// The timeout of the whole request expired.
     DeadlineExceeded,
-    /// Every provider refuses our credentials.
+    /// Every provider rejects the gateway's credentials.
     UpstreamCredentialsExhausted,
-    /// Every provider is left in peace for a while.
+    /// Every target is cooling down.
     ProvidersCoolingDown,
-    /// The provider answered with nonsense.
+    /// The provider's response does not match its API.
     ProviderBadAnswer,
     /// The node is starting or stopping.
     NotReady,
-    /// The node was to stop before the request had ended.
+    /// The node's shutdown deadline passed before the request finished.
     CutOff,
     /// The node does not know whether the key was revoked.
     NotFresh,
-    /// The `Idempotency-Key` is no key.
+    /// The `Idempotency-Key` header is invalid.
     InvalidIdempotencyKey,
-    /// It was sent with another request.
+    /// The `Idempotency-Key` was used for a different request.
     IdempotencyKeyReused,
-    /// Its request is being executed.
+    /// The original request is still in flight.
     IdempotencyInFlight,
-    /// Nobody knows what became of its request.
+    /// The outcome of the original request is unknown.
     IdempotencyUnknown,
-    /// The answer of its request was not kept.
+    /// The response to the original request was not stored.
     IdempotencyResponseNotKept,
-    /// There are too many of them.
+    /// The limit of idempotency records is reached.
     IdempotencyFull,
-    /// They cannot be recorded now.
+    /// The idempotency record cannot be written without a quorum.
     IdempotencyUnavailable,
     /// The body has a `Content-Encoding` that the gateway cannot decode.
     UnsupportedContentEncoding,
 }
 
 impl ErrorCode {
-    /// The text in `error.code`.
+    /// Returns the value of `error.code`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -1,35 +1,35 @@
 //! The error for a request that a budget does not cover.
 
-use super::advice::{Retry, Row, Source};
+use super::advice::{Classification, Retry, Source};
 use super::code::ErrorCode;
 use http::StatusCode;
 use quorate_dialect::ErrorKind;
 use quorate_domain::{Span, Subject, Unit};
 use quorate_gateway_funds::Cause;
 
-/// A budget that does not allow a request.
+/// A budget that does not cover a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Denial {
-    /// Whose budget.
+    /// The subject that the budget limits.
     pub subject: Subject,
-    /// Counted in what.
+    /// The unit of the amounts.
     pub unit: Unit,
-    /// What it means.
+    /// The reason for the denial.
     pub cause: Cause,
-    /// What the request would have needed.
+    /// The amount that the request needs.
     pub need: u64,
-    /// The limit.
+    /// The budget's limit.
     pub limit: u64,
-    /// What nodes hold that gave no answer.
+    /// The amount held by dead or unresponsive nodes.
     pub in_doubt: u64,
-    /// Whether it is a bucket, which fills again little by little.
+    /// Whether the budget is a rate limit, which refills continuously.
     pub is_bucket: bool,
-    /// When the budget starts anew, or enough of it has leaked, from now; `None` if it never does.
+    /// The time until the budget resets or has refilled enough; `None` if it never does.
     pub resets_in: Option<Span>,
 }
 
 impl Denial {
-    pub(super) fn row(&self) -> Row {
+    pub(super) fn classify(&self) -> Classification {
         use ErrorKind::{InsufficientQuota, RateLimitExceeded};
         let spent = match self.subject {
             Subject::Organisation(_) => ErrorCode::OrganisationBudgetExhausted,
@@ -40,7 +40,7 @@ impl Denial {
             | Subject::Tag(_)
             | Subject::EndUser(..)
             | Subject::EndUserDefault(_)
-            // Who finds these spent goes elsewhere, and is not refused.
+            // A request that finds these spent fails over to another target, and is not rejected.
             | Subject::Provider(_)
             | Subject::Model(_) | Subject::Credential(..) => ErrorCode::BudgetExhausted,
         };
@@ -68,24 +68,23 @@ pub(super) fn denial_text(denial: &Denial) -> String {
     let Denial { subject, unit, need, limit, in_doubt, .. } = denial;
     let doubt = match in_doubt {
         0 => String::new(),
-        doubtful => format!("; {doubtful} are with nodes that died or do not answer"),
+        doubtful => format!("; {doubtful} are held by dead or unresponsive nodes"),
     };
-    let what = match denial.cause {
-        Cause::Spent | Cause::Held if denial.is_bucket => {
-            "is used up for the moment, and fills again by itself"
-        }
+    let state = match denial.cause {
+        Cause::Spent | Cause::Held if denial.is_bucket => "is exhausted until it refills",
         Cause::Spent => "is spent",
         Cause::TooBig => "is smaller than this request",
-        Cause::InDoubt => "is spent, but for what a node held when it died",
-        Cause::Held => "is held by requests in flight; some of it may come back when they end",
+        Cause::InDoubt => "is spent, except for an amount in doubt after a node failure",
+        Cause::Held => "is held by requests in flight; some of it may be released when they finish",
     };
-    let takes = match unit {
+    let verb = match unit {
         Unit::Tokens | Unit::NanoUsd | Unit::Requests => "may cost",
         Unit::Permits => "needs",
     };
     let is_bound = denial.cause == Cause::TooBig && matches!(unit, Unit::Tokens | Unit::NanoUsd);
     let hint = if is_bound { LARGE_BOUND_HINT } else { "" };
-    format!("the budget of {subject} {what}: the request {takes} {need} of {limit} {unit}{doubt}{hint}")
+    let kind = if denial.is_bucket { "rate limit" } else { "budget" };
+    format!("the {kind} of {subject} {state}: the request {verb} {need} of {limit} {unit}{doubt}{hint}")
 }
 
 const LARGE_BOUND_HINT: &str = "; media and hosted tools reserve the model's whole context window, unless an \

@@ -1,46 +1,48 @@
-//! Why a request with an `Idempotency-Key` is neither executed nor answered by what was executed before.
+//! The errors for a request with an `Idempotency-Key` that is neither executed nor replayed.
 
-use super::advice::{Retry, Row, Source};
+use super::advice::{Classification, Retry, Source};
 use super::code::ErrorCode;
 use http::StatusCode;
 use quorate_dialect::ErrorKind;
 
-/// What keeps it from being executed.
+/// The reason why a request with an `Idempotency-Key` is not executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotExecuted {
-    /// The header is no key.
-    #[error("an Idempotency-Key has 1 to 255 visible characters, and there is one of them")]
-    InvalidKey,
-    /// Another request came with the same key.
-    #[error("this Idempotency-Key was sent with another request; a new request needs a new key")]
-    KeyReused,
-    /// The first request has not ended.
+    /// The header is invalid.
     #[error(
-        "a request with this Idempotency-Key is being executed; its answer will be given again when it has ended"
+        "an Idempotency-Key must have 1 to 255 visible characters, and may be sent only once in a request"
+    )]
+    InvalidKey,
+    /// The key was used for a different request.
+    #[error("this Idempotency-Key was used for a different request; a new request needs a new key")]
+    KeyReused,
+    /// The original request is still in flight.
+    #[error(
+        "a request with this Idempotency-Key is still in flight; retry to get its response once it has finished"
     )]
     InFlight,
-    /// Nobody knows what became of the first request.
+    /// The outcome of the original request is unknown.
     #[error(
-        "the request with this Idempotency-Key was lost on its way: it may have been sent and charged, and is never sent again under this key"
+        "the outcome of the request with this Idempotency-Key is unknown: it may have been sent and charged, and is never sent again under this key"
     )]
     Unknown,
-    /// The answer of the first request is not there any more.
+    /// The response to the original request was not stored.
     #[error(
-        "the request with this Idempotency-Key was executed and charged; its answer was too large to be kept"
+        "the request with this Idempotency-Key was executed and charged; its response was too large to store"
     )]
     ResponseNotKept,
-    /// There are too many records.
-    #[error("no more requests with an Idempotency-Key can be recorded for now; nothing was executed")]
+    /// The limit of idempotency records is reached.
+    #[error("the limit of Idempotency-Key records is reached; nothing was executed")]
     Full,
-    /// The log cannot be reached.
+    /// The record cannot be written without a quorum.
     #[error(
-        "this node cannot reach a quorum of its cluster, without which no request with an Idempotency-Key begins; nothing was executed"
+        "this node cannot reach a quorum of its cluster, which a request with an Idempotency-Key needs; nothing was executed"
     )]
     Unavailable,
 }
 
 impl NotExecuted {
-    pub(super) fn row(self) -> Row {
+    pub(super) fn classify(self) -> Classification {
         let caller =
             |status, code, retry| (status, ErrorKind::InvalidRequestError, code, Source::Caller, retry);
         let gateway = |code| {
@@ -63,7 +65,8 @@ impl NotExecuted {
         }
     }
 
-    /// When to come again, in seconds. Records make room when they expire, and not at once.
+    /// Returns the `retry-after` in seconds. A full table frees up only as records expire, which takes
+    /// longer.
     pub(super) const fn retry_after_s(self) -> Option<u64> {
         match self {
             Self::InFlight | Self::Unavailable => Some(1),

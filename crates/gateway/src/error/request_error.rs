@@ -8,39 +8,37 @@ use quorate_dialect::openai::{InvalidRequest, Unbounded};
 use quorate_domain::Name;
 use std::time::Duration;
 
-/// Why a request was not answered.
+/// The reason why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// No key in the request.
+    /// The request has no API key.
     #[error("no API key: send it as \"Authorization: Bearer qk_...\"")]
     MissingKey,
-    /// A key that opens nothing. Why not is not told.
+    /// The API key is not valid. The reason is withheld from the client.
     #[error("incorrect API key: it is malformed, unknown, expired or revoked")]
     InvalidKey,
     /// The key may not use the model.
     #[error("this API key may not use the model {0:?}")]
     ModelNotAllowed(String),
-    /// There is no route of that name.
-    #[error("the model {0:?} does not exist; GET /v1/models lists those that do")]
+    /// No route has the requested name.
+    #[error("the model {0:?} does not exist; GET /v1/models lists the available models")]
     ModelNotFound(String),
-    /// A wildcard route was asked for a model whose price or context window is not known.
+    /// The model matches a wildcard route, but its price or context window is unknown.
     #[error(
         "the model {0:?} has no known price or context window; check its name, or ask an operator to add it as a model or to run `quorate prices update --file`"
     )]
     ModelNotPriced(String),
-    /// Not one of our paths.
-    #[error(
-        "unknown URL; docs/providers.md of this gateway lists those that there are, as /v1/chat/completions"
-    )]
+    /// No endpoint has this path.
+    #[error("unknown URL; docs/client-apis.md lists the supported paths, such as /v1/chat/completions")]
     UnknownUrl,
-    /// The path does not take the method.
-    #[error("this URL does not take the method")]
+    /// The endpoint does not support the HTTP method.
+    #[error("this URL does not support the HTTP method")]
     MethodNotSupported,
     /// The body is larger than allowed.
     #[error("the request body is larger than {0} bytes")]
     TooLarge(usize),
-    /// The body could not be read to its end.
-    #[error("the request body could not be read to its end")]
+    /// The body could not be read completely.
+    #[error("the request body could not be read completely")]
     UnreadableBody,
     /// The body's `Content-Encoding` is unknown.
     #[error("the Content-Encoding {0:?} is not supported: send the body uncompressed, or as gzip or zstd")]
@@ -48,34 +46,34 @@ pub enum RequestError {
     /// The body is not valid in the encoding that it declares.
     #[error("the request body is not valid {0}, which its Content-Encoding header declares")]
     CorruptBody(&'static str),
-    /// The body is not what the path takes.
+    /// The body is not valid for the endpoint.
     #[error(transparent)]
     Invalid(#[from] InvalidRequest),
-    /// A header for the gateway itself that says nothing.
-    #[error("the header {name} takes {takes}")]
+    /// A header that the gateway reads has an invalid value.
+    #[error("the header {name} must be {takes}")]
     InvalidHeader {
         /// The header.
         name: HeaderName,
-        /// What it should say.
+        /// A description of the valid values.
         takes: &'static str,
     },
-    /// The request gives itself a tag that it may not have.
-    #[error("requests with this API key may not give themselves the tag {0}")]
+    /// The request sets a tag that its key does not allow.
+    #[error("this API key may not set the tag {0}")]
     TagNotAllowed(Name),
-    /// The key's requests must say whom they are for.
+    /// The key requires an end user, and the request names none.
     #[error(
-        "requests with this API key must name their end user: in the header x-quorate-end-user, or as safety_identifier or user"
+        "this API key requires an end user: set the header x-quorate-end-user, or the field safety_identifier or user"
     )]
     EndUserRequired,
-    /// What the request says of its end user cannot be used to know him.
+    /// The end user id is invalid.
     #[error(
-        "an end user is 1 to 128 printable ASCII characters without spaces, does not end with *, and stands in one header at most"
+        "invalid end user: the id must be 1 to 128 printable ASCII characters without spaces, must not end with *, and may be sent in only one header"
     )]
     InvalidEndUser,
-    /// Another end user would be one too many.
-    #[error("this organisation has had as many end users as it may; those that are known are served")]
+    /// The organisation has reached its limit of end users.
+    #[error("this organisation has reached its limit of end users; existing end users are still served")]
     TooManyEndUsers,
-    /// There is no upper bound for its cost.
+    /// The request's cost has no upper bound.
     #[error("a hard budget needs an upper bound of the cost: {0}")]
     Unbounded(#[from] Unbounded),
     /// A field of the request asks for something without a bound, and its key has no allowance.
@@ -84,95 +82,94 @@ pub enum RequestError {
         remedy(*.reason, .field)
     )]
     UnboundedField {
-        /// Why there is no bound.
+        /// The reason why there is no bound.
         reason: Unbounded,
         /// The field, as the client wrote it.
         field: String,
     },
-    /// A tier with prices that are not known.
+    /// The requested service tier has no configured prices.
     #[error(
-        "service_tier {0:?} has prices that are not configured; leave it out, or have an operator set the model's price.service_tiers or the key's bounds.allowance"
+        "service_tier {0:?} has no configured prices; leave it out, or have an operator set the model's price.service_tiers or the key's bounds.allowance"
     )]
     ServiceTier(String),
-    /// The provider has no word for something that is asked.
-    #[error("provider {provider} cannot be asked that: {source}")]
+    /// The provider's dialect cannot express a field of the request.
+    #[error("provider {provider} does not support this request: {source}")]
     UnsupportedParameter {
         /// The provider.
         provider: String,
-        /// What it is.
+        /// The field, and why it cannot be translated.
         source: Untranslatable,
     },
-    /// It names something that no provider keeps for this client.
+    /// The id names no stored object of this client.
     #[error(
-        "no response, file or batch of yours has the id {0:?}: ids are those that this gateway gave, and open with keys of the same owner"
+        "no response, file or batch of yours has the id {0:?}: use an id that this gateway returned, with an API key of the same owner"
     )]
     UnknownId(String),
-    /// The key may not ask the provider whatever it likes.
+    /// The key may not send passthrough requests to the provider.
     #[error(
-        "this API key has no provider {0:?} in its 'passthrough', or is bound to a region or to zero retention, for which nobody could vouch there"
+        "this API key may not use passthrough to provider {0:?}: its 'passthrough' does not list the provider, or it requires a region or zero retention, which passthrough cannot guarantee"
     )]
     PassthroughNotAllowed(String),
-    /// The budget does not allow it.
+    /// A budget does not cover the request.
     #[error("{}", denial_text(.0))]
     Denied(Denial),
-    /// The ledger is out of reach.
+    /// The ledger is unreachable.
     #[error(
         "the budget could not be reserved: this node cannot reach a quorum of its cluster; nothing was charged"
     )]
     QuotaUnavailable,
-    /// By what the request says of providers and of itself, none of the route is left.
+    /// The request's preferences and attributes exclude every target of the route.
     #[error(
-        "no provider of this model is left by the request's field 'provider', its tags, headers and fields, and what it names that one of them keeps"
+        "no provider of this model is left after applying the request's 'provider' field, tags, headers, body fields and stored object ids"
     )]
     NoMatchingProvider,
-    /// No model of the route has all that the request needs; this is what the one lacks that comes closest.
-    #[error("no provider of this model can serve this request; what is missing: {0}")]
+    /// No model of the route has every capability that the request needs. Holds those that the closest model
+    /// lacks.
+    #[error("no provider of this model can serve this request; missing capabilities: {0}")]
     MissingCapability(String),
-    /// No target of the route can be used from this node.
+    /// No target of the route is usable from this node.
     #[error("no provider of this model can be used at the moment")]
     NoUsableProvider,
-    /// No connection, or a broken one.
-    #[error("provider {provider} could not be reached or broke off its answer")]
+    /// The connection to the provider failed or broke.
+    #[error("provider {provider} could not be reached, or its response was interrupted")]
     ProviderUnreachable {
         /// The provider.
         provider: String,
         /// Whether it may bill the attempt.
         may_have_been_charged: bool,
     },
-    /// No answer in time.
-    #[error("provider {provider} did not answer in time")]
+    /// The provider did not respond in time.
+    #[error("provider {provider} did not respond in time")]
     ProviderTimeout {
         /// The provider.
         provider: String,
         /// Whether it may bill the attempt.
         may_have_been_charged: bool,
     },
-    /// Its own time was over, whoever was asked.
-    #[error(
-        "the time for the whole request is over: what x-quorate-timeout-ms says, or the limit of this gateway"
-    )]
+    /// The timeout of the whole request expired.
+    #[error("the request timed out: it exceeded x-quorate-timeout-ms or the gateway's request timeout")]
     DeadlineExceeded,
-    /// Our credentials were refused by all: an affair of the operators.
-    #[error("every provider of this model refuses this gateway's credentials; tell its operators")]
+    /// Every provider rejects the gateway's credentials. An operator must act.
+    #[error("every provider of this model rejects the gateway's credentials; contact an operator")]
     CredentialsExhausted,
-    /// All have failed lately, or asked for a pause. The first of them may be asked again after so long.
-    #[error("every provider of this model has failed lately or asked for a pause")]
+    /// Every target is cooling down. Holds the time until the first is available again.
+    #[error("every provider of this model is cooling down after failures or a rate limit")]
     CoolingDown(Duration),
-    /// The provider answered with something else than its API says.
-    #[error("provider {0} gave an answer that is not understood")]
+    /// The provider's response does not match its API.
+    #[error("provider {0} returned an invalid response")]
     ProviderBadAnswer(String),
     /// The node is starting or stopping.
-    #[error("this node is starting, stopping or too busy; another one will answer")]
+    #[error("this node is starting, stopping or overloaded; retry on another node")]
     NotReady,
-    /// The node was to stop, and its deadline came first.
-    #[error("this node is stopping, and the request had not ended in time; another one will answer")]
+    /// The node's shutdown deadline passed before the request finished.
+    #[error("this node is stopping, and the request did not finish in time; retry on another node")]
     CutOff,
     /// The node's lease has ended.
     #[error(
-        "this node has not heard from a majority of its cluster for too long to know whether the API key is still valid"
+        "this node cannot verify the API key: it has had no contact with a quorum of its cluster for too long"
     )]
     NotFresh,
-    /// Its `Idempotency-Key` does not let it be executed.
+    /// The request's `Idempotency-Key` prevents its execution.
     #[error(transparent)]
     NotExecuted(#[from] NotExecuted),
 }

@@ -1,6 +1,6 @@
-//! The one table from a [`RequestError`] to an HTTP response.
+//! Converts a [`RequestError`] to an HTTP response.
 
-use super::advice::{Retry, Row, Source};
+use super::advice::{Classification, Retry, Source};
 use super::code::ErrorCode;
 use super::request_error::RequestError;
 use axum::response::{IntoResponse, Response};
@@ -11,9 +11,11 @@ use quorate_gateway_funds::Cause;
 use std::time::Duration;
 
 impl RequestError {
-    /// The one table from failure to HTTP. No wildcard arm: a new failure must choose its row.
+    /// Returns the error's status, type, code, source and retry advice.
+    ///
+    /// The match has no wildcard arm, so that every new variant must be classified.
     #[must_use]
-    pub fn answer(&self) -> Row {
+    pub fn classify(&self) -> Classification {
         use ErrorCode as Code;
         use ErrorKind::{InsufficientQuota, InvalidRequestError, ServerError, TimeoutError};
         use Retry::{Safe, Useless};
@@ -47,7 +49,7 @@ impl RequestError {
             Self::UnsupportedParameter { .. } => bad_request(Code::UnsupportedParameter),
             Self::UnknownId(_) => caller(StatusCode::NOT_FOUND, Code::UnknownId),
             Self::PassthroughNotAllowed(_) => caller(StatusCode::FORBIDDEN, Code::PassthroughNotAllowed),
-            Self::Denied(denial) => denial.row(),
+            Self::Denied(denial) => denial.classify(),
             Self::QuotaUnavailable => {
                 (StatusCode::SERVICE_UNAVAILABLE, ServerError, Code::QuotaUnavailable, Gateway, Safe)
             }
@@ -57,11 +59,11 @@ impl RequestError {
                 (StatusCode::BAD_GATEWAY, ServerError, Code::NoUsableProvider, Gateway, Safe)
             }
             Self::ProviderUnreachable { may_have_been_charged, .. } => {
-                let retry = retry_after_provider(*may_have_been_charged);
+                let retry = retry_advice(*may_have_been_charged);
                 (StatusCode::BAD_GATEWAY, ServerError, Code::ProviderUnreachable, Provider, retry)
             }
             Self::ProviderTimeout { may_have_been_charged, .. } => {
-                let retry = retry_after_provider(*may_have_been_charged);
+                let retry = retry_advice(*may_have_been_charged);
                 (StatusCode::GATEWAY_TIMEOUT, TimeoutError, Code::ProviderTimeout, Provider, retry)
             }
             Self::DeadlineExceeded => {
@@ -80,14 +82,14 @@ impl RequestError {
             Self::NotReady => (StatusCode::SERVICE_UNAVAILABLE, ServerError, Code::NotReady, Gateway, Safe),
             Self::CutOff => (StatusCode::SERVICE_UNAVAILABLE, ServerError, Code::CutOff, Gateway, Safe),
             Self::NotFresh => (StatusCode::SERVICE_UNAVAILABLE, ServerError, Code::NotFresh, Gateway, Safe),
-            Self::NotExecuted(why) => why.row(),
+            Self::NotExecuted(reason) => reason.classify(),
         }
     }
 
-    /// The body, as OpenAI's SDKs take it apart.
+    /// Returns the body in the format that OpenAI's SDKs parse.
     #[must_use]
     pub fn body(&self) -> ErrorBody {
-        let (_, kind, code, ..) = self.answer();
+        let (_, kind, code, ..) = self.classify();
         match self {
             Self::Invalid(invalid) => invalid.body(),
             Self::ModelNotFound(_) | Self::ModelNotPriced(_) | Self::ModelNotAllowed(_) => {
@@ -142,7 +144,7 @@ impl RequestError {
         match self {
             Self::Denied(denial) => match denial.cause {
                 Cause::TooBig => None,
-                // Of what is held, nobody knows when it comes back.
+                // The time at which held amounts are released is unknown.
                 Cause::Held | Cause::Spent | Cause::InDoubt if denial.is_bucket => {
                     Some(denial.resets_in.map_or(1, |span| span.millis().div_ceil(1_000)).max(1))
                 }
@@ -151,7 +153,7 @@ impl RequestError {
             },
             Self::QuotaUnavailable | Self::NotReady | Self::CutOff | Self::NotFresh => Some(1),
             Self::CoolingDown(left) => Some(Span::of(*left).millis().div_ceil(1_000).max(1)),
-            Self::NotExecuted(why) => why.retry_after_s(),
+            Self::NotExecuted(reason) => reason.retry_after_s(),
             Self::MissingKey
             | Self::InvalidKey
             | Self::ModelNotAllowed(_)
@@ -187,7 +189,7 @@ impl RequestError {
     }
 }
 
-const fn retry_after_provider(may_have_been_charged: bool) -> Retry {
+const fn retry_advice(may_have_been_charged: bool) -> Retry {
     if may_have_been_charged { Retry::MayChargeTwice } else { Retry::Safe }
 }
 
@@ -196,7 +198,7 @@ const X_ERROR_SOURCE: HeaderName = HeaderName::from_static("x-quorate-error-sour
 
 impl IntoResponse for RequestError {
     fn into_response(self) -> Response {
-        let (status, _, _, source, retry) = self.answer();
+        let (status, _, _, source, retry) = self.classify();
         let mut response = Response::new(self.body().to_bytes().into());
         *response.status_mut() = status;
         let headers = response.headers_mut();
@@ -216,8 +218,10 @@ impl IntoResponse for RequestError {
     }
 }
 
-/// Says of a provider's own refusal, which is passed on in its own words, whose it is and when to come back. Whether
-/// to retry is left to its status and headers, unless something was charged: see [`discourage_retry`].
+/// Sets the error source and `retry-after` on a provider's error, whose body is forwarded unchanged.
+///
+/// Its status and headers decide whether the client retries, unless something was charged: see
+/// [`discourage_retry`].
 pub(crate) fn mark_as_providers(headers: &mut http::HeaderMap, retry_after: Option<Duration>) {
     headers.insert(X_ERROR_SOURCE, HeaderValue::from_static(Source::Provider.as_header()));
     if let Some(wait) = retry_after {
@@ -228,14 +232,14 @@ pub(crate) fn mark_as_providers(headers: &mut http::HeaderMap, retry_after: Opti
     }
 }
 
-/// Says of a failure that trying again may be billed again, whatever its status makes an SDK believe.
+/// Marks an error whose retry may be billed again, overriding what an SDK infers from the status.
 pub(crate) fn discourage_retry(headers: &mut http::HeaderMap) {
     headers.insert(X_SHOULD_RETRY, HeaderValue::from_static(Retry::MayChargeTwice.as_header()));
 }
 
-/// Whether a failure says that nobody should try again by himself.
+/// Returns whether an error response forbids automatic retries.
 pub(crate) fn discourages_retry(failure: &Response) -> bool {
-    failure.headers().get(X_SHOULD_RETRY).is_some_and(|told| told == "false")
+    failure.headers().get(X_SHOULD_RETRY).is_some_and(|value| value == "false")
 }
 
 #[cfg(test)]
@@ -259,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_that_is_empty_is_a_rate_limit_and_says_when_to_come_again() {
+    fn an_exhausted_rate_limit_sets_retry_after() {
         let RequestError::Denied(denial) = denial(Cause::Spent, Some(2_100)) else { unreachable!() };
         check(
             RequestError::Denied(Denial { is_bucket: true, ..denial.clone() }),
@@ -274,13 +278,13 @@ mod tests {
     }
 
     fn check(error: RequestError, expected: &Expect) {
-        let code = error.answer().2.as_str();
+        let code = error.classify().2.as_str();
         let (head, _body) = error.into_response().into_parts();
-        let told = |name: &str| {
+        let header = |name: &str| {
             head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("-").to_owned()
         };
         let (retry, after, source) =
-            (told("x-should-retry"), told("retry-after"), told("x-quorate-error-source"));
+            (header("x-should-retry"), header("retry-after"), header("x-quorate-error-source"));
         expected.assert_eq(&format!(
             "{} {code} retry={retry} after={after} source={source}",
             head.status.as_u16()
@@ -288,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_that_is_spent_is_not_to_be_tried_again_and_one_that_is_held_is() {
+    fn a_held_budget_is_retryable_and_a_spent_one_is_not() {
         check(
             denial(Cause::Spent, None),
             &expect!["429 project_spend_limit_exceeded retry=false after=- source=caller"],
@@ -309,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ledger_out_of_reach_is_never_a_429() {
+    fn an_unreachable_ledger_is_never_a_429() {
         check(
             RequestError::QuotaUnavailable,
             &expect!["503 quota_unavailable retry=true after=1 source=gateway"],
@@ -319,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_provider_may_bill_twice_is_not_to_be_tried_again() {
+    fn an_attempt_that_may_have_been_billed_is_not_retryable() {
         let timeout = |may_have_been_charged| RequestError::ProviderTimeout {
             provider: "fake".to_owned(),
             may_have_been_charged,

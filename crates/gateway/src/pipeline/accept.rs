@@ -19,8 +19,8 @@ pub(crate) struct Accepted {
 
 /// Starts the exchange of a request from a client of this API.
 pub(crate) fn accept(node: &Arc<NodeContext>, kind: Kind, api: Surface, request: Request) -> Accepted {
-    // The guard counts the request before the check below. Otherwise a drain could close the node and count zero
-    // requests while this one is being admitted.
+    // The guard counts the request before the check below. Otherwise a drain could close the node and count
+    // zero requests while this one is being admitted.
     let exchange = ExchangeGuard::new(node, Exchange::start(node, kind, api, request.headers()));
     let is_closed = kind != Kind::Local && node.drain.is_closed();
     let responder = Responder::new(node, &exchange, request.version());

@@ -59,8 +59,8 @@ pub(crate) async fn authenticate(
     Ok(Authenticated { key, head, body })
 }
 
-/// Reads a short body to its end. A response in the middle of the upload would cost the client its connection, and
-/// fail the next request on it.
+/// Reads a short body to its end. A response in the middle of the upload would cost the client its
+/// connection, and fail the next request on it.
 async fn discard(body: Body) {
     drop(tokio::time::timeout(DISCARD_TIMEOUT, Limited::new(body, DISCARD_BYTES_MAX).collect()).await);
 }

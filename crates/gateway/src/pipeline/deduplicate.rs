@@ -1,7 +1,7 @@
 //! The stage that executes a request with an `Idempotency-Key` at most once in the cluster (ADR 18).
 //!
-//! The request's record is created in the Raft log before anything is sent, and completed there before the client
-//! has the last byte. A duplicate on any node waits for the original and receives its response.
+//! The request's record is created in the Raft log before anything is sent, and completed there before the
+//! client has the last byte. A duplicate on any node waits for the original and receives its response.
 
 mod record;
 mod replay;
@@ -101,7 +101,8 @@ impl Deduplicator {
         Err(NotExecuted::InFlight.into())
     }
 
-    /// Waits while an earlier request with the key is in flight. Returns its response, or `None` if the key is free.
+    /// Waits while an earlier request with the key is in flight. Returns its response, or `None` if the key
+    /// is free.
     async fn wait_for_original(
         &self,
         key: &IdempotencyKey,
@@ -126,7 +127,8 @@ impl Deduplicator {
     }
 
     fn look_up(&self, key: &IdempotencyKey) -> Result<Option<Answer>, NotExecuted> {
-        // The ledger is locked first, so that a record that was completed before its session ended reads as completed.
+        // The ledger is locked first, so that a record that was completed before its session ended reads as
+        // completed.
         let ledger = self.node.ledger();
         let records = self.node.replica.idempotency().read();
         match records.look(&key.name, &key.fingerprint, &|session| ledger.is_live(session)) {
@@ -139,7 +141,8 @@ impl Deduplicator {
         }
     }
 
-    /// Creates the record. Returns `None` if another request was first, once the local replica shows its record.
+    /// Creates the record. Returns `None` if another request was first, once the local replica shows its
+    /// record.
     async fn create_record(
         &self,
         key: &IdempotencyKey,

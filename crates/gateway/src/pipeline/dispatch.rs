@@ -1,4 +1,5 @@
-//! The stage that gets a response from one of the route's targets, with retries, fallbacks, hedges and shadows.
+//! The stage that gets a response from one of the route's targets, with retries, fallbacks, hedges and
+//! shadows.
 
 mod attempt;
 pub(crate) mod classify;

@@ -1,4 +1,5 @@
-//! The stage that delivers the result of `dispatch`: streams it, settles it, and completes its idempotency record.
+//! The stage that delivers the result of `dispatch`: streams it, settles it, and completes its idempotency
+//! record.
 //!
 //! Settlement and the record always precede the client's last byte.
 

@@ -1,4 +1,5 @@
-//! Prepares a finished response for the client's connection: request id, client format and keep-alive comments.
+//! Prepares a finished response for the client's connection: request id, client format and keep-alive
+//! comments.
 //!
 //! This runs in the connection's task, outside the task that owns the reservation.
 

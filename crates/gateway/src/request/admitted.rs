@@ -92,7 +92,8 @@ impl Admitted {
         self.preferences.as_ref()?.encrypted_input.as_ref()
     }
 
-    /// Returns whether the request names a stored object or has its response stored. Either ties it to one account.
+    /// Returns whether the request names a stored object or has its response stored. Either ties it to one
+    /// account.
     pub(crate) fn uses_stored_objects(&self) -> bool {
         self.provider_preferences().is_some_and(Wishes::names_kept)
             || self.native.as_deref().is_some_and(Foreign::is_kept)
@@ -139,7 +140,8 @@ impl Admitted {
         headers
     }
 
-    /// Returns the headers to send with `body`. A translated request drops those that are specific to the client's API.
+    /// Returns the headers to send with `body`. A translated request drops those that are specific to the
+    /// client's API.
     pub(crate) fn upstream_headers_for(&self, label: &Label, body: &Wording, dialect: Dialect) -> HeaderMap {
         let headers = self.upstream_headers(label);
         let is_same_api = body.own_path.is_some() || self.native.is_none() && dialect.is_openai();

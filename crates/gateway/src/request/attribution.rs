@@ -19,8 +19,8 @@ pub(crate) fn read(headers: &HeaderMap, body_user: Option<&str>, route: Name) ->
 
 /// Hashes the tags and the end user, so that equal bodies with different attributions are different requests.
 ///
-/// The spelling of the headers does not matter. An invalid end user id is hashed verbatim, so that two invalid ids
-/// stay distinct.
+/// The spelling of the headers does not matter. An invalid end user id is hashed verbatim, so that two
+/// invalid ids stay distinct.
 pub(crate) fn digest(headers: &HeaderMap, attribution: &Claim) -> Digest {
     let tags: Vec<_> = attribution.tags.iter().map(Name::as_str).collect();
     let tags = tags.join(",");
@@ -85,7 +85,7 @@ mod tests {
     #[test]
     fn an_invalid_tag_is_rejected_with_the_name_of_the_header() {
         let error = tagged(&["a b"]).unwrap_err();
-        assert_eq!(error.to_string(), "the header x-quorate-tags takes up to 16 tags, separated by commas");
+        assert_eq!(error.to_string(), "the header x-quorate-tags must be up to 16 tags, separated by commas");
     }
 
     #[test]

@@ -81,8 +81,8 @@ pub(crate) struct StreamSender {
 impl StreamSender {
     /// Sends a chunk, and waits if the buffer is full.
     ///
-    /// Aborts the body after [`STALLED_AFTER`], so that a client that resumes reading cannot mistake a truncated
-    /// response for a complete one.
+    /// Aborts the body after [`STALLED_AFTER`], so that a client that resumes reading cannot mistake a
+    /// truncated response for a complete one.
     pub(crate) async fn send(&mut self, chunk: Bytes) {
         if self.is_connected && !chunk.is_empty() {
             if self.chunks.capacity() == 0 && !self.has_lagged {
@@ -96,7 +96,8 @@ impl StreamSender {
         }
     }
 
-    /// Ends the stream with this event, without waiting. The client does not get the chunks it has not read yet.
+    /// Ends the stream with this event, without waiting. The client does not get the chunks it has not read
+    /// yet.
     pub(crate) fn end_now(mut self, last_event: Bytes) {
         self.interrupt(Interrupt::LastEvent(last_event));
     }

@@ -1,7 +1,8 @@
 //! Decides how long an attempt keeps reading from its provider after the client disconnects.
 //!
-//! The provider bills for the response either way, and its usage arrives last. A buffered response is therefore
-//! awaited to its end, and a stream for as long as the provider's `when_client_leaves` setting allows.
+//! The provider bills for the response either way, and its usage arrives last. A buffered response is
+//! therefore awaited to its end, and a stream for as long as the provider's `when_client_leaves` setting
+//! allows.
 
 use super::client::Client;
 use quorate_catalog::WhenClientLeaves;

@@ -1,4 +1,5 @@
-//! Reads the `Idempotency-Key` header. Of all requests with the same API key and header, only one is executed.
+//! Reads the `Idempotency-Key` header. Of all requests with the same API key and header, only one is
+//! executed.
 
 use crate::error::NotExecuted;
 use bytes::Bytes;
@@ -23,7 +24,8 @@ pub(crate) struct IdempotencyKey {
 impl IdempotencyKey {
     /// Reads the key, if the request has one.
     ///
-    /// The fingerprint includes the `attribution` digest, so that no end user receives the response of another.
+    /// The fingerprint includes the `attribution` digest, so that no end user receives the response of
+    /// another.
     ///
     /// # Errors
     /// The header is empty, too long, not ASCII, or repeated.

@@ -178,7 +178,7 @@ impl Inference {
         }
     }
 
-    /// Returns the size of a request that is not a conversation.
+    /// Returns the size of a non-chat request.
     pub(crate) const fn workload(&self) -> Option<Workload> {
         match self {
             Self::NonChat(request) => Some(request.workload()),

@@ -45,7 +45,7 @@ impl From<Response> for Outcome {
 
 impl From<RequestError> for Outcome {
     fn from(error: RequestError) -> Self {
-        let (_, _, code, ..) = error.answer();
+        let (_, _, code, ..) = error.classify();
         Self { response: error.into_response(), ending: Ending::Rejected(code) }
     }
 }

@@ -1,4 +1,4 @@
-//! Works out how much output a request asks of a model.
+//! Computes how much output a request asks a model for.
 
 use super::inference::{Inference, model_bounds};
 use quorate_catalog::ModelSpec;
@@ -6,8 +6,8 @@ use quorate_dialect::Operation;
 use quorate_dialect::openai::ChatRequest;
 use quorate_domain::Tokens;
 
-/// The chunks that a stream may have beyond its limit, or a quarter of the limit if that is more. Annotations and
-/// empty chunks carry no token, but may not be recognised as such.
+/// The chunks that a stream may have beyond its limit, or a quarter of the limit if that is more. Annotations
+/// and empty chunks carry no token, but may not be recognised as such.
 const CHUNKS_WITHOUT_TOKENS: u64 = 16;
 
 /// The amount of output that an attempt asks for.
@@ -30,7 +30,8 @@ impl OutputExtent {
         self.excess(tokens) > Tokens::new(CHUNKS_WITHOUT_TOKENS.max(self.total().get() / 4))
     }
 
-    /// Returns the tokens beyond the limit. All are charged, even those that [`Self::is_ignored_by`] tolerates (G1).
+    /// Returns the tokens beyond the limit. All are charged, even those that [`Self::is_ignored_by`]
+    /// tolerates (G1).
     pub(crate) fn excess(&self, tokens: Tokens) -> Tokens {
         tokens.saturating_sub(self.total())
     }
@@ -50,7 +51,8 @@ impl Inference {
         OutputExtent { limit, choices }
     }
 
-    /// Returns the most tokens of one choice. No response is longer than the context window, whatever its limit.
+    /// Returns the most tokens of one choice. No response is longer than the context window, whatever its
+    /// limit.
     pub(crate) fn output_limit(&self, model: &ModelSpec) -> Tokens {
         match self {
             Self::Chat(request) => stated_limit(request, model)
@@ -74,8 +76,8 @@ pub(super) fn stated_limit(request: &ChatRequest, model: &ModelSpec) -> Tokens {
 
 /// Checks whether a self-hosted server must be sent the model's `output_tokens_max`, which it does not know.
 ///
-/// It is not sent where the context window may have no room for it, which some servers reject. Nor is it sent with a
-/// legacy completion, where it would replace the API's default of 16 tokens.
+/// It is not sent where the context window may have no room for it, which some servers reject. Nor is it sent
+/// with a legacy completion, where it would replace the API's default of 16 tokens.
 pub(super) fn adds_limit(request: &ChatRequest, model: &ModelSpec) -> bool {
     request.terms().adds_output_limit
         && request.operation() == Operation::Chat
@@ -85,7 +87,8 @@ pub(super) fn adds_limit(request: &ChatRequest, model: &ModelSpec) -> bool {
             <= model.context_tokens
 }
 
-/// Returns how much a stream may bring: with further runs and hidden reasoning, that is more than its limit.
+/// Returns the most output that a stream may contain. Further model runs and hidden reasoning add to its
+/// limit.
 fn chat_extent(request: &ChatRequest, model: &ModelSpec, limit: Tokens) -> OutputExtent {
     let choices = request.billed_choices();
     let all = request.usage_bound(&model_bounds(model), Tokens::ZERO, limit, longest_output(model)).output;

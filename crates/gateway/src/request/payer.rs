@@ -17,8 +17,8 @@ pub struct Payer {
     pub key: Arc<ApiKey>,
     /// The route, tags and end user, which select further budgets.
     pub attribution: Claim,
-    /// The budgets to charge. They are empty for a request with an `Idempotency-Key` until it is known to be no
-    /// duplicate, because a duplicate spends nothing and must not create an end user's budgets.
+    /// The budgets to charge. They are empty for a request with an `Idempotency-Key` until it is known to be
+    /// no duplicate, because a duplicate spends nothing and must not create an end user's budgets.
     pub budgets: Vec<Charge>,
     /// The concurrency permits that the request holds of these budgets.
     pub permits: Permits,

@@ -1,7 +1,9 @@
-//! Maps between the ids that clients see for stored objects (responses, files, batches) and the providers' ids.
+//! Maps between the ids that clients see for stored objects (responses, files, batches) and the providers'
+//! ids.
 //!
-//! A client's id is sealed, so that only keys of the same owner can open it ([`quorate_catalog::Deposit`]). Requests
-//! have their ids opened and go to the provider that stores the objects. Responses have their ids sealed.
+//! A client's id is sealed, so that only keys of the same owner can open it ([`quorate_catalog::Deposit`]).
+//! Requests have their ids opened and go to the provider that stores the objects. Responses have their ids
+//! sealed.
 
 use crate::error::{RequestError, excerpt};
 use crate::node::NodeContext;
@@ -12,7 +14,8 @@ use quorate_domain::Name;
 use std::fmt;
 use std::sync::Arc;
 
-/// Replaces the sealed ids in a request body with the provider's. Also returns that provider, if there were any.
+/// Replaces the sealed ids in a request body with the provider's. Also returns that provider, if there were
+/// any.
 ///
 /// # Errors
 /// An id is unknown, belongs to another owner, or is stored at another provider than the rest.

@@ -7,12 +7,13 @@ use quorate_dialect::openai::{OutputLimitField, Rewrite};
 use quorate_dialect::{Dialect, Foreign, Untranslatable, Wording};
 use quorate_domain::Tokens;
 
-/// The most that Gemini models generate without a limit. Vertex AI rejects a limit above a model's own maximum.
+/// The most that Gemini models generate without a limit. Vertex AI rejects a limit above a model's own
+/// maximum.
 const GEMINI_OUTPUT_MAX: Tokens = Tokens::new(65_535);
 
 impl Inference {
-    /// Returns the client's own bytes with the upstream model name, any lowered output limit, and a request for usage
-    /// in streams. Dialects that require an output limit always get one.
+    /// Returns the client's own bytes with the upstream model name, any lowered output limit, and a request
+    /// for usage in streams. Dialects that require an output limit always get one.
     ///
     /// # Errors
     /// The provider's dialect cannot express something in the request.
@@ -41,7 +42,8 @@ impl Inference {
                 return Err(Untranslatable::Unsupported { field: request.operation().path() });
             }
         };
-        // A lowered limit may be above the client's own limit, where a field such as `n_predict` overrides that.
+        // A lowered limit may be above the client's own limit, where a field such as `n_predict` overrides
+        // that.
         let stated = stated_limit(request, model);
         let is_native = native.is_some_and(|native| native.own_bytes(dialect).is_some());
         let google_stops_first = is_native

@@ -28,15 +28,15 @@ pub enum CorsOrigins {
 /// A configured value that is not an origin.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} is not an origin: write \"*\", or a scheme and a host without path or wildcard, as \"https://app.example.com\""
+    "{0:?} is not an origin: write \"*\", or a scheme and a host without path or wildcard, such as \"https://app.example.com\""
 )]
 pub struct InvalidOrigin(String);
 
-/// What a request with an `Origin` header gets.
+/// The handling of a request with an `Origin` header.
 pub(super) enum Cors {
-    /// This response, without reaching the router.
+    /// A preflight, which gets this response without reaching the router.
     Preflight(Response),
-    /// Its ordinary response, with this `Access-Control-Allow-Origin` if the origin is allowed.
+    /// An ordinary request, whose response gets this `Access-Control-Allow-Origin` if the origin is allowed.
     Actual(Option<HeaderValue>),
 }
 
@@ -89,11 +89,11 @@ fn preflight(request: &HeaderMap, allowed: Option<HeaderValue>) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();
     let headers = response.headers_mut();
     // Echoed, because a wildcard does not cover `Authorization`.
-    for (asked, granted) in [
+    for (requested, granted) in [
         (ACCESS_CONTROL_REQUEST_METHOD, ACCESS_CONTROL_ALLOW_METHODS),
         (ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_ALLOW_HEADERS),
     ] {
-        for value in request.get_all(asked) {
+        for value in request.get_all(requested) {
             headers.append(granted.clone(), value.clone());
         }
     }
@@ -121,7 +121,7 @@ mod tests {
         CorsOrigins::parse(&entries.iter().map(ToString::to_string).collect::<Vec<_>>())
     }
 
-    /// The origin that a response allows, after the provider allowed every origin.
+    /// Returns the origin that a response allows, after the provider allowed every origin.
     fn allowed(origins: &CorsOrigins, origin: &str) -> Option<HeaderValue> {
         let request = Request::post("/").header(ORIGIN, origin).body(()).unwrap();
         let Some(Cors::Actual(allowed)) = origins.check(&request) else { panic!("not a preflight") };

@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_leaves_the_uri() {
+    fn a_key_moves_from_the_uri_to_a_header() {
         for (uri, rest, key) in [
             ("/v1beta/models/m:countTokens?key=wrong", "/v1beta/models/m:countTokens", "wrong"),
             ("/models/m:x?alt=sse&key=qk%5F1&b=2", "/v1/models/m:x?alt=sse&b=2", "qk_1"),

@@ -27,7 +27,8 @@ pub(super) struct Load {
 pub(super) struct InFlight(Arc<Load>);
 
 impl Loads {
-    /// Counts a request as in flight. The first request for a model also drops the models that no longer exist.
+    /// Counts a request as in flight. The first request for a model also drops the models that no longer
+    /// exist.
     pub(super) fn enter(&self, model: &Name, exists: impl Fn(&Name) -> bool) -> InFlight {
         let load = self.get(model).unwrap_or_else(|| {
             let mut loads = self.0.write();

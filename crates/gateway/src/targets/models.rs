@@ -1,4 +1,5 @@
-//! Looks up models, and completes them from the price catalogue, which is searched once per version of a model.
+//! Looks up models, and completes them from the price catalogue, which is searched once per version of a
+//! model.
 
 use crate::node::NodeContext;
 use arc_swap::ArcSwap;
@@ -35,9 +36,11 @@ impl Models {
         Some((model, provider))
     }
 
-    /// Returns a model with everything that its operator left out. A wildcard model stands for `requested`.
+    /// Returns a model with the fields that its operator omitted filled in. A wildcard model stands for
+    /// `requested`.
     ///
-    /// Returns `None` if the model has no price under that name. The caller must not hold the catalogue's lock.
+    /// Returns `None` if the model has no price under that name. The caller must not hold the catalogue's
+    /// lock.
     pub(crate) fn complete(&self, stored: &Arc<Model>, requested: &str) -> Option<Arc<Model>> {
         let provider = self.node.catalog().provider(stored.spec.provider.as_str())?;
         self.complete_at(stored, &provider, requested)
@@ -160,9 +163,9 @@ mod tests {
     use quorate_domain::{MonoTime, Revision};
     use serde_json::json;
 
-    struct At(LogTime);
+    struct FixedClock(LogTime);
 
-    impl Clock for At {
+    impl Clock for FixedClock {
         fn mono(&self) -> MonoTime {
             MonoTime::default()
         }
@@ -172,7 +175,7 @@ mod tests {
         }
     }
 
-    const START: At = At(LogTime::from_millis(0));
+    const START: FixedClock = FixedClock(LogTime::from_millis(0));
 
     fn object<S>(spec: S) -> Arc<quorate_catalog::Object<S>> {
         Arc::new(quorate_catalog::Object {
@@ -219,7 +222,7 @@ mod tests {
         let completed = Completed { model: Arc::clone(&model), valid_until: Some(change) };
         cache.insert((&model, &provider), "a", completed, |_| true);
         assert!(cache.cached((&model, &provider), "a", &START).is_some());
-        assert!(cache.cached((&model, &provider), "a", &At(change)).is_none());
+        assert!(cache.cached((&model, &provider), "a", &FixedClock(change)).is_none());
         assert!(cache.cached((&wildcard().0, &provider), "a", &START).is_none());
         assert!(cache.cached((&model, &wildcard().1), "a", &START).is_none());
     }

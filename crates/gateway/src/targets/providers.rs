@@ -40,12 +40,14 @@ impl Providers {
         self.upstream.last_prepared(name)
     }
 
-    /// Makes the next request read the provider's credentials again, since their files may have been replaced.
+    /// Makes the next request read the provider's credentials again, since their files may have been
+    /// replaced.
     pub(crate) fn reload_credentials(&self, name: &Name) {
         self.upstream.forget(name);
     }
 
-    /// Lists the credentials that this node has used: the provider, the credential, and whether it is cooling down.
+    /// Lists the credentials that this node has used: the provider, the credential, and whether it is cooling
+    /// down.
     pub(crate) fn credential_states(&self, health: &TargetHealth) -> Vec<(Name, String, bool)> {
         let names: Vec<Name> = self.node.catalog().providers().keys().cloned().collect();
         let mut states = Vec::new();

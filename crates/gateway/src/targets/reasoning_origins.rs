@@ -1,9 +1,9 @@
 //! Sends encrypted reasoning back to the account that produced it, without changing a byte of it.
 //!
-//! Only that account can decrypt it. A provider's Responses API is always called with its first credential, so
-//! the provider identifies the account. Each node remembers which provider produced which item, shares that with
-//! its peers, and tries that provider first. This memory is a hint: if it is missing, the wrong account rejects
-//! the request free of charge and the route's other accounts are tried.
+//! Only that account can decrypt it. A provider's Responses API is always called with its first credential,
+//! so the provider identifies the account. Each node remembers which provider produced which item, shares
+//! that with its peers, and tries that provider first. This memory is a hint: if it is missing, the wrong
+//! account rejects the request free of charge and the route's other accounts are tried.
 
 use crate::node::NodeContext;
 use crate::request::{Admitted, EncryptedInput, Preferences};
@@ -82,7 +82,8 @@ impl ReasoningOrigins {
         preferences.encrypted_input = Some(EncryptedInput { latest, origin, was_rejected: false });
     }
 
-    /// Returns a function that records the encrypted items in a provider's response, if the route has other targets.
+    /// Returns a function that records the encrypted items in a provider's response, if the route has other
+    /// targets.
     pub(crate) fn recorder(
         self: &Arc<Self>,
         node: &Arc<NodeContext>,

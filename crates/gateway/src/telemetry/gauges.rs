@@ -1,5 +1,4 @@
-//! How budgets, grants and sessions stand, read from the local replica and wallet at the moment of a scrape.
-//! Names, units, help and labels on one screen, as in `metrics`.
+//! Gauges of budgets, grants and sessions, read from the local replica and wallet at each scrape.
 
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::family::Family;
@@ -12,7 +11,7 @@ use quorate_ledger::{Budget, Ledger, Reserve, SessionState};
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-/// What a budget counts, as a label.
+/// The unit of a budget, as a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 enum UnitLabel {
     Tokens,
@@ -26,20 +25,20 @@ struct ByUnit {
     unit: UnitLabel,
 }
 
-/// A credential of a provider, as `2 of 3`. As many as there are in the catalogue.
+/// The labels of a provider's credential, such as `2 of 3`. The catalogue bounds their number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ByCredential {
     provider: String,
     credential: String,
 }
 
-/// A provider of the catalogue.
+/// The label of a provider in the catalogue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ByProvider {
     provider: String,
 }
 
-/// Gauges that are set anew at each scrape.
+/// The gauges that are updated at each scrape.
 #[derive(Debug, Default)]
 pub(crate) struct Gauges {
     budgets: Gauge,
@@ -53,15 +52,15 @@ pub(crate) struct Gauges {
     overspend: Family<ByUnit, Gauge>,
     debt: Family<ByUnit, Gauge>,
     accounts: Gauge,
-    line: Gauge,
+    queued: Gauge,
     is_open: Gauge,
     tolerance: Gauge,
     lease_left: Gauge<f64, AtomicU64>,
     revocation_bound: Gauge<f64, AtomicU64>,
     authority_until: Gauge,
     idempotent_records: Gauge,
-    idempotent_answers: Gauge,
-    credentials_aside: Family<ByCredential, Gauge>,
+    idempotent_response_bytes: Gauge,
+    credentials_cooling_down: Family<ByCredential, Gauge>,
     provider_up: Family<ByProvider, Gauge>,
 }
 
@@ -70,30 +69,30 @@ impl Gauges {
     pub(crate) fn register(registry: &mut Registry) -> Self {
         let gauges = Self::default();
         registry.register("budgets", "Budgets in the ledger", gauges.budgets.clone());
-        registry.register("budgets_central", "Budgets so near exhaustion that they are handed out request by request", gauges.budgets_central.clone());
+        registry.register("budgets_central", "Nearly spent budgets in central mode, which the ledger grants request by request", gauges.budgets_central.clone());
         registry.register("sessions_live", "Sessions that may spend", gauges.sessions_live.clone());
         registry.register("sessions_in_doubt", "Dead sessions whose grants stay counted as spent until they are resolved", gauges.sessions_in_doubt.clone());
         registry.register("budget_used", "Spent in the open windows of all budgets, by unit", gauges.used.clone());
         registry.register("budget_outstanding", "Granted to nodes and not yet reported as spent or returned, by unit", gauges.outstanding.clone());
-        registry.register("budget_crash_charged", "Charged for nodes that died, without proof that it was spent, by unit", gauges.crash_charged.clone());
+        registry.register("budget_crash_charged", "Charged for crashed nodes without proof that it was spent, by unit", gauges.crash_charged.clone());
         registry.register("budget_overrun", "Billed by providers beyond the bounds that were reserved, by unit", gauges.overrun.clone());
-        registry.register("budget_debt", "By how much more was used of buckets that go by estimates than they hold: nothing is granted of them before it has leaked, by unit", gauges.debt.clone());
-        registry.register("budget_overspend", "Spent without a grant by nodes without a quorum, for keys that may, by unit", gauges.overspend.clone());
-        registry.register("wallet_accounts", "Accounts of budgets on this node", gauges.accounts.clone());
-        registry.register("wallet_line", "Requests on this node that wait for a grant", gauges.line.clone());
-        registry.register("wallet_open", "1 while this node has a session to spend in", gauges.is_open.clone());
-        registry.register("cluster_tolerance", "How many more voters may fail at the same time, as far as this node hears them; whoever drains counts as gone, and below zero there is no quorum then", gauges.tolerance.clone());
-        registry.register_with_unit("lease_left", "How long this node may still admit requests by what it knows of keys, if it hears nothing more", Unit::Seconds, gauges.lease_left.clone());
-        registry.register_with_unit("revocation_bound", "For how long a node that is cut off may admit a revoked key", Unit::Seconds, gauges.revocation_bound.clone());
-        registry.register_with_unit("authority_until", "When the root runs out that signs the certificates of nodes, since 1970", Unit::Seconds, gauges.authority_until.clone());
-        registry.register("idempotent_records", "Requests with an Idempotency-Key that are remembered", gauges.idempotent_records.clone());
-        registry.register_with_unit("idempotent_answers", "What their answers take", Unit::Bytes, gauges.idempotent_answers.clone());
-        registry.register("credentials_aside", "1 while a credential of a provider is put aside, because it was refused or is asked too often, and until it is known to work again", gauges.credentials_aside.clone());
-        registry.register("provider_up", "0 while a provider fails the health checks of this node; only of providers that have one", gauges.provider_up.clone());
+        registry.register("budget_debt", "Used beyond the capacity of rate limits that reserve estimates, by unit. It must refill before new grants", gauges.debt.clone());
+        registry.register("budget_overspend", "Spent without a grant while the quorum was lost, by keys that allow it, by unit", gauges.overspend.clone());
+        registry.register("wallet_accounts", "Budget accounts in this node's wallet", gauges.accounts.clone());
+        registry.register("wallet_line", "Requests on this node that are queued for a grant", gauges.queued.clone());
+        registry.register("wallet_open", "1 while this node has a live ledger session", gauges.is_open.clone());
+        registry.register("cluster_tolerance", "How many more voters may fail, as seen from this node. Draining nodes count as gone; below 0 there is no quorum without them", gauges.tolerance.clone());
+        registry.register_with_unit("lease_left", "Time for which this node may still trust its copy of the keys, unless its lease is renewed", Unit::Seconds, gauges.lease_left.clone());
+        registry.register_with_unit("revocation_bound", "Longest time for which a partitioned node may admit a revoked key", Unit::Seconds, gauges.revocation_bound.clone());
+        registry.register_with_unit("authority_until", "Expiry of the root certificate that signs node certificates, as Unix time", Unit::Seconds, gauges.authority_until.clone());
+        registry.register("idempotent_records", "Stored records of requests with an Idempotency-Key", gauges.idempotent_records.clone());
+        registry.register_with_unit("idempotent_answers", "Size of the responses in idempotency records", Unit::Bytes, gauges.idempotent_response_bytes.clone());
+        registry.register("credentials_aside", "1 while a provider's credential is out of use after a rejection or a rate limit, until it works again", gauges.credentials_cooling_down.clone());
+        registry.register("provider_up", "0 while a provider fails this node's health checks; only for providers with a health check", gauges.provider_up.clone());
         gauges
     }
 
-    /// Reads how things stand now.
+    /// Updates the gauges from the replica and the wallet.
     pub(crate) fn read(&self, replica: &dyn Replica, funds: &Funds, now: MonoTime) {
         self.tolerance.set(replica.status().strength(&replica.membership().read()).tolerance());
         self.lease_left.set(replica.lease().left(now).as_secs_f64());
@@ -107,24 +106,24 @@ impl Gauges {
             (idempotency.len(), idempotency.bytes())
         };
         self.idempotent_records.set(i64::try_from(records).unwrap_or(i64::MAX));
-        self.idempotent_answers.set(i64::try_from(bytes).unwrap_or(i64::MAX));
+        self.idempotent_response_bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
         let wallet = funds.wallet();
         let count = |n: Option<usize>| n.map_or(0, |n| i64::try_from(n).unwrap_or(i64::MAX));
         self.accounts.set(count(wallet.as_ref().map(|wallet| wallet.accounts().len())));
-        self.line.set(count(wallet.as_ref().map(|wallet| wallet.line_length())));
+        self.queued.set(count(wallet.as_ref().map(|wallet| wallet.line_length())));
         self.is_open.set(i64::from(funds.is_open()));
     }
 
-    /// Shows which credentials are put aside.
+    /// Records which credentials are cooling down.
     pub(crate) fn read_credentials(&self, credentials: Vec<(Name, String, bool)>) {
-        self.credentials_aside.clear();
-        for (provider, credential, is_aside) in credentials {
+        self.credentials_cooling_down.clear();
+        for (provider, credential, is_cooling_down) in credentials {
             let label = ByCredential { provider: provider.to_string(), credential };
-            self.credentials_aside.get_or_create(&label).set(i64::from(is_aside));
+            self.credentials_cooling_down.get_or_create(&label).set(i64::from(is_cooling_down));
         }
     }
 
-    /// Shows which providers pass their health checks.
+    /// Records which providers pass their health checks.
     pub(crate) fn read_providers(&self, providers: Vec<(Name, bool)>) {
         self.provider_up.clear();
         for (provider, is_up) in providers {
@@ -141,8 +140,8 @@ impl Gauges {
         let mut n_budgets = 0;
         for (_, budget) in ledger.budgets() {
             let label = ByUnit { unit: label(budget.spec().unit) };
-            for (sum, part) in sums.iter().zip(parts(budget, ledger)) {
-                sum.get_or_create(&label).inc_by(shown(part));
+            for (sum, amount) in sums.iter().zip(amounts(budget, ledger)) {
+                sum.get_or_create(&label).inc_by(gauge_value(amount));
             }
             n_budgets += 1;
         }
@@ -154,14 +153,15 @@ impl Gauges {
     }
 }
 
-/// In the order of the gauges: used, outstanding, charged for crashes, overrun, overspend, debt.
-fn parts(budget: &Budget, ledger: &Ledger) -> [Amount; 6] {
+/// Returns a budget's amounts in the order of the gauges: used, outstanding, crash-charged, overrun,
+/// overspend, debt.
+fn amounts(budget: &Budget, ledger: &Ledger) -> [Amount; 6] {
     let account = budget.current();
     let (used, overrun, overspend) = (account.used(), account.overrun(), account.overspend());
     let (outstanding, crash_charged) = (account.outstanding(), account.crash_charged());
     match budget.spec().reserve {
         Reserve::Bound => [used, outstanding, crash_charged, overrun, overspend, Amount::ZERO],
-        // What goes beyond an estimate is use like any other.
+        // Usage beyond an estimate is ordinary usage, not an overrun.
         Reserve::Estimate => {
             let used = used.saturating_add(overrun);
             let debt = used.saturating_add(overspend).saturating_sub(budget.limit_at(ledger.time()));
@@ -179,6 +179,6 @@ const fn label(unit: quorate_domain::Unit) -> UnitLabel {
     }
 }
 
-fn shown(amount: Amount) -> i64 {
+fn gauge_value(amount: Amount) -> i64 {
     i64::try_from(amount.get()).unwrap_or(i64::MAX)
 }

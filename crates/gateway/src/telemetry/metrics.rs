@@ -1,11 +1,18 @@
-//! Every metric of the request path: its name, unit, help and labels, on one screen. Labels are enums, so that their
-//! number is bounded by their type. Names carry the prefix `quorate_`, which the registry adds.
+//! The metrics of the request path, with their names, units and help texts.
+//!
+//! The registry adds the prefix `quorate_` to each name.
 
 mod indexed_family;
+mod labels;
+
+pub(crate) use labels::{Idempotent, RequestResult};
 
 use super::stopwatch::{Phase, Stopwatch};
-use indexed_family::Each;
-use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
+use indexed_family::IndexedFamily;
+use labels::{
+    AttemptFault, AttemptFaultLabel, IdempotentLabel, KeyFault, KeyFaultLabel, MissingRateLabel, PhaseLabel,
+    RefusalLabel, RefusalReason, ResultLabel, UsageFault, UsageFaultLabel,
+};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
@@ -18,205 +25,30 @@ use quorate_routing::Cause as AttemptCause;
 use quorate_wallet::Cost;
 use std::time::Duration;
 
-/// From 10 µs, which a covered admission should not reach, to the 100 ms of a bad election.
+/// Buckets from 10 µs, which a request covered by local grants should stay below, to the 100 ms of a slow
+/// election.
 const OVERHEAD_BUCKETS_S: [f64; 12] =
     [0.00001, 0.00002, 0.00005, 0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.05, 0.1];
-/// From the microsecond in which the node's clock counts, as most phases take no more than a few.
+/// Buckets from 1 µs, the resolution of the node's clock, because most phases take only a few microseconds.
 const PHASE_BUCKETS_S: [f64; 12] =
     [0.000001, 0.000002, 0.000005, 0.00001, 0.00002, 0.00005, 0.0001, 0.0005, 0.001, 0.01, 0.1, 1.0];
-/// From 5 ms to the ten minutes that the slowest models take.
+/// Buckets from 5 ms to the ten minutes that the slowest models take.
 const DURATION_BUCKETS_S: [f64; 14] =
     [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0, 30.0, 60.0, 120.0, 600.0];
-
-/// How a request ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-pub(crate) enum RequestResult {
-    /// With an answer.
-    Answered,
-    /// The caller's fault.
-    CallerError,
-    /// No budget, or too many requests.
-    TooMany,
-    /// Ours or the provider's fault.
-    ServerError,
-    /// The client hung up.
-    ClientGone,
-}
-
-impl RequestResult {
-    const ALL: [Self; 5] =
-        [Self::Answered, Self::CallerError, Self::TooMany, Self::ServerError, Self::ClientGone];
-
-    /// The class of a status.
-    pub(crate) const fn of(status: u16) -> Self {
-        match status {
-            ..400 => Self::Answered,
-            429 => Self::TooMany,
-            499 => Self::ClientGone,
-            400..500 => Self::CallerError,
-            500.. => Self::ServerError,
-        }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ResultLabel {
-    result: RequestResult,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct PhaseLabel {
-    phase: Phase,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-enum RefusalReason {
-    Spent,
-    Held,
-    InDoubt,
-    TooBig,
-    Unavailable,
-}
-
-impl RefusalReason {
-    const ALL: [Self; 5] = [Self::Spent, Self::Held, Self::InDoubt, Self::TooBig, Self::Unavailable];
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct RefusalLabel {
-    reason: RefusalReason,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-enum KeyFault {
-    Malformed,
-    Unknown,
-    WrongSecret,
-    Revoked,
-    Expired,
-}
-
-impl KeyFault {
-    const ALL: [Self; 5] = [Self::Malformed, Self::Unknown, Self::WrongSecret, Self::Revoked, Self::Expired];
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct KeyFaultLabel {
-    reason: KeyFault,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-enum AttemptFault {
-    Unusable,
-    Connect,
-    Timeout,
-    Broken,
-    RateLimited,
-    ClientError,
-    ServerError,
-    Credentials,
-    ErrorInside,
-    OutOfTime,
-    CoolingDown,
-}
-
-impl AttemptFault {
-    const ALL: [Self; 11] = [
-        Self::Unusable,
-        Self::Connect,
-        Self::Timeout,
-        Self::Broken,
-        Self::RateLimited,
-        Self::ClientError,
-        Self::ServerError,
-        Self::Credentials,
-        Self::ErrorInside,
-        Self::OutOfTime,
-        Self::CoolingDown,
-    ];
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct AttemptFaultLabel {
-    reason: AttemptFault,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-enum UsageFault {
-    Absent,
-    Unreadable,
-    Impossible,
-}
-
-impl UsageFault {
-    const ALL: [Self; 3] = [Self::Absent, Self::Unreadable, Self::Impossible];
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct UsageFaultLabel {
-    reason: UsageFault,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct MissingRateLabel {
-    rate: &'static str,
-}
-
-/// What became of a request with an `Idempotency-Key`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-pub(crate) enum Idempotent {
-    /// It was the first.
-    Executed,
-    /// It was given the answer of the first, at once or when that had ended.
-    Replayed,
-    /// It did not wait long enough for the first to end.
-    InFlight,
-    /// Nobody knows what became of the first.
-    Unknown,
-    /// The answer of the first was not kept.
-    NotKept,
-    /// It was another request.
-    KeyReused,
-    /// There were too many records.
-    Full,
-    /// It could not be recorded.
-    Unavailable,
-    /// It was refused for a reason that has nothing to do with the header, or its client left.
-    Refused,
-}
-
-impl Idempotent {
-    const ALL: [Self; 9] = [
-        Self::Executed,
-        Self::Replayed,
-        Self::InFlight,
-        Self::Unknown,
-        Self::NotKept,
-        Self::KeyReused,
-        Self::Full,
-        Self::Unavailable,
-        Self::Refused,
-    ];
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct IdempotentLabel {
-    result: Idempotent,
-}
 
 /// The metrics of the request path.
 #[derive(Debug)]
 pub struct Metrics {
-    requests: Each<ResultLabel, Counter>,
+    requests: IndexedFamily<ResultLabel, Counter>,
     request_duration: Histogram,
     request_overhead: Histogram,
-    overhead: Each<PhaseLabel, Histogram>,
+    overhead: IndexedFamily<PhaseLabel, Histogram>,
     budget_wait: Histogram,
-    budget_refusals: Each<RefusalLabel, Counter>,
-    authentication_failures: Each<KeyFaultLabel, Counter>,
-    attempt_failures: Each<AttemptFaultLabel, Counter>,
+    budget_refusals: IndexedFamily<RefusalLabel, Counter>,
+    authentication_failures: IndexedFamily<KeyFaultLabel, Counter>,
+    attempt_failures: IndexedFamily<AttemptFaultLabel, Counter>,
     hedges: Counter,
-    notices_heard: Counter,
+    cooldowns_received: Counter,
     streams_open: Gauge,
     streams_cut: Counter,
     prompts_counted: Counter,
@@ -224,11 +56,11 @@ pub struct Metrics {
     provider_counts_failed: Counter,
     overheads_raised: Counter,
     allowances: Counter,
-    answers_cut_short: Counter,
+    outputs_limited: Counter,
     overspending: Counter,
     limits_ignored: Counter,
-    usage_missing: Each<UsageFaultLabel, Counter>,
-    usage_unpriced: Each<MissingRateLabel, Counter>,
+    usage_missing: IndexedFamily<UsageFaultLabel, Counter>,
+    usage_unpriced: IndexedFamily<MissingRateLabel, Counter>,
     other_tier: Counter,
     estimated_requests: Counter,
     estimated_tokens: Counter,
@@ -238,36 +70,39 @@ pub struct Metrics {
     charged_nano_usd: Counter,
     assumed_tokens: Counter,
     assumed_nano_usd: Counter,
-    idempotent: Each<IdempotentLabel, Counter>,
+    idempotent: IndexedFamily<IdempotentLabel, Counter>,
     records_ended_late: Counter,
 }
 
 impl Metrics {
-    /// The metrics, made known to a registry.
+    /// Creates the metrics and registers them.
     #[must_use]
     pub fn new(registry: &mut Registry) -> Self {
         let metrics = Self {
-            requests: Each::new(RequestResult::ALL.map(|result| ResultLabel { result }), Counter::default),
+            requests: IndexedFamily::new(
+                RequestResult::ALL.map(|result| ResultLabel { result }),
+                Counter::default,
+            ),
             request_duration: Histogram::new(DURATION_BUCKETS_S),
             request_overhead: Histogram::new(OVERHEAD_BUCKETS_S),
-            overhead: Each::new(Phase::ALL.map(|phase| PhaseLabel { phase }), || {
+            overhead: IndexedFamily::new(Phase::ALL.map(|phase| PhaseLabel { phase }), || {
                 Histogram::new(PHASE_BUCKETS_S)
             }),
             budget_wait: Histogram::new(OVERHEAD_BUCKETS_S),
-            budget_refusals: Each::new(
+            budget_refusals: IndexedFamily::new(
                 RefusalReason::ALL.map(|reason| RefusalLabel { reason }),
                 Counter::default,
             ),
-            authentication_failures: Each::new(
+            authentication_failures: IndexedFamily::new(
                 KeyFault::ALL.map(|reason| KeyFaultLabel { reason }),
                 Counter::default,
             ),
-            attempt_failures: Each::new(
+            attempt_failures: IndexedFamily::new(
                 AttemptFault::ALL.map(|reason| AttemptFaultLabel { reason }),
                 Counter::default,
             ),
             hedges: Counter::default(),
-            notices_heard: Counter::default(),
+            cooldowns_received: Counter::default(),
             streams_open: Gauge::default(),
             streams_cut: Counter::default(),
             prompts_counted: Counter::default(),
@@ -275,14 +110,14 @@ impl Metrics {
             provider_counts_failed: Counter::default(),
             overheads_raised: Counter::default(),
             allowances: Counter::default(),
-            answers_cut_short: Counter::default(),
+            outputs_limited: Counter::default(),
             overspending: Counter::default(),
             limits_ignored: Counter::default(),
-            usage_missing: Each::new(
+            usage_missing: IndexedFamily::new(
                 UsageFault::ALL.map(|reason| UsageFaultLabel { reason }),
                 Counter::default,
             ),
-            usage_unpriced: Each::new(
+            usage_unpriced: IndexedFamily::new(
                 MissingRate::ALL.map(|rate| MissingRateLabel { rate: rate.name() }),
                 Counter::default,
             ),
@@ -295,7 +130,10 @@ impl Metrics {
             charged_nano_usd: Counter::default(),
             assumed_tokens: Counter::default(),
             assumed_nano_usd: Counter::default(),
-            idempotent: Each::new(Idempotent::ALL.map(|result| IdempotentLabel { result }), Counter::default),
+            idempotent: IndexedFamily::new(
+                Idempotent::ALL.map(|result| IdempotentLabel { result }),
+                Counter::default,
+            ),
             records_ended_late: Counter::default(),
         };
         metrics.register(registry);
@@ -304,55 +142,55 @@ impl Metrics {
 
     #[rustfmt::skip]
     fn register(&self, registry: &mut Registry) {
-        registry.register("requests", "Requests that ended, by how", self.requests.family());
-        registry.register_with_unit("request_duration", "From the first byte in to the last byte out", Unit::Seconds, self.request_duration.clone());
-        registry.register_with_unit("request_overhead", "The gateway's own share of a request: all phases but ReadBody", Unit::Seconds, self.request_overhead.clone());
-        registry.register_with_unit("overhead", "The gateway's own time over a request, by phase", Unit::Seconds, self.overhead.family());
-        registry.register_with_unit("budget_wait", "Waiting for grants, by requests that no grant covered", Unit::Seconds, self.budget_wait.clone());
-        registry.register("budget_refusals", "Requests that got no budget, by why", self.budget_refusals.family());
-        registry.register("authentication_failures", "Keys that opened nothing, by why", self.authentication_failures.family());
-        registry.register("attempt_failures", "Attempts that brought no answer, by why", self.attempt_failures.family());
-        registry.register("hedges", "Requests for which a second target was asked, as the first took long. The one that lost counts as a request whose client has gone", self.hedges.clone());
-        registry.register("notices_heard", "Pauses that providers asked of other nodes, and that this one keeps, too", self.notices_heard.clone());
-        registry.register("streams_open", "Streams on their way to a client", self.streams_open.clone());
-        registry.register("streams_cut", "Streams that broke, ended with an error, or were cut because their key was revoked, after their first content", self.streams_cut.clone());
-        registry.register("prompts_counted", "Prompts whose tokens were counted, as no grant at hand covered their bytes", self.prompts_counted.clone());
-        registry.register("provider_counts", "Requests to the counting endpoints of providers, made before a request was cut or refused", self.provider_counts.clone());
-        registry.register("provider_counts_failed", "Those of them that failed or were slow, so that the prompt kept its bound by bytes", self.provider_counts_failed.clone());
-        registry.register("prompt_overheads_raised", "Times that a provider billed more prompt than was bounded, and the model's overhead was raised", self.overheads_raised.clone());
+        registry.register("requests", "Finished requests, by result", self.requests.family());
+        registry.register_with_unit("request_duration", "Time from the first byte received to the last byte sent", Unit::Seconds, self.request_duration.clone());
+        registry.register_with_unit("request_overhead", "Time that the gateway adds to a request: all phases except ReadBody", Unit::Seconds, self.request_overhead.clone());
+        registry.register_with_unit("overhead", "Time that the gateway spends on a request, by phase", Unit::Seconds, self.overhead.family());
+        registry.register_with_unit("budget_wait", "Time that requests were queued for a grant", Unit::Seconds, self.budget_wait.clone());
+        registry.register("budget_refusals", "Requests rejected by a budget or rate limit, by reason", self.budget_refusals.family());
+        registry.register("authentication_failures", "Rejected API keys, by reason", self.authentication_failures.family());
+        registry.register("attempt_failures", "Failed attempts, by reason", self.attempt_failures.family());
+        registry.register("hedges", "Hedged requests. The losing attempt counts as a request whose client disconnected", self.hedges.clone());
+        registry.register("notices_heard", "Provider cooldowns that this node elapsed over from other nodes", self.cooldowns_received.clone());
+        registry.register("streams_open", "Streams being sent to clients", self.streams_open.clone());
+        registry.register("streams_cut", "Streams that broke, ended with an error, or were ended by key revocation after their first content", self.streams_cut.clone());
+        registry.register("prompts_counted", "Prompts that were tokenized because local grants did not cover their bound by bytes", self.prompts_counted.clone());
+        registry.register("provider_counts", "Calls to providers' token counting endpoints, made before limiting or rejecting a request", self.provider_counts.clone());
+        registry.register("provider_counts_failed", "Token counting calls that failed or timed out, so that the prompt kept its bound by bytes", self.provider_counts_failed.clone());
+        registry.register("prompt_overheads_raised", "Times that a model's prompt overhead was raised because the billed prompt exceeded its bound", self.overheads_raised.clone());
         registry.register("requests_by_allowance", "Attempts without a bound that reserved their key's allowance instead", self.allowances.clone());
-        registry.register("answers_cut_short", "Answers that were limited to what was left of a budget", self.answers_cut_short.clone());
-        registry.register("requests_overspending", "Requests that spent what nobody granted, because no majority could be reached and their keys say so", self.overspending.clone());
-        registry.register("limits_ignored", "Streams that were cut because their provider ignores the limit of its answers", self.limits_ignored.clone());
-        registry.register("usage_missing", "Answers without usage that could be believed, charged in full, by why", self.usage_missing.family());
+        registry.register("answers_cut_short", "Responses whose output limit was lowered to fit a budget", self.outputs_limited.clone());
+        registry.register("requests_overspending", "Requests that spent without a grant because the quorum was lost and their key allows it", self.overspending.clone());
+        registry.register("limits_ignored", "Streams that were ended because the provider ignored the output limit", self.limits_ignored.clone());
+        registry.register("usage_missing", "Responses without valid usage, charged in full, by reason", self.usage_missing.family());
         registry.register("usage_unpriced", "Responses charged at an assumed rate, by the rate that their model lacks", self.usage_unpriced.family());
-        registry.register("other_tier", "Answers served at a tier whose prices are not configured", self.other_tier.clone());
-        registry.register("estimated_requests", "Attempts that reserved of a budget what they were expected to use", self.estimated_requests.clone());
-        registry.register("estimated_tokens", "Tokens that they reserved of it", self.estimated_tokens.clone());
-        registry.register("estimates_exceeded", "Attempts that were charged more than that: debt", self.estimates_exceeded.clone());
-        registry.register("estimates_exceeded_tokens", "By how many tokens they were", self.estimates_exceeded_tokens.clone());
+        registry.register("other_tier", "Responses served at a service tier without configured prices", self.other_tier.clone());
+        registry.register("estimated_requests", "Attempts that reserved an estimate instead of their bound", self.estimated_requests.clone());
+        registry.register("estimated_tokens", "Tokens reserved as estimates", self.estimated_tokens.clone());
+        registry.register("estimates_exceeded", "Attempts that were charged more than their estimate", self.estimates_exceeded.clone());
+        registry.register("estimates_exceeded_tokens", "Tokens charged beyond estimates", self.estimates_exceeded_tokens.clone());
         registry.register("charged_tokens", "Tokens charged by reported usage", self.charged_tokens.clone());
         registry.register("charged_nano_usd", "Billionths of a US dollar charged by reported usage", self.charged_nano_usd.clone());
-        registry.register("charged_assumed_tokens", "Tokens charged in full because nobody could tell what a provider bills, besides those of charged_tokens", self.assumed_tokens.clone());
-        registry.register("charged_assumed_nano_usd", "Billionths of a US dollar charged in full for the same reason, besides those of charged_nano_usd", self.assumed_nano_usd.clone());
-        registry.register("idempotent_requests", "Requests with an Idempotency-Key, by what became of them", self.idempotent.family());
-        registry.register("idempotent_records_ended_late", "Records that could not be ended before their client was answered", self.records_ended_late.clone());
+        registry.register("charged_assumed_tokens", "Tokens charged in full because the provider's usage is unknown; not included in charged_tokens", self.assumed_tokens.clone());
+        registry.register("charged_assumed_nano_usd", "Billionths of a US dollar charged in full because the provider's usage is unknown; not included in charged_nano_usd", self.assumed_nano_usd.clone());
+        registry.register("idempotent_requests", "Requests with an Idempotency-Key, by result", self.idempotent.family());
+        registry.register("idempotent_records_ended_late", "Idempotency records that could not be completed before the response was sent", self.records_ended_late.clone());
     }
 
-    pub(crate) fn request_ended(&self, result: RequestResult, took: Duration) {
-        self.requests.of(result as usize).inc();
-        self.request_duration.observe(took.as_secs_f64());
+    pub(crate) fn request_ended(&self, result: RequestResult, elapsed: Duration) {
+        self.requests.at(result as usize).inc();
+        self.request_duration.observe(elapsed.as_secs_f64());
     }
 
     pub(crate) fn overhead(&self, watch: &Stopwatch) {
-        for (phase, took) in watch.phases() {
-            self.overhead.of(phase as usize).observe(took.as_secs_f64());
+        for (phase, elapsed) in watch.phases() {
+            self.overhead.at(phase as usize).observe(elapsed.as_secs_f64());
         }
-        self.request_overhead.observe(watch.own().as_secs_f64());
+        self.request_overhead.observe(watch.overhead().as_secs_f64());
     }
 
-    pub(crate) fn budget_wait(&self, took: Duration) {
-        self.budget_wait.observe(took.as_secs_f64());
+    pub(crate) fn budget_wait(&self, elapsed: Duration) {
+        self.budget_wait.observe(elapsed.as_secs_f64());
     }
 
     pub(crate) fn budget_refused(&self, refusal: &Refusal) {
@@ -363,7 +201,7 @@ impl Metrics {
             Refusal::Denied { cause: BudgetCause::InDoubt, .. } => RefusalReason::InDoubt,
             Refusal::Denied { cause: BudgetCause::TooBig, .. } => RefusalReason::TooBig,
         };
-        self.budget_refusals.of(reason as usize).inc();
+        self.budget_refusals.at(reason as usize).inc();
     }
 
     pub(crate) fn authentication_failed(&self, failure: AuthenticationFailure) {
@@ -374,7 +212,7 @@ impl Metrics {
             AuthenticationFailure::Revoked => KeyFault::Revoked,
             AuthenticationFailure::Expired => KeyFault::Expired,
         };
-        self.authentication_failures.of(reason as usize).inc();
+        self.authentication_failures.at(reason as usize).inc();
     }
 
     pub(crate) fn attempt_failed(&self, cause: AttemptCause) {
@@ -399,25 +237,25 @@ impl Metrics {
             AttemptCause::ErrorInside(_) => AttemptFault::ErrorInside,
             AttemptCause::OutOfTime => AttemptFault::OutOfTime,
         };
-        self.attempt_failures.of(reason as usize).inc();
+        self.attempt_failures.at(reason as usize).inc();
     }
 
     /// Counts an attempt that was not made, because its target is cooling down.
     pub(crate) fn attempt_held_back(&self) {
-        self.attempt_failures.of(AttemptFault::CoolingDown as usize).inc();
+        self.attempt_failures.at(AttemptFault::CoolingDown as usize).inc();
     }
 
-    /// Counts a request that a second target was asked for.
+    /// Counts a hedged request.
     pub(crate) fn hedged(&self) {
         self.hedges.inc();
     }
 
-    /// Counts a pause that another node told of.
+    /// Counts a provider cooldown received from another node.
     pub(crate) fn pause_received(&self) {
-        self.notices_heard.inc();
+        self.cooldowns_received.inc();
     }
 
-    /// Counts a stream as open until what it returns is dropped.
+    /// Counts a stream as open until the returned guard is dropped.
     pub(crate) fn stream_open(&self) -> OpenStream {
         self.streams_open.inc();
         OpenStream(self.streams_open.clone())
@@ -441,20 +279,20 @@ impl Metrics {
         self.allowances.inc();
     }
 
-    /// Counts an attempt that reserved so many tokens because it is expected to use no more.
+    /// Counts an attempt that reserved an estimate of `tokens`.
     pub(crate) fn estimated(&self, tokens: Amount) {
         self.estimated_requests.inc();
         self.estimated_tokens.inc_by(tokens.get());
     }
 
-    /// Counts one that was charged so many more.
+    /// Counts an attempt that was charged `debt` tokens more than its estimate.
     pub(crate) fn estimate_exceeded(&self, debt: Amount) {
         self.estimates_exceeded.inc();
         self.estimates_exceeded_tokens.inc_by(debt.get());
     }
 
     pub(crate) fn output_limited(&self) {
-        self.answers_cut_short.inc();
+        self.outputs_limited.inc();
     }
 
     pub(crate) fn overspends(&self) {
@@ -469,7 +307,7 @@ impl Metrics {
         self.streams_cut.inc();
     }
 
-    /// Counts an answer without usage. One that has usage is not counted.
+    /// Counts a response without valid usage. Does nothing for one with usage.
     pub(crate) fn usage_missing(&self, usage: ReportedUsage) {
         let reason = match usage {
             ReportedUsage::Found(_) => return,
@@ -477,11 +315,11 @@ impl Metrics {
             ReportedUsage::Unreadable => UsageFault::Unreadable,
             ReportedUsage::Impossible => UsageFault::Impossible,
         };
-        self.usage_missing.of(reason as usize).inc();
+        self.usage_missing.at(reason as usize).inc();
     }
 
     pub(crate) fn usage_unpriced(&self, rate: MissingRate) {
-        self.usage_unpriced.of(rate as usize).inc();
+        self.usage_unpriced.at(rate as usize).inc();
     }
 
     pub(crate) fn served_at_other_tier(&self) {
@@ -489,14 +327,14 @@ impl Metrics {
     }
 
     pub(crate) fn idempotent(&self, result: Idempotent) {
-        self.idempotent.of(result as usize).inc();
+        self.idempotent.at(result as usize).inc();
     }
 
     pub(crate) fn record_ended_late(&self) {
         self.records_ended_late.inc();
     }
 
-    /// What a request was charged by reported usage and, where nobody could tell, in full.
+    /// Counts a request's charges: those by reported usage, and those assumed because the usage is unknown.
     pub(crate) fn charged(&self, reported: &Cost, assumed: Option<&Cost>) {
         self.charged_tokens.inc_by(reported.tokens.get());
         self.charged_nano_usd.inc_by(reported.money.get());
@@ -507,7 +345,7 @@ impl Metrics {
     }
 }
 
-/// A stream that is counted as open.
+/// A guard that counts a stream as open.
 pub(crate) struct OpenStream(Gauge);
 
 impl Drop for OpenStream {
@@ -522,7 +360,7 @@ mod tests {
     use prometheus_client::encoding::text::encode;
 
     #[test]
-    fn every_reason_has_a_series_of_its_own_before_anything_was_counted() {
+    fn every_label_value_has_a_series_from_the_start() {
         let mut registry = Registry::default();
         let metrics = Metrics::new(&mut registry);
         let mut text = String::new();

@@ -1,26 +1,26 @@
-//! The gateway's own time over one request, phase by phase. Pure: it is told what time it is.
+//! Measures the gateway's overhead on one request, by phase. Pure: the caller passes the time.
 //!
-//! Phases follow each other without a gap, so that nothing of ours is left out; what others take in between, the
-//! provider above all, is skipped.
+//! Phases are contiguous, so that none of the gateway's work is missed. Time spent waiting for others, mainly
+//! the provider, is skipped.
 
 use prometheus_client::encoding::EncodeLabelValue;
 use quorate_domain::MonoTime;
 use std::time::Duration;
 
-/// What the gateway itself does over a request, in this order.
+/// A phase of the gateway's work on a request, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub(crate) enum Phase {
-    /// From the head of the request to the key that it carries.
+    /// Checking the API key, from the arrival of the request head.
     Authenticate,
-    /// Until the body is there: the client's time, mostly.
+    /// Reading the body, which is mostly the client's time.
     ReadBody,
-    /// The body is looked at, route and budgets are found, targets put in order.
+    /// Parsing the body, finding the route and budgets, and ordering the targets.
     Parse,
-    /// The bound is taken from the budgets, waiting for grants included.
+    /// Reserving the bound, including any wait for grants.
     Reserve,
-    /// Headers and body are made ready for the provider.
+    /// Building the provider's headers and body.
     Prepare,
-    /// From the provider's last byte until the answer is settled.
+    /// Settling, from the provider's last byte.
     Settle,
 }
 
@@ -29,39 +29,39 @@ impl Phase {
         [Self::Authenticate, Self::ReadBody, Self::Parse, Self::Reserve, Self::Prepare, Self::Settle];
 }
 
-/// How long each phase took so far.
+/// The time spent in each phase so far.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stopwatch {
     since: MonoTime,
-    took: [Option<Duration>; Phase::ALL.len()],
+    elapsed: [Option<Duration>; Phase::ALL.len()],
 }
 
 impl Stopwatch {
-    /// The request has come.
+    /// Starts timing when the request arrives.
     pub(crate) const fn start(now: MonoTime) -> Self {
-        Self { since: now, took: [None; Phase::ALL.len()] }
+        Self { since: now, elapsed: [None; Phase::ALL.len()] }
     }
 
-    /// A phase ends. It took what passed since the phase before, and is added to what it took in earlier attempts.
+    /// Ends a phase, and adds the time since the previous one to its total over all attempts.
     pub(crate) fn end(&mut self, phase: Phase, now: MonoTime) {
-        let took = &mut self.took[phase as usize];
-        *took = Some(took.unwrap_or_default() + now.since(self.since));
+        let elapsed = &mut self.elapsed[phase as usize];
+        *elapsed = Some(elapsed.unwrap_or_default() + now.since(self.since));
         self.since = now;
     }
 
-    /// What passed since the last phase was not ours.
+    /// Discards the time since the last phase, which was not the gateway's.
     pub(crate) const fn skip(&mut self, now: MonoTime) {
         self.since = now;
     }
 
-    /// The phases that were reached.
+    /// Returns the phases that were reached, with their durations.
     pub(crate) fn phases(&self) -> impl Iterator<Item = (Phase, Duration)> {
-        Phase::ALL.into_iter().zip(self.took).filter_map(|(phase, took)| Some((phase, took?)))
+        Phase::ALL.into_iter().zip(self.elapsed).filter_map(|(phase, elapsed)| Some((phase, elapsed?)))
     }
 
-    /// All of them together but for the body, which is the client's time.
-    pub(crate) fn own(&self) -> Duration {
-        self.phases().filter(|(phase, _)| *phase != Phase::ReadBody).map(|(_, took)| took).sum()
+    /// Returns the sum of all phases except reading the body, which is the client's time.
+    pub(crate) fn overhead(&self) -> Duration {
+        self.phases().filter(|(phase, _)| *phase != Phase::ReadBody).map(|(_, elapsed)| elapsed).sum()
     }
 }
 
@@ -74,21 +74,21 @@ mod tests {
     }
 
     #[test]
-    fn phases_are_places_of_their_array() {
-        assert!(Phase::ALL.iter().enumerate().all(|(place, phase)| *phase as usize == place));
+    fn discriminants_match_array_indices() {
+        assert!(Phase::ALL.iter().enumerate().all(|(index, phase)| *phase as usize == index));
     }
 
     #[test]
-    fn attempts_add_up_and_the_time_of_others_is_nobody_s() {
+    fn attempts_add_up_and_skipped_time_is_excluded() {
         let mut watch = Stopwatch::start(at(100));
         watch.end(Phase::Authenticate, at(101));
         watch.end(Phase::ReadBody, at(901));
         watch.end(Phase::Reserve, at(903));
         watch.skip(at(5_000));
         watch.end(Phase::Reserve, at(5_004));
-        let micros = |took: Duration| took.as_micros();
-        let phases: Vec<_> = watch.phases().map(|(phase, took)| (phase, micros(took))).collect();
+        let micros = |elapsed: Duration| elapsed.as_micros();
+        let phases: Vec<_> = watch.phases().map(|(phase, elapsed)| (phase, micros(elapsed))).collect();
         assert_eq!(phases, [(Phase::Authenticate, 1), (Phase::ReadBody, 800), (Phase::Reserve, 6)]);
-        assert_eq!(micros(watch.own()), 7);
+        assert_eq!(micros(watch.overhead()), 7);
     }
 }

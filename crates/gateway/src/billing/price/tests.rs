@@ -1,4 +1,4 @@
-//! From each dialect's response, buffered and streamed, to the money that its vendor bills.
+//! Tests that each dialect's response, buffered or streamed, is priced as its vendor bills it.
 
 use super::*;
 use bytes::Bytes;
@@ -15,13 +15,13 @@ fn model(mut price: Value) -> ModelSpec {
     serde_json::from_value(spec).unwrap()
 }
 
-/// Prints the dollars, followed by the missing rates.
-fn shown(priced: Priced) -> String {
+/// Formats the cost in dollars, followed by the missing rates.
+fn format_price(priced: Priced) -> String {
     priced.missing.iter().fold(priced.money.to_string(), |text, rate| format!("{text} {}", rate.name()))
 }
 
 fn charge(price: Value, usage: &Usage) -> String {
-    shown(Pricing::of(&model(price)).price(usage))
+    format_price(Pricing::of(&model(price)).price(usage))
 }
 
 fn buffered(dialect: Dialect, body: &Value) -> Usage {
@@ -43,27 +43,27 @@ fn openai(mut usage: Value) -> Usage {
     buffered(Dialect::OpenAi, &json!({"usage": usage}))
 }
 
-/// The same from Anthropic, after checking that a stream reports it alike.
+/// Returns the same usage from Anthropic, after checking that a stream reports it identically.
 fn anthropic(mut usage: Value) -> Usage {
     usage["input_tokens"] = json!(1_000);
     let start = json!({"type": "message_start", "message": {"id": "i", "model": "m", "usage": usage}});
     let end = json!({"type": "message_delta", "delta": {"stop_reason": "end_turn"}, "usage": {"output_tokens": 100}});
     usage["output_tokens"] = json!(100);
-    let whole =
+    let expected =
         buffered(Dialect::Anthropic, &json!({"id": "i", "model": "m", "content": [], "usage": usage}));
-    assert_eq!(streamed(Dialect::Anthropic, &[start, end, json!({"type": "message_stop"})]), whole);
-    whole
+    assert_eq!(streamed(Dialect::Anthropic, &[start, end, json!({"type": "message_stop"})]), expected);
+    expected
 }
 
-/// The same from Gemini. In the stream, the grounding comes before the last event.
+/// Returns the same usage from Gemini. In the stream, the grounding comes before the last event.
 fn gemini(mut usage: Value, grounding: &Value) -> Usage {
     (usage["promptTokenCount"], usage["candidatesTokenCount"]) = (json!(1_000), json!(100));
     let event = |candidate| json!({"candidates": [candidate], "usageMetadata": usage});
-    let whole =
+    let expected =
         buffered(Dialect::Gemini, &event(json!({"finishReason": "STOP", "groundingMetadata": grounding})));
     let events = [event(json!({"groundingMetadata": grounding})), event(json!({"finishReason": "STOP"}))];
-    assert_eq!(streamed(Dialect::Gemini, &events), whole);
-    whole
+    assert_eq!(streamed(Dialect::Gemini, &events), expected);
+    expected
 }
 
 fn bedrock(mut usage: Value, tier: &str) -> Usage {
@@ -174,8 +174,11 @@ fn an_adviser_is_charged_at_its_own_prices() {
     let (usage, own) = (anthropic(json!({"iterations": runs})), model(json!({})));
     assert_eq!((usage.other_model.unwrap().model.as_str(), usage.total().get()), ("big", 3_110));
     let big = serde_json::from_value(json!({"input": "5", "output": "10"})).unwrap();
-    assert_eq!(shown(Pricing { other_prices: Some(&big), ..Pricing::of(&own) }.price(&usage)), "0.0113");
-    assert_eq!(shown(Pricing::of(&own).price(&usage)), "0.03195 other_model");
+    assert_eq!(
+        format_price(Pricing { other_prices: Some(&big), ..Pricing::of(&own) }.price(&usage)),
+        "0.0113"
+    );
+    assert_eq!(format_price(Pricing::of(&own).price(&usage)), "0.03195 other_model");
 }
 
 #[test]
@@ -192,20 +195,20 @@ fn a_stated_cost_is_charged_if_the_vendor_is_known_to_state_dollars() {
         ("xai", json!({"cost_in_usd_ticks": 2_709_001}), "0.000270901"),
         ("together", json!({"cost": 500}), "0.0012"),
     ] {
-        let terms = Pricing { vendor: Some(vendor), ..Pricing::of(&model) };
-        assert_eq!(shown(terms.price(&openai(usage.clone()))), money, "{usage}");
+        let pricing = Pricing { vendor: Some(vendor), ..Pricing::of(&model) };
+        assert_eq!(format_price(pricing.price(&openai(usage.clone()))), money, "{usage}");
     }
 }
 
 #[test]
 fn other_operations_are_charged_by_their_units_and_within_their_bounds() {
-    let plain = |operation, mut body: Value| {
+    let workload_of = |operation, mut body: Value| {
         body["model"] = json!("m");
         PlainRequest::parse(operation, &Bytes::from(body.to_string())).unwrap().workload()
     };
-    let images = plain(Operation::Images, json!({"prompt": "a cat", "n": 2}));
-    let speech = plain(Operation::Speech, json!({"input": "Grüß Gott"}));
-    let rerank = plain(Operation::Rerank, json!({"query": "q", "documents": ["a", "b"]}));
+    let images = workload_of(Operation::Images, json!({"prompt": "a cat", "n": 2}));
+    let speech = workload_of(Operation::Speech, json!({"input": "Grüß Gott"}));
+    let rerank = workload_of(Operation::Rerank, json!({"query": "q", "documents": ["a", "b"]}));
     let audio = Workload::Transcription { uploads: 1, audio_bytes: 60_000, text_bytes: 100 };
     let tokens = json!({"usage": {"input_tokens": 10, "output_tokens": 100}});
     for (workload, price, response, money) in [
@@ -226,7 +229,7 @@ fn other_operations_are_charged_by_their_units_and_within_their_bounds() {
     ] {
         let (model, usage) = (model(price), buffered(Dialect::OpenAi, &response));
         let priced = Pricing { workload: Some(workload), ..Pricing::of(&model) }.price(&usage);
-        assert_eq!(shown(priced), money, "{workload:?} {response}");
+        assert_eq!(format_price(priced), money, "{workload:?} {response}");
         let bound = unit_bounds::bound(
             &unit_bounds::limits(workload, &model).unwrap().unwrap(),
             &model,

@@ -69,9 +69,9 @@ fn gunzip(mut body: &[u8], bytes_max: usize) -> Result<Vec<u8>, RequestError> {
     const CORRUPT: RequestError = RequestError::CorruptBody("gzip");
     let mut decoded = Vec::new();
     for _ in 0..FRAMES_MAX {
-        let room = (bytes_max - decoded.len()) as u64;
+        let remaining = (bytes_max - decoded.len()) as u64;
         GzDecoder::new(&mut body)
-            .take(room.saturating_add(1))
+            .take(remaining.saturating_add(1))
             .read_to_end(&mut decoded)
             .map_err(|_| CORRUPT)?;
         if decoded.len() > bytes_max {
@@ -103,14 +103,15 @@ fn unzstd(mut body: &[u8], bytes_max: usize) -> Result<Vec<u8>, RequestError> {
             Err(FrameDecoderError::WindowSizeTooBig { .. }) => return Err(RequestError::TooLarge(bytes_max)),
             Err(_) => return Err(CORRUPT),
         }
-        let room = bytes_max - decoded.len();
-        if frame.content_size() > room as u64 {
+        let remaining = bytes_max - decoded.len();
+        if frame.content_size() > remaining as u64 {
             return Err(RequestError::TooLarge(bytes_max));
         }
-        // One call for the whole frame: the decoder holds back a window of output, which may exceed the limit.
-        let enough = BlockDecodingStrategy::UptoBytes(room.saturating_add(ZSTD_BLOCK_BYTES_MAX));
+        // One call for the whole frame: the decoder holds back a window of output, which may exceed the
+        // limit.
+        let enough = BlockDecodingStrategy::UptoBytes(remaining.saturating_add(ZSTD_BLOCK_BYTES_MAX));
         let is_complete = frame.decode_blocks(&mut body, enough).map_err(|_| CORRUPT)?;
-        if !is_complete || frame.can_collect() > room {
+        if !is_complete || frame.can_collect() > remaining {
             return Err(RequestError::TooLarge(bytes_max));
         }
         frame.collect_to_writer(&mut decoded).map_err(|_| CORRUPT)?;
@@ -171,15 +172,15 @@ mod tests {
         for compression in BOTH {
             let frames = |count| Bytes::from(compress(compression, b"a").repeat(count));
             assert_eq!(compression.decode(frames(FRAMES_MAX), 1 << 20).await.unwrap().len(), FRAMES_MAX);
-            let refused = compression.decode(frames(FRAMES_MAX + 1), 1 << 20).await;
-            assert!(matches!(refused, Err(RequestError::CorruptBody(_))), "{compression:?}");
+            let result = compression.decode(frames(FRAMES_MAX + 1), 1 << 20).await;
+            assert!(matches!(result, Err(RequestError::CorruptBody(_))), "{compression:?}");
         }
     }
 
     #[test]
     fn a_zstd_frame_with_a_large_window_is_not_decoded_past_the_limit() {
-        // A 128 MiB window, then blocks that each repeat one byte 128 Ki times. The frame never ends: a decoder
-        // that went on to its end would call it corrupt.
+        // A 128 MiB window, then blocks that each repeat one byte 128 Ki times. The frame never ends: a
+        // decoder that went on to its end would call it corrupt.
         let frame = [b"\x28\xb5\x2f\xfd\x00\x88".as_slice(), &b"\x02\x00\x10a".repeat(100)].concat();
         assert_eq!(unzstd(&frame, 1 << 20), Err(RequestError::TooLarge(1 << 20)));
         assert_eq!(unzstd(&frame, 1 << 30), Err(RequestError::CorruptBody("zstd")));
@@ -188,10 +189,10 @@ mod tests {
     #[tokio::test]
     async fn a_truncated_or_altered_body_is_corrupt() {
         for compression in BOTH {
-            let whole = compress(compression, b"{\"model\":\"m\"}");
-            let mut altered = whole.clone();
+            let intact = compress(compression, b"{\"model\":\"m\"}");
+            let mut altered = intact.clone();
             *altered.last_mut().unwrap() ^= 1;
-            for body in [whole[..whole.len() - 5].to_vec(), altered, b"{}".to_vec()] {
+            for body in [intact[..intact.len() - 5].to_vec(), altered, b"{}".to_vec()] {
                 let decoded = compression.decode(body.into(), 1_000).await;
                 assert!(matches!(decoded, Err(RequestError::CorruptBody(_))), "{compression:?}: {decoded:?}");
             }

@@ -12,13 +12,14 @@ use quorate_idempotency::{Answer, Command, End, Ending, Name, Outcome, Owner};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a response waits for its record to be stored. After that it is sent, and storing continues in the background.
+/// How long a response waits for its record to be stored. After that it is sent, and storing continues in the
+/// background.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout of each background proposal.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// How often a record that may exist is released while the leader does not have it. The proposal that creates it may
-/// still be in transit, and the record would then stay in flight for as long as this process lives.
+/// How often a record that may exist is released while the leader does not have it. The proposal that creates
+/// it may still be in transit, and the record would then stay in flight for as long as this process lives.
 const RELEASES_MAX: usize = 50;
 
 /// A record that this request has claimed, and must complete.
@@ -66,7 +67,8 @@ impl IdempotencyRecord {
         self.complete(ending).await;
     }
 
-    /// Completes the record with a buffered response, and returns that. A failure that cost nothing releases the key.
+    /// Completes the record with a buffered response, and returns that. A failure that cost nothing releases
+    /// the key.
     pub(in crate::pipeline) async fn store_buffered(
         mut self,
         response: Response,

@@ -73,7 +73,8 @@ pub(super) async fn attempt(
     result
 }
 
-/// Resolves the target and its credential, if it may be called now. The request's bounds then apply to its dialect.
+/// Resolves the target and its credential, if it may be called now. The request's bounds then apply to its
+/// dialect.
 async fn select_target(
     state: &mut DispatchState<'_>,
     index: usize,
@@ -106,8 +107,8 @@ async fn select_target(
     Ok((target, model_lock))
 }
 
-/// Returns whether to skip this target while looking for the account that can decrypt the request. A provider without
-/// the Responses API would drop the reasoning and take over the conversation unnoticed.
+/// Returns whether to skip this target while looking for the account that can decrypt the request. A provider
+/// without the Responses API would drop the reasoning and take over the conversation unnoticed.
 fn would_drop_reasoning(request: &Admitted, target: &Target) -> bool {
     request.encrypted_input().is_some_and(|input| input.was_rejected) && !target.provider.has_responses()
 }
@@ -140,7 +141,8 @@ fn upstream_call(
     })
 }
 
-/// Returns the sealer for the ids in the response, if the provider serves the Responses API and so stores responses.
+/// Returns the sealer for the ids in the response, if the provider serves the Responses API and so stores
+/// responses.
 fn id_sealer(state: &DispatchState<'_>, target: &Target) -> Option<Arc<dyn Seal>> {
     let (node, request, provider) = (&state.services.node, &*state.request, target.provider.name());
     if request.native.is_none() || !target.provider.has_responses() {

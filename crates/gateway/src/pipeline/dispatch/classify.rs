@@ -21,7 +21,8 @@ pub(super) const fn cause_of_attempt_error(error: &AttemptError) -> Cause {
     }
 }
 
-/// Returns whether a status means that a server on the way stopped waiting. The provider may still have done the work.
+/// Returns whether a status means that a server on the way stopped waiting. The provider may still have done
+/// the work.
 pub(crate) fn is_proxy_timeout(status: StatusCode) -> bool {
     matches!(status.as_u16(), 408 | 499 | 504 | 524)
 }

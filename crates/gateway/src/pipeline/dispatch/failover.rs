@@ -1,4 +1,5 @@
-//! Follows a routing plan: tries one target after another, waits between retries, and moves on to fallback routes.
+//! Follows a routing plan: tries one target after another, waits between retries, and moves on to fallback
+//! routes.
 
 use super::attempt::attempt;
 use super::no_target;
@@ -95,7 +96,8 @@ pub(crate) fn record_failure(state: &DispatchState<'_>, plan: &mut Plan, failure
     }
 }
 
-/// Finds more to try for a plan that has given up: the client's next fallback route, or else the hedge's target.
+/// Finds more to try for a plan that has given up: the client's next fallback route, or else the hedge's
+/// target.
 async fn extend(state: &mut DispatchState<'_>, current: &mut Plan, reason: GiveUp) -> bool {
     if !matches!(reason, GiveUp::Useless(_)) && switch_to_next_route(state) {
         *current = plan(state.services, state.request, state.exchange);

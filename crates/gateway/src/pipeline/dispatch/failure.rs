@@ -34,7 +34,8 @@ pub(crate) async fn no_response(
     FailedAttempt::target(classify::cause_of_attempt_error(error), attempt_error(error), charged)
 }
 
-/// Handles a response whose status is not a success. The provider's connection is closed before settling (I11).
+/// Handles a response whose status is not a success. The provider's connection is closed before settling
+/// (I11).
 pub(crate) async fn error_response(
     services: &Services,
     target: &Target,
@@ -63,7 +64,8 @@ pub(crate) async fn error_response(
 
 /// Handles a provider's error, which the client gets unchanged if no other target does better.
 ///
-/// Reported usage is charged. Without usage the attempt is free, unless the status means that a proxy timed out.
+/// Reported usage is charged. Without usage the attempt is free, unless the status means that a proxy timed
+/// out.
 async fn provider_error(
     services: &Services,
     target: &Target,

@@ -1,7 +1,7 @@
 //! Hedged requests: if the first target is slow, calls the next one too, and returns the first success.
 //!
-//! The winning leg continues as the request. The loser sees its client disconnect, and is settled in the background
-//! like any other abandoned request.
+//! The winning leg continues as the request. The loser sees its client disconnect, and is settled in the
+//! background like any other abandoned request.
 
 use super::failover::try_targets;
 use super::hedge_leg::HedgeLeg;
@@ -62,8 +62,8 @@ pub(super) async fn race(
 
 fn hedge_request(primary: &Admitted) -> Admitted {
     let mut hedge = primary.child();
-    // The primary holds its budget, and the rest may not cover a whole response. Neither a shortened response nor that
-    // of a cheaper model may win.
+    // The primary holds its budget, and the rest may not cover a whole response. Neither a shortened response
+    // nor that of a cheaper model may win.
     hedge.options.output_tokens_min = Tokens::new(u64::MAX);
     hedge.may_use_cheaper = false;
     // The key or its budgets may have changed during the delay.
@@ -127,7 +127,8 @@ async fn decide(
 
 /// Returns the first success, and the other leg: still running, or failed.
 ///
-/// If both fail, the primary's failure is returned, since the hedge may only have lacked what the primary held.
+/// If both fail, the primary's failure is returned, since the hedge may only have lacked what the primary
+/// held.
 async fn first_success<F: Future + Unpin>(
     primary: F,
     hedge: F,
@@ -163,7 +164,8 @@ fn settle_loser(services: &Arc<Services>, winner: &Exchange, loser: BoxFuture<'s
 mod tests {
     use super::*;
 
-    /// Races legs that end with these statuses after these delays. Returns the winner, and the loser if it has ended.
+    /// Races legs that end with these statuses after these delays. Returns the winner, and the loser if it
+    /// has ended.
     async fn race_of(primary: (u16, u64), hedge: (u16, u64)) -> (u16, Option<u16>) {
         let leg = |(status, millis)| {
             tokio::time::sleep(Duration::from_millis(millis)).map(move |()| status).boxed()

@@ -18,7 +18,8 @@ pub(crate) fn error(models: &Models, request: &Admitted, reason: GiveUp) -> Requ
     }
 }
 
-/// Returns an error if no target has a price for the model name, or if each lacks something that the request needs.
+/// Returns an error if no target has a price for the model name, or if each lacks something that the request
+/// needs.
 pub(crate) fn unsuitable(models: &Models, request: &Admitted) -> Option<RequestError> {
     let attributes = request.attributes();
     let targets = request.route.spec.targets.iter().filter(|target| target.is_for(&attributes));

@@ -68,7 +68,8 @@ fn standing(targets: &Targets, name: &Name) -> Standing {
     })
 }
 
-/// Returns the figure by which the strategy sorts a model, if it has one. `output` is the likely response length.
+/// Returns the figure by which the strategy sorts a model, if it has one. `output` is the likely response
+/// length.
 fn measure(
     targets: &Targets,
     request: &Admitted,

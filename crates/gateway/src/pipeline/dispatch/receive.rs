@@ -19,10 +19,11 @@ use quorate_upstream::{AttemptError, Reply, UpstreamResponse};
 /// The largest buffered response. It holds the embeddings of thousands of texts.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// Processes the result of sending. `response` is `None` if the attempt was abandoned before the response began.
+/// Processes the result of sending. `response` is `None` if the attempt was abandoned before the response
+/// began.
 ///
-/// A failed attempt is settled on return. Wherever the provider's connection is still open, it is closed before the
-/// attempt's permits are released (I11).
+/// A failed attempt is settled on return. Wherever the provider's connection is still open, it is closed
+/// before the attempt's permits are released (I11).
 pub(super) async fn receive(
     state: &mut DispatchState<'_>,
     sent: SentAttempt,
@@ -46,7 +47,8 @@ pub(super) async fn receive(
     }
 }
 
-/// Settles an attempt without a response. If the guard has not let it through by now, it is never sent and is free.
+/// Settles an attempt without a response. If the guard has not let it through by now, it is never sent and is
+/// free.
 async fn not_received(services: &Services, sent: SentAttempt, error: Option<AttemptError>) -> FailedAttempt {
     let SentAttempt { target, guard, reserved, .. } = sent;
     match error {

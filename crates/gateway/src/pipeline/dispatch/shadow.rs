@@ -1,6 +1,8 @@
-//! Shadow traffic: sends copies of some requests to a model that an operator is evaluating, and discards the responses.
+//! Shadow traffic: sends copies of some requests to a model that an operator is evaluating, and discards the
+//! responses.
 //!
-//! The client's budgets do not pay for shadows. Budgets on the shadow model and its provider limit their cost.
+//! The client's budgets do not pay for shadows. Budgets on the shadow model and its provider limit their
+//! cost.
 
 use super::failover::try_targets;
 use super::plan::plan;
@@ -20,7 +22,8 @@ use tokio::sync::oneshot;
 /// Sends a copy of a successful request to its route's shadow model, if the request is in the sample.
 pub(super) fn send_if_sampled(services: &Arc<Services>, original: &Exchange, request: &Admitted) {
     let Some(shadow) = &request.route.spec.shadow else { return };
-    // The seed differs from the one that chose the target. Otherwise only some targets would ever be shadowed.
+    // The seed differs from the one that chose the target. Otherwise only some targets would ever be
+    // shadowed.
     if !Lots::of_request(!original.number).fall_on(shadow.percent) {
         return;
     }

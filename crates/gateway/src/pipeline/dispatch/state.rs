@@ -25,7 +25,8 @@ impl<'a> DispatchState<'a> {
         Self { services, exchange, request, client, leg: None }
     }
 
-    /// Returns whether a retry would come too late. After a slow failure, it could make the client wait as long again.
+    /// Returns whether a retry would come too late. After a slow failure, it could make the client wait as
+    /// long again.
     pub(super) fn is_too_late_to_retry(&self) -> bool {
         self.services.limits.retry_within.is_some_and(|within| self.exchange.elapsed() > within)
     }

@@ -40,11 +40,14 @@ pub(crate) fn add_remaining(headers: &mut HeaderMap, node: &NodeContext, budgets
 /// Adds the number of attempts and the gateway's overhead so far.
 pub(crate) fn add_progress(headers: &mut HeaderMap, exchange: &Exchange) {
     headers.insert(ATTEMPTS, exchange.attempts.len().into());
-    headers
-        .insert(OVERHEAD_US, u64::try_from(exchange.stopwatch.own().as_micros()).unwrap_or(u64::MAX).into());
+    headers.insert(
+        OVERHEAD_US,
+        u64::try_from(exchange.stopwatch.overhead().as_micros()).unwrap_or(u64::MAX).into(),
+    );
 }
 
-/// Adds the cost and the use of the provider's prompt cache. A stream's headers are sent before either is known.
+/// Adds the cost and the use of the provider's prompt cache. A stream's headers are sent before either is
+/// known.
 pub(crate) fn add_usage(headers: &mut HeaderMap, exchange: &Exchange) {
     headers.insert(COST_USD, dollars(exchange.charged.total().money));
     let Some(usage) = &exchange.usage else { return };

@@ -1,7 +1,7 @@
 //! OpenAI's `x-ratelimit-*` headers, for the tightest of a request's rate limits and calendar budgets.
 //!
-//! The remainder is what this node could spend now: the pool as its replica shows it, plus its own grant. Other nodes
-//! may hold more, so the figure never exceeds the true remainder.
+//! The remainder is what this node could spend now: the pool as its replica shows it, plus its own grant.
+//! Other nodes may hold more, so the figure never exceeds the true remainder.
 
 use crate::node::NodeContext;
 use http::{HeaderMap, HeaderName, HeaderValue};
@@ -75,7 +75,8 @@ fn write(headers: &mut HeaderMap, [limit, remaining, reset]: [HeaderName; 3], st
     }
 }
 
-/// Formats a duration as OpenAI does: `120ms`, `7s`, `6m0s`. It rounds up, so that waiting that long is enough.
+/// Formats a duration as OpenAI does: `120ms`, `7s`, `6m0s`. It rounds up, so that waiting that long is
+/// enough.
 fn format_duration(span: Span) -> String {
     let millis = span.millis();
     if millis < 1_000 {

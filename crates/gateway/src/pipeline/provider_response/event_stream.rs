@@ -11,7 +11,8 @@ use quorate_domain::{Clock, PicoUsdPerToken, Tokens};
 use quorate_upstream::{AttemptError, UpstreamBody, UpstreamResponse};
 use quorate_wallet::Cost;
 
-/// The most that is buffered before the first content. A stream that sends more is relayed, and cannot fail over.
+/// The most that is buffered before the first content. A stream that sends more is relayed, and cannot fail
+/// over.
 const BUFFERED_BYTES_MAX: usize = 1 << 20;
 
 /// An open event stream.
@@ -64,7 +65,8 @@ impl EventStream {
         }
     }
 
-    /// Reads up to the first content. Earlier events, such as the role, are buffered so that failover stays possible.
+    /// Reads up to the first content. Earlier events, such as the role, are buffered so that failover stays
+    /// possible.
     pub(in crate::pipeline) async fn read_to_content(
         &mut self,
         client: &mut Client,
@@ -97,7 +99,8 @@ impl EventStream {
         }
     }
 
-    /// Returns the usage if it covers the whole response. A running total of a truncated stream is not the final bill.
+    /// Returns the usage if it covers the whole response. A running total of a truncated stream is not the
+    /// final bill.
     pub(in crate::pipeline) fn final_usage(&self, is_truncated: bool) -> ReportedUsage {
         let seen = self.reader.seen();
         let is_final = match seen.usage_covers {
@@ -108,8 +111,8 @@ impl EventStream {
         if is_final { seen.usage } else { ReportedUsage::Absent }
     }
 
-    /// Returns the charge for a stream without final usage: its bound plus any output beyond its limit, and at least
-    /// the provider's running total.
+    /// Returns the charge for a stream without final usage: its bound plus any output beyond its limit, and
+    /// at least the provider's running total.
     pub(in crate::pipeline) fn assumed_cost(&self) -> Cost {
         let (seen, model) = (self.reader.seen(), &self.attempt.target.model.spec);
         let excess = self.extent.excess(seen.least_tokens());

@@ -1,7 +1,7 @@
 //! Relays binary audio as it arrives.
 //!
-//! Audio carries no usage, so it is charged its whole reservation. If the stream breaks, the client's connection is
-//! closed too, because truncated audio would otherwise look complete.
+//! Audio carries no usage, so it is charged its whole reservation. If the stream breaks, the client's
+//! connection is closed too, because truncated audio would otherwise look complete.
 
 use super::services::RelayServices;
 use crate::billing::WithoutUsage;

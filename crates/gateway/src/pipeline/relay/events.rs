@@ -1,7 +1,7 @@
 //! Forwards a provider's event stream to the client.
 //!
-//! A client that disconnects does not end the stream at once. The provider keeps billing, and the usage at the end
-//! of the stream is worth a short wait.
+//! A client that disconnects does not end the stream at once. The provider keeps billing, and the usage at
+//! the end of the stream is worth a short wait.
 
 use super::events_end::{Stop, end};
 use super::services::RelayServices;
@@ -34,7 +34,8 @@ pub(super) async fn relay(
     Outcome::streamed(status)
 }
 
-/// Copies events from the provider to the client. Its methods fail with the reason when the stream is interrupted.
+/// Copies events from the provider to the client. Its methods fail with the reason when the stream is
+/// interrupted.
 struct Forwarder<'a> {
     stream: &'a mut EventStream,
     sender: &'a mut StreamSender,
@@ -72,7 +73,8 @@ impl Forwarder<'_> {
                 Read::Abandoned if matches!(self.stream.reader.end(), StreamEnd::Cut) => {
                     return Ok(Stop::ClientGone);
                 }
-                // Every choice has finished, so the response is complete even without the provider's final event.
+                // Every choice has finished, so the response is complete even without the provider's final
+                // event.
                 Read::Abandoned => break,
             };
             self.send(events.forward).await?;

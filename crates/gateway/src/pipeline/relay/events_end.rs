@@ -111,7 +111,8 @@ fn last_events(stream: &mut EventStream, stop: &Stop) -> LastEvents {
     }
 }
 
-/// Reports the end in metrics, the log and the target's health. The client's status was 200 whatever happened.
+/// Reports the end in metrics, the log and the target's health. The client's status was 200 whatever
+/// happened.
 fn report(
     services: &RelayServices<'_>,
     exchange: &Exchange,
@@ -161,7 +162,8 @@ fn report(
     }
 }
 
-/// Returns whether the request's content or deadline ended the stream, which says nothing about the provider's health.
+/// Returns whether the request's content or deadline ended the stream, which says nothing about the
+/// provider's health.
 fn is_caused_by_request(stream: &EventStream, error: Option<&RequestError>) -> bool {
     let seen = stream.reader.seen();
     let is_client_error =
@@ -172,7 +174,8 @@ fn is_caused_by_request(stream: &EventStream, error: Option<&RequestError>) -> b
 
 /// Reads the chunks that the provider has already generated, and will bill.
 ///
-/// A slow client can leave much of a response unread. Only reading it shows whether it exceeds its limit (G1).
+/// A slow client can leave much of a response unread. Only reading it shows whether it exceeds its limit
+/// (G1).
 async fn read_backlog(stream: &mut EventStream, clock: &dyn Clock) {
     // These chunks arrived in time, however late they are read.
     stream.body.lift_deadlines();

@@ -1,7 +1,9 @@
-//! Sends keep-alive comments on idle streams, because proxies often close a connection after 30 or 60 silent seconds.
+//! Sends keep-alive comments on idle streams, because proxies often close a connection after 30 or 60 silent
+//! seconds.
 //!
-//! Until the first comment, a failure has its own HTTP status. After it, the response is committed as a stream with
-//! status 200. Targets are still tried, and if all fail, the error becomes the stream's last event.
+//! Until the first comment, a failure has its own HTTP status. After it, the response is committed as a
+//! stream with status 200. Targets are still tried, and if all fail, the error becomes the stream's last
+//! event.
 
 use crate::error::RequestError;
 use crate::request::{is_event_stream, response_from};
@@ -28,7 +30,8 @@ pub(crate) struct Schedule {
     then: Duration,
 }
 
-/// Waits for the response of the request's task. Starts a stream without it if it takes longer than `interval`.
+/// Waits for the response of the request's task. Starts a stream without it if it takes longer than
+/// `interval`.
 pub(crate) async fn wait(
     mut pending: oneshot::Receiver<Response>,
     interval: Duration,
@@ -62,7 +65,8 @@ pub(crate) fn add_comments(response: Response, api: Surface, Schedule { first, t
 /// Returns the text that this API's clients ignore, if there is any.
 const fn comment(api: Surface) -> Option<&'static str> {
     match api {
-        // Google's Python SDK parses every non-blank line as data, and its .NET SDK finds no event after a blank line.
+        // Google's Python SDK parses every non-blank line as data, and its .NET SDK finds no event after a
+        // blank line.
         Surface::Gemini => None,
         Surface::OpenAi
         | Surface::OpenAiEvents
@@ -72,13 +76,14 @@ const fn comment(api: Surface) -> Option<&'static str> {
     }
 }
 
-/// Returns whether a stream may start before the provider responds. Audio and transcripts may arrive buffered even
-/// if the client asked for a stream.
+/// Returns whether a stream may start before the provider responds. Audio and transcripts may arrive buffered
+/// even if the client asked for a stream.
 pub(crate) const fn is_supported(api: Surface, operation: Operation) -> bool {
     comment(api).is_some() && matches!(operation, Operation::Chat | Operation::Completions)
 }
 
-/// Returns the rest of a stream that has already started. A buffered response, such as an error, becomes its last event.
+/// Returns the rest of a stream that has already started. A buffered response, such as an error, becomes its
+/// last event.
 async fn delayed_body(pending: oneshot::Receiver<Response>) -> Body {
     let response = received(pending.await);
     let is_success = response.status().is_success();
@@ -130,7 +135,7 @@ mod tests {
     /// Returns what a client receives if its response is ready after this time.
     async fn receive(api: Surface, after: Duration, response: Response) -> (StatusCode, String) {
         let (sender, receiver) = oneshot::channel();
-        let result = async {
+        let send = async {
             sleep(after).await;
             sender.send(response).unwrap();
         };
@@ -141,7 +146,7 @@ mod tests {
             let body = response.into_body().collect().await.unwrap().to_bytes();
             (status, String::from_utf8(body.to_vec()).unwrap())
         };
-        tokio::join!(read, result).0
+        tokio::join!(read, send).0
     }
 
     fn stream(text: &'static str) -> Response {
@@ -169,7 +174,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_failure_that_comes_late_is_an_event() {
+    async fn a_late_failure_becomes_an_event() {
         let error = RequestError::CredentialsExhausted.into_response();
         let (status, text) = receive(Surface::OpenAi, Duration::from_secs(30), error).await;
         assert_eq!(status, StatusCode::OK);
