@@ -1,0 +1,175 @@
+//! Classifies the content of a conversation: text, images, audio, files, or content of unknown size.
+
+use super::Scan;
+use crate::api::client_api::Surface;
+use crate::chat::request::image_url::names_a_picture;
+use crate::wire::google_fields::{google_values, is_google_name};
+use crate::wire::json::node::Node;
+
+/// Types of parts and items that hold only text, so that their bytes bound their tokens.
+///
+/// Encrypted reasoning and summaries are among them: their ciphertext is longer than the text inside.
+const TEXT_TYPES: &[&str] = &[
+    "apply_patch_call",
+    "apply_patch_call_output",
+    "compaction",
+    "compaction_summary",
+    "computer_call",
+    "custom_tool_call",
+    "function_call",
+    "input_text",
+    "local_shell_call",
+    "local_shell_call_output",
+    "mcp_tool_use",
+    "output_text",
+    "reasoning",
+    "redacted_thinking",
+    "refusal",
+    "server_tool_use",
+    "shell_call",
+    "shell_call_output",
+    "text",
+    "thinking",
+    "tool_removal",
+    "tool_search_call",
+    "tool_use",
+];
+
+/// Types whose `content` or `output` holds further parts.
+const CONTAINER_TYPES: &[&str] = &[
+    "computer_call_output",
+    "custom_tool_call_output",
+    "function_call_output",
+    "mcp_tool_result",
+    "message",
+    "search_result",
+    "tool_result",
+];
+
+/// Fields of a Gemini part that hold only text or describe the part.
+const GEMINI_TEXT_FIELDS: &[&str] = &[
+    "codeExecutionResult",
+    "executableCode",
+    "functionCall",
+    "mediaResolution",
+    "partMetadata",
+    "text",
+    "thought",
+    "thoughtSignature",
+    "videoMetadata",
+];
+
+#[derive(Clone, Copy)]
+enum Media {
+    Image,
+    Audio,
+    File,
+}
+
+impl Scan<'_> {
+    /// Scans `messages` or `input`.
+    pub(super) fn messages(&mut self, messages: Node<'_>) {
+        for message in messages.items() {
+            self.found.messages = self.found.messages.saturating_add(1);
+            if self.api == Surface::Responses && message.is_object() && message.get("role").is_none() {
+                self.part(message);
+            } else {
+                self.contents_of(message);
+            }
+        }
+    }
+
+    /// Scans a string, one part or a list of parts.
+    pub(super) fn parts(&mut self, parts: Node<'_>) {
+        parts.items().filter(|part| part.is_object()).for_each(|part| self.part(part));
+    }
+
+    fn contents_of(&mut self, container: Node<'_>) {
+        for (name, value) in container.fields() {
+            match &*name {
+                "content" | "output" => self.parts(value),
+                // An earlier spoken response is named by its id, and its tokens are billed again.
+                "audio" if !value.is_null() => self.media(Media::Audio, value),
+                "tools" => self.tools(value, "input.tools"),
+                _ => {}
+            }
+        }
+    }
+
+    fn part(&mut self, part: Node<'_>) {
+        match &*part.text_at("type").unwrap_or_default() {
+            kind if TEXT_TYPES.contains(&kind) => {}
+            kind if CONTAINER_TYPES.contains(&kind) => self.contents_of(part),
+            "additional_tools" | "tool_search_output" => self.contents_of(part),
+            "image" | "image_url" | "input_image" | "computer_screenshot" => {
+                // Some providers fetch whatever is at the address and bill it as what it is.
+                let is_image = part.all("image_url").all(|url| names_a_picture(url.raw()));
+                self.media(if is_image { Media::Image } else { Media::File }, part);
+            }
+            "input_audio" => self.media(Media::Audio, part),
+            "document" => self.document(part),
+            "document_url" | "file" | "input_file" | "video_url" => self.media(Media::File, part),
+            "tool_reference" => {
+                self.references.push(part.text_at("tool_name").unwrap_or_default().into_owned());
+            }
+            "tool_addition" => {
+                let definitions = part.all("tool").flat_map(|tool| tool.all("definition"));
+                definitions.for_each(|definition| self.tools(definition, "messages.content.tool"));
+            }
+            "compaction_trigger" => self.found.has_hidden_pass = true,
+            _ => self.found.has_opaque_content = true,
+        }
+    }
+
+    fn document(&mut self, document: Node<'_>) {
+        let source = document.get("source");
+        match (source, source.and_then(|source| source.text_at("type")).as_deref()) {
+            (Some(source), Some("text" | "content")) => self.contents_of(source),
+            _ => self.media(Media::File, document),
+        }
+    }
+
+    /// Scans Gemini's `contents` or `systemInstruction`.
+    pub(super) fn gemini_contents(&mut self, contents: Node<'_>) {
+        for content in contents.items() {
+            self.found.messages = self.found.messages.saturating_add(1);
+            self.gemini_parts_of(content);
+        }
+    }
+
+    fn gemini_parts_of(&mut self, container: Node<'_>) {
+        for (name, value) in container.all("parts").flat_map(Node::items).flat_map(Node::fields) {
+            let is = |known: &&str| is_google_name(&name, known);
+            if value.is_null() || GEMINI_TEXT_FIELDS.iter().any(is) {
+                continue;
+            }
+            if is(&"functionResponse") {
+                self.gemini_parts_of(value);
+            } else if is(&"inlineData") || is(&"fileData") {
+                self.media(gemini_media(value), value);
+            } else {
+                self.found.has_opaque_content = true;
+            }
+        }
+    }
+
+    fn media(&mut self, kind: Media, part: Node<'_>) {
+        let count = match kind {
+            Media::Image => &mut self.found.images,
+            Media::Audio => &mut self.found.audios,
+            Media::File => &mut self.found.files,
+        };
+        *count = count.saturating_add(1);
+        self.found.media_spans.push(part.span(self.body));
+    }
+}
+
+fn gemini_media(blob: Node<'_>) -> Media {
+    let types: Vec<_> = google_values(blob, "mimeType").map(Node::text).collect();
+    let is_image_address = google_values(blob, "fileUri").all(|uri| names_a_picture(uri.raw()));
+    match types.as_slice() {
+        [Some(mime)] if mime.starts_with("image/") && is_image_address => Media::Image,
+        [Some(mime)] if mime.starts_with("audio/") && is_image_address => Media::Audio,
+        _ => Media::File,
+    }
+}

@@ -1,0 +1,171 @@
+//! Classifies tools by who runs them, and finds how often a provider may call its own.
+
+use super::{Scan, shortened};
+use crate::api::client_api::Surface;
+use crate::chat::request::unbounded::Unbounded;
+use crate::wire::google_fields::is_google_name;
+use crate::wire::json::node::Node;
+
+/// Anthropic ends a turn with `pause_turn` after this many rounds of server tools.
+const ANTHROPIC_ROUNDS_MAX: u32 = 10;
+
+/// A kind of tool that the provider runs and whose calls can be limited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HostedTool {
+    /// Searches the web.
+    WebSearch,
+    /// Reads a web page.
+    WebFetch,
+    /// Searches files that the provider stores.
+    FileSearch,
+    /// Loads tools that the request defines with `defer_loading`.
+    ToolSearch,
+    /// Calls a remote MCP server.
+    Mcp,
+}
+
+/// One hosted tool of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct HostedUse {
+    pub(crate) tool: HostedTool,
+    pub(crate) calls: Calls,
+    /// The field that declares it, for errors.
+    pub(crate) field: String,
+}
+
+/// What limits the calls of a hosted tool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Calls {
+    /// `max_uses` or `max_tool_calls`, with the client's value if it set one. The gateway may add or lower it.
+    Adjustable(Option<u32>),
+    /// A limit that the gateway cannot change, such as the vendor's own.
+    Fixed(u32),
+}
+
+enum Kind {
+    /// The client defines and runs it.
+    Function,
+    /// The client runs it; the vendor adds its description to the prompt.
+    Builtin,
+    /// A group of further tools.
+    Namespace,
+    Hosted(HostedTool),
+    /// The provider runs it, and its calls or its price have no known limit.
+    Unbounded,
+}
+
+impl Scan<'_> {
+    /// Scans a list of tools that stands in `field`.
+    pub(super) fn tools(&mut self, tools: Node<'_>, field: &str) {
+        for tool in tools.items() {
+            self.found.tools = self.found.tools.saturating_add(1);
+            self.tool_bytes_max = self.tool_bytes_max.max(tool.raw().len() as u64);
+            let types: Vec<_> = tool.all("type").map(Node::text).collect();
+            let name = types.first().cloned().flatten().unwrap_or_default();
+            let kind = match (types.len(), self.api) {
+                (0, _) => Kind::Function,
+                (1, Surface::Anthropic) => anthropic_kind(&name),
+                (1, Surface::Responses) => responses_kind(&name, tool),
+                (1, _) if matches!(&*name, "function" | "custom") => Kind::Function,
+                _ => Kind::Unbounded,
+            };
+            let named = || format!("{field}[type={}]", shortened(&name));
+            match kind {
+                Kind::Function => {}
+                Kind::Builtin => self.found.builtin_tools = self.found.builtin_tools.saturating_add(1),
+                Kind::Namespace => tool.all("tools").for_each(|inner| self.tools(inner, field)),
+                Kind::Hosted(hosted) => self.hosted(hosted, tool, named()),
+                Kind::Unbounded => self.no_bound(Unbounded::UnknownPart, &named()),
+            }
+        }
+    }
+
+    /// Records a hosted tool. The limit of the Responses API is in the request, not in the tool.
+    pub(super) fn hosted(&mut self, tool: HostedTool, definition: Node<'_>, field: String) {
+        let has_max_uses = matches!(tool, HostedTool::WebSearch | HostedTool::WebFetch);
+        let calls = match (self.api, has_max_uses) {
+            // A limit is only ever written into the top-level `tools`.
+            (Surface::Anthropic, true) if !field.starts_with("tools") => {
+                match stated_calls(definition, "max_uses") {
+                    Some(calls) => Calls::Fixed(calls),
+                    None => return self.no_bound(Unbounded::UnlimitedCalls, &field),
+                }
+            }
+            (Surface::Anthropic, true) => Calls::Adjustable(stated_calls(definition, "max_uses")),
+            (Surface::Anthropic, false) => Calls::Fixed(ANTHROPIC_ROUNDS_MAX),
+            _ => Calls::Adjustable(None),
+        };
+        // A count leaves out the deferred tools that a search loads.
+        self.found.is_uncountable |= tool == HostedTool::ToolSearch;
+        self.found.hosted.push(HostedUse { tool, calls, field });
+    }
+
+    /// Applies `max_tool_calls`, which the hosted tools of a Responses request share.
+    pub(super) fn apply_shared_call_limit(&mut self, request: Node<'_>) {
+        if self.api == Surface::Responses && !self.found.hosted.is_empty() {
+            let calls = Calls::Adjustable(stated_calls(request, "max_tool_calls"));
+            self.found.hosted.iter_mut().for_each(|hosted| hosted.calls = calls);
+        }
+    }
+
+    /// Scans Gemini's `tools`. Google offers no limit on the calls of the tools that it runs.
+    pub(super) fn gemini_tools(&mut self, tools: Node<'_>) {
+        for (name, value) in tools.items().flat_map(Node::fields).filter(|(_, value)| !value.is_null()) {
+            if is_google_name(&name, "functionDeclarations") {
+                let functions = u32::try_from(value.items().count()).unwrap_or(u32::MAX);
+                self.found.tools = self.found.tools.saturating_add(functions);
+            } else if is_google_name(&name, "computerUse") {
+                self.found.builtin_tools = self.found.builtin_tools.saturating_add(1);
+            } else {
+                self.no_bound(Unbounded::UnlimitedCalls, &format!("tools.{}", shortened(&name)));
+            }
+        }
+    }
+}
+
+/// Reads a call limit. One that is duplicated or not a whole number counts as missing, and is replaced.
+pub(crate) fn stated_calls(object: Node<'_>, field: &str) -> Option<u32> {
+    u32::try_from(object.get(field)?.count()?).ok()
+}
+
+/// Checks whether a tool of the Messages API takes `max_uses`.
+pub(crate) fn takes_max_uses(kind: &str) -> bool {
+    matches!(anthropic_kind(kind), Kind::Hosted(HostedTool::WebSearch | HostedTool::WebFetch))
+}
+
+fn anthropic_kind(kind: &str) -> Kind {
+    match without_version(kind) {
+        "custom" => Kind::Function,
+        "bash" | "browser_toolset" | "computer" | "computer_toolset" | "memory" | "text_editor" | "wait" => {
+            Kind::Builtin
+        }
+        "web_search" => Kind::Hosted(HostedTool::WebSearch),
+        "web_fetch" => Kind::Hosted(HostedTool::WebFetch),
+        "tool_search_tool_bm25" | "tool_search_tool_regex" => Kind::Hosted(HostedTool::ToolSearch),
+        "mcp_toolset" => Kind::Hosted(HostedTool::Mcp),
+        // Code execution is billed by container time, and an adviser at another model's prices.
+        _ => Kind::Unbounded,
+    }
+}
+
+fn responses_kind(kind: &str, tool: Node<'_>) -> Kind {
+    let is_local = |environment: Node<'_>| environment.text_at("type").as_deref() == Some("local");
+    match without_version(kind) {
+        "function" | "custom" => Kind::Function,
+        "namespace" => Kind::Namespace,
+        "apply_patch" | "computer" | "computer_use_preview" | "local_shell" => Kind::Builtin,
+        "shell" if tool.all("environment").all(is_local) => Kind::Builtin,
+        "tool_search" if tool.text_at("execution").as_deref() == Some("client") => Kind::Function,
+        "tool_search" => Kind::Hosted(HostedTool::ToolSearch),
+        "web_search" | "web_search_preview" => Kind::Hosted(HostedTool::WebSearch),
+        "file_search" => Kind::Hosted(HostedTool::FileSearch),
+        "mcp" => Kind::Hosted(HostedTool::Mcp),
+        // Containers are billed by time, and generated images at another model's prices.
+        _ => Kind::Unbounded,
+    }
+}
+
+/// Strips the date from a type such as `web_search_20250305` or `web_search_2025_08_26`.
+fn without_version(kind: &str) -> &str {
+    kind.split_once("_20").map_or(kind, |(name, _date)| name)
+}

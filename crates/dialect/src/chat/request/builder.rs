@@ -1,0 +1,251 @@
+//! A chat request as it is written here, for clients that said it in the words of another API.
+
+use super::rewrite::OutputLimitField;
+use crate::wire::request_error::Untranslatable;
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// A request. What says nothing is not written.
+#[derive(Default, Serialize)]
+pub(crate) struct Written<'a> {
+    pub(crate) model: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_tokens: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_completion_tokens: Option<u64>,
+    pub(crate) messages: Vec<Message<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) tools: Vec<Tool<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tool_choice: Option<Choice<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) parallel_tool_calls: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) response_format: Option<Format<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) user: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) logprobs: bool,
+    /// What some providers call their paid extras: so is named here whatever has no bound.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) plugins: Vec<String>,
+    /// Fields whose values both APIs write alike.
+    #[serde(flatten)]
+    pub(crate) alike: BTreeMap<&'static str, &'a RawValue>,
+    stream: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stream_options: Option<StreamOptions>,
+}
+
+#[derive(Serialize)]
+struct StreamOptions {
+    include_usage: bool,
+}
+
+/// A message.
+#[derive(Default, Serialize)]
+pub(crate) struct Message<'a> {
+    pub(crate) role: &'static str,
+    pub(crate) content: Content<'a>,
+    /// What the model thought, for providers that want it back.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) thinking_blocks: Vec<&'a RawValue>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) tool_calls: Vec<Call<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tool_call_id: Option<Cow<'a, str>>,
+    /// Whether a tool failed, for providers that want to know.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_error: bool,
+}
+
+/// What a message says.
+#[derive(Default, Serialize)]
+#[serde(untagged)]
+pub(crate) enum Content<'a> {
+    #[default]
+    Nothing,
+    /// Which every provider takes, where some take no list.
+    Text(&'a RawValue),
+    /// One that is written anew.
+    Said(Cow<'a, str>),
+    Parts(Vec<Part<'a>>),
+}
+
+/// A part of a message.
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(crate) enum Part<'a> {
+    Text {
+        text: &'a RawValue,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cache_control: Option<&'a RawValue>,
+    },
+    ImageUrl {
+        image_url: Address<'a>,
+    },
+    InputAudio {
+        input_audio: &'a RawValue,
+    },
+    File {
+        file: File<'a>,
+    },
+    /// One that only the client's own API has.
+    #[serde(untagged)]
+    Foreign(&'a RawValue),
+}
+
+#[derive(Serialize)]
+pub(crate) struct Address<'a> {
+    pub(crate) url: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) detail: Option<&'a RawValue>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct File<'a> {
+    pub(crate) filename: Cow<'a, str>,
+    pub(crate) file_data: Cow<'a, str>,
+}
+
+/// A tool that the model called.
+#[derive(Serialize)]
+pub(crate) struct Call<'a> {
+    id: Cow<'a, str>,
+    #[serde(rename = "type")]
+    kind: &'static str,
+    function: Called<'a>,
+}
+
+#[derive(Serialize)]
+struct Called<'a> {
+    name: Cow<'a, str>,
+    arguments: Cow<'a, str>,
+}
+
+/// A tool that the model may call.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(crate) enum Tool<'a> {
+    Function {
+        #[serde(rename = "type")]
+        kind: &'static str,
+        function: Function<'a>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cache_control: Option<&'a RawValue>,
+    },
+    /// One that only the client's own API has.
+    Foreign(&'a RawValue),
+}
+
+#[derive(Default, Serialize)]
+pub(crate) struct Function<'a> {
+    pub(crate) name: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) description: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) parameters: Option<Cow<'a, RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) strict: Option<&'a RawValue>,
+}
+
+/// Which tools the model may call.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(crate) enum Choice<'a> {
+    Word(&'static str),
+    Only {
+        #[serde(rename = "type")]
+        kind: &'static str,
+        function: Function<'a>,
+    },
+}
+
+/// What form the answer must have.
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(crate) enum Format<'a> {
+    JsonObject,
+    JsonSchema { json_schema: Schema<'a> },
+}
+
+#[derive(Serialize)]
+pub(crate) struct Schema<'a> {
+    pub(crate) name: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) strict: Option<bool>,
+    pub(crate) schema: Cow<'a, RawValue>,
+}
+
+impl<'a> Written<'a> {
+    /// Limits the answer in the field that is known.
+    pub(crate) const fn limit(&mut self, field: OutputLimitField, limit: Option<u64>) {
+        match field {
+            OutputLimitField::MaxTokens => self.max_tokens = limit,
+            OutputLimitField::MaxCompletionTokens => self.max_completion_tokens = limit,
+        }
+    }
+
+    /// Asks for a stream that ends with its usage.
+    pub(crate) const fn stream(&mut self, is_stream: bool) {
+        self.stream = is_stream;
+        self.stream_options = if is_stream { Some(StreamOptions { include_usage: true }) } else { None };
+    }
+
+    /// Says a field that both APIs write alike, if it says something.
+    pub(crate) fn say_alike(&mut self, field: &'static str, value: Option<&'a RawValue>) {
+        self.alike.extend(value.filter(|value| value.get() != "null").map(|value| (field, value)));
+    }
+
+    /// The body. A message without a word says an empty text: only one that calls tools may say nothing.
+    ///
+    /// # Errors
+    /// None is known: texts, numbers and JSON always serialise.
+    pub(crate) fn body(mut self) -> Result<Bytes, Untranslatable> {
+        for message in &mut self.messages {
+            if matches!(message.content, Content::Nothing) && message.tool_calls.is_empty() {
+                message.content = Content::Said("".into());
+            }
+        }
+        let body = serde_json::to_vec(&self).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
+        Ok(body.into())
+    }
+}
+
+impl<'a> Content<'a> {
+    /// One text is said as such.
+    pub(crate) fn of(parts: Vec<Part<'a>>) -> Self {
+        match parts.as_slice() {
+            [] => Self::Nothing,
+            [Part::Text { text, cache_control: None }] => Self::Text(text),
+            [_, ..] => Self::Parts(parts),
+        }
+    }
+}
+
+impl<'a> Part<'a> {
+    pub(crate) const fn text(text: &'a RawValue) -> Self {
+        Self::Text { text, cache_control: None }
+    }
+}
+
+impl<'a> Call<'a> {
+    pub(crate) const fn new(id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) -> Self {
+        Self { id, kind: "function", function: Called { name, arguments } }
+    }
+}
+
+impl<'a> Tool<'a> {
+    pub(crate) const fn function(function: Function<'a>, cache_control: Option<&'a RawValue>) -> Self {
+        Self::Function { kind: "function", function, cache_control }
+    }
+}
+
+impl<'a> Choice<'a> {
+    pub(crate) fn only(name: Cow<'a, str>) -> Self {
+        Self::Only { kind: "function", function: Function { name, ..Function::default() } }
+    }
+}

@@ -1,0 +1,176 @@
+//! What a message says, part by part: texts, images, sound, files.
+
+use crate::wire::json::text_of;
+use crate::wire::request_error::Untranslatable;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// One part.
+#[derive(Debug)]
+pub(crate) enum Part<'a> {
+    Text {
+        text: Cow<'a, str>,
+        /// Where the provider may keep what it has read up to here, in Anthropic's words.
+        cache: Option<&'a RawValue>,
+    },
+    Image(Source<'a>),
+    Sound(Source<'a>),
+    File {
+        source: Source<'a>,
+        name: Option<Cow<'a, str>>,
+    },
+}
+
+/// Where the bytes of a part are.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Source<'a> {
+    /// Here, in base64.
+    Inline { media_type: Cow<'a, str>, bytes: Cow<'a, str> },
+    /// At an address, which the provider looks up.
+    Url(Cow<'a, str>),
+}
+
+impl<'a> Part<'a> {
+    pub(crate) const fn text(text: Cow<'a, str>) -> Self {
+        Self::Text { text, cache: None }
+    }
+}
+
+impl<'a> Source<'a> {
+    /// Reads an address, which may be the thing itself (RFC 2397).
+    fn of(url: Cow<'a, str>) -> Option<Self> {
+        let Some(rest) = url.strip_prefix("data:") else { return Some(Self::Url(url)) };
+        let at = url.len() - rest.len();
+        let (head, _) = rest.split_once(',')?;
+        let media_type = head.strip_suffix(";base64")?;
+        let (media_type, bytes) = (at..at + media_type.len(), at + head.len() + 1..url.len());
+        Some(match url {
+            Cow::Borrowed(url) => {
+                Self::Inline { media_type: url[media_type].into(), bytes: url[bytes].into() }
+            }
+            Cow::Owned(url) => Self::Inline {
+                media_type: url[media_type].to_owned().into(),
+                bytes: url[bytes].to_owned().into(),
+            },
+        })
+    }
+}
+
+#[derive(Deserialize)]
+struct Written<'a> {
+    #[serde(borrow, rename = "type", default)]
+    kind: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    text: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    refusal: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    image_url: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    input_audio: Option<WrittenSound<'a>>,
+    #[serde(borrow, default)]
+    file: Option<WrittenFile<'a>>,
+    #[serde(borrow, default)]
+    cache_control: Option<&'a RawValue>,
+}
+
+#[derive(Deserialize)]
+struct WrittenImage<'a> {
+    #[serde(borrow)]
+    url: Cow<'a, str>,
+    #[serde(borrow, default)]
+    detail: Option<&'a RawValue>,
+}
+
+#[derive(Deserialize)]
+struct WrittenSound<'a> {
+    #[serde(borrow)]
+    data: Cow<'a, str>,
+    #[serde(borrow)]
+    format: Cow<'a, str>,
+}
+
+#[derive(Deserialize)]
+struct WrittenFile<'a> {
+    #[serde(borrow, default)]
+    file_data: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    filename: Option<&'a RawValue>,
+}
+
+/// The parts of a content: one text, or a list. Adds what nobody here has a word for to `unheard`.
+pub(super) fn parts_of<'a>(
+    content: &'a RawValue,
+    unheard: &mut BTreeSet<String>,
+) -> Result<Vec<Part<'a>>, Untranslatable> {
+    if let Some(text) = text_of(content) {
+        return Ok(vec![Part::text(text)]);
+    }
+    let unreadable = |_| Untranslatable::Unreadable { field: "messages.content" };
+    let parts: Option<Vec<&RawValue>> = serde_json::from_str(content.get()).map_err(unreadable)?;
+    parts.unwrap_or_default().into_iter().map(|part| part_of(part, unheard)).collect()
+}
+
+fn part_of<'a>(value: &'a RawValue, unheard: &mut BTreeSet<String>) -> Result<Part<'a>, Untranslatable> {
+    if let Some(text) = text_of(value) {
+        return Ok(Part::text(text));
+    }
+    let unreadable = || Untranslatable::Unreadable { field: "messages.content" };
+    let part: Written<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
+    let kind = part.kind.and_then(text_of).unwrap_or_default();
+    if !kind.ends_with("text") && part.cache_control.is_some() {
+        unheard.insert("messages.content.cache_control".to_owned());
+    }
+    let read = match &*kind {
+        "text" | "input_text" | "output_text" => {
+            part.text.and_then(text_of).map(|text| Part::Text { text, cache: part.cache_control })
+        }
+        "refusal" => part.refusal.and_then(text_of).map(Part::text),
+        "image_url" | "input_image" => {
+            part.image_url.and_then(|image| image_of(image, unheard)).map(Part::Image)
+        }
+        "input_audio" => part.input_audio.map(sound_of),
+        "file" => part.file.as_ref().and_then(file_of),
+        _ => return Err(Untranslatable::Unsupported { field: "messages.content" }),
+    };
+    read.ok_or_else(unreadable)
+}
+
+fn image_of<'a>(value: &'a RawValue, unheard: &mut BTreeSet<String>) -> Option<Source<'a>> {
+    if let Some(url) = text_of(value) {
+        return Source::of(url);
+    }
+    let WrittenImage { url, detail } = serde_json::from_str(value.get()).ok()?;
+    // How closely it looks, providers of other dialects decide by themselves.
+    let is_said = detail.is_some_and(|detail| detail.get() != r#""auto""#);
+    unheard.extend(is_said.then(|| "messages.content.image_url.detail".to_owned()));
+    Source::of(url)
+}
+
+fn sound_of(sound: WrittenSound<'_>) -> Part<'_> {
+    let media_type = format!("audio/{}", sound.format).into();
+    Part::Sound(Source::Inline { media_type, bytes: sound.data })
+}
+
+/// A file that lies at a provider is that provider's.
+fn file_of<'a>(file: &WrittenFile<'a>) -> Option<Part<'a>> {
+    let source = Source::of(file.file_data.and_then(text_of)?)?;
+    Some(Part::File { source, name: file.filename.and_then(text_of) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_may_be_the_thing_itself() {
+        let of = |url: &'static str| Source::of(url.into());
+        let inline = Source::Inline { media_type: "image/png".into(), bytes: "aGk=".into() };
+        assert_eq!(of("data:image/png;base64,aGk="), Some(inline));
+        assert_eq!(of("https://a/b.png"), Some(Source::Url("https://a/b.png".into())));
+        assert_eq!(of("data:text/plain,hi"), None, "it is not in base64");
+        assert_eq!(of("data:"), None);
+    }
+}

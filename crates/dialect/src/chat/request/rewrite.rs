@@ -1,0 +1,99 @@
+//! The few values of a request that the gateway changes, spliced into the client's own bytes.
+
+use super::{ChatRequest, StatedLimit, UsageOption};
+use crate::api::operation::Operation;
+use crate::wire::splice::{Edit, Insert, edited};
+use bytes::Bytes;
+use quorate_domain::Tokens;
+
+/// What to change in a chat request. The default changes nothing.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Rewrite<'a> {
+    /// The provider's name for the model.
+    pub model: Option<&'a str>,
+    /// The output limit the provider must obey. It replaces the client's own limits, or is added under the given field.
+    pub output_limit: Option<(OutputLimitField, Tokens)>,
+    /// Make a streaming answer end with its usage. Does nothing for an answer that is not streamed.
+    pub include_usage: bool,
+}
+
+/// The field that limits the output. OpenAI's newer models refuse the old one; many compatible providers know no other.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OutputLimitField {
+    /// `max_tokens`.
+    #[default]
+    MaxTokens,
+    /// `max_completion_tokens`.
+    MaxCompletionTokens,
+}
+
+impl OutputLimitField {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::MaxTokens => "max_tokens",
+            Self::MaxCompletionTokens => "max_completion_tokens",
+        }
+    }
+}
+
+impl ChatRequest {
+    /// The body with these changes; the very same bytes where nothing changes.
+    #[must_use]
+    pub fn rewrite(&self, rewrite: &Rewrite<'_>) -> Bytes {
+        let mut edits = Vec::with_capacity(4);
+        edits.extend(rewrite.model.and_then(|model| self.model.edit_to(model, &self.body)));
+        self.edit_output_limit(rewrite.output_limit, &mut edits);
+        if rewrite.include_usage && self.stream() {
+            edits.extend(self.usage_edit());
+        }
+        edited(&self.body, edits)
+    }
+
+    fn edit_output_limit(&self, limit: Option<(OutputLimitField, Tokens)>, edits: &mut Vec<Edit<'_>>) {
+        let Some((field, limit)) = limit else { return };
+        let n_edits = edits.len();
+        for stated in &self.stated_limits {
+            if let StatedLimit::Number(span) = stated {
+                edits.push((span.clone(), Insert::Number(limit.get())));
+            }
+        }
+        if edits.len() == n_edits {
+            edits.push(self.added_limit(field, limit.get()));
+        }
+    }
+
+    /// A client that set no limit gets it in the field the provider knows; a `null` there is filled in.
+    fn added_limit(&self, field: OutputLimitField, limit: u64) -> Edit<'static> {
+        let is_legacy = self.operation() == Operation::Completions;
+        let field = if is_legacy { OutputLimitField::MaxTokens } else { field };
+        let [old, new] = &self.stated_limits;
+        let stated = match field {
+            OutputLimitField::MaxTokens => old,
+            OutputLimitField::MaxCompletionTokens => new,
+        };
+        match stated {
+            StatedLimit::Null(span) => (span.clone(), Insert::Number(limit)),
+            StatedLimit::Absent | StatedLimit::Number(_) => {
+                (self.inside..self.inside, Insert::Field(field.name(), limit))
+            }
+        }
+    }
+
+    fn usage_edit(&self) -> Option<Edit<'static>> {
+        match &self.usage_option {
+            UsageOption::Yes => None,
+            UsageOption::No(span) => Some((span.clone(), Insert::Literal("true"))),
+            UsageOption::Null(span) => Some((span.clone(), Insert::Literal(r#"{"include_usage":true}"#))),
+            UsageOption::Unsaid { inside, empty: true } => {
+                Some((*inside..*inside, Insert::Literal(r#""include_usage":true"#)))
+            }
+            UsageOption::Unsaid { inside, empty: false } => {
+                Some((*inside..*inside, Insert::Literal(r#""include_usage":true,"#)))
+            }
+            UsageOption::Absent => Some((
+                self.inside..self.inside,
+                Insert::Literal(r#""stream_options":{"include_usage":true},"#),
+            )),
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! A prompt's bound by a tokenizer: closer than the bound by bytes, at the cost of a second pass over the body.
+//!
+//! Message text is counted as the model reads it. Tools, tool calls, schemas and unknown fields are counted
+//! as the JSON they are written in, which has more tokens than the forms that OpenAI renders them into.
+//! Fields that stay outside the prompt cost nothing.
+
+use super::ChatRequest;
+use super::prompt_bound::ModelBounds;
+use super::unbounded::Unbounded;
+use crate::wire::json::node::Node;
+use quorate_domain::Tokens;
+use std::ops::Range;
+
+/// Counts the tokens of a text, never more than it has bytes.
+pub type Count<'c> = &'c dyn Fn(&str) -> Tokens;
+
+/// Fields of a request that no provider shows to its model.
+const OUTSIDE_THE_PROMPT: &[&str] = &[
+    "dimensions",
+    "encoding_format",
+    "frequency_penalty",
+    "logit_bias",
+    "logprobs",
+    "max_completion_tokens",
+    "max_output_tokens",
+    "max_tokens",
+    "metadata",
+    "model",
+    "n",
+    "presence_penalty",
+    "prompt_cache_key",
+    "safety_identifier",
+    "seed",
+    "service_tier",
+    "stop",
+    "store",
+    "stream",
+    "stream_options",
+    "temperature",
+    "top_logprobs",
+    "top_p",
+    "user",
+];
+
+/// Fields of any client API that hold text, or lists of messages and parts.
+const TEXT_FIELDS: &[&str] = &[
+    "content",
+    "contents",
+    "input",
+    "instructions",
+    "messages",
+    "output",
+    "parts",
+    "system",
+    "systemInstruction",
+    "text",
+];
+
+/// Fields whose lists hold messages, which have an overhead of their own.
+const MESSAGE_LISTS: &[&str] = &["contents", "messages"];
+
+/// What joining two parts of a message may add.
+const BETWEEN_PARTS: u64 = 4;
+
+/// Roles that are one token each, which is part of the overhead of a message.
+const ROLES: &[&str] =
+    &[r#""system""#, r#""developer""#, r#""user""#, r#""assistant""#, r#""tool""#, r#""function""#];
+
+/// Around a field in JSON: the quotes of its name, colon and comma.
+const AROUND_A_FIELD: u64 = 4;
+
+/// What tokenizers that mark the beginning and the end of each input add to it.
+const MARKS_OF_AN_INPUT: u64 = 2;
+
+impl ChatRequest {
+    /// Returns the bound of the prompt with its text counted. It is never above the bound by bytes.
+    ///
+    /// # Errors
+    /// As [`ChatRequest::prompt_bound`].
+    pub fn prompt_counted(&self, model: &ModelBounds, count: Count<'_>) -> Result<Tokens, Unbounded> {
+        let counter = Counter { body: self.native().1, media: &self.features().media_spans, count };
+        let tokens = counter.request(|name, value| counter.field(name, value));
+        self.with_media(tokens.min(self.text_bound()), model)
+    }
+}
+
+/// Counts the tokens of one body. A field that occurs twice counts twice.
+pub(crate) struct Counter<'a> {
+    pub(crate) body: &'a [u8],
+    /// The images, audio clips and files in the body, in order. They have bounds of their own.
+    pub(crate) media: &'a [Range<usize>],
+    pub(crate) count: Count<'a>,
+}
+
+impl Counter<'_> {
+    pub(crate) fn request(&self, field: impl Fn(&str, Node<'_>) -> u64) -> Tokens {
+        let in_prompt =
+            Node::of(self.body).fields().filter(|(name, _)| !OUTSIDE_THE_PROMPT.contains(&&**name));
+        Tokens::new(in_prompt.map(|(name, value)| field(&name, value)).sum())
+    }
+
+    pub(crate) fn field(&self, name: &str, value: Node<'_>) -> u64 {
+        match name {
+            "role" if ROLES.contains(&value.raw()) => 0,
+            "type" if value.raw() == r#""text""# => 0,
+            _ if self.is_media(value) => 0,
+            // The `input` of a tool call is an object of arguments, not a part.
+            _ if TEXT_FIELDS.contains(&name) && !(name == "input" && value.is_object()) => {
+                let between = if MESSAGE_LISTS.contains(&name) { 0 } else { BETWEEN_PARTS };
+                value.items().map(|part| self.part(part) + between).sum::<u64>().saturating_sub(between)
+            }
+            _ => (self.count)(name).get() + (self.count)(value.raw()).get() + AROUND_A_FIELD,
+        }
+    }
+
+    fn part(&self, part: Node<'_>) -> u64 {
+        if self.is_media(part) {
+            0
+        } else if part.is_object() {
+            part.fields().map(|(name, value)| self.field(&name, value)).sum()
+        } else {
+            // A text with half a surrogate pair does not decode, and each parser repairs it differently.
+            part.text().map_or(part.raw().len() as u64, |text| (self.count)(&text).get())
+        }
+    }
+
+    pub(crate) fn embedding_input(&self, input: Node<'_>) -> u64 {
+        // Anything but a text is a token or a list of tokens, followed by a separator.
+        input
+            .text()
+            .map_or(input.raw().len() as u64 + 1, |text| (self.count)(&text).get() + MARKS_OF_AN_INPUT)
+    }
+
+    fn is_media(&self, value: Node<'_>) -> bool {
+        self.media.binary_search_by_key(&value.span(self.body).start, |span| span.start).is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,302 @@
+//! The most that a chat request can use at one target: every run of the model, hosted tools and hidden reasoning.
+//!
+//! A provider that calls a hosted tool runs the model again on the prompt and the tool's result, and bills
+//! each run. `bound` covers the first prompt; this module covers the rest.
+
+use super::ChatRequest;
+use super::billable_features::Features;
+use super::billable_features::tools::{Calls, HostedTool};
+use super::limit_edits::THINKING_BUDGET_MIN;
+use super::prompt_bound::ModelBounds;
+use super::unbounded::Unbounded;
+use crate::api::client_api::Surface;
+use crate::vendors::billing_rules::BillingRules;
+use crate::wire::upstream_body::Wording;
+use memchr::memmem::Finder;
+use quorate_domain::{self as domain, InferenceRegion, Tokens, ToolCalls};
+use std::sync::LazyLock;
+
+/// OpenAI limits the results of its web search to this many tokens, whatever the model's context window.
+const OPENAI_SEARCH_CONTEXT: Tokens = Tokens::new(131_072);
+
+/// The smallest `max_output_tokens` that the Responses API accepts.
+const RESPONSES_OUTPUT_MIN: u64 = 16;
+
+/// What a target and a key add to a request's bound. The default adds nothing and changes no field.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Terms {
+    /// The rules of the vendor and the model family.
+    pub rules: BillingRules,
+    /// Prompt tokens that the provider was seen to add beyond the configured overhead.
+    pub learned_overhead: Tokens,
+    /// Whether a request without an output limit gets the one that was reserved for it.
+    pub adds_output_limit: bool,
+    /// The call limit written into a request that sets none for a hosted tool. `None`: such a tool has no bound.
+    pub default_calls: Option<u32>,
+    /// The value to which a client's own call limit is lowered.
+    pub stated_calls_max: Option<u32>,
+    /// The most tokens that one result of a hosted tool is assumed to add. `None`: the whole context window.
+    pub tool_result_tokens: Option<Tokens>,
+    /// Whether a top-level field that is not part of the client's API has no bound.
+    pub refuses_unknown_fields: bool,
+}
+
+/// The most that all runs of the model for one request can use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UsageBound {
+    /// Prompt tokens of all runs.
+    pub prompt: Tokens,
+    /// Output tokens of all runs and choices, with reasoning.
+    pub output: Tokens,
+    /// Calls of the tools that have a fee.
+    pub tool_calls: ToolCalls,
+}
+
+/// The options of a request that select other rates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RateOptions<'a> {
+    /// The name of the service tier, unless it costs no more than the ordinary one.
+    pub tier: Option<&'a str>,
+    /// The region, if the request names one.
+    pub region: Option<InferenceRegion>,
+    /// Whether it asks for audio output.
+    pub audio_output: bool,
+    /// Whether it asks for image output.
+    pub image_output: bool,
+}
+
+/// Kinds of prompt to which providers add different amounts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PromptKind {
+    /// Only text.
+    Text,
+    /// Text with tools or an output schema.
+    Tools,
+    /// With images, audio or files.
+    Media,
+}
+
+impl Terms {
+    /// Returns the limit that is sent for a hosted tool whose client set `stated`.
+    fn calls(&self, stated: Option<u32>) -> Option<u32> {
+        stated
+            .map_or(self.default_calls, |stated| Some(stated.min(self.stated_calls_max.unwrap_or(u32::MAX))))
+    }
+
+    fn calls_of(&self, calls: Calls) -> Option<u32> {
+        match calls {
+            Calls::Adjustable(_) if self.rules.ignores_call_limit => None,
+            Calls::Adjustable(stated) => self.calls(stated),
+            Calls::Fixed(calls) => Some(calls),
+        }
+    }
+}
+
+impl ChatRequest {
+    /// Sets the terms of the next attempt.
+    pub const fn set_terms(&mut self, terms: Terms) {
+        self.terms = terms;
+    }
+
+    /// Returns the terms of the next attempt.
+    #[must_use]
+    pub const fn terms(&self) -> &Terms {
+        &self.terms
+    }
+
+    /// Finds the first thing without a bound, and the field in which the client asked for it.
+    pub(super) fn unbounded_feature(&self) -> Option<(Unbounded, String)> {
+        let features = self.features();
+        let unlimited = || {
+            let hosted = features.hosted.iter().find(|hosted| self.terms.calls_of(hosted.calls).is_none())?;
+            Some((Unbounded::UnlimitedCalls, hosted.field.clone()))
+        };
+        let searching =
+            || self.terms.rules.searches_without_limit.then(|| (Unbounded::PaidExtras, "model".to_owned()));
+        let unknown = || {
+            let (api, body) = self.native();
+            let field = self.terms.refuses_unknown_fields.then(|| Features::unknown_field(api, body))??;
+            Some((Unbounded::UnknownField, field))
+        };
+        features.unbounded.clone().or_else(unlimited).or_else(searching).or_else(unknown)
+    }
+
+    /// Names the field of the client's request to which `reason` refers, if there is one.
+    #[must_use]
+    pub fn field_of(&self, reason: Unbounded) -> Option<String> {
+        let [modalities, limit] = match self.native().0 {
+            Surface::Gemini => ["generationConfig.responseModalities", "generationConfig.maxOutputTokens"],
+            Surface::Responses => ["modalities", "max_output_tokens"],
+            Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions | Surface::Anthropic => {
+                ["modalities", "max_tokens"]
+            }
+        };
+        let tier = self.features().tier.as_ref().map(|(field, _)| (Unbounded::UnpricedTier, field.as_str()));
+        let by_reason = [(Unbounded::AudioOutput, modalities), (Unbounded::NoOutputLimit, limit)];
+        let named = by_reason.into_iter().chain(tier).map(|(reason, field)| (reason, field.to_owned()));
+        self.unbounded_feature()
+            .into_iter()
+            .chain(named)
+            .find(|(own, _)| *own == reason)
+            .map(|(_, field)| field)
+    }
+
+    /// Checks whether the request declares a hosted tool.
+    #[must_use]
+    pub fn has_hosted_tools(&self) -> bool {
+        !self.features().hosted.is_empty()
+    }
+
+    /// Returns the highest call limit that the gateway adds or lowers, if it changes any.
+    #[must_use]
+    pub fn imposed_calls(&self) -> Option<u32> {
+        let imposed = self.features().hosted.iter().filter_map(|hosted| match hosted.calls {
+            Calls::Adjustable(stated) => {
+                self.terms.calls_of(hosted.calls).filter(|sent| Some(*sent) != stated)
+            }
+            Calls::Fixed(_) => None,
+        });
+        imposed.max()
+    }
+
+    /// Writes the call limits that the bound assumes into the native request.
+    pub(crate) fn with_reserved_calls(&self, wording: Wording) -> Wording {
+        if self.imposed_calls().is_none() {
+            return wording;
+        }
+        wording.with_call_limits(self.native().0, |stated| self.terms.calls(stated))
+    }
+
+    /// Checks whether the provider may run the model more than once, so that usage exceeds the first prompt.
+    #[must_use]
+    pub fn may_run_again(&self) -> bool {
+        self.has_hosted_tools() || self.features().has_hidden_pass || self.terms.rules.unasked_searches > 0
+    }
+
+    /// Checks whether a provider's counting endpoint sees everything that the prompt can hold.
+    #[must_use]
+    pub fn is_countable(&self) -> bool {
+        !self.features().is_uncountable
+    }
+
+    /// Returns the kind of the prompt.
+    #[must_use]
+    pub fn prompt_kind(&self) -> PromptKind {
+        match (self.features().media_spans.is_empty(), self.has_template()) {
+            (false, _) => PromptKind::Media,
+            (true, true) => PromptKind::Tools,
+            (true, false) => PromptKind::Text,
+        }
+    }
+
+    /// Returns the options that select other rates.
+    #[must_use]
+    pub fn rate_options(&self) -> RateOptions<'_> {
+        let features = self.features();
+        RateOptions {
+            tier: features.tier.as_ref().map(|(_, name)| name.as_str()),
+            region: features.region,
+            audio_output: features.wants_audio,
+            image_output: features.wants_images,
+        }
+    }
+
+    /// Checks whether the request may ask for a cache entry that lasts an hour. It errs towards yes.
+    #[must_use]
+    pub fn may_cache_for_an_hour(&self) -> bool {
+        static SPELLINGS: LazyLock<[Finder<'static>; 3]> =
+            LazyLock::new(|| [r#""1h""#, r"\u0031", r"1\u0068"].map(Finder::new));
+        let body = self.native().1;
+        SPELLINGS.iter().any(|spelling| spelling.find(body).is_some())
+    }
+
+    /// Returns the value of a field that some servers obey before the output limit, such as `n_predict`.
+    #[must_use]
+    pub fn limit_override(&self) -> Option<Tokens> {
+        self.features().limit_override.map(Tokens::new)
+    }
+
+    /// Returns the lowest output limit with which the provider still accepts the request.
+    #[must_use]
+    pub fn output_limit_min(&self) -> Tokens {
+        Tokens::new(match (self.features().has_thinking_budget, self.native().0) {
+            // A cut leaves three quarters of the limit for thinking.
+            (true, _) => THINKING_BUDGET_MIN.div_ceil(3) * 4,
+            (false, Surface::Responses) => RESPONSES_OUTPUT_MIN,
+            (false, _) => 1,
+        })
+    }
+
+    /// Computes the most usage of all runs, given the bound of the first prompt and the output limit.
+    ///
+    /// `output_max` is the model's own maximum, which alone limits output that the request's limit does not cover.
+    #[must_use]
+    pub fn usage_bound(
+        &self,
+        model: &ModelBounds,
+        prompt: Tokens,
+        limit: Tokens,
+        output_max: Tokens,
+    ) -> UsageBound {
+        let (features, rules) = (self.features(), self.terms.rules);
+        let (calls, tool_calls) = self.most_calls();
+        let is_messages = self.native().0 == Surface::Anthropic;
+        // Anthropic runs the model once more when it answers a call beyond `max_uses` with an error.
+        let reruns = calls + u64::from(is_messages && calls > 0);
+        // The Responses API limits the output of all runs together.
+        let limited_runs = if self.native().0 == Surface::Responses { 1 } else { 1 + reruns };
+        let hidden_runs = u64::from(features.has_hidden_pass);
+        let reasoning = match (rules.reasons_beyond_limit, features.reasoning_max) {
+            (false, _) => Tokens::ZERO,
+            (true, Some(stated)) if rules.obeys_thinking_budget => Tokens::new(stated).min(output_max),
+            (true, _) => output_max,
+        };
+        let beyond_limit =
+            reasoning.saturating_mul(limited_runs).saturating_add(output_max.saturating_mul(hidden_runs));
+        let output = self
+            .output_bound(limit)
+            .saturating_mul(limited_runs)
+            .saturating_add(beyond_limit.saturating_mul(self.billed_choices()));
+        let window = model.context.max(prompt);
+        let grown = prompt.saturating_add(output).saturating_add(self.results_bound(calls)).min(window);
+        let prompt = prompt
+            .saturating_add(grown.saturating_mul(reruns))
+            .saturating_add(window.saturating_mul(hidden_runs));
+        UsageBound { prompt, output, tool_calls }
+    }
+
+    /// Returns the most calls of all hosted tools together, and of each tool that has a fee.
+    fn most_calls(&self) -> (u64, ToolCalls) {
+        let searches = self.terms.rules.unasked_searches;
+        let mut billed = ToolCalls::NONE.plus(domain::HostedTool::WebSearch, searches);
+        let mut total = 0_u64;
+        for hosted in &self.features().hosted {
+            let calls = self.terms.calls_of(hosted.calls).unwrap_or_default();
+            let is_shared = self.native().0 == Surface::Responses;
+            total = if is_shared { total.max(calls.into()) } else { total.saturating_add(calls.into()) };
+            billed = match hosted.tool {
+                HostedTool::WebSearch => billed.plus(domain::HostedTool::WebSearch, calls),
+                HostedTool::FileSearch => billed.plus(domain::HostedTool::FileSearch, calls),
+                HostedTool::WebFetch | HostedTool::ToolSearch | HostedTool::Mcp => billed,
+            };
+        }
+        (total.saturating_add(searches.into()), billed)
+    }
+
+    /// Returns the most tokens that the results of `calls` calls add to the prompt.
+    fn results_bound(&self, calls: u64) -> Tokens {
+        let assumed =
+            self.terms.tool_result_tokens.map_or(Tokens::new(u64::MAX), |each| each.saturating_mul(calls));
+        let of_tool = |tool| match (tool, self.native().0) {
+            // It loads only definitions that the first prompt's bound already covers.
+            (HostedTool::ToolSearch, _) => Tokens::ZERO,
+            (HostedTool::WebSearch, Surface::Responses) => assumed.min(OPENAI_SEARCH_CONTEXT),
+            (HostedTool::WebSearch | HostedTool::WebFetch | HostedTool::FileSearch | HostedTool::Mcp, _) => {
+                assumed
+            }
+        };
+        let declared = self.features().hosted.iter().map(|hosted| of_tool(hosted.tool));
+        declared.chain((self.terms.rules.unasked_searches > 0).then_some(assumed)).max().unwrap_or_default()
+    }
+}

@@ -1,0 +1,146 @@
+//! Whole answers as they are written here, for providers that said them in other words, and what they cost.
+
+use super::metadata::Heading;
+use super::usage_builder::Counted;
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::value::{RawValue, to_raw_value};
+use std::borrow::Cow;
+
+#[derive(Serialize)]
+struct Completion<'a> {
+    id: &'a str,
+    object: &'static str,
+    created: u64,
+    model: &'a str,
+    choices: [Choice<'a>; 1],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    usage: Option<Counted>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    service_tier: Option<&'static str>,
+}
+
+#[derive(Serialize)]
+struct Choice<'a> {
+    index: u64,
+    message: Message<'a>,
+    #[serde(flatten)]
+    end: Ending,
+}
+
+/// Why an answer ended: in OpenAI's words, and in its provider's where those say more, under the name that OpenRouter has for it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Ending {
+    pub(super) finish_reason: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) native_finish_reason: Option<&'static str>,
+}
+
+impl Ending {
+    /// At one of the texts at which the client wanted it to end. OpenAI's word for that is the one for every ordinary end.
+    pub(crate) const AT_STOP: Self =
+        Self { finish_reason: "stop", native_finish_reason: Some("stop_sequence") };
+}
+
+impl From<&'static str> for Ending {
+    fn from(finish_reason: &'static str) -> Self {
+        Self { finish_reason, native_finish_reason: None }
+    }
+}
+
+/// What the model said.
+#[derive(Serialize)]
+pub(crate) struct Message<'a> {
+    role: &'static str,
+    pub(crate) content: Option<String>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) reasoning_content: String,
+    /// With the next request the model wants them back, signatures included.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) thinking_blocks: Vec<Cow<'a, RawValue>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) tool_calls: Vec<Call<'a>>,
+}
+
+impl Default for Message<'_> {
+    fn default() -> Self {
+        Self {
+            role: "assistant",
+            content: None,
+            reasoning_content: String::new(),
+            thinking_blocks: Vec::new(),
+            tool_calls: Vec::new(),
+        }
+    }
+}
+
+impl<'a> Message<'a> {
+    pub(crate) fn say(&mut self, text: &str) {
+        self.content.get_or_insert_default().push_str(text);
+    }
+
+    /// Adds a thought that its provider wrote in other words than Anthropic's.
+    pub(crate) fn think(&mut self, thought: &Thought<'_>) {
+        let written = to_raw_value(thought).expect("texts always serialise");
+        self.thinking_blocks.push(Cow::Owned(written));
+    }
+
+    pub(crate) fn call(&mut self, id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) {
+        self.tool_calls.push(Call::whole(id, name, arguments));
+    }
+
+    /// The whole answer. What its provider did not say of itself, the heading says.
+    pub(crate) fn told(self, end: impl Into<Ending>, heading: &Heading, usage: Option<Counted>) -> Bytes {
+        let completion = Completion {
+            id: &heading.id,
+            object: "chat.completion",
+            created: heading.created,
+            model: &heading.model,
+            choices: [Choice { index: 0, message: self, end: end.into() }],
+            service_tier: usage.and_then(|usage| usage.tier),
+            usage,
+        };
+        serde_json::to_vec(&completion).expect("texts and numbers always serialise").into()
+    }
+}
+
+/// What the model thought, or a part of it, in Anthropic's words: clients put the parts together and give them back.
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(crate) enum Thought<'a> {
+    Thinking {
+        thinking: &'a str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        signature: Option<&'a str>,
+    },
+    RedactedThinking {
+        data: &'a str,
+    },
+}
+
+/// A tool that the model calls, or how a call of it goes on.
+#[derive(Serialize)]
+pub(crate) struct Call<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) index: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) id: Option<Cow<'a, str>>,
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    pub(super) kind: Option<&'static str>,
+    pub(super) function: Function<'a>,
+}
+
+#[derive(Serialize)]
+pub(super) struct Function<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) name: Option<Cow<'a, str>>,
+    pub(super) arguments: Cow<'a, str>,
+}
+
+impl<'a> Call<'a> {
+    /// One of a whole answer.
+    pub(super) const fn whole(id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) -> Self {
+        let function = Function { name: Some(name), arguments };
+        Self { index: None, id: Some(id), kind: Some("function"), function }
+    }
+}

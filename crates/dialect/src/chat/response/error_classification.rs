@@ -1,0 +1,224 @@
+//! What a provider has against a request that another model may answer. Few have a code for it; most say it in words.
+
+use super::provider_error::ProviderError;
+use std::time::Duration;
+
+/// Why a provider does not serve what another model may.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Objection {
+    /// Prompt and answer are longer than its model's context.
+    ContextWindow,
+    /// Its policy forbids what was asked.
+    ContentPolicy,
+}
+
+const TOO_LONG_CODES: [&str; 3] =
+    ["context_length_exceeded", "exceed_context_size_error", "model_max_prompt_tokens_exceeded"];
+
+/// What they say instead, in small letters.
+const TOO_LONG: [&str; 15] = [
+    "maximum context length",
+    "exceeds the context window",
+    "context window exceeds",
+    "prompt is too long",
+    "prompt too long",
+    "exceed context limit",
+    "maximum prompt length",
+    "longer than the model's context",
+    "exceeds the available context size",
+    "exceeds the maximum number of tokens allowed",
+    "exceeds the maximum allowed input length",
+    "exceeded model token limit",
+    "reduce the length of the messages",
+    "input is too long for requested model",
+    "number of tokens in the prompt cannot exceed",
+];
+
+const FORBIDDEN_CODES: [&str; 3] = ["content_filter", "content_policy_violation", "invalid_prompt"];
+
+const FORBIDDEN: [&str; 4] =
+    ["content management policy", "content filtering policy", "violating our usage policy", "content policy"];
+
+/// Error codes and types for an account that is out of credit or at its spend limit.
+const UNPAID_CODES: [&str; 12] = [
+    // OpenAI.
+    "insufficient_quota",
+    "billing_not_active",
+    "billing_hard_limit_reached",
+    "credit_balance_exhausted",
+    "organization_spend_limit_exceeded",
+    "project_spend_limit_exceeded",
+    "organization_usage_limit_exceeded",
+    // Anthropic.
+    "billing_error",
+    // Groq.
+    "blocked_api_access",
+    // DashScope.
+    "Arrearage",
+    // Moonshot.
+    "exceeded_current_quota_error",
+    // A LiteLLM proxy.
+    "budget_exceeded",
+];
+
+/// Messages that mean the same, in lower case: how each begins, and what follows in its first sentence.
+/// A message must begin this way, because elsewhere it may quote the client.
+const UNPAID: [(&str, &str); 7] = [
+    // Anthropic.
+    ("your credit balance is too low", ""),
+    ("you have reached your ", "api usage limits"),
+    // Google.
+    ("your project has exceeded its ", "spending cap"),
+    ("your billing account has exceeded its ", "spending cap"),
+    ("your prepayment credits are depleted", ""),
+    // xAI.
+    ("your team ", "has either used all available credits or reached its monthly spending limit"),
+    // Fireworks.
+    ("account ", "is suspended, possibly due to reaching the monthly spending limit"),
+];
+
+impl ProviderError {
+    /// Whether it is our account that is refused, and not the request, though the status does not say so.
+    #[must_use]
+    pub fn refuses_us(&self) -> bool {
+        let sentence = self.message.split(". ").next().unwrap_or_default().to_ascii_lowercase();
+        let is_worded_so = |(start, rest): &(&str, &str)| {
+            sentence.strip_prefix(start).is_some_and(|text| text.contains(rest))
+        };
+        let codes = [&self.code, &self.kind];
+        codes.into_iter().flatten().any(|code| UNPAID_CODES.contains(&&**code))
+            || UNPAID.iter().any(is_worded_so)
+    }
+
+    /// What it has against the request, if that is something which another model may not mind.
+    #[must_use]
+    pub fn objection(&self) -> Option<Objection> {
+        let message = self.message.to_ascii_lowercase();
+        let is_said = |codes: &[&str], words: &[&str]| {
+            let has_code =
+                [&self.code, &self.kind].into_iter().flatten().any(|code| codes.contains(&&**code));
+            has_code || words.iter().any(|words| message.contains(words))
+        };
+        if is_said(&TOO_LONG_CODES, &TOO_LONG) {
+            return Some(Objection::ContextWindow);
+        }
+        is_said(&FORBIDDEN_CODES, &FORBIDDEN).then_some(Objection::ContentPolicy)
+    }
+}
+
+/// What a refusal says in its body that others say by its status and headers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Hints {
+    /// How long we are to stay away.
+    pub retry_after: Option<Duration>,
+    /// Whether it is our credentials or our account that is refused, and not the request.
+    pub refuses_us: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::chat::response::summary::read_answer;
+
+    fn of(error: &str) -> Option<Objection> {
+        read_answer(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().objection()
+    }
+
+    #[test]
+    fn what_is_too_long_is_known_by_its_code_or_by_the_words_of_each_provider() {
+        for error in [
+            r#"{"message":"too much","type":"invalid_request_error","code":"context_length_exceeded"}"#,
+            r#"{"message":"prompt is too long: 213462 tokens > 200000 maximum","type":"invalid_request_error"}"#,
+            r#"{"message":"input length and `max_tokens` exceed context limit: 178959 + 64000 > 200000"}"#,
+            r#"{"message":"The input token count (1196265) exceeds the maximum number of tokens allowed (1048575).","code":400}"#,
+            r#"{"message":"This model's maximum context length is 4096 tokens. However, you requested 8203 tokens.","code":400}"#,
+            r#"{"message":"This model's maximum prompt length is 131072 but the request contains 537812 tokens."}"#,
+            r#"{"message":"too many tokens: total number of tokens in the prompt cannot exceed 4081 - received 4292."}"#,
+            r#""The input (9 tokens) is longer than the model's context length (8 tokens).""#,
+        ] {
+            assert_eq!(of(error), Some(Objection::ContextWindow), "{error}");
+        }
+    }
+
+    #[test]
+    fn what_is_forbidden_is_known_by_its_code_or_words() {
+        for error in [
+            r#"{"message":"The response was filtered due to the prompt triggering Azure OpenAI's content management policy.","code":"content_filter"}"#,
+            r#"{"message":"Output blocked by content filtering policy","type":"invalid_request_error"}"#,
+            r#"{"message":"no","code":"content_policy_violation"}"#,
+        ] {
+            assert_eq!(of(error), Some(Objection::ContentPolicy), "{error}");
+        }
+    }
+
+    #[test]
+    fn an_account_that_is_not_paid_for_is_known_by_its_code_or_by_how_the_message_begins() {
+        let refuses_us = |error: &str| {
+            read_answer(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().refuses_us()
+        };
+        for error in [
+            r#"{"message":"You exceeded your current quota.","type":"insufficient_quota","code":"insufficient_quota"}"#,
+            r#"{"message":"Your account is not active.","type":"billing_not_active","code":"billing_not_active"}"#,
+            r#"{"type":"invalid_request_error","message":"Your credit balance is too low to access the Anthropic API."}"#,
+        ] {
+            assert!(refuses_us(error), "{error}");
+        }
+        for error in [
+            r#"{"message":"Rate limit reached for requests","code":"rate_limit_exceeded"}"#,
+            r#"{"message":"Invalid value: 'Your credit balance is too low'","type":"invalid_request_error"}"#,
+        ] {
+            assert!(!refuses_us(error), "a client could put credentials aside: {error}");
+        }
+    }
+
+    #[test]
+    fn a_spend_limit_is_a_failure_of_the_account_at_every_vendor() {
+        use crate::api::dialect::Dialect::{Anthropic, Bedrock, Cohere, Gemini, OpenAi};
+        for (dialect, body) in [
+            (
+                Anthropic,
+                r#"{"error":{"message":"You have reached your specified API usage limits. You will regain access soon."}}"#,
+            ),
+            (
+                Anthropic,
+                r#"{"error":{"message":"You have reached your specified workspace API usage limits."}}"#,
+            ),
+            (Bedrock, r#"{"message":"You have reached your specified API usage limits."}"#),
+            (
+                Gemini,
+                r#"{"error":{"status":"RESOURCE_EXHAUSTED","message":"Your project has exceeded its monthly spending cap."}}"#,
+            ),
+            (OpenAi, r#"{"error":{"message":"Blocked.","code":"blocked_api_access"}}"#),
+            (OpenAi, r#"{"error":{"message":"Access denied.","code":"Arrearage"}}"#),
+            (OpenAi, r#"{"error":{"message":"Limit reached.","code":"project_spend_limit_exceeded"}}"#),
+            (
+                OpenAi,
+                r#"{"error":"Your team 1 has either used all available credits or reached its monthly spending limit."}"#,
+            ),
+            (
+                OpenAi,
+                r#"{"error":{"message":"Account a is suspended, possibly due to reaching the monthly spending limit."}}"#,
+            ),
+        ] {
+            assert!(dialect.hints(body.as_bytes()).refuses_us, "{body}");
+        }
+        let quoted =
+            br#"{"error":{"message":"Invalid value: 'You have reached your specified API usage limits'"}}"#;
+        assert!(
+            [OpenAi, Anthropic, Gemini, Bedrock, Cohere]
+                .iter()
+                .all(|dialect| !dialect.hints(quoted).refuses_us)
+        );
+    }
+
+    #[test]
+    fn other_errors_are_no_objection() {
+        for error in [
+            r#"{"message":"Unknown parameter: 'context'.","code":"unknown_parameter"}"#,
+            r#"{"message":"Rate limit reached for requests","code":"rate_limit_exceeded"}"#,
+            r#""out of memory""#,
+        ] {
+            assert_eq!(of(error), None, "{error}");
+        }
+    }
+}

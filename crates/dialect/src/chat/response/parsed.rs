@@ -1,0 +1,192 @@
+//! What chat completions answer, whole and chunk by chunk, for whoever tells it in the words of another API.
+
+use super::message_content::Worded;
+use super::provider_error::ProviderError;
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
+
+/// A whole answer.
+#[derive(Deserialize)]
+pub(crate) struct Completion<'a> {
+    #[serde(default)]
+    pub(crate) id: Option<String>,
+    #[serde(default)]
+    pub(crate) model: Option<String>,
+    #[serde(default)]
+    pub(crate) created: Option<u64>,
+    #[serde(borrow)]
+    pub(crate) choices: Vec<Choice<'a>>,
+    #[serde(borrow, default)]
+    pub(crate) usage: Option<&'a RawValue>,
+}
+
+#[derive(Default, Deserialize)]
+pub(crate) struct Choice<'a> {
+    #[serde(borrow)]
+    pub(crate) message: Said<'a>,
+    #[serde(borrow, default)]
+    pub(crate) logprobs: Option<&'a RawValue>,
+    #[serde(default)]
+    pub(crate) finish_reason: Option<String>,
+    /// The same as its provider said it first.
+    #[serde(default)]
+    pub(crate) native_finish_reason: Option<String>,
+}
+
+/// What the model said.
+#[derive(Default, Deserialize)]
+pub(crate) struct Said<'a> {
+    #[serde(default)]
+    pub(crate) content: Worded,
+    #[serde(default)]
+    pub(crate) refusal: Option<String>,
+    #[serde(default)]
+    pub(crate) reasoning_content: Option<String>,
+    /// What some providers call the same; others say both.
+    #[serde(default)]
+    pub(crate) reasoning: Option<String>,
+    /// The same with signatures, in Anthropic's words.
+    #[serde(borrow, default)]
+    pub(crate) thinking_blocks: Option<Vec<&'a RawValue>>,
+    #[serde(default)]
+    pub(crate) tool_calls: Option<Vec<Call>>,
+}
+
+/// A tool that the model called.
+#[derive(Deserialize)]
+pub(crate) struct Call {
+    #[serde(default, deserialize_with = "or_nothing")]
+    pub(crate) id: String,
+    pub(crate) function: Function,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Function {
+    pub(crate) name: String,
+    #[serde(default, deserialize_with = "or_nothing")]
+    pub(crate) arguments: String,
+}
+
+/// A chunk of a stream.
+#[derive(Deserialize)]
+pub(crate) struct Chunk<'a> {
+    #[serde(default)]
+    pub(crate) id: Option<String>,
+    #[serde(default)]
+    pub(crate) model: Option<String>,
+    #[serde(default)]
+    pub(crate) created: Option<u64>,
+    #[serde(default, deserialize_with = "or_nothing")]
+    pub(crate) choices: Vec<Growing>,
+    #[serde(borrow, default)]
+    pub(crate) usage: Option<&'a RawValue>,
+    /// `None` also where it says `null`.
+    #[serde(borrow, default)]
+    error: Option<&'a RawValue>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Growing {
+    #[serde(default)]
+    error: Option<Box<RawValue>>,
+    #[serde(default, deserialize_with = "or_nothing")]
+    pub(crate) delta: Grown,
+    #[serde(default)]
+    pub(crate) logprobs: Option<Box<RawValue>>,
+    #[serde(default)]
+    pub(crate) finish_reason: Option<String>,
+    #[serde(default)]
+    pub(crate) native_finish_reason: Option<String>,
+}
+
+/// What an answer grows by.
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct Grown {
+    #[serde(default)]
+    pub(crate) content: Worded,
+    #[serde(default)]
+    pub(crate) refusal: Option<String>,
+    #[serde(default)]
+    pub(crate) reasoning_content: Option<String>,
+    #[serde(default)]
+    pub(crate) reasoning: Option<String>,
+    #[serde(default)]
+    pub(crate) thinking_blocks: Option<Vec<Thought>>,
+    #[serde(default)]
+    pub(crate) tool_calls: Option<Vec<CallGrown>>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Thought {
+    #[serde(default)]
+    pub(crate) signature: Option<String>,
+    /// What only its provider can read.
+    #[serde(default)]
+    pub(crate) data: Option<String>,
+}
+
+/// A call that begins or goes on. Some providers do not number them.
+#[derive(Debug, Deserialize)]
+pub(crate) struct CallGrown {
+    #[serde(default)]
+    pub(super) index: Option<u64>,
+    #[serde(default)]
+    pub(crate) id: Option<String>,
+    #[serde(default, deserialize_with = "or_nothing")]
+    pub(crate) function: FunctionGrown,
+}
+
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct FunctionGrown {
+    #[serde(default)]
+    pub(crate) name: Option<String>,
+    #[serde(default)]
+    pub(crate) arguments: Option<String>,
+}
+
+impl<'a> Chunk<'a> {
+    /// Reads the data of an event.
+    ///
+    /// # Errors
+    /// It is no chunk, or says that the answer has failed.
+    pub(crate) fn read(data: &'a [u8]) -> Result<Self, ProviderError> {
+        let chunk: Self = serde_json::from_slice(data)
+            .map_err(|_| ProviderError::of_stream("the provider sent an event that cannot be read"))?;
+        if let Some(error) =
+            chunk.error.or_else(|| chunk.choices.iter().find_map(|choice| choice.error.as_deref()))
+        {
+            return Err(ProviderError::read(error.get()));
+        }
+        if chunk.choices.iter().any(|choice| choice.finish_reason.as_deref() == Some("error")) {
+            return Err(ProviderError::of_stream("the provider ended its answer with an error"));
+        }
+        Ok(chunk)
+    }
+}
+
+impl Grown {
+    /// Whether its tokens are those of the text. They may be too few for a character, and say nothing yet.
+    pub(crate) fn is_of_text(&self) -> bool {
+        let says_nothing = self.word_bytes() == 0 && self.tool_calls.as_ref().is_none_or(Vec::is_empty);
+        says_nothing || self.content.text.as_ref().is_some_and(|text| !text.is_empty())
+    }
+
+    /// The memory that all but its calls takes.
+    pub(super) fn word_bytes(&self) -> usize {
+        let thoughts = self.thinking_blocks.as_deref().unwrap_or_default();
+        let signed = thoughts.iter().flat_map(|thought| [&thought.signature, &thought.data]);
+        let texts = [
+            &self.content.text,
+            &self.content.thought,
+            &self.refusal,
+            &self.reasoning_content,
+            &self.reasoning,
+        ];
+        size_of_val(thoughts) + texts.into_iter().chain(signed).flatten().map(String::len).sum::<usize>()
+    }
+}
+
+/// What is `null` is nothing.
+fn or_nothing<'a, D: Deserializer<'a>, T: Default + Deserialize<'a>>(deserializer: D) -> Result<T, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
+}

@@ -1,0 +1,217 @@
+//! An answer that comes in one piece: what it cost, or the error it really is.
+
+use super::hosted_tool_calls;
+use super::provider_error::ProviderError;
+use super::usage::{ReportedUsage, ServedTier, Usage, of_seconds, read_tier};
+use super::usage_extensions::ServerToolUse;
+use crate::wire::json::whole;
+use memchr::memmem::Finder;
+use quorate_domain::BilledUnits;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+pub(super) static ERROR: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""error""#));
+
+/// What a whole answer says, besides what the client wants of it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Answer {
+    /// What it cost.
+    pub usage: ReportedUsage,
+    /// The error it carries, which some providers send under a good status.
+    pub error: Option<ProviderError>,
+    /// Whether a choice gives `error` as its reason to finish: the model had begun, and what it said is not whole.
+    pub is_broken_off: bool,
+}
+
+/// The envelope of an answer and of a chunk alike; everything else is passed over.
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Envelope<'a> {
+    #[serde(borrow, default)]
+    usage: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    error: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    choices: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    service_tier: Option<&'a RawValue>,
+    /// The items of a Responses API response, among them the calls of hosted tools.
+    #[serde(borrow, default)]
+    output: Option<&'a RawValue>,
+    /// Those calls, already counted, in the last chunk of a translated Responses stream.
+    #[serde(borrow, default)]
+    server_tool_use: Option<&'a RawValue>,
+    /// Holds the usage of some of Groq's streams.
+    #[serde(borrow, default)]
+    x_groq: Option<&'a RawValue>,
+    /// Holds the billed units of a rerank response.
+    #[serde(borrow, default)]
+    meta: Option<&'a RawValue>,
+    /// The length of the audio, in a verbose transcript.
+    #[serde(borrow, default)]
+    duration: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    text: Option<&'a RawValue>,
+}
+
+/// Reads a whole answer. One that is not JSON says nothing.
+#[must_use]
+pub fn read_answer(body: &[u8]) -> Answer {
+    let envelope = Envelope::read(body).unwrap_or_default();
+    let is_broken_off = envelope.endings().any(|ending| ending.is_broken_off());
+    Answer { usage: envelope.usage(), error: envelope.error(), is_broken_off }
+}
+
+impl<'a> Envelope<'a> {
+    pub(super) fn read(json: &'a [u8]) -> Option<Self> {
+        serde_json::from_slice(json).ok()
+    }
+
+    pub(super) fn usage(&self) -> ReportedUsage {
+        let mut usage = match self.usage {
+            Some(value) => ReportedUsage::read(value.get()),
+            None => self.usage_elsewhere().unwrap_or_default(),
+        };
+        if let ReportedUsage::Found(usage) = &mut usage {
+            let counted = self.server_tool_use.and_then(|value| serde_json::from_str(value.get()).ok());
+            let calls = hosted_tool_calls::count(self.output).max(ServerToolUse::calls(counted));
+            usage.tool_calls = usage.tool_calls.max(calls);
+        }
+        usage.at(self.tier().unwrap_or_default())
+    }
+
+    /// Finds the usage of a response that has no `usage` field.
+    fn usage_elsewhere(&self) -> Option<ReportedUsage> {
+        if let Some(usage) = self.x_groq.and_then(|groq| member(groq, "usage")) {
+            return Some(ReportedUsage::read(usage.get()));
+        }
+        if let Some(billed) = self.meta.and_then(|meta| member(meta, "billed_units")) {
+            let searches = whole(member(billed, "search_units")?)?.try_into().ok()?;
+            let units = BilledUnits { searches, ..BilledUnits::NONE };
+            return Some(ReportedUsage::Found(Usage { units, ..Usage::default() }));
+        }
+        let duration = self.duration.filter(|_| self.text.is_some() && self.choices.is_none())?;
+        of_seconds(duration.get().trim_matches('"').parse().ok()?).map(ReportedUsage::of)
+    }
+
+    /// How the answer was served, if it says so.
+    pub(super) fn tier(&self) -> Option<ServedTier> {
+        self.service_tier.map(read_tier)
+    }
+
+    pub(super) fn error(&self) -> Option<ProviderError> {
+        self.written_error().map(|value| ProviderError::read(value.get()))
+    }
+
+    /// The error as its provider wrote it.
+    pub(super) fn written_error(&self) -> Option<&'a RawValue> {
+        self.error.or_else(|| self.endings().find_map(|ending| ending.error))
+    }
+
+    /// How the choices end. They are not parsed unless one of them may have failed.
+    fn endings(&self) -> impl Iterator<Item = ChoiceEnding<'a>> {
+        let choices = self.choices.map(RawValue::get);
+        let choices = choices.filter(|text| ERROR.find(text.as_bytes()).is_some());
+        choices.and_then(|text| serde_json::from_str::<Vec<_>>(text).ok()).into_iter().flatten()
+    }
+
+    /// Whether there is no choice in it, so that it tells the client nothing but the usage.
+    pub(super) fn has_no_choices(&self) -> bool {
+        self.choices.is_none_or(|choices| {
+            choices.get().strip_prefix('[').is_some_and(|rest| rest.trim_ascii_start().starts_with(']'))
+        })
+    }
+}
+
+/// Returns a member of a JSON object.
+fn member<'a>(object: &'a RawValue, name: &str) -> Option<&'a RawValue> {
+    serde_json::from_str::<BTreeMap<&str, &RawValue>>(object.get()).ok()?.remove(name)
+}
+
+/// Where a choice says that the model had begun to answer and failed.
+#[derive(Deserialize)]
+struct ChoiceEnding<'a> {
+    /// OpenRouter says why.
+    #[serde(borrow, default)]
+    error: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    finish_reason: Option<&'a RawValue>,
+}
+
+impl ChoiceEnding<'_> {
+    fn is_broken_off(&self) -> bool {
+        self.finish_reason.is_some_and(|reason| reason.get() == r#""error""#)
+    }
+}
+
+impl ProviderError {
+    /// Reads the body of a refusal, whoever wrote it: some have no `error` in it, some are lists, some are no JSON at all.
+    pub(crate) fn of_refusal(body: &[u8]) -> Self {
+        if let Some(error) = Envelope::read(body).and_then(|envelope| envelope.error()) {
+            return error;
+        }
+        let text = String::from_utf8_lossy(body);
+        let listed = serde_json::from_str::<Vec<&RawValue>>(&text).unwrap_or_default();
+        match listed.first() {
+            Some(first) => Self::of_refusal(first.get().as_bytes()),
+            None => Some(Self::read(&text))
+                .filter(|error| !error.message.is_empty())
+                .unwrap_or_else(|| Self { message: text.into_owned(), ..Self::default() }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_domain::Tokens;
+
+    #[test]
+    fn usage_is_read_at_the_top_and_nowhere_else() {
+        let body = br#"{"choices":[{"usage":{"prompt_tokens":9}}],"x":{"usage":{}},
+            "usage":{"prompt_tokens":3,"completion_tokens":4}}"#;
+        assert_eq!(read_answer(body).usage.found().unwrap().total(), Tokens::new(7));
+        assert_eq!(read_answer(br#"{"choices":[]}"#), Answer::default());
+        assert_eq!(read_answer(b"<html>"), Answer::default());
+    }
+
+    #[test]
+    fn the_tier_that_served_an_answer_is_read() {
+        let tier = |field: &str| {
+            let body = format!(r#"{{"usage":{{"prompt_tokens":3}}{field}}}"#);
+            read_answer(body.as_bytes()).usage.found().unwrap().tier
+        };
+        for field in ["", r#","service_tier":null"#, r#","service_tier":"default""#, r#","service_tier":"""#]
+        {
+            assert_eq!(tier(field), ServedTier::Ordinary, "{field}");
+        }
+        assert_eq!(tier(r#","service_tier":"flex""#), ServedTier::Flex);
+        assert_eq!(tier(r#","service_tier":"priority""#), ServedTier::Priority);
+        for field in [r#","service_tier":"new""#, r#","service_tier":2"#] {
+            assert_eq!(tier(field), ServedTier::Other, "{field}");
+        }
+    }
+
+    #[test]
+    fn an_error_under_a_good_status_is_seen() {
+        let error = read_answer(br#"{"error":{"code":429,"message":"slow down"}}"#).error.unwrap();
+        assert_eq!((error.status(), error.message.as_str()), (Some(429), "slow down"));
+        let error = read_answer(br#"{"error":{"code":"overloaded","type":"server_error"}}"#).error.unwrap();
+        assert_eq!((error.status(), error.code.as_deref()), (None, Some("overloaded")));
+        let error =
+            read_answer(br#"{"error":{"code":"overloaded_error","type":"server_error"}}"#).error.unwrap();
+        assert_eq!(error.status(), Some(529));
+        assert_eq!(read_answer(br#"{"error":"out of memory"}"#).error.unwrap().message, "out of memory");
+        assert_eq!(read_answer(br#"{"error":null}"#).error, None);
+        let of_choice = br#"{"choices":[{"error":{"code":502,"message":"cut"},"finish_reason":"error"}]}"#;
+        assert_eq!(read_answer(of_choice).error.unwrap().status(), Some(502));
+    }
+
+    #[test]
+    fn an_answer_is_broken_off_by_its_reason_to_finish_and_not_by_its_words() {
+        let broken = read_answer(br#"{"choices":[{},{"error":null,"finish_reason":"error"}]}"#);
+        assert_eq!(broken, Answer { is_broken_off: true, ..Answer::default() });
+        assert!(!read_answer(br#"{"choices":[{"text":"error","finish_reason":"stop"}]}"#).is_broken_off);
+    }
+}

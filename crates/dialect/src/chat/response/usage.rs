@@ -1,0 +1,465 @@
+//! The usage that a provider reports for a response, under the names of every vendor of OpenAI's dialect.
+
+use super::usage_extensions::{CacheCreation, OtherModelUsage, ServerToolUse, StatedCost};
+use quorate_domain::{BilledUnits, HostedTool, InferenceRegion, NanoUsd, ServiceTier, Tokens, ToolCalls};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::time::Duration;
+
+/// More tokens of one class than any answer has. The longest contexts are some ten million tokens, and the most choices
+/// a request can ask for are 128: together a third of this. Whoever says more counts something else, or lies.
+const TOKENS_MAX: u64 = 1 << 32;
+
+/// The tokens of one answer, made consistent: no part is larger than what it is part of.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Usage {
+    /// Tokens of the prompt, cached ones included.
+    pub prompt: Tokens,
+    /// Prompt tokens that the provider took from its cache.
+    pub cached: Tokens,
+    /// Prompt tokens that it wrote into its cache.
+    pub written: Tokens,
+    /// Prompt tokens that were audio.
+    pub audio_prompt: Tokens,
+    /// Those of them that the provider took from its cache, where it says so. `cached` has none of them.
+    pub cached_audio: Tokens,
+    /// Tokens of the output, reasoning and rejected predictions included.
+    pub completion: Tokens,
+    /// Output tokens that were spent on reasoning.
+    pub reasoning: Tokens,
+    /// Output tokens that were audio.
+    pub audio_completion: Tokens,
+    /// The service tier that served the response.
+    pub tier: ServiceTier,
+    /// The part of `written` that is kept for an hour.
+    pub written_1h: Tokens,
+    /// Prompt tokens that were images, cached ones included.
+    pub image_prompt: Tokens,
+    /// The part of `cached` that was images.
+    pub cached_image: Tokens,
+    /// Output tokens that were images.
+    pub image_completion: Tokens,
+    /// The region that served the response.
+    pub region: InferenceRegion,
+    /// The calls of hosted tools.
+    pub tool_calls: ToolCalls,
+    /// Seconds of audio and rerank searches, where the provider reports them.
+    pub units: BilledUnits,
+    /// The part of the tokens above that another model used.
+    pub other_model: Option<OtherModelUsage>,
+    /// The bill that the provider states itself, read as US dollars.
+    pub stated_cost: Option<NanoUsd>,
+}
+
+/// The earlier name of [`ServiceTier`].
+pub type ServedTier = ServiceTier;
+
+impl Usage {
+    /// Everything together: what a token budget is charged.
+    #[must_use]
+    pub const fn total(&self) -> Tokens {
+        self.prompt.saturating_add(self.completion)
+    }
+
+    /// Prompt tokens that were sound, read anew.
+    #[must_use]
+    pub const fn uncached_audio(&self) -> Tokens {
+        self.audio_prompt.saturating_sub(self.cached_audio)
+    }
+
+    /// Returns all prompt tokens that were read from the cache, audio included.
+    #[must_use]
+    pub const fn cached_total(&self) -> Tokens {
+        self.cached.saturating_add(self.cached_audio)
+    }
+
+    /// Returns the prompt tokens that were not audio, and neither read from the cache nor written to it.
+    ///
+    /// If reads and writes together exceed the prompt, the same tokens were written and then read.
+    #[must_use]
+    pub fn uncached(&self) -> Tokens {
+        let both = self.cached.saturating_add(self.written);
+        self.text().saturating_sub(if both > self.prompt { self.cached.max(self.written) } else { both })
+    }
+
+    /// Returns the cached prompt tokens that were not audio. Audio counts as uncached unless the provider
+    /// says otherwise.
+    #[must_use]
+    pub fn cached_text(&self) -> Tokens {
+        let is_read_after_writing = self.cached.saturating_add(self.written) > self.prompt;
+        let written = if is_read_after_writing { Tokens::ZERO } else { self.written };
+        self.cached.min(self.text().saturating_sub(written))
+    }
+
+    /// Prompt tokens into the cache that were no sound.
+    #[must_use]
+    pub fn written_text(&self) -> Tokens {
+        self.written.min(self.text())
+    }
+
+    /// Prompt tokens that were no sound.
+    const fn text(&self) -> Tokens {
+        self.prompt.saturating_sub(self.audio_prompt)
+    }
+
+    /// Output tokens that were neither sound nor thought.
+    #[must_use]
+    pub const fn shown(&self) -> Tokens {
+        self.completion.saturating_sub(self.audio_completion).saturating_sub(self.reasoning)
+    }
+
+    /// Whether a model could have produced it. Its parts are no larger than the whole they belong to.
+    fn is_possible(&self) -> bool {
+        self.prompt.max(self.completion) <= Tokens::new(TOKENS_MAX)
+    }
+}
+
+/// What an answer says about its usage.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "nearly every value is `Found`, and a box would allocate")]
+pub enum ReportedUsage {
+    /// Nothing.
+    #[default]
+    Absent,
+    /// Something that is no usage: negative, broken, or of the wrong type.
+    Unreadable,
+    /// More tokens than any model can produce.
+    Impossible,
+    /// This.
+    Found(Usage),
+}
+
+/// A `usage` object as providers write it. Every field may be missing or null.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Written<'a> {
+    prompt_tokens: Option<u64>,
+    completion_tokens: Option<u64>,
+    total_tokens: Option<u64>,
+    prompt_tokens_details: Option<Details>,
+    completion_tokens_details: Option<Details>,
+    /// As Anthropic calls what was written into the cache. LiteLLM says it so, beside a prompt that includes it.
+    cache_creation_input_tokens: Option<u64>,
+    /// What was read from the cache, as DeepSeek says it.
+    prompt_cache_hit_tokens: Option<u64>,
+    /// The same, as Moonshot says it.
+    cached_tokens: Option<u64>,
+    /// As OpenAI's newer APIs call the same.
+    input_tokens: Option<u64>,
+    output_tokens: Option<u64>,
+    #[serde(alias = "input_token_details")]
+    input_tokens_details: Option<Details>,
+    output_tokens_details: Option<Details>,
+    /// The length of transcribed audio, where that is billed.
+    seconds: Option<f64>,
+    /// The same at Mistral, which also reports tokens.
+    prompt_audio_seconds: Option<f64>,
+    /// Mistral's name for cache reads.
+    num_cached_tokens: Option<u64>,
+    /// Mistral reports the tier here, not beside `usage`.
+    #[serde(borrow)]
+    service_tier: Option<&'a RawValue>,
+    #[serde(borrow)]
+    inference_geo: Option<&'a RawValue>,
+    cache_creation: Option<CacheCreation>,
+    server_tool_use: Option<ServerToolUse>,
+    /// The same at OpenRouter.
+    server_tool_use_details: Option<ServerToolUse>,
+    /// The same at xAI.
+    server_side_tool_usage_details: Option<ServerToolUse>,
+    /// Perplexity's count of web searches.
+    num_search_queries: Option<u32>,
+    other_model: Option<OtherModelUsage>,
+    #[serde(borrow)]
+    cost: Option<&'a RawValue>,
+    #[serde(borrow)]
+    cost_details: Option<&'a RawValue>,
+    is_byok: Option<bool>,
+    cost_in_usd_ticks: Option<u64>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Details {
+    cached_tokens: Option<u64>,
+    audio_tokens: Option<u64>,
+    image_tokens: Option<u64>,
+    reasoning_tokens: Option<u64>,
+    /// What was written into the cache, as OpenAI (for models that bill it) and OpenRouter say it.
+    cache_write_tokens: Option<u64>,
+    /// The same, as LiteLLM and the gateways after it say it.
+    cache_creation_tokens: Option<u64>,
+    /// LiteLLM's name for `cache_creation`.
+    cache_creation_token_details: Option<CacheCreation>,
+    cached_tokens_details: Option<CachedDetails>,
+}
+
+/// The modalities of `cached_tokens`.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(default)]
+struct CachedDetails {
+    audio_tokens: Option<u64>,
+    image_tokens: Option<u64>,
+}
+
+/// Reads a `service_tier` value. A value that is not a string is an unknown tier.
+pub(super) fn read_tier(value: &RawValue) -> ServiceTier {
+    unquoted(value).map_or(ServiceTier::Other, ServiceTier::named)
+}
+
+fn unquoted(value: &RawValue) -> Option<&str> {
+    value.get().strip_prefix('"')?.strip_suffix('"')
+}
+
+impl ReportedUsage {
+    /// Reads the text of a `usage` value.
+    pub(crate) fn read(value: &str) -> Self {
+        match serde_json::from_str::<Option<Written<'_>>>(value) {
+            Ok(None) => Self::Absent,
+            Ok(Some(written)) => written.consistent().map_or(Self::Unreadable, Self::of),
+            Err(_) => Self::Unreadable,
+        }
+    }
+
+    /// This usage, if a model can have produced it.
+    pub(crate) fn of(usage: Usage) -> Self {
+        if usage.is_possible() { Self::Found(usage) } else { Self::Impossible }
+    }
+
+    /// Sets the tier that is named beside the usage, unless that is the ordinary one.
+    pub(super) fn at(mut self, tier: ServiceTier) -> Self {
+        if let Self::Found(usage) = &mut self
+            && tier != ServiceTier::Ordinary
+        {
+            usage.tier = tier;
+        }
+        self
+    }
+
+    /// The usage, if it was said, could be read and can be believed.
+    #[must_use]
+    pub const fn found(self) -> Option<Usage> {
+        match self {
+            Self::Found(usage) => Some(usage),
+            Self::Absent | Self::Unreadable | Self::Impossible => None,
+        }
+    }
+}
+
+impl Written<'_> {
+    fn consistent(self) -> Option<Usage> {
+        let stated_cost = StatedCost {
+            cost: self.cost,
+            details: self.cost_details,
+            is_byok: self.is_byok.unwrap_or(false),
+            ticks: self.cost_in_usd_ticks,
+        }
+        .total();
+        if let Some(seconds) = self.seconds {
+            return Some(Usage { stated_cost, ..of_seconds(seconds)? });
+        }
+        let seconds = self.prompt_audio_seconds.map_or(Some(0), started_seconds)?;
+        let tool_calls = ServerToolUse::calls(self.server_tool_use)
+            .max(ServerToolUse::calls(self.server_tool_use_details))
+            .max(ServerToolUse::calls(self.server_side_tool_usage_details))
+            .max(ToolCalls::NONE.plus(HostedTool::WebSearch, self.num_search_queries.unwrap_or(0)));
+        let region = |value| unquoted(value).map_or(InferenceRegion::Other, InferenceRegion::named);
+        Some(Usage {
+            tier: self.service_tier.map(read_tier).unwrap_or_default(),
+            region: self.inference_geo.map(region).unwrap_or_default(),
+            tool_calls,
+            units: BilledUnits { seconds, ..BilledUnits::NONE },
+            other_model: self.other_model,
+            stated_cost,
+            ..self.tokens()?
+        })
+    }
+
+    fn tokens(self) -> Option<Usage> {
+        let said = self.prompt_tokens.or(self.input_tokens);
+        if said.is_none() && self.total_tokens.is_none() {
+            return None;
+        }
+        let prompt = said.unwrap_or(0);
+        // Some providers count reasoning in the total alone. What is in neither part is output: it costs more.
+        let rest = self.total_tokens.unwrap_or(0).saturating_sub(prompt);
+        let completion = self.completion_tokens.or(self.output_tokens).unwrap_or(0).max(rest);
+        let of_prompt = self.prompt_tokens_details.or(self.input_tokens_details).unwrap_or_default();
+        let of_completion = self.completion_tokens_details.or(self.output_tokens_details).unwrap_or_default();
+        let part = |part: Option<u64>, whole: u64| Tokens::new(part.unwrap_or(0).min(whole));
+        // Names of one number: whoever says several of them says it several times.
+        let written = of_prompt.cache_write_tokens.max(of_prompt.cache_creation_tokens);
+        let written_1h =
+            CacheCreation::one_hour(self.cache_creation.or(of_prompt.cache_creation_token_details));
+        let written = written.max(self.cache_creation_input_tokens).max(Some(written_1h));
+        let cached = of_prompt.cached_tokens.max(self.prompt_cache_hit_tokens).max(self.cached_tokens);
+        let cached = part(cached.max(self.num_cached_tokens), prompt);
+        let audio_prompt = part(of_prompt.audio_tokens, prompt);
+        let image_prompt = part(of_prompt.image_tokens, prompt);
+        let of_cached = of_prompt.cached_tokens_details.unwrap_or_default();
+        let cached_audio = part(of_cached.audio_tokens, cached.min(audio_prompt).get());
+        let cached = cached.saturating_sub(cached_audio);
+        Some(Usage {
+            prompt: Tokens::new(prompt),
+            cached,
+            written: part(written, prompt),
+            written_1h: part(Some(written_1h), prompt),
+            audio_prompt,
+            cached_audio,
+            image_prompt,
+            cached_image: part(of_cached.image_tokens, cached.min(image_prompt).get()),
+            completion: Tokens::new(completion),
+            reasoning: part(of_completion.reasoning_tokens, completion),
+            audio_completion: part(of_completion.audio_tokens, completion),
+            image_completion: part(of_completion.image_tokens, completion),
+            ..Usage::default()
+        })
+    }
+}
+
+/// Returns the usage of audio that is billed by its length. Each started second also counts as a token.
+pub(super) fn of_seconds(seconds: f64) -> Option<Usage> {
+    let seconds = started_seconds(seconds)?;
+    let (tokens, units) = (Tokens::new(seconds.into()), BilledUnits { seconds, ..BilledUnits::NONE });
+    Some(Usage { prompt: tokens, audio_prompt: tokens, units, ..Usage::default() })
+}
+
+fn started_seconds(seconds: f64) -> Option<u32> {
+    let length = Duration::try_from_secs_f64(seconds).ok()?;
+    u32::try_from(length.as_secs().saturating_add((length.subsec_nanos() > 0).into())).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn usage(value: &str) -> Usage {
+        ReportedUsage::read(value).found().unwrap()
+    }
+
+    #[test]
+    fn every_class_of_token_is_read() {
+        let read = usage(
+            r#"{"prompt_tokens":100,"completion_tokens":50,"total_tokens":150,"x":[1],
+                "prompt_tokens_details":{"cached_tokens":60,"audio_tokens":5},
+                "completion_tokens_details":{"reasoning_tokens":40,"audio_tokens":3,"rejected_prediction_tokens":0}}"#,
+        );
+        assert_eq!(read.total(), Tokens::new(150));
+        assert_eq!((read.uncached(), read.cached_text()), (Tokens::new(35), Tokens::new(60)));
+        assert_eq!((read.reasoning, read.audio_prompt), (Tokens::new(40), Tokens::new(5)));
+        assert_eq!((read.audio_completion, read.shown()), (Tokens::new(3), Tokens::new(7)));
+    }
+
+    #[test]
+    fn the_newer_names_say_the_same_and_seconds_are_tokens_of_sound() {
+        let read = usage(
+            r#"{"type":"tokens","input_tokens":20,"input_token_details":{"text_tokens":3,"audio_tokens":17},"output_tokens":5,"total_tokens":25}"#,
+        );
+        assert_eq!([read.prompt, read.audio_prompt, read.completion].map(Tokens::get), [20, 17, 5]);
+        let read = usage(
+            r#"{"input_tokens":20,"input_tokens_details":{"cached_tokens":8},"output_tokens":5,"output_tokens_details":{"reasoning_tokens":4}}"#,
+        );
+        assert_eq!(
+            [read.prompt, read.cached, read.completion, read.reasoning].map(Tokens::get),
+            [20, 8, 5, 4]
+        );
+        let read = usage(r#"{"type":"duration","seconds":8.47}"#);
+        assert_eq!([read.prompt, read.audio_prompt, read.completion].map(Tokens::get), [9, 9, 0]);
+        assert_eq!(ReportedUsage::read(r#"{"type":"duration","seconds":-1}"#), ReportedUsage::Unreadable);
+    }
+
+    #[test]
+    fn more_cached_than_prompted_never_becomes_a_credit() {
+        let read = usage(
+            r#"{"prompt_tokens":10,"completion_tokens":1,"prompt_tokens_details":{"cached_tokens":99}}"#,
+        );
+        assert_eq!((read.uncached(), read.cached_text()), (Tokens::ZERO, Tokens::new(10)));
+        let read = usage(
+            r#"{"prompt_tokens":10,"completion_tokens":4,
+                "prompt_tokens_details":{"cached_tokens":8,"audio_tokens":7},
+                "completion_tokens_details":{"reasoning_tokens":3,"audio_tokens":3}}"#,
+        );
+        assert_eq!(
+            (read.uncached(), read.cached_text()),
+            (Tokens::ZERO, Tokens::new(3)),
+            "sound is read anew"
+        );
+        assert_eq!(read.shown(), Tokens::ZERO);
+    }
+
+    #[test]
+    fn what_was_written_into_the_cache_is_read_under_each_of_its_names_and_once() {
+        let written = |details: &str, beside: &str| {
+            let read = usage(&format!(
+                r#"{{"prompt_tokens":100,"completion_tokens":1,"prompt_tokens_details":{{{details}}}{beside}}}"#
+            ));
+            assert_eq!(read.prompt, Tokens::new(100), "it is part of the prompt");
+            [read.written_text(), read.cached_text(), read.uncached()].map(Tokens::get)
+        };
+        assert_eq!(written(r#""cached_tokens":60,"cache_write_tokens":30"#, ""), [30, 60, 10]);
+        assert_eq!(written(r#""cache_creation_tokens":30"#, ""), [30, 0, 70]);
+        assert_eq!(written(r#""cached_tokens":60"#, r#","cache_creation_input_tokens":30"#), [30, 60, 10]);
+        let twice = r#""cache_write_tokens":30,"cache_creation_tokens":30"#;
+        assert_eq!(written(twice, r#","cache_creation_input_tokens":30"#), [30, 0, 70]);
+        assert_eq!(written(r#""cache_write_tokens":null"#, ""), [0, 0, 100]);
+        let of = |cached: u64, written_tokens: u64, sound: u64| {
+            written(
+                &format!(
+                    r#""cached_tokens":{cached},"cache_write_tokens":{written_tokens},"audio_tokens":{sound}"#
+                ),
+                "",
+            )
+        };
+        assert_eq!(of(60, 70, 0), [70, 60, 30], "written and then read: both are billed");
+        assert_eq!(of(60, 70, 50), [50, 50, 0], "sound is read anew");
+        assert_eq!(of(20, 10, 50), [10, 20, 20]);
+        assert_eq!(of(u64::MAX, u64::MAX, u64::MAX), [0, 0, 0]);
+        assert_eq!(of(u64::MAX, u64::MAX, 0), [100, 100, 0]);
+    }
+
+    #[test]
+    fn what_only_the_total_counts_is_output() {
+        let read = usage(r#"{"prompt_tokens":10,"completion_tokens":5,"total_tokens":40}"#);
+        assert_eq!(read.completion, Tokens::new(30));
+        let read = usage(r#"{"prompt_tokens":10,"total_tokens":10,"completion_tokens":null}"#);
+        assert_eq!((read.prompt, read.completion), (Tokens::new(10), Tokens::ZERO));
+    }
+
+    #[test]
+    fn nonsense_is_told_from_silence() {
+        assert_eq!(ReportedUsage::read("null"), ReportedUsage::Absent);
+        for value in
+            ["{}", "3", r#"{"prompt_tokens":-1}"#, r#"{"prompt_tokens":"1"}"#, r#"{"prompt_tokens":1.5}"#]
+        {
+            assert_eq!(ReportedUsage::read(value), ReportedUsage::Unreadable, "{value}");
+        }
+    }
+
+    #[test]
+    fn more_tokens_than_any_model_has_are_not_believed() {
+        let most = TOKENS_MAX;
+        let read = |prompt: u64, completion: u64, total: u64| {
+            ReportedUsage::read(&format!(
+                r#"{{"prompt_tokens":{prompt},"completion_tokens":{completion},"total_tokens":{total}}}"#
+            ))
+        };
+        assert_eq!(read(most, most, 2 * most).found().unwrap().total(), Tokens::new(2 * most));
+        for (prompt, completion, total) in [
+            (most + 1, 1, most + 2),
+            (1, most + 1, most + 2),
+            (1, 1, u64::MAX),
+            (u64::MAX, u64::MAX, 1),
+            (u64::MAX, 0, u64::MAX),
+        ] {
+            assert_eq!(read(prompt, completion, total), ReportedUsage::Impossible);
+        }
+        let beyond_64_bits = r#"{"prompt_tokens":99999999999999999999}"#;
+        assert_eq!(ReportedUsage::read(beyond_64_bits), ReportedUsage::Unreadable);
+    }
+
+    #[test]
+    fn a_total_below_its_parts_does_not_lower_them() {
+        let read = usage(r#"{"prompt_tokens":10,"completion_tokens":5,"total_tokens":3}"#);
+        assert_eq!(read.total(), Tokens::new(15));
+    }
+}

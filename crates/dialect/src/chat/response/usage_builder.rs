@@ -1,0 +1,70 @@
+//! Builds the `usage` object of a translated response.
+
+use super::usage_extensions::{CacheCreation, OtherModelUsage, ServerToolUse};
+use quorate_domain::{InferenceRegion, ServiceTier, ToolCalls};
+use serde::Serialize;
+
+/// What an answer cost.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Counted {
+    prompt_tokens: u64,
+    completion_tokens: u64,
+    total_tokens: u64,
+    prompt_tokens_details: Details,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cache_creation: Option<CacheCreation>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    server_tool_use: Option<ServerToolUse>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    inference_geo: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_model: Option<OtherModelUsage>,
+    /// The tier that served it, if its prices are not the ordinary ones.
+    #[serde(skip)]
+    pub(super) tier: Option<&'static str>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+struct Details {
+    cached_tokens: u64,
+    cache_write_tokens: u64,
+}
+
+impl Counted {
+    /// `cached` and `written` are parts of the prompt.
+    pub(crate) const fn new(prompt: u64, completion: u64, (cached, written): (u64, u64)) -> Self {
+        Self {
+            prompt_tokens: prompt,
+            completion_tokens: completion,
+            total_tokens: prompt.saturating_add(completion),
+            prompt_tokens_details: Details { cached_tokens: cached, cache_write_tokens: written },
+            cache_creation: None,
+            server_tool_use: None,
+            inference_geo: None,
+            other_model: None,
+            tier: None,
+        }
+    }
+
+    pub(crate) fn served_at(self, tier: ServiceTier) -> Self {
+        Self { tier: (tier != ServiceTier::Ordinary).then(|| tier.name()), ..self }
+    }
+
+    pub(crate) fn served_in(self, region: InferenceRegion) -> Self {
+        Self { inference_geo: (region != InferenceRegion::Global).then(|| region.name()), ..self }
+    }
+
+    /// Sets how many of the written tokens are kept for an hour.
+    pub(crate) fn with_written_1h(self, tokens: u64) -> Self {
+        let split = CacheCreation { ephemeral_1h_input_tokens: Some(tokens) };
+        Self { cache_creation: (tokens > 0).then_some(split), ..self }
+    }
+
+    pub(crate) fn with_tool_calls(self, calls: ToolCalls) -> Self {
+        Self { server_tool_use: ServerToolUse::of(calls), ..self }
+    }
+
+    pub(crate) const fn with_other_model(self, other_model: Option<OtherModelUsage>) -> Self {
+        Self { other_model, ..self }
+    }
+}

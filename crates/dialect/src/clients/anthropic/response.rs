@@ -1,0 +1,122 @@
+//! What a client that speaks Anthropic's Messages API is told: messages, the blocks in them, why they ended, what they cost, what went wrong.
+
+use super::usage::Spent;
+use crate::chat::response::message_content::{says, thought};
+use crate::chat::response::parsed::{Choice, Completion, Said};
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+/// A message, whole or at its beginning.
+#[derive(Serialize)]
+pub(super) struct Message<'a> {
+    pub(super) id: &'a str,
+    #[serde(rename = "type")]
+    pub(super) kind: &'static str,
+    pub(super) role: &'static str,
+    pub(super) model: &'a str,
+    pub(super) content: Vec<Block<'a>>,
+    pub(super) stop_reason: Option<&'static str>,
+    pub(super) stop_sequence: Option<&'static str>,
+    pub(super) usage: Spent,
+}
+
+/// A block of a message, whole or at its beginning.
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(super) enum Block<'a> {
+    Text {
+        text: Cow<'a, str>,
+    },
+    Thinking {
+        thinking: Cow<'a, str>,
+        signature: &'static str,
+    },
+    RedactedThinking {
+        data: Cow<'a, str>,
+    },
+    ToolUse {
+        id: Cow<'a, str>,
+        name: Cow<'a, str>,
+        input: Box<RawValue>,
+    },
+    #[serde(untagged)]
+    Again(&'a RawValue),
+}
+
+/// An object without fields.
+pub(super) fn empty() -> Box<RawValue> {
+    RawValue::from_string("{}".to_owned()).expect("it is JSON")
+}
+
+/// Why a message ended; `None` if it has not. Some providers call it an ordinary end when a tool was called.
+pub(super) fn stop_reason(
+    finish_reason: Option<&str>,
+    native: Option<&str>,
+    has_called: bool,
+) -> Option<&'static str> {
+    Some(match finish_reason? {
+        "length" => "max_tokens",
+        "tool_calls" | "function_call" => "tool_use",
+        "content_filter" => "refusal",
+        _ if has_called => "tool_use",
+        _ if native == Some("stop_sequence") => "stop_sequence",
+        _ => "end_turn",
+    })
+}
+
+/// The answer; `None` if it is none.
+pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
+    let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
+    let Choice { message, finish_reason, native_finish_reason, .. } =
+        completion.choices.into_iter().next().unwrap_or_default();
+    let has_called = message.tool_calls.as_ref().is_some_and(|calls| !calls.is_empty());
+    let message = Message {
+        id: completion.id.as_deref().unwrap_or_default(),
+        kind: "message",
+        role: "assistant",
+        model: completion.model.as_deref().unwrap_or_default(),
+        content: blocks(message),
+        stop_reason: stop_reason(
+            finish_reason.as_deref().or(Some("stop")),
+            native_finish_reason.as_deref(),
+            has_called,
+        ),
+        stop_sequence: None,
+        usage: Spent::of(completion.usage).unwrap_or_default(),
+    };
+    serde_json::to_vec(&message).ok().map(Bytes::from)
+}
+
+fn blocks(said: Said<'_>) -> Vec<Block<'_>> {
+    let mut blocks: Vec<_> = match said.thinking_blocks {
+        Some(thoughts) => thoughts.into_iter().map(Block::Again).collect(),
+        None => thought([said.reasoning_content, said.reasoning, said.content.thought])
+            .map(|thinking| Block::Thinking { thinking: thinking.into(), signature: "" })
+            .into_iter()
+            .collect(),
+    };
+    let texts = [says(said.content.text), says(said.refusal)];
+    blocks.extend(texts.into_iter().flatten().map(|text| Block::Text { text: text.into() }));
+    blocks.extend(said.tool_calls.unwrap_or_default().into_iter().map(|call| Block::ToolUse {
+        id: Cow::Owned(call.id),
+        name: Cow::Owned(call.function.name),
+        input: input(&call.function.arguments),
+    }));
+    blocks
+}
+
+/// The arguments of a call as an object. Those that a limit cut off are none: they are given as Anthropic's guide to streams of tools wants them back.
+fn input(arguments: &str) -> Box<RawValue> {
+    if arguments.trim().is_empty() {
+        return empty();
+    }
+    match RawValue::from_string(arguments.to_owned()) {
+        Ok(input) if input.get().trim_start().starts_with('{') => input,
+        Ok(_) | Err(_) => {
+            let text = serde_json::json!({"INVALID_JSON": arguments}).to_string();
+            RawValue::from_string(text).expect("it was just written as JSON")
+        }
+    }
+}

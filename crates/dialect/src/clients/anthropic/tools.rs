@@ -1,0 +1,61 @@
+//! Decodes the tool definitions and the tool choice of a Messages API request.
+
+use crate::chat::request::builder::{Choice, Function, Tool};
+use crate::clients::decode_target::Reader;
+use crate::wire::request_error::Untranslatable;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+pub(super) fn tool(written: &RawValue, reader: Reader) -> Result<Tool<'_>, Untranslatable> {
+    #[derive(Deserialize)]
+    struct Said<'a> {
+        #[serde(rename = "type", default)]
+        kind: Option<String>,
+        #[serde(borrow)]
+        name: Cow<'a, str>,
+        #[serde(borrow, default)]
+        description: Option<&'a RawValue>,
+        #[serde(borrow, default)]
+        input_schema: Option<&'a RawValue>,
+        #[serde(borrow, default)]
+        strict: Option<&'a RawValue>,
+        #[serde(borrow, default)]
+        cache_control: Option<&'a RawValue>,
+    }
+    let unreadable = |_| Untranslatable::Unreadable { field: "tools" };
+    let tool: Said<'_> = serde_json::from_str(written.get()).map_err(unreadable)?;
+    match (tool.kind.as_deref(), reader) {
+        (None | Some("custom"), _) => {
+            let Said { name, description, input_schema, strict, .. } = tool;
+            let parameters = input_schema.map(Cow::Borrowed);
+            let cache_control = tool.cache_control.filter(|_| reader == Reader::Gateway);
+            Ok(Tool::function(Function { name, description, parameters, strict }, cache_control))
+        }
+        (Some(_), Reader::Gateway) => Ok(Tool::Foreign(written)),
+        (Some(_), Reader::OpenAi(_)) => Err(Untranslatable::Unsupported { field: "tools" }),
+    }
+}
+
+/// Which tools may be called, and whether several at once.
+pub(super) fn choice(written: &RawValue) -> Result<(Option<Choice<'_>>, Option<bool>), Untranslatable> {
+    #[derive(Deserialize)]
+    struct Said<'a> {
+        #[serde(rename = "type")]
+        kind: String,
+        #[serde(borrow, default)]
+        name: Cow<'a, str>,
+        #[serde(default)]
+        disable_parallel_tool_use: Option<bool>,
+    }
+    let unreadable = || Untranslatable::Unreadable { field: "tool_choice" };
+    let said: Said<'_> = serde_json::from_str(written.get()).map_err(|_| unreadable())?;
+    let choice = match said.kind.as_str() {
+        "auto" => Choice::Word("auto"),
+        "any" => Choice::Word("required"),
+        "none" => Choice::Word("none"),
+        "tool" => Choice::only(said.name),
+        _ => return Err(unreadable()),
+    };
+    Ok((Some(choice), said.disable_parallel_tool_use.filter(|disabled| *disabled).map(|_| false)))
+}

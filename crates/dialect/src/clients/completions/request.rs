@@ -1,0 +1,82 @@
+//! OpenAI's legacy completions by way of chat, for providers that have nothing else: the prompt becomes the only message of a user.
+//!
+//! Source: <https://platform.openai.com/docs/api-reference/completions>.
+
+use crate::wire::object_reader::Taken;
+use crate::wire::request_error::Untranslatable;
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+/// Fields that chat lacks, or whose effect a completion cannot show, each with the value that asks for nothing.
+const UNSUPPORTED: [(&str, &str); 7] = [
+    ("suffix", r#""""#),
+    ("echo", "false"),
+    ("best_of", "1"),
+    ("logprobs", "false"),
+    ("messages", "[]"),
+    ("tools", "[]"),
+    ("modalities", "[]"),
+];
+
+#[derive(Serialize)]
+struct Chat<'a> {
+    messages: [Message<'a>; 1],
+    #[serde(flatten)]
+    rest: Taken<'a>,
+}
+
+#[derive(Serialize)]
+struct Message<'a> {
+    role: &'static str,
+    content: &'a RawValue,
+}
+
+/// The request as one for a chat completion.
+///
+/// # Errors
+/// Its prompt is not a single text, or it asks for something that chat does not have.
+pub(crate) fn as_chat(body: &[u8]) -> Result<Bytes, Untranslatable> {
+    let mut rest = Taken::of(body)?;
+    for (field, nothing) in UNSUPPORTED {
+        if rest.take::<&RawValue>(field)?.is_some_and(|value| value.get() != nothing) {
+            return Err(Untranslatable::Unsupported { field });
+        }
+    }
+    let content =
+        rest.take("prompt")?.and_then(only_text).ok_or(Untranslatable::Unsupported { field: "prompt" })?;
+    let chat = Chat { messages: [Message { role: "user", content }], rest };
+    serde_json::to_vec(&chat).map(Bytes::from).map_err(|_| Untranslatable::Unreadable { field: "prompt" })
+}
+
+/// Some clients send a list even for one prompt.
+fn only_text(prompt: &RawValue) -> Option<&RawValue> {
+    let [only] = serde_json::from_str(prompt.get()).unwrap_or([prompt]);
+    only.get().starts_with('"').then_some(only)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::dialect::Dialect;
+    use crate::chat::request::ChatRequest;
+    use crate::chat::request::prompt_bound::ModelBounds;
+    use quorate_domain::Tokens;
+
+    #[test]
+    fn the_bound_covers_the_chat_that_is_sent() {
+        let bounds = |mut request: ChatRequest| {
+            request.bound_for(Dialect::Anthropic, None);
+            let (model, count) = (ModelBounds::default(), |text: &str| Tokens::new(text.len() as u64));
+            (request.prompt_bound(&model).unwrap(), request.prompt_counted(&model, &count).unwrap())
+        };
+        for prompt in
+            [r#""""#, r#""Once upon""#, r#"["é\n"]"#, r#""a","response_format":{"type":"json_object"}"#]
+        {
+            let body = Bytes::from(format!(r#"{{"model":"m","prompt":{prompt}}}"#));
+            let reserved = bounds(ChatRequest::parse_completion(&body).unwrap());
+            let sent = bounds(ChatRequest::parse(&as_chat(&body).unwrap()).unwrap());
+            assert!(reserved.0 >= sent.0 && reserved.1 >= sent.1, "{prompt}: {reserved:?} for {sent:?}");
+        }
+    }
+}

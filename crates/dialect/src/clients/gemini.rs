@@ -1,0 +1,13 @@
+//! Clients of Google's Gemini API (`v1beta`).
+
+pub(crate) mod embeddings;
+pub(crate) mod error;
+pub(crate) mod json_array_stream;
+mod json_schema;
+mod messages;
+mod params;
+pub(crate) mod request;
+pub(crate) mod response;
+pub(crate) mod stream;
+mod tools;
+mod usage;

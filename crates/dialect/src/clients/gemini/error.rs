@@ -1,0 +1,78 @@
+//! Encodes errors for a Gemini API client.
+
+use crate::chat::response::provider_error::ProviderError;
+use bytes::Bytes;
+use serde::Serialize;
+
+#[derive(Serialize)]
+pub(super) struct Refusal {
+    error: Cause,
+}
+
+#[derive(Serialize)]
+struct Cause {
+    code: u16,
+    message: String,
+    status: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    details: Option<[Detail; 1]>,
+}
+
+#[derive(Serialize)]
+struct Detail {
+    #[serde(rename = "@type")]
+    kind: &'static str,
+    reason: String,
+    domain: &'static str,
+}
+
+impl Refusal {
+    pub(super) fn of(error: ProviderError, status: Option<u16>) -> Self {
+        let code = status.or_else(|| error.status()).unwrap_or_else(|| {
+            [&error.kind, &error.code].into_iter().flatten().find_map(|word| code_of(word)).unwrap_or(500)
+        });
+        let reason =
+            |reason| Detail { kind: "type.googleapis.com/google.rpc.ErrorInfo", reason, domain: "quorate" };
+        Self {
+            error: Cause {
+                code,
+                message: error.message,
+                status: status_name(code),
+                details: error.code.map(|code| [reason(code)]),
+            },
+        }
+    }
+}
+
+/// The status of an error that came inside a stream, by which clients know whether to ask again.
+fn code_of(openais: &str) -> Option<u16> {
+    match openais {
+        "rate_limit_exceeded" | "insufficient_quota" => Some(429),
+        "timeout_error" => Some(504),
+        "invalid_request_error" => Some(400),
+        _ => None,
+    }
+}
+
+/// Source: google.rpc.Code, and how HTTP maps to it.
+const fn status_name(code: u16) -> &'static str {
+    match code {
+        401 => "UNAUTHENTICATED",
+        403 => "PERMISSION_DENIED",
+        404 => "NOT_FOUND",
+        409 => "ABORTED",
+        429 => "RESOURCE_EXHAUSTED",
+        499 => "CANCELLED",
+        502 | 503 | 529 => "UNAVAILABLE",
+        408 | 504 => "DEADLINE_EXCEEDED",
+        // A model of Bedrock's that failed says 424.
+        424 | 500..=599 => "INTERNAL",
+        _ => "INVALID_ARGUMENT",
+    }
+}
+
+/// A refusal that was answered with this status.
+pub(crate) fn told_refusal(body: &[u8], status: u16) -> Bytes {
+    let refusal = Refusal::of(ProviderError::of_refusal(body), Some(status));
+    serde_json::to_vec(&refusal).expect("texts and numbers always serialise").into()
+}

@@ -1,0 +1,88 @@
+//! Decodes the `generationConfig` of a Gemini API request.
+
+use super::json_schema::json_schema;
+use crate::chat::request::builder::{Format, Schema};
+use crate::wire::object_reader::Taken;
+use crate::wire::request_error::Untranslatable;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+/// How the answer is to be.
+pub(super) struct Manner<'a> {
+    pub(super) max_output_tokens: Option<u64>,
+    pub(super) n: Option<&'a RawValue>,
+    pub(super) wants_logprobs: bool,
+    pub(super) format: Option<Format<'a>>,
+    pub(super) modalities: Vec<String>,
+    pub(super) effort: Option<&'static RawValue>,
+    /// Wishes by the names that they have in OpenAI's dialect.
+    pub(super) alike: Vec<(&'static str, Option<&'a RawValue>)>,
+    /// Wishes that this gateway alone hears, by the names that they have in both.
+    pub(super) hints: [(&'static str, &'static str, Option<&'a RawValue>); 2],
+    pub(super) rest: Taken<'a>,
+}
+
+/// Reads the limit as Protocol Buffers' JSON does: as `100`, `100.0` or `"100"`.
+fn output_limit(value: &RawValue) -> Result<u64, Untranslatable> {
+    let text = value.get().trim_matches('"');
+    let whole = text.split_once('.').filter(|(_, fraction)| fraction.bytes().all(|digit| digit == b'0'));
+    whole
+        .map_or(text, |(whole, _)| whole)
+        .parse()
+        .map_err(|_| Untranslatable::Unreadable { field: "maxOutputTokens" })
+}
+
+impl<'a> Manner<'a> {
+    pub(super) fn of(said: Taken<'a>) -> Result<Self, Untranslatable> {
+        let mut rest = said.in_camel_case()?;
+        let mut thinking = rest.take::<Taken<'_>>("thinkingConfig")?.unwrap_or_default().in_camel_case()?;
+        let top_logprobs: Option<&RawValue> = rest.take("logprobs")?;
+        Ok(Self {
+            max_output_tokens: rest.take("maxOutputTokens")?.map(output_limit).transpose()?,
+            n: rest.take("candidateCount")?,
+            wants_logprobs: rest.take("responseLogprobs")?.unwrap_or(false) || top_logprobs.is_some(),
+            format: format(&mut rest)?,
+            modalities: rest.take("responseModalities")?.unwrap_or_default(),
+            effort: thinking.take::<String>("thinkingLevel")?.and_then(|level| effort(&level)),
+            alike: vec![
+                ("temperature", rest.take("temperature")?),
+                ("top_p", rest.take("topP")?),
+                ("stop", rest.take("stopSequences")?),
+                ("top_logprobs", top_logprobs),
+                ("seed", rest.take("seed")?),
+                ("presence_penalty", rest.take("presencePenalty")?),
+                ("frequency_penalty", rest.take("frequencyPenalty")?),
+            ],
+            hints: [
+                ("topK", "top_k", rest.take("topK")?),
+                ("thinkingBudget", "thinkingBudget", thinking.take("thinkingBudget")?),
+            ],
+            rest,
+        })
+    }
+}
+
+fn format<'a>(rest: &mut Taken<'a>) -> Result<Option<Format<'a>>, Untranslatable> {
+    let [new, old] = [rest.take::<&RawValue>("responseJsonSchema")?, rest.take("_responseJsonSchema")?];
+    let schema = new.or(old).map(Cow::Borrowed);
+    let openapis = rest.take::<&RawValue>("responseSchema")?.and_then(json_schema);
+    let mime_type: Option<String> = rest.take("responseMimeType")?;
+    Ok(match (schema.or(openapis.map(Cow::Owned)), mime_type.as_deref()) {
+        (Some(schema), _) => {
+            let json_schema = Schema { name: "answer".into(), strict: None, schema };
+            Some(Format::JsonSchema { json_schema })
+        }
+        (None, Some("application/json")) => Some(Format::JsonObject),
+        (None, _) => None,
+    })
+}
+
+fn effort(level: &str) -> Option<&'static RawValue> {
+    let effort = match level.to_ascii_uppercase().as_str() {
+        "MINIMAL" | "LOW" => r#""low""#,
+        "MEDIUM" => r#""medium""#,
+        "HIGH" => r#""high""#,
+        _ => return None,
+    };
+    serde_json::from_str(effort).ok()
+}

@@ -1,0 +1,109 @@
+//! Answers in OpenAI's dialect, told to a client that speaks Google's Gemini API. A stream has the form of whole answers, piece by piece; calls are told whole, as that API has
+//! no word for the beginning of one.
+
+use super::usage::Spent;
+use crate::chat::response::message_content::{says, thought};
+use crate::chat::response::parsed::{Completion, Said};
+use crate::providers::gemini::logprobs::LogprobsResult;
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+/// What a client is told.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Told<'a> {
+    pub(super) candidates: [Candidate; 1],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) usage_metadata: Option<Spent>,
+    pub(super) model_version: &'a str,
+    pub(super) response_id: &'a str,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Candidate {
+    pub(super) content: Content,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) finish_reason: Option<&'static str>,
+    pub(super) index: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) logprobs_result: Option<LogprobsResult>,
+}
+
+#[derive(Serialize)]
+pub(super) struct Content {
+    pub(super) parts: Vec<Part>,
+    pub(super) role: &'static str,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(untagged, rename_all_fields = "camelCase")]
+pub(super) enum Part {
+    Text { text: String },
+    Thought { text: String, thought: bool },
+    Call { function_call: Call },
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Call {
+    id: String,
+    name: String,
+    args: Box<RawValue>,
+}
+
+impl Part {
+    pub(super) fn text(text: Option<String>) -> Option<Self> {
+        says(text).map(|text| Self::Text { text })
+    }
+
+    pub(super) fn thought(text: Option<String>) -> Option<Self> {
+        says(text).map(|text| Self::Thought { text, thought: true })
+    }
+
+    /// `None` if the arguments are no object, as those that a limit cut off: this API has no word for half a call.
+    pub(super) fn call(id: String, name: String, arguments: String) -> Option<Self> {
+        let arguments = if arguments.trim().is_empty() { "{}".to_owned() } else { arguments };
+        let args = RawValue::from_string(arguments).ok()?;
+        args.get().starts_with('{').then_some(Self::Call { function_call: Call { id, name, args } })
+    }
+}
+
+pub(super) fn finish_reason(reason: &str) -> &'static str {
+    match reason {
+        "length" => "MAX_TOKENS",
+        "content_filter" => "SAFETY",
+        _ => "STOP",
+    }
+}
+
+/// Why an answer ended in which a call was not whole. A client must not take it for an ordinary end.
+pub(super) fn of_half_a_call(reason: &'static str) -> &'static str {
+    if reason == "STOP" { "MALFORMED_FUNCTION_CALL" } else { reason }
+}
+
+/// The answer; `None` if it is none.
+pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
+    let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
+    let choice = completion.choices.into_iter().next().unwrap_or_default();
+    let Said { content, refusal, reasoning_content, reasoning, tool_calls, .. } = choice.message;
+    let thought = Part::thought(thought([reasoning_content, reasoning, content.thought]));
+    let texts = [thought, Part::text(content.text), Part::text(refusal)].into_iter().flatten();
+    let calls = tool_calls.unwrap_or_default().into_iter();
+    let calls = calls.map(|call| Part::call(call.id, call.function.name, call.function.arguments));
+    let calls: Vec<_> = calls.collect();
+    let reason = finish_reason(choice.finish_reason.as_deref().unwrap_or_default());
+    let reason = if calls.iter().all(Option::is_some) { reason } else { of_half_a_call(reason) };
+    let told = Told {
+        candidates: [Candidate {
+            content: Content { parts: texts.chain(calls.into_iter().flatten()).collect(), role: "model" },
+            finish_reason: Some(reason),
+            index: 0,
+            logprobs_result: LogprobsResult::read(choice.logprobs),
+        }],
+        usage_metadata: Spent::of(completion.usage),
+        model_version: completion.model.as_deref().unwrap_or_default(),
+        response_id: completion.id.as_deref().unwrap_or_default(),
+    };
+    serde_json::to_vec(&told).ok().map(Bytes::from)
+}

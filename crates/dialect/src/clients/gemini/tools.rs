@@ -1,0 +1,75 @@
+//! The tools that a client of Google's Gemini API offers, in OpenAI's words.
+
+use super::json_schema::json_schema;
+use crate::chat::request::builder::{Choice, Function, Tool};
+use crate::clients::decode_target::Reader;
+use crate::wire::object_reader::Taken;
+use crate::wire::request_error::Untranslatable;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Declared<'a> {
+    #[serde(borrow)]
+    name: Cow<'a, str>,
+    #[serde(borrow, default)]
+    description: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    parameters: Option<&'a RawValue>,
+    #[serde(borrow, default, alias = "parameters_json_schema")]
+    parameters_json_schema: Option<&'a RawValue>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Config<'a> {
+    #[serde(borrow, alias = "function_calling_config")]
+    function_calling_config: Calling<'a>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Calling<'a> {
+    mode: String,
+    #[serde(borrow, alias = "allowed_function_names")]
+    allowed_function_names: Vec<Cow<'a, str>>,
+}
+
+pub(super) fn tools(offered: Vec<&RawValue>, reader: Reader) -> Result<Vec<Tool<'_>>, Untranslatable> {
+    let mut tools = Vec::new();
+    for raw in offered {
+        let mut entry = Taken::of(raw.get().as_bytes())?.in_camel_case()?;
+        let declared: Option<Vec<Declared<'_>>> = entry.take("functionDeclarations")?;
+        tools.extend(declared.into_iter().flatten().map(Declared::tool));
+        // What stands beside functions Google runs itself, at its price.
+        match (entry.left().next(), reader) {
+            (None, _) => {}
+            (Some(_), Reader::Gateway) => tools.push(Tool::Foreign(raw)),
+            (Some(_), Reader::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: "tools" }),
+        }
+    }
+    Ok(tools)
+}
+
+impl<'a> Declared<'a> {
+    fn tool(self) -> Tool<'a> {
+        let Self { name, description, parameters, parameters_json_schema } = self;
+        let parameters = parameters_json_schema
+            .map(Cow::Borrowed)
+            .or_else(|| parameters.and_then(json_schema).map(Cow::Owned));
+        Tool::function(Function { name, description, parameters, strict: None }, None)
+    }
+}
+
+/// Which tools may be called; `None` if that is as without it.
+pub(super) fn choice(config: &RawValue) -> Option<Choice<'_>> {
+    let Config { function_calling_config: calling } = serde_json::from_str(config.get()).ok()?;
+    match (calling.mode.to_ascii_uppercase().as_str(), <[_; 1]>::try_from(calling.allowed_function_names)) {
+        ("ANY", Ok([only])) => Some(Choice::only(only)),
+        ("ANY", Err(_)) => Some(Choice::Word("required")),
+        ("NONE", _) => Some(Choice::Word("none")),
+        (_, _) => None,
+    }
+}

@@ -1,0 +1,18 @@
+//! Encodes stream errors for a Responses API client. Error responses already have OpenAI's format.
+
+use crate::chat::response::provider_error::ProviderError;
+use serde::Serialize;
+
+/// Why there is no response.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Failure {
+    pub(super) code: String,
+    pub(super) message: String,
+}
+
+impl Failure {
+    pub(super) fn of(error: ProviderError) -> Self {
+        let code = error.code.or(error.kind).unwrap_or_else(|| "server_error".to_owned());
+        Self { code, message: error.message }
+    }
+}

@@ -1,0 +1,176 @@
+//! What a client that speaks OpenAI's Responses API is told: responses and the items in them.
+
+use super::error::Failure;
+use super::logprobs::Logprob;
+use super::usage::Spent;
+use crate::chat::response::message_content::{says, thought};
+use crate::chat::response::parsed::{Completion, Said};
+use bytes::Bytes;
+use serde::Serialize;
+
+/// What a call says that says nothing: clients read its arguments as JSON.
+pub(super) const NO_ARGUMENTS: &str = "{}";
+
+/// A response, at any stage.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Response<'a> {
+    pub(super) id: &'a str,
+    pub(super) object: &'static str,
+    pub(super) created_at: u64,
+    pub(super) status: &'static str,
+    pub(super) error: Option<Failure>,
+    pub(super) incomplete_details: Option<Incomplete>,
+    pub(super) model: &'a str,
+    pub(super) output: &'a [Item],
+    pub(super) usage: Option<Spent>,
+    /// Of the request nothing is repeated but what SDKs expect to find.
+    pub(super) tools: [u8; 0],
+    pub(super) tool_choice: &'static str,
+    pub(super) parallel_tool_calls: bool,
+    pub(super) metadata: Option<u8>,
+    /// Nothing is kept: a response cannot be asked for again.
+    pub(super) store: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Incomplete {
+    reason: &'static str,
+}
+
+/// What a response consists of.
+#[derive(Clone, Debug, Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(super) enum Item {
+    Reasoning { id: String, summary: Vec<Part>, status: &'static str },
+    Message { id: String, role: &'static str, content: Vec<Part>, status: &'static str },
+    FunctionCall { id: String, call_id: String, name: String, arguments: String, status: &'static str },
+}
+
+/// A part of an item.
+#[derive(Clone, Debug, Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(super) enum Part {
+    SummaryText {
+        text: String,
+    },
+    OutputText {
+        text: String,
+        annotations: [u8; 0],
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        logprobs: Vec<Logprob>,
+    },
+    Refusal {
+        refusal: String,
+    },
+}
+
+/// How a response stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    Growing,
+    Complete,
+    /// Cut by its limit.
+    Cut,
+    /// Cut by a filter.
+    Filtered,
+}
+
+impl Standing {
+    pub(super) fn of(finish_reason: &str) -> Self {
+        match finish_reason {
+            "length" => Self::Cut,
+            "content_filter" => Self::Filtered,
+            _ => Self::Complete,
+        }
+    }
+
+    /// Of a response, and of the items in it.
+    pub(super) const fn status(self) -> &'static str {
+        match self {
+            Self::Growing => "in_progress",
+            Self::Complete => "completed",
+            Self::Cut | Self::Filtered => "incomplete",
+        }
+    }
+
+    const fn incomplete(self) -> Option<Incomplete> {
+        match self {
+            Self::Growing | Self::Complete => None,
+            Self::Cut => Some(Incomplete { reason: "max_output_tokens" }),
+            Self::Filtered => Some(Incomplete { reason: "content_filter" }),
+        }
+    }
+}
+
+impl<'a> Response<'a> {
+    pub(super) const fn new(id: &'a str, model: &'a str, created_at: u64, standing: Standing) -> Self {
+        Self {
+            id,
+            object: "response",
+            created_at,
+            status: standing.status(),
+            error: None,
+            incomplete_details: standing.incomplete(),
+            model,
+            output: &[],
+            usage: None,
+            tools: [],
+            tool_choice: "auto",
+            parallel_tool_calls: true,
+            metadata: None,
+            store: false,
+        }
+    }
+}
+
+impl Part {
+    pub(super) const fn output(text: String, logprobs: Vec<Logprob>) -> Self {
+        Self::OutputText { text, annotations: [], logprobs }
+    }
+}
+
+/// The answer; `None` if it is none.
+pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
+    let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
+    let choice = completion.choices.into_iter().next().unwrap_or_default();
+    let standing = Standing::of(choice.finish_reason.as_deref().unwrap_or_default());
+    let id = completion.id.unwrap_or_default();
+    let output = items(choice.message, Logprob::all_of(choice.logprobs), &id, standing.status());
+    let model = completion.model.unwrap_or_default();
+    let response = Response {
+        output: &output,
+        usage: Spent::of(completion.usage),
+        ..Response::new(&id, &model, completion.created.unwrap_or(0), standing)
+    };
+    serde_json::to_vec(&response).ok().map(Bytes::from)
+}
+
+fn items(said: Said<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str) -> Vec<Item> {
+    let thought = thought([said.reasoning_content, said.reasoning, said.content.thought]);
+    let thought = thought.map(|text| Item::Reasoning {
+        id: format!("rs_{id}"),
+        summary: vec![Part::SummaryText { text }],
+        status,
+    });
+    let content: Vec<_> = [
+        says(said.content.text).map(|text| Part::output(text, logprobs)),
+        says(said.refusal).map(|refusal| Part::Refusal { refusal }),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
+    let message = (!content.is_empty()).then(|| Item::Message {
+        id: format!("msg_{id}"),
+        role: "assistant",
+        content,
+        status,
+    });
+    let calls = said.tool_calls.unwrap_or_default().into_iter().map(|call| Item::FunctionCall {
+        id: format!("fc_{}", call.id),
+        call_id: call.id,
+        name: call.function.name,
+        arguments: says(Some(call.function.arguments)).unwrap_or_else(|| NO_ARGUMENTS.to_owned()),
+        status,
+    });
+    thought.into_iter().chain(message).chain(calls).collect()
+}

@@ -1,0 +1,37 @@
+//! Encodes usage for a Responses API client.
+
+use crate::chat::response::usage::ReportedUsage;
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(super) struct Spent {
+    input_tokens: u64,
+    input_tokens_details: Cached,
+    output_tokens: u64,
+    output_tokens_details: Thought,
+    total_tokens: u64,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+struct Cached {
+    cached_tokens: u64,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+struct Thought {
+    reasoning_tokens: u64,
+}
+
+impl Spent {
+    pub(super) fn of(usage: Option<&RawValue>) -> Option<Self> {
+        let usage = ReportedUsage::read(usage?.get()).found()?;
+        Some(Self {
+            input_tokens: usage.prompt.get(),
+            input_tokens_details: Cached { cached_tokens: usage.cached_total().get() },
+            output_tokens: usage.completion.get(),
+            output_tokens_details: Thought { reasoning_tokens: usage.reasoning.get() },
+            total_tokens: usage.total().get(),
+        })
+    }
+}

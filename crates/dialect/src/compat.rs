@@ -1,0 +1,4 @@
+//! Earlier public paths, kept so that dependent code still compiles.
+
+pub mod openai;
+pub mod realtime;

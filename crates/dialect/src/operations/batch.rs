@@ -1,0 +1,246 @@
+//! Batches of OpenAI's API: a file with a request on each line, and the call that has them all answered by and by.
+
+use super::stored_ids::{Unopened, opened};
+use crate::api::client_api::Surface;
+use crate::api::operation::Operation;
+use crate::chat::request::native_body::OwnWords;
+use crate::vendors::Vendor;
+use crate::vendors::differences::Difference;
+use crate::wire::json;
+use crate::wire::request_error::InvalidRequest;
+use crate::wire::splice::{Insert, edited};
+use bytes::Bytes;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
+
+/// The call that creates a batch (<https://platform.openai.com/docs/api-reference/batch/create>).
+///
+/// It and the lines of its file are read strictly: an unknown field might name another model, or more requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Batch {
+    /// The id of its file.
+    pub file: String,
+    /// The API of its requests.
+    pub surface: Surface,
+    /// What they ask for.
+    pub operation: Operation,
+}
+
+impl Batch {
+    /// Reads the call.
+    ///
+    /// # Errors
+    /// A field is missing, unknown or given twice, or the endpoint is none that this gateway serves in JSON.
+    pub fn parse(body: &[u8]) -> Result<Self, InvalidRequest> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Call {
+            input_file_id: Option<String>,
+            endpoint: Option<String>,
+            #[serde(default, rename = "completion_window")]
+            _window: IgnoredAny,
+            #[serde(default, rename = "metadata")]
+            _metadata: IgnoredAny,
+            #[serde(default, rename = "output_expires_after")]
+            _expiry: IgnoredAny,
+        }
+        let call: Call = object(body, "the batch")?;
+        let file = call.input_file_id.ok_or(InvalidRequest::Missing { field: "input_file_id" })?;
+        let unknown = InvalidRequest::WrongType {
+            field: "endpoint",
+            expected: "a path that this gateway serves in JSON",
+        };
+        let (surface, operation) = call.endpoint.as_deref().and_then(served_at).ok_or(unknown)?;
+        Ok(Self { file, surface, operation })
+    }
+
+    /// The request in each line of its file; an error for a line that is for another endpoint, can be read in two ways, or has a field that the
+    /// vendor knows by another name.
+    pub fn bodies(
+        &self,
+        file: &Bytes,
+        vendor: Option<&'static Vendor>,
+    ) -> impl Iterator<Item = Result<Bytes, InvalidRequest>> + Send {
+        lines(file).map(move |line| {
+            let body = self.body_in(line)?;
+            Self::check_names(body, vendor).map(|()| file.slice_ref(body))
+        })
+    }
+
+    /// Nothing is renamed in a file, and a limit that is not heeded is no bound.
+    fn check_names(body: &[u8], vendor: Option<&Vendor>) -> Result<(), InvalidRequest> {
+        let has = |name| {
+            body.starts_with(b"{")
+                && json::fields(body).iter().any(|field| json::text(&body[field.name.clone()]) == name)
+        };
+        for difference in vendor.into_iter().flat_map(|vendor| vendor.differences) {
+            if let Difference::Calls(field, expected) = *difference
+                && has(field)
+            {
+                return Err(InvalidRequest::WrongType { field, expected });
+            }
+        }
+        Ok(())
+    }
+
+    fn body_in<'a>(&self, line: &'a [u8]) -> Result<&'a [u8], InvalidRequest> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Line<'a> {
+            #[serde(borrow)]
+            body: &'a RawValue,
+            url: Option<String>,
+            #[serde(default, rename = "custom_id")]
+            _id: IgnoredAny,
+            #[serde(default, rename = "method")]
+            _method: IgnoredAny,
+        }
+        // To JSON it is a space. A reader that ends lines there would find requests inside this one.
+        if line.trim_ascii().contains(&b'\r') {
+            return Err(InvalidRequest::NotJson {
+                reason: "a line of the file has a carriage return inside".to_owned(),
+            });
+        }
+        let line: Line<'_> = object(line, "a line of the file")?;
+        if line.url.is_some_and(|url| served_at(&url) != Some((self.surface, self.operation))) {
+            return Err(InvalidRequest::WrongType { field: "url", expected: "the endpoint of the batch" });
+        }
+        Ok(line.body.get().as_bytes())
+    }
+}
+
+/// What is asked for at a path. Azure writes them without the version.
+fn served_at(path: &str) -> Option<(Surface, Operation)> {
+    let path = path.strip_prefix("/v1/").or_else(|| path.strip_prefix('/'))?;
+    if path == "responses" {
+        return Some((Surface::Responses, Operation::Chat));
+    }
+    let operation = Operation::ALL.into_iter().find(|each| each.path() == path && !each.takes_form())?;
+    Some((operation.surface(), operation))
+}
+
+/// Reads an object; `serde` alone would take an array for one, too.
+fn object<'a, T: Deserialize<'a>>(text: &'a [u8], what: &str) -> Result<T, InvalidRequest> {
+    if !text.trim_ascii_start().starts_with(b"{") {
+        return Err(InvalidRequest::NotAnObject);
+    }
+    serde_json::from_slice(text)
+        .map_err(|error| InvalidRequest::NotJson { reason: format!("{what}: {error}") })
+}
+
+fn lines(file: &[u8]) -> impl Iterator<Item = &[u8]> + Send {
+    file.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty())
+}
+
+/// Why a file of requests is not taken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BadLine<E> {
+    /// A line cannot be read.
+    Unreadable(Unopened),
+    /// Its model is refused.
+    Model(E),
+}
+
+/// The requests in a file, each for the model that `rename` gives in the place of its own, and with the ids that `open` gives.
+///
+/// # Errors
+/// A line is no request, or is refused.
+pub fn requests<E>(
+    file: &[u8],
+    mut rename: impl FnMut(&str) -> Result<String, E>,
+    mut open: impl FnMut(&str) -> Option<String>,
+) -> Result<Vec<u8>, BadLine<E>> {
+    let mut told = Vec::with_capacity(file.len() + file.len() / 8);
+    for line in lines(file) {
+        let invalid = |error| BadLine::Unreadable(Unopened::Invalid(error));
+        let body = body_of(line).map_err(invalid)?;
+        let request = Bytes::copy_from_slice(&line[body.clone()]);
+        let request = opened(Surface::OpenAi, &request, &mut open).map_err(BadLine::Unreadable)?;
+        let words = OwnWords::parse(Surface::OpenAi, &request).map_err(invalid)?;
+        let model = rename(words.model()).map_err(BadLine::Model)?;
+        told.extend_from_slice(&line[..body.start]);
+        told.extend_from_slice(&words.rewritten(&model, None));
+        told.extend_from_slice(&line[body.end..]);
+        told.push(b'\n');
+    }
+    Ok(told)
+}
+
+/// Where the request stands in a line.
+fn body_of(line: &[u8]) -> Result<std::ops::Range<usize>, InvalidRequest> {
+    #[derive(Deserialize)]
+    struct Line<'a> {
+        #[serde(borrow)]
+        body: &'a RawValue,
+    }
+    let not_json =
+        |reason: String| InvalidRequest::NotJson { reason: format!("a line of the file: {reason}") };
+    let text = std::str::from_utf8(line).map_err(|error| not_json(error.to_string()))?;
+    let line: Line<'_> = serde_json::from_str(text).map_err(|error| not_json(error.to_string()))?;
+    Ok(json::span_of(line.body.get(), text))
+}
+
+/// The call with one more entry in its `metadata`, by which its batch is found again.
+#[must_use]
+pub fn marked(body: &Bytes, name: &str, value: &str) -> Bytes {
+    let fields = json::fields(body);
+    let metadata = fields.iter().find(|field| json::text(&body[field.name.clone()]) == "metadata");
+    let (place, text) = match metadata.map(|field| (field, body[field.value.clone()].trim_ascii())) {
+        None => {
+            let inside = body.len() - body.trim_ascii_start().len() + 1;
+            let comma = if fields.is_empty() { "" } else { "," };
+            (inside..inside, format!(r#""metadata":{{"{name}":"{value}"}}{comma}"#))
+        }
+        Some((field, said)) if !said.starts_with(b"{") || said[1..].trim_ascii_start().starts_with(b"}") => {
+            (field.value.clone(), format!(r#"{{"{name}":"{value}"}}"#))
+        }
+        Some((field, _)) => {
+            let inside = field.value.start + 1;
+            (inside..inside, format!(r#""{name}":"{value}","#))
+        }
+    };
+    edited(body, vec![(place, Insert::Written(text))])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn told(file: &str) -> Result<String, BadLine<String>> {
+        let rename = |model: &str| if model == "m" { Ok("big".to_owned()) } else { Err(model.to_owned()) };
+        let open = |id: &str| id.strip_prefix("mine:").map(str::to_owned);
+        requests(file.as_bytes(), rename, open).map(|told| String::from_utf8(told).unwrap())
+    }
+
+    #[test]
+    fn each_request_is_for_the_providers_model_and_the_rest_of_its_line_stays() {
+        let line = r#"{"custom_id" : "1","method":"POST","url":"/v1/chat/completions","body":{"messages":[{"file_id":"mine:f"}],"model":"m"},"x":1e0}"#;
+        let file = format!("{line}\r\n\n{line}");
+        let one = r#"{"custom_id" : "1","method":"POST","url":"/v1/chat/completions","body":{"messages":[{"file_id":"f"}],"model":"big"},"x":1e0}"#;
+        assert_eq!(told(&file), Ok(format!("{one}\r\n{one}\n")));
+    }
+
+    #[test]
+    fn a_line_that_asks_for_what_is_not_the_clients_refuses_the_file() {
+        assert_eq!(told(r#"{"body":{"model":"n"}}"#), Err(BadLine::Model("n".to_owned())));
+        let unknown = Err(BadLine::Unreadable(Unopened::Unknown("f".to_owned())));
+        assert_eq!(told(r#"{"body":{"model":"m","file_id":"f"}}"#), unknown);
+        for line in
+            ["hello", "{}", r#"{"body":3}"#, r#"{"body":{}}"#, r#"{"body":{"model":"m","model":"n"}}"#]
+        {
+            assert!(matches!(told(line), Err(BadLine::Unreadable(Unopened::Invalid(_)))), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_mark_is_added_to_whatever_metadata_there_is() {
+        let marked =
+            |body: &'static str| String::from_utf8(marked(&Bytes::from(body), "q", "1").to_vec()).unwrap();
+        assert_eq!(marked(r#"{"a":1}"#), r#"{"metadata":{"q":"1"},"a":1}"#);
+        assert_eq!(marked("{}"), r#"{"metadata":{"q":"1"}}"#);
+        assert_eq!(marked(r#"{"a":1,"metadata":null}"#), r#"{"a":1,"metadata":{"q":"1"}}"#);
+        assert_eq!(marked(r#"{"metadata":{ }}"#), r#"{"metadata":{"q":"1"}}"#);
+        assert_eq!(marked(r#"{"metadata":{"b":"2"}}"#), r#"{"metadata":{"q":"1","b":"2"}}"#);
+    }
+}

@@ -1,0 +1,44 @@
+//! The request and response bodies of the providers' token counting endpoints.
+
+use crate::wire::google_fields::is_google_name;
+use crate::wire::json::node::Node;
+use crate::wire::native_response;
+use crate::wire::upstream_body::Wording;
+use bytes::Bytes;
+use quorate_domain::Tokens;
+
+/// The field in which the Gemini API takes a whole request to count.
+pub(crate) const GEMINI_WRAPPER: &str = "generateContentRequest";
+
+/// A request to a counting endpoint.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CountRequest {
+    /// The path and the body.
+    pub upstream: Wording,
+    /// The bytes of the fields that the endpoint does not take. Some reach the prompt, as `output_format` does.
+    pub omitted_bytes: u64,
+}
+
+/// Returns the request inside a Gemini client's `:countTokens` body, or else the body itself.
+#[must_use]
+pub fn unwrap_count_request(body: Bytes) -> Bytes {
+    let is_json = || serde_json::from_slice::<serde::de::IgnoredAny>(&body).is_ok();
+    let inner = Node::of(&body).fields().find(|(name, _)| is_google_name(name, GEMINI_WRAPPER));
+    match inner.map(|(_, inner)| inner).filter(|inner| inner.is_object() && is_json()) {
+        Some(inner) => body.slice(inner.span(&body)),
+        None => body,
+    }
+}
+
+/// Reads the response of a counting endpoint.
+#[must_use]
+pub fn counted_tokens(response: &[u8]) -> Option<Tokens> {
+    #[derive(serde::Deserialize)]
+    struct Count {
+        #[serde(alias = "totalTokens")]
+        input_tokens: u64,
+    }
+    let native = native_response::of_answer(response).unwrap_or(response);
+    let Count { input_tokens } = serde_json::from_slice(native).ok()?;
+    (input_tokens > 0).then_some(Tokens::new(input_tokens))
+}

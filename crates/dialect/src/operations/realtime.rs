@@ -1,0 +1,52 @@
+//! OpenAI's Realtime API: a conversation over a WebSocket, event by event. Pure.
+//!
+//! Every answer in it is asked for by the gateway, also those that providers begin by themselves when somebody has
+//! stopped speaking: only so each has a bound before it begins. Start with [`Conversation::open`]; what a client says goes through
+//! [`Conversation::hear`], what a provider says through [`Conversation::told`].
+
+mod client_events;
+mod conversation;
+mod provider_events;
+mod session_settings;
+mod usage;
+
+pub use client_events::{Refused, Said};
+pub use conversation::{Bound, Conversation, Extras, Wish};
+pub use provider_events::{News, Told};
+
+use crate::wire::error_body::ErrorBody;
+use serde::Deserialize;
+use serde_json::json;
+use std::borrow::Cow;
+
+/// Where the API is, below a provider's base URL.
+pub const PATH: &str = "realtime";
+
+/// What every event has. One that names its type twice has none: two readers could each believe another one.
+#[derive(Deserialize)]
+struct Head<'e> {
+    #[serde(borrow, rename = "type")]
+    kind: Cow<'e, str>,
+    #[serde(borrow, default)]
+    event_id: Option<Cow<'e, str>>,
+}
+
+/// An error as an event, for the client. It names the client's event that it is about, if that had a name.
+#[must_use]
+pub fn error_event(error: &ErrorBody, about: Option<&str>) -> String {
+    let mut body = serde_json::to_value(error).unwrap_or_default();
+    body["event_id"] = about.into();
+    json!({ "type": "error", "event_id": "event_of_the_gateway", "error": body }).to_string()
+}
+
+/// An event that has the provider end its answer.
+#[must_use]
+pub fn cancel_event() -> String {
+    r#"{"type":"response.cancel"}"#.to_owned()
+}
+
+/// What the client calls an event, if it says so.
+#[must_use]
+pub fn event_id(event: &str) -> Option<String> {
+    serde_json::from_str::<Head<'_>>(event).ok()?.event_id.map(Cow::into_owned)
+}

@@ -1,0 +1,82 @@
+//! What an answer in a session cost, which is written differently there.
+
+use crate::chat::response::usage::{ReportedUsage, Usage};
+use quorate_domain::Tokens;
+use serde::Deserialize;
+
+#[derive(Deserialize)]
+struct Done {
+    response: Response,
+}
+
+#[derive(Deserialize)]
+struct Response {
+    #[serde(default)]
+    status: Option<String>,
+    #[serde(default)]
+    usage: Option<Written>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Written {
+    input_tokens: Option<u64>,
+    output_tokens: Option<u64>,
+    total_tokens: Option<u64>,
+    input_token_details: Option<Details>,
+    output_token_details: Option<Details>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Details {
+    image_tokens: Option<u64>,
+    audio_tokens: Option<u64>,
+    cached_tokens: Option<u64>,
+    cached_tokens_details: Option<Cached>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Cached {
+    image_tokens: Option<u64>,
+    audio_tokens: Option<u64>,
+}
+
+/// The usage in a `response.done`, and whether the provider says that it failed.
+pub(super) fn read(event: &str) -> (ReportedUsage, bool) {
+    let Ok(Done { response }) = serde_json::from_str::<Done>(event) else {
+        return (ReportedUsage::Unreadable, false);
+    };
+    let has_failed = response.status.as_deref() == Some("failed");
+    (response.usage.map_or(ReportedUsage::Absent, Written::usage), has_failed)
+}
+
+impl Written {
+    fn usage(self) -> ReportedUsage {
+        let (Some(prompt), Some(output)) = (self.input_tokens, self.output_tokens) else {
+            return ReportedUsage::Unreadable;
+        };
+        // What is in neither part is output: it costs more.
+        let completion = output.max(self.total_tokens.unwrap_or(0).saturating_sub(prompt));
+        let (heard, said) =
+            (self.input_token_details.unwrap_or_default(), self.output_token_details.unwrap_or_default());
+        let part = |part: Option<u64>, whole: u64| part.unwrap_or(0).min(whole);
+        let audio_prompt = part(heard.audio_tokens, prompt);
+        let cached = part(heard.cached_tokens, prompt);
+        let of_cached = heard.cached_tokens_details.unwrap_or_default();
+        let cached_audio = part(of_cached.audio_tokens, cached.min(audio_prompt));
+        let image_prompt = part(heard.image_tokens, prompt);
+        ReportedUsage::of(Usage {
+            prompt: Tokens::new(prompt),
+            cached: Tokens::new(cached - cached_audio),
+            audio_prompt: Tokens::new(audio_prompt),
+            cached_audio: Tokens::new(cached_audio),
+            image_prompt: Tokens::new(image_prompt),
+            cached_image: Tokens::new(part(of_cached.image_tokens, image_prompt.min(cached - cached_audio))),
+            completion: Tokens::new(completion),
+            audio_completion: Tokens::new(part(said.audio_tokens, completion)),
+            ..Usage::default()
+        })
+    }
+}

@@ -1,0 +1,118 @@
+//! A chat request as Anthropic has it: what the system says apart, turns that alternate, results of tools told by the person.
+
+use super::messages::{Message, Said, conversation};
+use super::params::{Sampling, Thinking, thinking};
+use super::tools::{Choice, Offered, choice, offered};
+use crate::chat::request::parsed::{Dialogue, Format, ToolChoice};
+use crate::wire::object_reader::Taken;
+use crate::wire::request_error::Untranslatable;
+use crate::wire::translated_request::Translated;
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+#[derive(Debug, Serialize)]
+struct Request<'a> {
+    model: Cow<'a, str>,
+    max_tokens: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    system: Vec<Said<'a>>,
+    messages: Vec<Message<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tools: Vec<Offered<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tool_choice: Option<Choice<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stop_sequences: Vec<Cow<'a, str>>,
+    #[serde(flatten)]
+    sampling: Sampling<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    thinking: Option<Thinking<'a>>,
+    #[serde(skip_serializing_if = "Output::is_empty")]
+    output_config: Output<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metadata: Option<Metadata<'a>>,
+    stream: bool,
+}
+
+#[derive(Debug, Default, Serialize)]
+struct Output<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effort: Option<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    format: Option<Schema<'a>>,
+}
+
+#[derive(Debug, Serialize)]
+struct Schema<'a> {
+    #[serde(rename = "type")]
+    kind: &'static str,
+    schema: &'a RawValue,
+}
+
+#[derive(Debug, Serialize)]
+struct Metadata<'a> {
+    user_id: Cow<'a, str>,
+}
+
+impl Output<'_> {
+    const fn is_empty(&self) -> bool {
+        self.effort.is_none() && self.format.is_none()
+    }
+}
+
+/// The request in Anthropic's words.
+///
+/// # Errors
+/// It asks for something that Anthropic does not have, or names no limit of its answer.
+pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
+    let Dialogue {
+        model,
+        is_stream,
+        output_limit,
+        turns,
+        tools,
+        tool_choice,
+        stops,
+        format,
+        effort,
+        end_user,
+        unheard,
+        mut rest,
+    } = Dialogue::read(body)?;
+    let (system, messages) = conversation(turns)?;
+    let parallel = rest.take::<bool>("parallel_tool_calls")?;
+    let is_forced = !tools.is_empty() && matches!(tool_choice, Some(ToolChoice::Any | ToolChoice::Only(_)));
+    let (thinking, effort) = thinking(rest.take("thinking")?, effort, is_forced);
+    let mut ignored = Vec::from_iter(unheard);
+    let sampling = Sampling::take(&mut rest, thinking.as_ref(), &mut ignored)?;
+    let (schema, is_json) = match format {
+        Format::Text => (None, false),
+        Format::Json => (None, true),
+        Format::Schema(schema) => (Some(Schema { kind: "json_schema", schema }), false),
+    };
+    let request = Request {
+        model,
+        max_tokens: output_limit.ok_or(Untranslatable::Unreadable { field: "max_tokens" })?,
+        system,
+        messages,
+        tool_choice: choice(tool_choice, parallel, !tools.is_empty()),
+        tools: tools.into_iter().map(offered).collect(),
+        stop_sequences: stops,
+        sampling,
+        thinking,
+        output_config: Output { effort, format: schema },
+        metadata: end_user.map(|user_id| Metadata { user_id }),
+        stream: is_stream,
+    };
+    let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
+    ignored.extend(ignored_of(&rest, is_json));
+    Ok(Translated { path: "messages".into(), body: body.into(), ignored })
+}
+
+fn ignored_of(rest: &Taken<'_>, is_json: bool) -> impl Iterator<Item = String> {
+    // Anthropic's own tiers differ; the gateway lets through only those that mean the ordinary price.
+    let fields = rest.left().filter(|field| *field != "service_tier").map(str::to_owned);
+    fields.chain(is_json.then(|| "response_format".to_owned()))
+}

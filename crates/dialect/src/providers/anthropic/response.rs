@@ -1,0 +1,74 @@
+//! A whole answer of Anthropic's, and a refusal, in OpenAI's words.
+
+use super::usage::Usage;
+use crate::chat::response::builder::{self, Ending};
+use crate::chat::response::metadata::Heading;
+use bytes::Bytes;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+#[derive(Deserialize)]
+struct Message<'a> {
+    id: String,
+    model: String,
+    #[serde(borrow)]
+    content: Vec<&'a RawValue>,
+    #[serde(default)]
+    stop_reason: Option<String>,
+    #[serde(default)]
+    usage: Usage,
+}
+
+/// A block, of whichever kind.
+#[derive(Deserialize)]
+struct Block<'a> {
+    #[serde(borrow, rename = "type")]
+    kind: Cow<'a, str>,
+    #[serde(default)]
+    text: String,
+    #[serde(default)]
+    thinking: String,
+    #[serde(default)]
+    id: String,
+    #[serde(default)]
+    name: String,
+    #[serde(borrow, default)]
+    input: Option<&'a RawValue>,
+}
+
+/// The answer; `None` if it is none.
+pub(crate) fn answer(body: &[u8], created: u64) -> Option<Bytes> {
+    let message: Message<'_> = serde_json::from_slice(body).ok()?;
+    let mut said = builder::Message::default();
+    for raw in message.content {
+        let block: Block<'_> = serde_json::from_str(raw.get()).ok()?;
+        match &*block.kind {
+            "text" => said.say(&block.text),
+            "thinking" | "redacted_thinking" => {
+                said.reasoning_content.push_str(&block.thinking);
+                said.thinking_blocks.push(Cow::Borrowed(raw));
+            }
+            "tool_use" => {
+                said.call(block.id.into(), block.name.into(), block.input.map_or("{}", RawValue::get).into());
+            }
+            // Of tools that Anthropic runs itself, which no request of ours asks for.
+            _ => {}
+        }
+    }
+    let finish_reason = finish_reason(message.stop_reason.as_deref().unwrap_or_default());
+    let heading = Heading { id: message.id, model: message.model, created };
+    Some(said.told(finish_reason, &heading, message.usage.counted()))
+}
+
+/// Why an answer ended, in OpenAI's words.
+pub(super) fn finish_reason(stop_reason: &str) -> Ending {
+    match stop_reason {
+        "max_tokens" | "model_context_window_exceeded" => "length".into(),
+        "tool_use" => "tool_calls".into(),
+        "refusal" => "content_filter".into(),
+        "stop_sequence" => Ending::AT_STOP,
+        // `end_turn`, `pause_turn`, and what may come after them.
+        _ => "stop".into(),
+    }
+}

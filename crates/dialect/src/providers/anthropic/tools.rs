@@ -1,0 +1,57 @@
+//! Encodes tool definitions and the tool choice for Anthropic.
+
+use crate::chat::request::parsed::{Tool, ToolChoice};
+use serde::Serialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+#[derive(Debug, Serialize)]
+pub(super) struct Offered<'a> {
+    name: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    description: Option<&'a RawValue>,
+    input_schema: Cow<'a, RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    strict: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cache_control: Option<&'a RawValue>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Choice<'a> {
+    #[serde(rename = "type")]
+    kind: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    disable_parallel_tool_use: Option<bool>,
+}
+
+pub(super) fn offered(tool: Tool<'_>) -> Offered<'_> {
+    Offered {
+        input_schema: tool.schema(),
+        name: tool.name,
+        description: tool.description,
+        strict: tool.strict,
+        cache_control: tool.cache,
+    }
+}
+
+pub(super) fn choice(
+    choice: Option<ToolChoice<'_>>,
+    parallel: Option<bool>,
+    has_tools: bool,
+) -> Option<Choice<'_>> {
+    if !has_tools {
+        return None;
+    }
+    let one_at_a_time = (parallel == Some(false)).then_some(true);
+    let of = |kind, name| Some(Choice { kind, name, disable_parallel_tool_use: one_at_a_time });
+    match choice {
+        None if one_at_a_time.is_none() => None,
+        None | Some(ToolChoice::Auto) => of("auto", None),
+        Some(ToolChoice::Any) => of("any", None),
+        Some(ToolChoice::Only(name)) => of("tool", Some(name)),
+        Some(ToolChoice::None) => Some(Choice { kind: "none", name: None, disable_parallel_tool_use: None }),
+    }
+}

@@ -1,0 +1,66 @@
+//! Embeddings by `InvokeModel`, where each family of models has bodies of its own: Amazon's Titan, and Cohere's.
+//!
+//! Source: <https://docs.aws.amazon.com/bedrock/latest/userguide/model-parameters.html>.
+
+use crate::chat::response::usage_builder::Counted;
+use crate::operations::embeddings::{self, take_texts};
+use crate::providers::cohere;
+use crate::wire::object_reader::Taken;
+use crate::wire::percent_encoding;
+use crate::wire::request_error::Untranslatable;
+use crate::wire::translated_request::Translated;
+use bytes::Bytes;
+use quorate_domain::Tokens;
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Titan<'a> {
+    input_text: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dimensions: Option<&'a RawValue>,
+}
+
+impl<'a> Titan<'a> {
+    fn take(rest: &mut Taken<'a>) -> Result<Self, Untranslatable> {
+        let input_text = take_texts(rest, 1)?.pop().ok_or(Untranslatable::Unreadable { field: "input" })?;
+        Ok(Self { input_text, dimensions: rest.take("dimensions")? })
+    }
+}
+
+/// The request in the words of its model's family.
+///
+/// # Errors
+/// The model's id names no family that is known, or the inputs are tokens or too many.
+pub(crate) fn embeddings(body: &Bytes) -> Result<Translated, Untranslatable> {
+    let mut rest = Taken::of(body)?;
+    let model: String = rest.take("model")?.unwrap_or_default();
+    let body = if model.contains("amazon.titan-embed-text") {
+        serde_json::to_vec(&Titan::take(&mut rest)?)
+    } else if model.contains("cohere.embed") {
+        serde_json::to_vec(&cohere::embeddings::EmbedRequest::take(&mut rest)?)
+    } else {
+        return Err(Untranslatable::Unsupported { field: "embeddings" });
+    };
+    let body = body.map_err(|_| Untranslatable::Unreadable { field: "input" })?.into();
+    let path = format!("model/{}/invoke", percent_encoding::escaped(&model)).into();
+    Ok(Translated { path, body, ignored: rest.left().map(str::to_owned).collect() })
+}
+
+/// The vectors as the request wants them written; `None` if there are none. What Cohere's models read only a header says: `billed`.
+pub(crate) fn vectors(request: &[u8], body: &[u8], billed: Option<Tokens>) -> Option<Bytes> {
+    let mut answer = Taken::of(body).ok()?;
+    let values = match answer.get("embedding") {
+        Some(only) => vec![only],
+        None => floats(answer.get("embeddings")?)?,
+    };
+    let tokens = billed.map(Tokens::get).or_else(|| answer.take("inputTextTokenCount").ok()?);
+    embeddings::told(request, values, tokens.map(|tokens| Counted::new(tokens, 0, (0, 0))))
+}
+
+/// Cohere's vectors come by their type, or as a plain list.
+fn floats(embeddings: &RawValue) -> Option<Vec<&RawValue>> {
+    let by_type = Taken::of(embeddings.get().as_bytes()).ok().and_then(|types| types.get("float"));
+    serde_json::from_str(by_type.unwrap_or(embeddings).get()).ok()
+}

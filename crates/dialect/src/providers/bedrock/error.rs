@@ -1,0 +1,30 @@
+//! Refusals of Bedrock's, whole or within a stream, in OpenAI's words.
+
+use crate::wire::error_body::{ErrorBody, ErrorKind};
+use bytes::Bytes;
+use serde::Deserialize;
+
+#[derive(Deserialize)]
+struct Refusal {
+    #[serde(alias = "Message")]
+    message: String,
+}
+
+/// The body of a refusal of this status; `None` if it is none. What kind it is stands nowhere in it.
+pub(crate) fn refusal(status: u16, body: &[u8]) -> Option<Bytes> {
+    let Refusal { message } = serde_json::from_slice(body).ok()?;
+    Some(ErrorBody::new(ErrorKind::of_status(status), message).to_bytes())
+}
+
+/// What ends a stream.
+pub(super) fn inside(exception: &str, said: &[u8]) -> ErrorBody {
+    let kind = match exception {
+        "throttlingException" => ErrorKind::RateLimitExceeded,
+        "validationException" => ErrorKind::InvalidRequestError,
+        "modelTimeoutException" => ErrorKind::TimeoutError,
+        _ => ErrorKind::ServerError,
+    };
+    let message = serde_json::from_slice(said)
+        .map_or_else(|_| "the provider broke its answer off".to_owned(), |Refusal { message }| message);
+    ErrorBody::new(kind, message).coded(exception.to_owned())
+}

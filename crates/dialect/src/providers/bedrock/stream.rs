@@ -1,0 +1,155 @@
+//! The messages of Bedrock's stream, told as chunks of OpenAI's.
+
+use super::error;
+use super::response::finish_reason;
+use super::usage::{ServiceTier, Usage};
+use crate::chat::response::chunk_writer::{Chunks, Grown, unreadable};
+use crate::chat::response::metadata::Heading;
+use crate::wire::aws_event_stream::Message;
+use crate::wire::error_body::{ErrorBody, ErrorKind};
+use crate::wire::sse::{wait, write_json};
+use serde::Deserialize;
+
+/// What is known of a stream so far.
+#[derive(Debug)]
+pub(crate) struct Events {
+    chunks: Chunks,
+    /// After an error nothing is part of the answer.
+    has_failed: bool,
+}
+
+#[derive(Deserialize)]
+struct Begun {
+    start: Start,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Start {
+    #[serde(default)]
+    tool_use: Option<Called>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Called {
+    tool_use_id: String,
+    name: String,
+}
+
+#[derive(Deserialize)]
+struct Gone {
+    delta: Delta,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Delta {
+    #[serde(default)]
+    text: Option<String>,
+    #[serde(default)]
+    tool_use: Option<Input>,
+    #[serde(default)]
+    reasoning_content: Option<Thought>,
+}
+
+#[derive(Deserialize)]
+struct Input {
+    input: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Thought {
+    #[serde(default)]
+    text: Option<String>,
+    #[serde(default)]
+    signature: Option<String>,
+    #[serde(default)]
+    redacted_content: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Stop {
+    stop_reason: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Metadata {
+    usage: Usage,
+    #[serde(default)]
+    service_tier: Option<ServiceTier>,
+}
+
+impl Events {
+    pub(crate) const fn new(heading: Heading) -> Self {
+        Self { chunks: Chunks::new(heading), has_failed: false }
+    }
+
+    /// Says a message in OpenAI's words. One that has no counterpart keeps the connection alive.
+    pub(crate) fn say(&mut self, message: &[u8], into: &mut Vec<u8>) {
+        if self.has_failed {
+            return;
+        }
+        let told = match Message::read(message) {
+            Some(Message::Event { name, said }) => self.tell(name, said, into).ok_or_else(unreadable),
+            Some(Message::Exception { name, said }) => Err(error::inside(name, said)),
+            Some(Message::Error { code, message }) => {
+                Err(ErrorBody::new(ErrorKind::ServerError, message.to_owned()).coded(code.to_owned()))
+            }
+            None => Err(unreadable()),
+        };
+        if let Err(error) = told {
+            self.has_failed = true;
+            write_json(&error.to_bytes(), into);
+        }
+    }
+
+    /// `None` if it cannot be read.
+    fn tell(&mut self, name: &str, said: &[u8], into: &mut Vec<u8>) -> Option<()> {
+        match name {
+            "messageStart" => self.chunks.begin(into),
+            "contentBlockStart" => match read::<Begun>(said)?.start.tool_use {
+                Some(Called { tool_use_id, name }) => self.chunks.call(&tool_use_id, &name, into),
+                None => wait(into),
+            },
+            "contentBlockDelta" => self.grow(&read::<Gone>(said)?.delta, into),
+            "messageStop" => {
+                let reason = finish_reason(&read::<Stop>(said)?.stop_reason, self.chunks.has_called());
+                self.chunks.end(reason, into);
+            }
+            "metadata" => {
+                let Metadata { usage, service_tier } = read(said)?;
+                self.chunks.close(Some(usage.counted(service_tier.as_ref())), into);
+            }
+            "contentBlockStop" => self.chunks.end_part(into),
+            // What may be added some day.
+            _ => wait(into),
+        }
+        Some(())
+    }
+
+    fn grow(&mut self, delta: &Delta, into: &mut Vec<u8>) {
+        let thought = delta.reasoning_content.as_ref();
+        let said = [
+            delta.text.as_deref().map(Grown::text),
+            thought.and_then(|thought| thought.text.as_deref()).map(Grown::thought),
+            thought.and_then(|thought| thought.signature.as_deref()).map(Grown::signature),
+            thought.and_then(|thought| thought.redacted_content.as_deref()).map(Grown::redacted),
+        ];
+        let before = into.len();
+        said.into_iter().flatten().for_each(|grown| self.chunks.grow(grown, into));
+        if let Some(Input { input }) = &delta.tool_use {
+            self.chunks.argue(input, into);
+        }
+        if into.len() == before {
+            wait(into);
+        }
+    }
+}
+
+fn read<'a, T: Deserialize<'a>>(said: &'a [u8]) -> Option<T> {
+    serde_json::from_slice(said).ok()
+}

@@ -1,0 +1,47 @@
+//! What an answer cost and why it ended, as Bedrock says it. What was read from or written into its cache stands beside the rest of the prompt, not in it.
+
+use crate::chat::response::usage_builder::Counted;
+use quorate_domain::ServiceTier as Tier;
+use serde::Deserialize;
+
+/// What stands under `usage`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Usage {
+    input_tokens: u64,
+    output_tokens: u64,
+    #[serde(default)]
+    cache_read_input_tokens: Option<u64>,
+    #[serde(default)]
+    cache_write_input_tokens: Option<u64>,
+    #[serde(default)]
+    cache_details: Option<Vec<CacheDetail>>,
+}
+
+/// The tokens that were written to the cache for one duration.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct CacheDetail {
+    ttl: String,
+    input_tokens: u64,
+}
+
+/// How it was served, where the prices depend on that.
+#[derive(Debug, Deserialize)]
+pub(super) struct ServiceTier {
+    #[serde(rename = "type")]
+    kind: String,
+}
+
+impl Usage {
+    /// The same in OpenAI's words.
+    pub(super) fn counted(self, tier: Option<&ServiceTier>) -> Counted {
+        let cached = self.cache_read_input_tokens.unwrap_or(0);
+        let written = self.cache_write_input_tokens.unwrap_or(0);
+        let prompt = self.input_tokens.saturating_add(cached).saturating_add(written);
+        let for_an_hour = self.cache_details.iter().flatten().filter(|detail| detail.ttl == "1h");
+        Counted::new(prompt, self.output_tokens, (cached, written))
+            .with_written_1h(for_an_hour.map(|detail| detail.input_tokens).fold(0, u64::saturating_add))
+            .served_at(tier.map(|tier| Tier::named(&tier.kind)).unwrap_or_default())
+    }
+}

@@ -1,0 +1,78 @@
+//! Embeddings, as Cohere has them: for a purpose, of which OpenAI's API knows nothing.
+
+use super::usage::Usage;
+use crate::operations::embeddings::{self, take_texts};
+use crate::wire::object_reader::Taken;
+use crate::wire::request_error::Untranslatable;
+use crate::wire::translated_request::Translated;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+/// So many texts it takes at once.
+const TEXTS_MAX: usize = 96;
+
+/// A request for vectors.
+#[derive(Serialize)]
+pub(crate) struct EmbedRequest<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    model: Option<Cow<'a, str>>,
+    texts: Vec<String>,
+    input_type: Cow<'a, str>,
+    embedding_types: [&'static str; 1],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    output_dimension: Option<&'a RawValue>,
+    /// By itself it would cut a text that is too long, and say nothing.
+    truncate: Cow<'a, str>,
+}
+
+impl<'a> EmbedRequest<'a> {
+    /// Takes all but the model, which Bedrock has in the address.
+    ///
+    /// # Errors
+    /// As [`embeddings`].
+    pub(crate) fn take(rest: &mut Taken<'a>) -> Result<Self, Untranslatable> {
+        Ok(Self {
+            model: None,
+            texts: take_texts(rest, TEXTS_MAX)?,
+            input_type: rest.take("input_type")?.unwrap_or("search_document".into()),
+            embedding_types: ["float"],
+            output_dimension: rest.take("dimensions")?,
+            truncate: rest.take("truncate")?.unwrap_or("NONE".into()),
+        })
+    }
+}
+
+/// The request in Cohere's words. A client may say in them what the vectors are for.
+///
+/// # Errors
+/// Its inputs are tokens, which are OpenAI's, or too many.
+pub(crate) fn embeddings(body: &Bytes) -> Result<Translated, Untranslatable> {
+    let mut rest = Taken::of(body)?;
+    let model = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
+    let request = EmbedRequest { model: Some(model), ..EmbedRequest::take(&mut rest)? };
+    let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "input" })?;
+    let ignored = rest.left().map(str::to_owned).collect();
+    Ok(Translated { path: "embed".into(), body: body.into(), ignored })
+}
+
+#[derive(Deserialize)]
+struct Embedded<'a> {
+    #[serde(borrow)]
+    embeddings: Vectors<'a>,
+    #[serde(borrow, default)]
+    meta: Option<Usage<'a>>,
+}
+
+#[derive(Deserialize)]
+struct Vectors<'a> {
+    #[serde(borrow)]
+    float: Vec<&'a RawValue>,
+}
+
+/// The vectors as the request wants them written; `None` if there are none.
+pub(crate) fn vectors(request: &[u8], body: &[u8]) -> Option<Bytes> {
+    let Embedded { embeddings, meta } = serde_json::from_slice(body).ok()?;
+    embeddings::told(request, embeddings.float, meta.as_ref().and_then(Usage::counted))
+}

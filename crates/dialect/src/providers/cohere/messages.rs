@@ -1,0 +1,153 @@
+//! What was said so far, as Cohere has it: much like OpenAI, but for what a model plans before it calls tools.
+
+use crate::chat::request::content_parts::{Part, Source};
+use crate::chat::request::parsed::{Call, Turn};
+use crate::wire::request_error::Untranslatable;
+use serde::Serialize;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// A message.
+#[derive(Debug, Serialize)]
+#[serde(tag = "role", rename_all = "snake_case")]
+pub(super) enum Message<'a> {
+    System {
+        content: Vec<Said<'a>>,
+    },
+    User {
+        content: Vec<Said<'a>>,
+    },
+    Assistant {
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        content: Vec<Said<'a>>,
+        #[serde(skip_serializing_if = "String::is_empty")]
+        tool_plan: String,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        tool_calls: Vec<Called<'a>>,
+    },
+    Tool {
+        tool_call_id: Cow<'a, str>,
+        content: String,
+    },
+}
+
+/// A part of a message.
+#[derive(Debug, Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(super) enum Said<'a> {
+    Text { text: Cow<'a, str> },
+    ImageUrl { image_url: Address<'a> },
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Address<'a> {
+    url: Cow<'a, str>,
+}
+
+/// A tool that the model called.
+#[derive(Debug, Serialize)]
+pub(super) struct Called<'a> {
+    id: Cow<'a, str>,
+    #[serde(rename = "type")]
+    kind: &'static str,
+    function: Function<'a>,
+}
+
+#[derive(Debug, Serialize)]
+struct Function<'a> {
+    name: Cow<'a, str>,
+    /// JSON in a text.
+    arguments: String,
+}
+
+/// The messages, and fields of them that Cohere has no word for.
+pub(super) struct Messages<'a> {
+    pub(super) messages: Vec<Message<'a>>,
+    pub(super) ignored: BTreeSet<&'static str>,
+}
+
+impl<'a> Messages<'a> {
+    pub(super) fn of(turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
+        let mut told = Self { messages: Vec::with_capacity(turns.len()), ignored: BTreeSet::new() };
+        for turn in turns {
+            let message = told.message(turn)?;
+            told.messages.extend(message);
+        }
+        Ok(told)
+    }
+
+    /// `None` if nothing is said: Cohere refuses such messages.
+    fn message(&mut self, turn: Turn<'a>) -> Result<Option<Message<'a>>, Untranslatable> {
+        let message = match turn {
+            Turn::System(parts) => Message::System { content: self.said(parts)? },
+            Turn::User(parts) => Message::User { content: self.said(parts)? },
+            Turn::Assistant { thoughts, parts, calls, extra: _ } => {
+                // What another provider's model thought, and signed.
+                self.ignore_if(!thoughts.is_empty(), "messages.thinking_blocks");
+                let tool_calls: Vec<_> = calls.into_iter().map(called).collect();
+                let is_plan = !tool_calls.is_empty();
+                let (tool_plan, content) = if is_plan {
+                    (self.text(parts)?, Vec::new())
+                } else {
+                    (String::new(), self.said(parts)?)
+                };
+                Message::Assistant { content, tool_plan, tool_calls }
+            }
+            Turn::Tool { call: tool_call_id, parts, is_error } => {
+                self.ignore_if(is_error, "messages.is_error");
+                Message::Tool { tool_call_id, content: self.text(parts)? }
+            }
+        };
+        let says_nothing = match &message {
+            Message::System { content } | Message::User { content } => content.is_empty(),
+            Message::Assistant { content, tool_calls, .. } => content.is_empty() && tool_calls.is_empty(),
+            Message::Tool { .. } => false,
+        };
+        Ok((!says_nothing).then_some(message))
+    }
+
+    fn said(&mut self, parts: Vec<Part<'a>>) -> Result<Vec<Said<'a>>, Untranslatable> {
+        let says = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.is_empty());
+        parts.into_iter().filter(says).map(|part| self.part(part)).collect()
+    }
+
+    /// Where there is room for one text alone.
+    fn text(&mut self, parts: Vec<Part<'a>>) -> Result<String, Untranslatable> {
+        let texts = parts.into_iter().map(|part| match self.part(part)? {
+            Said::Text { text } => Ok(text),
+            Said::ImageUrl { .. } => Err(Untranslatable::Unsupported { field: "messages.content.image_url" }),
+        });
+        texts.collect()
+    }
+
+    fn part(&mut self, part: Part<'a>) -> Result<Said<'a>, Untranslatable> {
+        match part {
+            Part::Text { text, cache } => {
+                self.ignore_if(cache.is_some(), "messages.content.cache_control");
+                Ok(Said::Text { text })
+            }
+            Part::Image(source) => Ok(Said::ImageUrl { image_url: Address { url: url_of(source) } }),
+            Part::Sound(_) => Err(Untranslatable::Unsupported { field: "messages.content.input_audio" }),
+            Part::File { .. } => Err(Untranslatable::Unsupported { field: "messages.content.file" }),
+        }
+    }
+
+    fn ignore_if(&mut self, is_said: bool, field: &'static str) {
+        if is_said {
+            self.ignored.insert(field);
+        }
+    }
+}
+
+/// Where it is, which may be the thing itself (RFC 2397).
+fn url_of(source: Source<'_>) -> Cow<'_, str> {
+    match source {
+        Source::Inline { media_type, bytes } => format!("data:{media_type};base64,{bytes}").into(),
+        Source::Url(url) => url,
+    }
+}
+
+fn called(call: Call<'_>) -> Called<'_> {
+    let function = Function { name: call.name, arguments: call.arguments.get().to_owned() };
+    Called { id: call.id, kind: "function", function }
+}

@@ -1,0 +1,97 @@
+//! A chat request as Cohere has it.
+
+use super::messages::{Message, Messages};
+use super::params::{JsonObject, TEMPERATURE_MAX, TOP_P, Thinking, form, penalty};
+use super::tools::Tools;
+use crate::chat::request::parsed::{Dialogue, Format};
+use crate::wire::request_error::Untranslatable;
+use crate::wire::translated_request::Translated;
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::mem;
+
+#[derive(Debug, Serialize)]
+struct Request<'a> {
+    model: Cow<'a, str>,
+    messages: Vec<Message<'a>>,
+    #[serde(flatten)]
+    tools: Tools<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    response_format: Option<JsonObject<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    thinking: Option<Thinking>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_tokens: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stop_sequences: Vec<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    temperature: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    p: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    k: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seed: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    frequency_penalty: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    presence_penalty: Option<f64>,
+    stream: bool,
+}
+
+/// The request in Cohere's words.
+///
+/// # Errors
+/// It asks for something that Cohere does not have.
+pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
+    let mut dialogue = Dialogue::read(body)?;
+    let Messages { messages, ignored } = Messages::of(mem::take(&mut dialogue.turns))?;
+    let has_marks = dialogue.tools.iter().any(|tool| tool.cache.is_some());
+    let (tools, is_lax) = Tools::of(dialogue.tools, dialogue.tool_choice.as_ref());
+    let effort = dialogue.effort.as_deref();
+    let rest = &mut dialogue.rest;
+    let (frequency, presence) =
+        (rest.take::<f64>("frequency_penalty")?, rest.take::<f64>("presence_penalty")?);
+    let one_at_a_time = rest.take("parallel_tool_calls")? == Some(false);
+    // In Anthropic's words.
+    let own: Option<&RawValue> = rest.take("thinking")?;
+    let is_off = own.is_some_and(|own| own.get().contains(r#""disabled""#));
+    let tier = rest.take::<Cow<'_, str>>("service_tier")?;
+    let hints = [
+        ("tools.function.strict", is_lax),
+        ("tools.cache_control", has_marks),
+        ("parallel_tool_calls", one_at_a_time),
+        ("thinking", own.is_some() && !is_off),
+        ("reasoning_effort", !matches!(effort, None | Some("none" | "high"))),
+        ("frequency_penalty", frequency.is_some_and(|penalty| penalty < 0.0)),
+        ("presence_penalty", presence.is_some_and(|penalty| penalty < 0.0)),
+        // All others that the gateway lets through mean the ordinary price.
+        ("service_tier", tier.as_deref() == Some("flex")),
+        ("user", dialogue.end_user.is_some()),
+        ("response_format", matches!(dialogue.format, Format::Json) && !tools.is_empty()),
+    ];
+    let request = Request {
+        model: dialogue.model,
+        messages,
+        response_format: form(&dialogue.format, !tools.is_empty())?,
+        tools,
+        thinking: (is_off || effort == Some("none")).then_some(Thinking { kind: "disabled" }),
+        max_tokens: dialogue.output_limit,
+        stop_sequences: dialogue.stops,
+        temperature: rest.take::<f64>("temperature")?.map(|temperature| temperature.min(TEMPERATURE_MAX)),
+        p: rest.take::<f64>("top_p")?.map(|share| share.clamp(TOP_P.0, TOP_P.1)),
+        k: rest.take("top_k")?,
+        seed: rest.take::<i64>("seed")?.map(i64::cast_unsigned),
+        frequency_penalty: frequency.and_then(penalty),
+        presence_penalty: presence.and_then(penalty),
+        stream: dialogue.is_stream,
+    };
+    let hints = hints.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(field, _)| field);
+    let unheard = dialogue.unheard.iter().map(String::as_str);
+    let ignored =
+        ignored.into_iter().chain(hints).chain(unheard).chain(rest.left()).map(str::to_owned).collect();
+    let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
+    Ok(Translated { path: "chat".into(), body: body.into(), ignored })
+}

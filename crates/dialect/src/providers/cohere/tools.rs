@@ -1,0 +1,81 @@
+//! The tools that a model may call, as Cohere has them.
+
+use crate::chat::request::parsed::{Tool, ToolChoice};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+/// What a request says of tools.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Tools<'a> {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tools: Vec<Offered<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tool_choice: Option<&'static str>,
+    /// Whether arguments must be of their schemas: those of all tools, or of none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    strict_tools: Option<bool>,
+}
+
+#[derive(Debug, Serialize)]
+struct Offered<'a> {
+    #[serde(rename = "type")]
+    kind: &'static str,
+    function: Function<'a>,
+}
+
+#[derive(Debug, Serialize)]
+struct Function<'a> {
+    name: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    description: Option<&'a RawValue>,
+    parameters: Cow<'a, RawValue>,
+}
+
+impl<'a> Tools<'a> {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.tools.is_empty()
+    }
+
+    /// Also whether a wish for strictness is left that Cohere cannot grant.
+    pub(super) fn of(mut tools: Vec<Tool<'a>>, choice: Option<&ToolChoice<'a>>) -> (Self, bool) {
+        if let Some(ToolChoice::Only(name)) = choice {
+            // Who must call a tool, and knows one, calls that.
+            tools.retain(|tool| tool.name == *name);
+        }
+        let tool_choice = match choice {
+            _ if tools.is_empty() => return (Self::default(), false),
+            None | Some(ToolChoice::Auto) => None,
+            Some(ToolChoice::None) => Some("NONE"),
+            Some(ToolChoice::Any | ToolChoice::Only(_)) => Some("REQUIRED"),
+        };
+        let wants_strictness = tools.iter().any(is_strict);
+        let is_strict = tools.iter().all(|tool| is_strict(tool) && has_required(tool));
+        let tools = tools.into_iter().map(Offered::from).collect();
+        let strict_tools = is_strict.then_some(true);
+        (Self { tools, tool_choice, strict_tools }, wants_strictness && !is_strict)
+    }
+}
+
+fn is_strict(tool: &Tool<'_>) -> bool {
+    tool.strict.is_some_and(|strict| strict.get() == "true")
+}
+
+/// Cohere is strict only where each tool has an argument that must be there.
+fn has_required(tool: &Tool<'_>) -> bool {
+    #[derive(Deserialize)]
+    struct Schema {
+        #[serde(default)]
+        required: Vec<String>,
+    }
+    let schema = tool.parameters.and_then(|schema| serde_json::from_str::<Schema>(schema.get()).ok());
+    schema.is_some_and(|schema| !schema.required.is_empty())
+}
+
+impl<'a> From<Tool<'a>> for Offered<'a> {
+    fn from(tool: Tool<'a>) -> Self {
+        let parameters = tool.schema();
+        let function = Function { name: tool.name, description: tool.description, parameters };
+        Self { kind: "function", function }
+    }
+}

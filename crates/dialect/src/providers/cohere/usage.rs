@@ -1,0 +1,40 @@
+//! What an answer cost, as Cohere says it: it bills neither what it writes around a prompt by itself, nor the marks that a model makes.
+
+use crate::chat::response::usage_builder::Counted;
+use crate::wire::json::whole;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+/// What stands under `usage`, and for vectors under `meta`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Usage<'a> {
+    #[serde(borrow)]
+    billed_units: Option<Units<'a>>,
+    #[serde(borrow)]
+    tokens: Option<Units<'a>>,
+    #[serde(borrow)]
+    cached_tokens: Option<&'a RawValue>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Units<'a> {
+    #[serde(borrow)]
+    input_tokens: Option<&'a RawValue>,
+    #[serde(borrow)]
+    output_tokens: Option<&'a RawValue>,
+}
+
+impl Usage<'_> {
+    /// `None` if it does not say what is billed.
+    pub(super) fn counted(&self) -> Option<Counted> {
+        let units = self.billed_units.as_ref()?;
+        let (billed, output) = (whole(units.input_tokens?)?, units.output_tokens.map_or(Some(0), whole)?);
+        let read = self.tokens.as_ref().and_then(|tokens| whole(tokens.input_tokens?));
+        let cached = self.cached_tokens.and_then(whole);
+        // What is not billed may have come from the cache, too: what is billed may be all that has not.
+        let anew = read.unwrap_or(u64::MAX).saturating_sub(cached.unwrap_or(0));
+        Some(Counted::new(billed, output, (billed.saturating_sub(anew), 0)))
+    }
+}

@@ -1,0 +1,90 @@
+//! Embeddings: many texts in one request, each with a vector of its own.
+
+pub(crate) mod vertex;
+
+use super::url_path::path_of;
+use super::usage::Counted;
+use crate::operations::embeddings::{self, take_texts};
+use crate::wire::object_reader::Taken;
+use crate::wire::request_error::Untranslatable;
+use crate::wire::translated_request::Translated;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct Batch<'a> {
+    #[serde(borrow)]
+    pub(super) requests: Vec<Request<'a>>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(super) struct Request<'a> {
+    model: Cow<'a, str>,
+    pub(super) content: Content,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    pub(super) output_dimensionality: Option<&'a RawValue>,
+    #[serde(borrow, alias = "task_type", skip_serializing_if = "Option::is_none")]
+    pub(super) task_type: Option<&'a RawValue>,
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    pub(super) title: Option<&'a RawValue>,
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct Content {
+    pub(super) parts: [Text; 1],
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct Text {
+    pub(super) text: String,
+}
+
+/// The request in Gemini's words.
+///
+/// # Errors
+/// Its inputs are tokens, which are OpenAI's.
+pub(crate) fn embeddings(body: &Bytes) -> Result<Translated, Untranslatable> {
+    let mut rest = Taken::of(body)?;
+    let model: Cow<'_, str> = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
+    let texts = take_texts(&mut rest, usize::MAX)?;
+    let output_dimensionality = rest.take("dimensions")?;
+    let name = format!("models/{model}");
+    let request = |text| Request {
+        model: Cow::Borrowed(&name),
+        content: Content { parts: [Text { text }] },
+        output_dimensionality,
+        task_type: None,
+        title: None,
+    };
+    let batch = Batch { requests: texts.into_iter().map(request).collect() };
+    let body = serde_json::to_vec(&batch).map_err(|_| Untranslatable::Unreadable { field: "input" })?;
+    let path = path_of(&model, "batchEmbedContents").into();
+    Ok(Translated { path, body: body.into(), ignored: rest.left().map(str::to_owned).collect() })
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Embedded<'a> {
+    #[serde(borrow)]
+    embeddings: Vec<Values<'a>>,
+    #[serde(borrow, default)]
+    usage_metadata: Option<&'a RawValue>,
+}
+
+#[derive(Deserialize)]
+struct Values<'a> {
+    #[serde(borrow)]
+    values: &'a RawValue,
+}
+
+/// The vectors as the request wants them written; `None` if there are none.
+pub(crate) fn vectors(request: &[u8], body: &[u8]) -> Option<Bytes> {
+    let Ok(embedded) = serde_json::from_slice::<Embedded<'_>>(body) else {
+        return vertex::vectors(request, body);
+    };
+    let usage = embedded.usage_metadata.and_then(Counted::read);
+    embeddings::told(request, embedded.embeddings.into_iter().map(|vector| vector.values), usage)
+}

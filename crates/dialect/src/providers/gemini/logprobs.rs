@@ -1,0 +1,90 @@
+//! The log probabilities of an answer's tokens, as Gemini and OpenAI write them, and each as the other.
+//!
+//! Source: <https://ai.google.dev/api/generate-content#LogprobsResult>.
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+/// Gemini's form: two lists with an entry for each token.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct LogprobsResult {
+    chosen_candidates: Vec<Candidate>,
+    top_candidates: Vec<Top>,
+}
+
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+struct Top {
+    candidates: Vec<Candidate>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Candidate {
+    #[serde(default)]
+    token: String,
+    #[serde(default = "certain")]
+    log_probability: Box<RawValue>,
+}
+
+/// OpenAI's form.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) struct Logprobs {
+    content: Option<Vec<Token>>,
+    refusal: Option<Vec<Token>>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+struct Token {
+    token: String,
+    logprob: Box<RawValue>,
+    /// Gemini does not say them, and the text of a token that is half a character does not either.
+    #[serde(skip_deserializing)]
+    bytes: (),
+    /// Of a token that was chosen.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    top_logprobs: Option<Vec<Self>>,
+}
+
+impl LogprobsResult {
+    /// That of the `logprobs` of a choice; `None` if they have no token in OpenAI's form.
+    pub(crate) fn read(logprobs: Option<&RawValue>) -> Option<Self> {
+        let Logprobs { content, refusal } = serde_json::from_str(logprobs?.get()).ok()?;
+        let mut result = Self::default();
+        for mut token in content.into_iter().chain(refusal).flatten() {
+            let candidates = token.top_logprobs.take().into_iter().flatten().map(Candidate::from).collect();
+            result.top_candidates.push(Top { candidates });
+            result.chosen_candidates.push(token.into());
+        }
+        (!result.chosen_candidates.is_empty()).then_some(result)
+    }
+}
+
+impl From<LogprobsResult> for Logprobs {
+    fn from(result: LogprobsResult) -> Self {
+        let mut tops = result.top_candidates.into_iter();
+        let chosen = result.chosen_candidates.into_iter().map(|chosen| {
+            let top = tops.next().unwrap_or_default().candidates.into_iter().map(Token::from);
+            Token { top_logprobs: Some(top.collect()), ..chosen.into() }
+        });
+        Self { content: Some(chosen.collect()), refusal: None }
+    }
+}
+
+impl From<Candidate> for Token {
+    fn from(Candidate { token, log_probability }: Candidate) -> Self {
+        Self { token, logprob: log_probability, bytes: (), top_logprobs: None }
+    }
+}
+
+impl From<Token> for Candidate {
+    fn from(Token { token, logprob, .. }: Token) -> Self {
+        Self { token, log_probability: logprob }
+    }
+}
+
+/// Google may leave out a number that is 0.
+fn certain() -> Box<RawValue> {
+    RawValue::from_string("0".to_owned()).expect("it is JSON")
+}

@@ -1,0 +1,132 @@
+//! How Gemini is to answer: its `generationConfig`.
+
+use crate::chat::request::parsed::{Dialogue, Format};
+use crate::wire::object_reader::Taken;
+use crate::wire::request_error::Untranslatable;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::mem;
+
+const JSON: &str = "application/json";
+
+/// Gemini's seeds have 31 bits, OpenAI's 64.
+const SEEDS: i64 = 1 << 31;
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Manner<'a> {
+    /// Thoughts included.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_output_tokens: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stop_sequences: Vec<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    temperature: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    top_p: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    top_k: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seed: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    frequency_penalty: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    presence_penalty: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    response_mime_type: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    response_json_schema: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    response_modalities: Vec<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    thinking_config: Option<Thinking<'a>>,
+    #[serde(flatten)]
+    logprobs: Option<WantedLogprobs>,
+}
+
+/// The wish for log probabilities.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct WantedLogprobs {
+    response_logprobs: bool,
+    /// Of how many alternatives to each token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    logprobs: Option<u64>,
+}
+
+impl WantedLogprobs {
+    pub(super) fn take(fields: &mut Taken<'_>) -> Result<Option<Self>, Untranslatable> {
+        if fields.take("logprobs")? != Some(true) {
+            return Ok(None);
+        }
+        let logprobs = fields.take::<u64>("top_logprobs")?.filter(|n| *n > 0);
+        Ok(Some(Self { response_logprobs: true, logprobs }))
+    }
+}
+
+/// How much it thinks: as the client says it in Google's own words, or by itself.
+#[derive(Debug, Serialize)]
+#[serde(untagged, rename_all_fields = "camelCase")]
+enum Thinking<'a> {
+    Own(&'a RawValue),
+    Of { include_thoughts: bool, thinking_level: &'static str },
+}
+
+impl<'a> Manner<'a> {
+    /// Takes it out of a request, in which a client may also say in Google's words how much to think.
+    pub(super) fn take(
+        dialogue: &mut Dialogue<'a>,
+        thinking: Option<&'a RawValue>,
+        logprobs: Option<WantedLogprobs>,
+    ) -> Result<Self, Untranslatable> {
+        let (response_mime_type, response_json_schema) = match dialogue.format {
+            Format::Text => (None, None),
+            Format::Json => (Some(JSON), None),
+            Format::Schema(schema) => (Some(JSON), Some(schema)),
+        };
+        let level = dialogue.effort.as_deref().and_then(thinking_level);
+        let of_level = |thinking_level| Thinking::Of { include_thoughts: true, thinking_level };
+        let rest = &mut dialogue.rest;
+        Ok(Self {
+            max_output_tokens: dialogue.output_limit,
+            stop_sequences: mem::take(&mut dialogue.stops),
+            temperature: rest.take("temperature")?,
+            top_p: rest.take("top_p")?,
+            top_k: rest.take("top_k")?,
+            seed: rest.take::<i64>("seed")?.map(|seed| seed.rem_euclid(SEEDS)),
+            frequency_penalty: rest.take("frequency_penalty")?.filter(is_penalty),
+            presence_penalty: rest.take("presence_penalty")?.filter(is_penalty),
+            response_mime_type,
+            response_json_schema,
+            response_modalities: modalities(rest.take("modalities")?.unwrap_or_default())?,
+            thinking_config: thinking.map(Thinking::Own).or(level.map(of_level)),
+            logprobs,
+        })
+    }
+}
+
+/// Other than text there are pictures. Sound would need a voice, which OpenAI alone has.
+fn modalities(asked: Vec<Cow<'_, str>>) -> Result<Vec<&'static str>, Untranslatable> {
+    let named = |modality: Cow<'_, str>| match &*modality {
+        "text" => Ok("TEXT"),
+        "image" => Ok("IMAGE"),
+        _ => Err(Untranslatable::Unsupported { field: "modalities" }),
+    };
+    asked.into_iter().map(named).collect()
+}
+
+/// A penalty of nothing is left out: some models take none, and many clients always send it.
+fn is_penalty(penalty: &f64) -> bool {
+    *penalty != 0.0
+}
+
+/// The levels that every model of today knows. None of them can be kept from thinking.
+pub(super) fn thinking_level(effort: &str) -> Option<&'static str> {
+    match effort {
+        "none" | "minimal" | "low" => Some("LOW"),
+        "medium" => Some("MEDIUM"),
+        "high" | "xhigh" | "max" => Some("HIGH"),
+        _ => None,
+    }
+}

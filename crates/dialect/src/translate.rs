@@ -1,0 +1,19 @@
+//! The entry points of translation, which select the module for a client API or a provider dialect.
+//!
+//! A request passes through `client_request`, `native_request`, `provider_request`, `vendor_fields` and
+//! `vendor_paths`. Its response returns through `provider_response` and `client_response`, or through
+//! `provider_stream` and `client_stream`.
+//!
+//! Nothing is dropped silently: a field that the provider lacks is rejected, or reported as ignored.
+
+mod client_request;
+mod client_response;
+pub(crate) mod client_stream;
+mod count_tokens;
+pub(crate) mod native_request;
+mod provider_request;
+mod provider_response;
+pub(crate) mod provider_stream;
+mod strip_conversation;
+mod vendor_fields;
+mod vendor_paths;

@@ -1,0 +1,142 @@
+//! What clients speak: OpenAI's API, or that of another provider. Whoever speaks another one is heard and answered in it at the door; behind it
+//! there is one dialect.
+//!
+//! Where the provider speaks as the client does, each gets the other's own words (`original`), and the translation is only read.
+
+use crate::api::client_api::Surface;
+use crate::api::dialect::Dialect;
+use crate::chat::request::ChatRequest;
+use crate::chat::request::native_body::OwnWords;
+use crate::chat::request::rewrite::{OutputLimitField, Rewrite};
+use crate::clients::decode_target::{Heard, Reader};
+use crate::clients::responses::stored_state::Kept;
+use crate::clients::url_params::Address;
+use crate::providers::gemini;
+use crate::wire::request_error::Untranslatable;
+use crate::wire::upstream_body::Wording;
+use bytes::Bytes;
+use std::borrow::Cow;
+
+/// A request of a client that does not speak OpenAI's dialect, as it came.
+#[derive(Clone, Debug)]
+pub struct Foreign {
+    pub(super) surface: Surface,
+    pub(super) request: OwnWords,
+    pub(super) address: Address,
+    pub(super) kept: Kept,
+    /// Fields that no provider has a word for but one that speaks as the client does.
+    pub(super) ignored: Vec<String>,
+    /// Why only a provider of the client's own API can serve it, if the decoder did not know its shape.
+    pub(super) untranslatable: Option<Untranslatable>,
+    /// Whether the provider that is asked has OpenAI's Responses API itself.
+    pub(super) has_responses: bool,
+}
+
+impl Surface {
+    /// Where a provider of this dialect is asked to continue a conversation, if it speaks as these clients do.
+    fn path_at(self, dialect: Dialect, address: &Address, model: &str) -> Option<Cow<'static, str>> {
+        let method = if address.is_stream { "streamGenerateContent?alt=sse" } else { "generateContent" };
+        match (self, dialect) {
+            (Self::OpenAi, Dialect::OpenAi) => Some("chat/completions".into()),
+            (Self::Anthropic, Dialect::Anthropic) => Some("messages".into()),
+            (Self::Gemini, Dialect::Gemini) => Some(gemini::url_path::path_of(model, method).into()),
+            (
+                Self::OpenAi
+                | Self::OpenAiEvents
+                | Self::Completions
+                | Self::Anthropic
+                | Self::Gemini
+                | Self::Responses,
+                _,
+            ) => None,
+        }
+    }
+}
+
+impl Foreign {
+    /// The body as its client wrote it.
+    #[must_use]
+    pub const fn body(&self) -> &Bytes {
+        self.request.body()
+    }
+
+    /// From now on it is for a provider that has OpenAI's Responses API itself, or for one that does not.
+    pub const fn meet(&mut self, has_responses: bool) {
+        self.has_responses = has_responses;
+    }
+
+    /// Whether that provider keeps the answer, or may be the only one that can read what it said before: thoughts are encrypted for the account
+    /// that had them.
+    #[must_use]
+    pub fn is_kept(&self) -> bool {
+        self.surface == Surface::Responses && self.has_responses
+    }
+
+    fn path_at(&self, dialect: Dialect, model: &str) -> Option<Cow<'static, str>> {
+        if self.surface == Surface::Responses && self.has_responses {
+            return Some("responses".into());
+        }
+        self.surface.path_at(dialect, &self.address, model)
+    }
+
+    /// How many bytes a provider of this dialect gets, if it gets the client's own.
+    #[must_use]
+    pub fn own_bytes(&self, dialect: Dialect) -> Option<usize> {
+        self.path_at(dialect, "").map(|_| self.request.body().len())
+    }
+
+    /// The request for a provider of this dialect, changed as `changes` say: in the client's own words if the provider speaks as the client does; else in OpenAI's,
+    /// as `ours` has it for whoever is to translate it.
+    ///
+    /// # Errors
+    /// It asks for something that OpenAI's dialect does not have.
+    pub fn wording_for(
+        &self,
+        dialect: Dialect,
+        ours: &ChatRequest,
+        changes: &Rewrite<'_>,
+        limit_field: OutputLimitField,
+    ) -> Result<Wording, Untranslatable> {
+        let model = changes.model.unwrap_or(ours.model());
+        if let Some(path) = self.path_at(dialect, model) {
+            let limit = changes.output_limit.map(|(_, limit)| limit);
+            return Ok(ours.with_reserved_calls(Wording::own(self.request.rewritten(model, limit), path)));
+        }
+        if let Some(error) = self.untranslatable {
+            return Err(error);
+        }
+        if let Some(field) = self.kept.field {
+            return Err(Untranslatable::Unsupported { field });
+        }
+        if !dialect.is_openai() {
+            return Ok(Wording { ignored: self.ignored.clone(), ..Wording::ours(ours.rewrite(changes)) });
+        }
+        let Heard { body, ignored } =
+            self.surface.read(self.request.body(), &self.address, Reader::OpenAi(limit_field))?;
+        let plain = ChatRequest::parse(&body)
+            .map_err(|refused| Untranslatable::Unreadable { field: refused.param().unwrap_or_default() })?;
+        Ok(Wording { ignored, ..Wording::ours(plain.rewrite(changes)) })
+    }
+}
+
+impl Foreign {
+    /// The question how many tokens the request has, for a provider that speaks as the client does and answers it; its name for the model is `model`.
+    #[must_use]
+    pub fn count_wording(&self, dialect: Dialect, model: &str) -> Option<Wording> {
+        let path = match (self.surface, dialect) {
+            (Surface::Anthropic, Dialect::Anthropic) => "messages/count_tokens".into(),
+            (Surface::Gemini, Dialect::Gemini) => gemini::url_path::path_of(model, "countTokens").into(),
+            (Surface::Responses, _) if self.has_responses => "responses/input_tokens".into(),
+            (
+                Surface::Anthropic
+                | Surface::Gemini
+                | Surface::OpenAi
+                | Surface::OpenAiEvents
+                | Surface::Completions
+                | Surface::Responses,
+                _,
+            ) => return None,
+        };
+        Some(Wording::own(self.request.rewritten(model, None), path))
+    }
+}

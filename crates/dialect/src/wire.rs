@@ -1,0 +1,24 @@
+//! Byte-level formats that know nothing of chat: JSON, server-sent events, multipart forms and error bodies.
+
+pub(crate) mod aws_event_stream;
+mod body_fields;
+pub(crate) mod error_body;
+pub(crate) mod google_fields;
+pub(crate) mod json;
+pub(crate) mod multipart;
+pub(crate) mod native_response;
+pub(crate) mod object_reader;
+pub(crate) mod percent_encoding;
+pub(crate) mod request_error;
+pub(crate) mod splice;
+pub(crate) mod sse;
+pub(crate) mod translated_request;
+pub(crate) mod typed_fields;
+pub(crate) mod upstream_body;
+
+pub use body_fields::BodyFields;
+pub use error_body::{ErrorBody, ErrorKind};
+pub use multipart::{File, Form};
+pub use request_error::InvalidRequest;
+pub use splice::replaced;
+pub use sse::DONE;
