@@ -8,18 +8,19 @@ pub(crate) mod response;
 
 pub use request::prompt_bound::{MediaBounds, ModelBounds, Overhead};
 pub use request::rewrite::{OutputLimitField, Rewrite};
-pub use request::routing_preferences::Preferences;
-pub use request::tokenized_bound::Count;
+pub use request::routing_preferences::RoutingPreferences;
+pub use request::tokenized_bound::TokenCounter;
 pub use request::unbounded::Unbounded;
-pub use request::usage_bound::{PromptKind, RateOptions, Terms, UsageBound};
+pub use request::usage_bound::{BoundOptions, PromptKind, RateOptions, UsageBound};
 pub use request::{ChatRequest, OutputLimit};
-pub use response::error_classification::Objection;
+pub use response::error_classification::RejectionReason;
 pub use response::final_events::{ChunkHead, error_event, length_event};
 pub use response::provider_error::ProviderError;
-pub use response::stream_errors::{refusal_event, refusal_of};
+pub use response::stream_errors::{error_body_to_event, error_event_to_body};
 pub use response::stream_reader::{
-    Covers, Passed, Seen, StreamEnd, StreamError, StreamReader, UsageChunk, without_comments,
+    RelayedBytes, StreamEnd, StreamError, StreamProgress, StreamReader, UsageChunk, UsageCoverage,
+    without_comments,
 };
-pub use response::summary::{Answer, read_answer};
+pub use response::summary::{ResponseSummary, read_response};
 pub use response::usage::{ReportedUsage, Usage};
 pub use response::usage_extensions::{ModelName, OtherModelUsage};

@@ -14,27 +14,21 @@ mod translate;
 mod vendors;
 pub mod wire;
 
-pub use api::client_api::Surface;
+pub use api::client_api::ClientApi;
 pub use api::dialect::Dialect;
 pub use api::operation::Operation;
-pub use chat::response::error_classification::Hints;
-pub use chat::response::metadata::Heading;
+pub use chat::response::error_classification::ErrorHints;
+pub use chat::response::metadata::ResponseMetadata;
 pub use clients::gemini::embeddings::{EmbedContent, EmbedMethod};
-pub use clients::url_params::Address;
-pub use translate::client_stream::Teller;
-pub use translate::native_request::Foreign;
-pub use translate::provider_stream::{EventTooLong, Translator};
+pub use clients::url_params::UrlParams;
+pub use translate::client_stream::StreamEncoder;
+pub use translate::native_request::NativeRequest;
+pub use translate::provider_stream::{EventTooLong, StreamDecoder};
 pub use vendors::Vendor;
 pub use vendors::billing_rules::BillingRules;
-pub use vendors::differences::{Difference, Paths};
+pub use vendors::differences::{FieldDifference, PathStyle};
 pub use wire::request_error::Untranslatable;
-pub use wire::translated_request::Translated;
-pub use wire::upstream_body::{Wording, Words};
+pub use wire::translated_request::TranslatedRequest;
+pub use wire::upstream_body::{BodyFormat, UpstreamBody};
 
-#[doc(hidden)]
-pub use compat::{openai, realtime};
-pub use operations::{
-    BadLine, Batch, Compaction, CountRequest, Fingerprint, Seal, Unopened, counted_tokens, marked,
-    may_name_deposits, opened, requests, sealed, unwrap_count_request,
-};
-pub use wire::{BodyFields, ErrorBody, ErrorKind};
+pub use compat::*;

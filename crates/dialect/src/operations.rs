@@ -12,11 +12,11 @@ pub mod realtime;
 pub(crate) mod stored_ids;
 mod workload;
 
-pub use batch::{BadLine, Batch, marked, requests};
+pub use batch::{Batch, BatchLineError, add_batch_metadata, rewrite_batch_file};
 pub use compaction::Compaction;
 pub use count_tokens::{CountRequest, counted_tokens, unwrap_count_request};
 pub use encrypted_content::Fingerprint;
 pub use form_request::FormRequest;
-pub use non_chat_request::PlainRequest;
-pub use stored_ids::{Seal, Unopened, may_name_deposits, opened, sealed};
+pub use non_chat_request::NonChatRequest;
+pub use stored_ids::{IdSealer, UnsealError, may_reference_stored_objects, seal_ids, unseal_ids};
 pub use workload::Workload;

@@ -9,7 +9,7 @@ mod self_hosted;
 
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
-use differences::{Difference, Paths};
+use differences::{FieldDifference, PathStyle};
 
 /// Somebody who serves models, or a program that does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub struct Vendor {
     /// The wire format it speaks there.
     pub dialect: Dialect,
     /// Where it takes requests, below its address.
-    pub paths: Paths,
+    pub paths: PathStyle,
     /// The header that carries a credential, and what stands before it, where they are not the dialect's.
     pub credential: Option<(&'static str, &'static str)>,
     /// What it is known to do. Others are asked of it as well: it may have learned them since.
@@ -29,7 +29,7 @@ pub struct Vendor {
     /// Whether it has OpenAI's Responses API, and keeps responses, so that its clients can speak that to it themselves.
     pub has_responses: bool,
     /// Where its requests are not those of the dialect.
-    pub differences: &'static [Difference],
+    pub differences: &'static [FieldDifference],
     /// Whether it stops working, and bills no more, when a stream is left.
     pub stops_when_left: bool,
     /// What else an operator should know; empty for nothing.
@@ -43,7 +43,7 @@ const LIKE_OPENAI: Vendor = Vendor {
     name: "",
     address: "",
     dialect: Dialect::OpenAi,
-    paths: Paths::OfDialect,
+    paths: PathStyle::OfDialect,
     credential: None,
     operations: &[Operation::Chat, Operation::Embeddings],
     has_responses: false,
@@ -54,12 +54,12 @@ const LIKE_OPENAI: Vendor = Vendor {
 };
 
 /// The older name of the limit is the only one that many vendors have. A limit they do not know might not be obeyed.
-const OLD_LIMIT: Difference = Difference::Calls("max_completion_tokens", "max_tokens");
+const LEGACY_MAX_TOKENS: FieldDifference = FieldDifference::Calls("max_completion_tokens", "max_tokens");
 
 impl Vendor {
     /// Every vendor: services by their names, then programs for machines of one's own.
     pub fn all() -> impl Iterator<Item = &'static Self> {
-        hosted::SERVICES.iter().chain(self_hosted::SERVERS)
+        hosted::HOSTED.iter().chain(self_hosted::SELF_HOSTED)
     }
 
     /// The vendor of this name.

@@ -18,7 +18,7 @@ pub(crate) mod upstream_body;
 
 pub use body_fields::BodyFields;
 pub use error_body::{ErrorBody, ErrorKind};
-pub use multipart::{File, Form};
+pub use multipart::{Form, FormFile};
 pub use request_error::InvalidRequest;
-pub use splice::replaced;
+pub use splice::replace_ranges;
 pub use sse::DONE;

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use expect_test::{Expect, expect, expect_file};
-use quorate_dialect::openai::{StreamEnd, StreamReader, UsageChunk, read_answer};
-use quorate_dialect::{Dialect, Operation, Translator, Untranslatable, Words};
+use quorate_dialect::chat::{StreamEnd, StreamReader, UsageChunk, read_response};
+use quorate_dialect::{BodyFormat, Dialect, Operation, StreamDecoder, Untranslatable};
 use quorate_domain::Tokens;
 
 const CREATED: u64 = 1_700_000_000;
@@ -17,15 +17,15 @@ const STREAMS: &[(&str, &[u8])] = &[
 ];
 
 fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut translator =
-        Translator::new(Dialect::Anthropic, Words::OpenAis, CREATED).expect("there is much to translate");
+    let mut translator = StreamDecoder::new(Dialect::Anthropic, BodyFormat::OpenAis, CREATED)
+        .expect("there is much to translate");
     let said = pieces.into_iter().map(|piece| translator.feed(piece).expect("events are short"));
     said.collect::<Vec<_>>().concat().into()
 }
 
 fn told(fields: &str, expected: &Expect) {
     let body = Bytes::from(format!(r#"{{"model":"claude-x","max_tokens":64,{fields}}}"#));
-    let said = match Dialect::Anthropic.request(Operation::Chat, &body) {
+    let said = match Dialect::Anthropic.encode_request(Operation::Chat, &body) {
         Ok(told) => format!("{}\nignored: {:?}\n", String::from_utf8_lossy(&told.body), told.ignored),
         Err(refused) => format!("{refused}\n"),
     };
@@ -100,7 +100,10 @@ fn schemas_keep_their_order_and_what_has_no_word_is_named() {
 fn what_would_make_another_answer_is_refused_by_name() {
     let refused = |fields: &str| {
         let body = Bytes::from(format!(r#"{{"model":"m","max_tokens":1,{fields}}}"#));
-        Dialect::Anthropic.request(Operation::Chat, &body).expect_err("it has no such thing").to_string()
+        Dialect::Anthropic
+            .encode_request(Operation::Chat, &body)
+            .expect_err("it has no such thing")
+            .to_string()
     };
     let message = |part: &str| refused(&format!(r#""messages":[{{"role":"user","content":[{part}]}}]"#));
     for (said, field) in [
@@ -119,7 +122,7 @@ fn what_would_make_another_answer_is_refused_by_name() {
     let call = r#""messages":[{"role":"assistant","tool_calls":[{"id":"a","function":{"name":"f","arguments":"[1]"}}]}]"#;
     assert_eq!(refused(call), "the field 'messages.tool_calls.function.arguments' cannot be read");
     assert_eq!(
-        Dialect::Anthropic.request(Operation::Embeddings, &Bytes::new()),
+        Dialect::Anthropic.encode_request(Operation::Embeddings, &Bytes::new()),
         Err(Untranslatable::Unsupported { field: "embeddings" })
     );
 }
@@ -150,7 +153,7 @@ fn what_reads_openais_streams_reads_these() {
         let mut reader = StreamReader::new(UsageChunk::Hide, 1, 4_096);
         reader.feed(&translated([*stream])).expect("events are short");
         reader.close();
-        (reader.end(), reader.seen().usage.found(), reader.seen().error.clone())
+        (reader.end(), reader.progress().usage.found(), reader.progress().error.clone())
     };
     let (end, usage, _) = read("text");
     let usage = usage.expect("it was said");
@@ -173,15 +176,15 @@ fn a_whole_answer_is_translated_with_all_that_the_next_request_needs() {
         {"type":"thinking","thinking":"Hm","signature":"S"},{"type":"text","text":"It "},{"type":"text","text":"rains."},
         {"type":"tool_use","id":"a","name":"w","input":{"z":1,"a":2}}],
         "stop_reason":"tool_use","usage":{"input_tokens":10,"cache_read_input_tokens":5,"output_tokens":4}}"#;
-    let answer = Dialect::Anthropic.answer(Bytes::from_static(body), Words::OpenAis, CREATED);
-    assert_eq!(read_answer(&answer).usage.found().expect("it was said").total(), Tokens::new(19));
+    let answer = Dialect::Anthropic.decode_response(Bytes::from_static(body), BodyFormat::OpenAis, CREATED);
+    assert_eq!(read_response(&answer).usage.found().expect("it was said").total(), Tokens::new(19));
     expect![[r#"{"id":"msg_1","object":"chat.completion","created":1700000000,"model":"claude-x","choices":[{"index":0,"message":{"role":"assistant","content":"It rains.","reasoning_content":"Hm","thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"}],"tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\":1,\"a\":2}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":15,"completion_tokens":4,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":5,"cache_write_tokens":0}}}"#]].assert_eq(&String::from_utf8_lossy(&answer));
 }
 
 #[test]
 fn a_refusal_is_one_that_sdks_understand_and_what_is_none_stays_as_it_is() {
     let refusal = |body: &'static str| {
-        Dialect::Anthropic.refusal(400, Bytes::from_static(body.as_bytes()), Words::OpenAis)
+        Dialect::Anthropic.decode_error(400, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis)
     };
     let told = refusal(
         r#"{"type":"error","error":{"type":"rate_limit_error","message":"Slow down"},"request_id":"r"}"#,

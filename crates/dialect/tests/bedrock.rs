@@ -4,16 +4,18 @@ mod frames;
 
 use bytes::Bytes;
 use expect_test::{Expect, expect};
-use quorate_dialect::openai::{StreamEnd, StreamReader, UsageChunk, read_answer};
-use quorate_dialect::{Dialect, Heading, Operation, Translated, Translator, Untranslatable, Words};
+use quorate_dialect::chat::{StreamEnd, StreamReader, UsageChunk, read_response};
+use quorate_dialect::{
+    BodyFormat, Dialect, Operation, ResponseMetadata, StreamDecoder, TranslatedRequest, Untranslatable,
+};
 use quorate_domain::Tokens;
 
-fn chat(fields: &str) -> Result<Translated, Untranslatable> {
+fn chat(fields: &str) -> Result<TranslatedRequest, Untranslatable> {
     let body = Bytes::from(format!(r#"{{"model":"us.anthropic.claude-x-v1:0","max_tokens":64,{fields}}}"#));
-    Dialect::Bedrock.request(Operation::Chat, &body)
+    Dialect::Bedrock.encode_request(Operation::Chat, &body)
 }
 
-fn shown(told: Result<Translated, Untranslatable>) -> String {
+fn shown(told: Result<TranslatedRequest, Untranslatable>) -> String {
     match told {
         Ok(told) => {
             let body = String::from_utf8_lossy(&told.body);
@@ -141,7 +143,7 @@ fn wishes_have_their_fields() {
         {"messages":[{"role":"user","content":[{"text":"x"}]}],"inferenceConfig":{}}
         ignored: ["reasoning_effort", "top_k"]
     "#]]
-    .assert_eq(&shown(Dialect::Bedrock.request(Operation::Chat, &body)));
+    .assert_eq(&shown(Dialect::Bedrock.encode_request(Operation::Chat, &body)));
 }
 
 #[test]
@@ -176,7 +178,7 @@ fn what_would_make_another_answer_is_refused_by_name() {
     ] {
         assert_eq!(said, format!("the provider has nothing like '{field}'"));
     }
-    let embeddings = Dialect::Bedrock.request(Operation::Embeddings, &Bytes::from_static(b"{}"));
+    let embeddings = Dialect::Bedrock.encode_request(Operation::Embeddings, &Bytes::from_static(b"{}"));
     assert_eq!(embeddings, Err(Untranslatable::Unsupported { field: "embeddings" }));
 }
 
@@ -248,9 +250,9 @@ fn streams() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let heading = Heading { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 };
-    let mut translator =
-        Translator::new(Dialect::Bedrock, Words::OpenAis, heading).expect("there is much to translate");
+    let heading = ResponseMetadata { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 };
+    let mut translator = StreamDecoder::new(Dialect::Bedrock, BodyFormat::OpenAis, heading)
+        .expect("there is much to translate");
     let said = pieces.into_iter().map(|piece| translator.feed(piece).expect("events are short"));
     said.collect::<Vec<_>>().concat().into()
 }
@@ -343,13 +345,13 @@ fn what_reads_openais_streams_reads_these() {
         let mut reader = StreamReader::new(UsageChunk::Hide, 1, 4_096);
         reader.feed(&translated([&stream[..]])).expect("events are short");
         reader.close();
-        let error = reader.seen().error.clone().map(|error| error.message);
-        (reader.end(), reader.seen().usage.found(), error)
+        let error = reader.progress().error.clone().map(|error| error.message);
+        (reader.end(), reader.progress().usage.found(), error)
     };
     let (end, usage, _) = read("text");
     let usage = usage.expect("it was said");
     let classes =
-        [usage.prompt, usage.cached_text(), usage.written_text(), usage.uncached(), usage.completion];
+        [usage.prompt, usage.cached_text(), usage.cache_write_text(), usage.uncached(), usage.completion];
     assert_eq!((end, classes.map(Tokens::get)), (StreamEnd::Done, [1_120, 1_000, 100, 20, 7]));
     assert_eq!(read("thoughts and tools").0, StreamEnd::Done);
     assert_eq!(read("cut").0, StreamEnd::Cut);
@@ -364,8 +366,8 @@ fn what_reads_openais_streams_reads_these() {
 }
 
 fn answer(body: &str) -> String {
-    let heading = Heading { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 };
-    let answer = Dialect::Bedrock.answer(Bytes::from(body.to_owned()), Words::OpenAis, heading);
+    let heading = ResponseMetadata { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 };
+    let answer = Dialect::Bedrock.decode_response(Bytes::from(body.to_owned()), BodyFormat::OpenAis, heading);
     String::from_utf8_lossy(&answer).into_owned()
 }
 
@@ -425,7 +427,8 @@ fn an_answer_ends_as_openais_do() {
 #[test]
 fn a_refusal_is_of_the_kind_that_its_status_says() {
     let told = |status, body: &'static str| {
-        let told = Dialect::Bedrock.refusal(status, Bytes::from_static(body.as_bytes()), Words::OpenAis);
+        let told =
+            Dialect::Bedrock.decode_error(status, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis);
         String::from_utf8_lossy(&told).into_owned() + "\n"
     };
     let lines = [
@@ -446,5 +449,5 @@ fn a_refusal_is_of_the_kind_that_its_status_says() {
         {"error":{"message":"a","type":"server_error","param":null,"code":null}}
         <html>
     "#]].assert_eq(&lines.concat());
-    assert!(read_answer(lines[0].as_bytes()).error.expect("it is one").objection().is_some());
+    assert!(read_response(lines[0].as_bytes()).error.expect("it is one").rejection_reason().is_some());
 }

@@ -1,10 +1,12 @@
 //! Bounds of the requests that coding agents and SDKs send, in each client API.
 
 use bytes::Bytes;
-use quorate_dialect::openai::{
-    ChatRequest, MediaBounds, ModelBounds, OutputLimitField, Rewrite, Terms, Unbounded, UsageBound,
+use quorate_dialect::chat::{
+    BoundOptions, ChatRequest, MediaBounds, ModelBounds, OutputLimitField, Rewrite, Unbounded, UsageBound,
 };
-use quorate_dialect::{Address, BillingRules, Dialect, Foreign, Surface, Untranslatable, Vendor, Wording};
+use quorate_dialect::{
+    BillingRules, ClientApi, Dialect, NativeRequest, Untranslatable, UpstreamBody, UrlParams, Vendor,
+};
 use quorate_domain::{HostedTool, Tokens};
 use serde_json::{Value, json};
 
@@ -15,25 +17,25 @@ const OUTPUT_MAX: u64 = 16_000;
 struct Native {
     dialect: Dialect,
     request: ChatRequest,
-    foreign: Option<Foreign>,
+    foreign: Option<NativeRequest>,
 }
 
 fn model() -> ModelBounds {
     ModelBounds { context: Tokens::new(CONTEXT), ..ModelBounds::default() }
 }
 
-fn budget_terms() -> Terms {
-    Terms { default_calls: Some(8), ..Terms::default() }
+fn budget_terms() -> BoundOptions {
+    BoundOptions { default_calls: Some(8), ..BoundOptions::default() }
 }
 
-fn native(api: Surface, fields: &Value) -> Native {
+fn native(api: ClientApi, fields: &Value) -> Native {
     let (dialect, mut body) = match api {
-        Surface::Anthropic => {
+        ClientApi::Anthropic => {
             (Dialect::Anthropic, json!({"model": "m", "max_tokens": 9_000, "messages": []}))
         }
-        Surface::Gemini => (Dialect::Gemini, json!({"contents": []})),
-        Surface::Responses => (Dialect::OpenAi, json!({"model": "m", "input": []})),
-        Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions => {
+        ClientApi::Gemini => (Dialect::Gemini, json!({"contents": []})),
+        ClientApi::Responses => (Dialect::OpenAi, json!({"model": "m", "input": []})),
+        ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => {
             (Dialect::OpenAi, json!({"model": "m", "messages": []}))
         }
     };
@@ -43,18 +45,19 @@ fn native(api: Surface, fields: &Value) -> Native {
     native_bytes(api, dialect, body.to_string())
 }
 
-fn native_bytes(api: Surface, dialect: Dialect, body: String) -> Native {
-    let address = Address { model: "m".to_owned(), is_stream: false };
-    let (mut request, mut foreign) = api.hear(&Bytes::from(body), &address).expect("the request is accepted");
-    foreign.iter_mut().for_each(|foreign| foreign.meet(api == Surface::Responses));
-    request.bound_for(dialect, foreign.as_ref().and_then(|foreign| foreign.own_bytes(dialect)));
-    request.set_terms(budget_terms());
+fn native_bytes(api: ClientApi, dialect: Dialect, body: String) -> Native {
+    let address = UrlParams { model: "m".to_owned(), is_stream: false };
+    let (mut request, mut foreign) =
+        api.decode_request(&Bytes::from(body), &address).expect("the request is accepted");
+    foreign.iter_mut().for_each(|foreign| foreign.set_has_responses_api(api == ClientApi::Responses));
+    request.set_target_dialect(dialect, foreign.as_ref().and_then(|foreign| foreign.native_len(dialect)));
+    request.set_bound_options(budget_terms());
     Native { dialect, request, foreign }
 }
 
 impl Native {
-    fn with(mut self, terms: Terms) -> Self {
-        self.request.set_terms(terms);
+    fn with(mut self, terms: BoundOptions) -> Self {
+        self.request.set_bound_options(terms);
         self
     }
 
@@ -72,13 +75,13 @@ impl Native {
         (reason, self.request.field_of(reason).expect("a field is named"))
     }
 
-    fn wording(&self, dialect: Dialect, limit: Option<u64>) -> Result<Wording, Untranslatable> {
+    fn wording(&self, dialect: Dialect, limit: Option<u64>) -> Result<UpstreamBody, Untranslatable> {
         let field = OutputLimitField::MaxTokens;
         let changes =
             Rewrite { output_limit: limit.map(|limit| (field, Tokens::new(limit))), ..Rewrite::default() };
         match &self.foreign {
-            Some(foreign) => foreign.wording_for(dialect, &self.request, &changes, field),
-            None => Ok(Wording::ours(self.request.rewrite(&changes))),
+            Some(foreign) => foreign.upstream_body(dialect, &self.request, &changes, field),
+            None => Ok(UpstreamBody::internal(self.request.rewrite(&changes))),
         }
     }
 
@@ -108,34 +111,40 @@ fn what_the_client_runs_or_only_describes_is_bounded_by_its_bytes() {
         json!({"type": "tool_search_call", "call_id": "c", "execution": "client", "arguments": {"q": 1}});
     let reference = json!({"type": "tool_reference", "tool_name": "peek"});
     for (api, fields) in [
-        (Surface::Responses, json!({"client_metadata": {"id": "1"}, "prompt_cache_options": {"ttl": "30m"}})),
-        (Surface::Responses, json!({"tools": [{"type": "namespace", "name": "n", "tools": [function]}]})),
         (
-            Surface::Responses,
+            ClientApi::Responses,
+            json!({"client_metadata": {"id": "1"}, "prompt_cache_options": {"ttl": "30m"}}),
+        ),
+        (ClientApi::Responses, json!({"tools": [{"type": "namespace", "name": "n", "tools": [function]}]})),
+        (
+            ClientApi::Responses,
             json!({"input": [{"type": "additional_tools", "role": "developer", "tools": [function]}]}),
         ),
-        (Surface::Responses, json!({"input": [call, {"type": "custom_tool_call_output", "output": "done"}]})),
         (
-            Surface::Responses,
+            ClientApi::Responses,
+            json!({"input": [call, {"type": "custom_tool_call_output", "output": "done"}]}),
+        ),
+        (
+            ClientApi::Responses,
             json!({"input": [search], "tools": [{"type": "tool_search", "execution": "client"}]}),
         ),
         (
-            Surface::Responses,
+            ClientApi::Responses,
             json!({"tools": [function], "tool_choice": {"type": "allowed_tools", "tools": []}}),
         ),
         (
-            Surface::Anthropic,
+            ClientApi::Anthropic,
             user(&json!({"type": "tool_result", "tool_use_id": "t", "content": [reference]})),
         ),
-        (Surface::Anthropic, json!({"speed": "standard", "a_new_field": true})),
-        (Surface::OpenAi, json!({"tools": [{"function": {"name": "f"}}], "service_tier": "on_demand"})),
-        (Surface::OpenAi, user(&json!({"type": "thinking", "thinking": [{"type": "text", "text": "hm"}]}))),
+        (ClientApi::Anthropic, json!({"speed": "standard", "a_new_field": true})),
+        (ClientApi::OpenAi, json!({"tools": [{"function": {"name": "f"}}], "service_tier": "on_demand"})),
+        (ClientApi::OpenAi, user(&json!({"type": "thinking", "thinking": [{"type": "text", "text": "hm"}]}))),
         (
-            Surface::OpenAi,
+            ClientApi::OpenAi,
             json!({"enable_search": false, "plugins": [], "search_parameters": {"mode": "off"}}),
         ),
-        (Surface::Gemini, json!({"tools": {"function_declarations": [{"name": "f"}]}})),
-        (Surface::Gemini, gemini_part(&json!({"codeExecutionResult": {"output": "1"}}))),
+        (ClientApi::Gemini, json!({"tools": {"function_declarations": [{"name": "f"}]}})),
+        (ClientApi::Gemini, gemini_part(&json!({"codeExecutionResult": {"output": "1"}}))),
     ] {
         let native = native(api, &fields);
         assert!(native.prompt() < 1_500, "{fields}: {}", native.prompt());
@@ -151,7 +160,7 @@ fn what_the_client_runs_or_only_describes_is_bounded_by_its_bytes() {
 
 #[test]
 fn a_tool_that_the_vendor_describes_adds_its_description() {
-    for (api, kind) in [(Surface::Anthropic, "memory_20250818"), (Surface::Responses, "apply_patch")] {
+    for (api, kind) in [(ClientApi::Anthropic, "memory_20250818"), (ClientApi::Responses, "apply_patch")] {
         let prompt = native(api, &json!({"tools": [{"type": kind, "name": "t"}]})).prompt();
         assert!((5_000..7_000).contains(&prompt), "{kind}: {prompt}");
     }
@@ -164,20 +173,20 @@ fn media_and_unknown_content_are_bounded_by_the_context_window() {
     let screenshot = json!({"type": "computer_call_output", "output": {"type": "computer_screenshot"}});
     let shown = json!({"name": "f", "parts": [{"inline_data": {"mime_type": "image/png", "data": "aGk="}}]});
     for (api, fields) in [
-        (Surface::Anthropic, user(&json!({"type": "tool_result", "tool_use_id": "t", "content": [image]}))),
+        (ClientApi::Anthropic, user(&json!({"type": "tool_result", "tool_use_id": "t", "content": [image]}))),
         (
-            Surface::Anthropic,
+            ClientApi::Anthropic,
             user(&json!({"type": "document", "source": {"type": "content", "content": [image]}})),
         ),
-        (Surface::Anthropic, json!({"thread": {"type": "continue"}})),
-        (Surface::OpenAi, user(&json!({"type": "hologram"}))),
-        (Surface::OpenAi, user(&json!({"type": "document_url", "document_url": "https://example.com/a"}))),
-        (Surface::Responses, json!({"input": [screenshot]})),
-        (Surface::Responses, json!({"input": [{"id": "msg_1"}]})),
-        (Surface::OpenAi, json!({"extra_body": {"google": {"cached_content": "cachedContents/1"}}})),
-        (Surface::Responses, json!({"conversation": "conv_1"})),
-        (Surface::Gemini, gemini_part(&json!({"functionResponse": shown}))),
-        (Surface::Gemini, json!({"cached_content": "cachedContents/1"})),
+        (ClientApi::Anthropic, json!({"thread": {"type": "continue"}})),
+        (ClientApi::OpenAi, user(&json!({"type": "hologram"}))),
+        (ClientApi::OpenAi, user(&json!({"type": "document_url", "document_url": "https://example.com/a"}))),
+        (ClientApi::Responses, json!({"input": [screenshot]})),
+        (ClientApi::Responses, json!({"input": [{"id": "msg_1"}]})),
+        (ClientApi::OpenAi, json!({"extra_body": {"google": {"cached_content": "cachedContents/1"}}})),
+        (ClientApi::Responses, json!({"conversation": "conv_1"})),
+        (ClientApi::Gemini, gemini_part(&json!({"functionResponse": shown}))),
+        (ClientApi::Gemini, json!({"cached_content": "cachedContents/1"})),
     ] {
         let prompt = native(api, &fields).prompt();
         assert!((CONTEXT..CONTEXT + 100).contains(&prompt), "{fields}: {prompt}");
@@ -190,12 +199,12 @@ fn audio_of_any_api_takes_the_models_own_bound_and_not_its_bytes() {
     let model = ModelBounds { media, ..model() };
     let data = "aGk=".repeat(10_000);
     for (api, fields) in [
-        (Surface::OpenAi, user(&json!({"type": "input_audio", "input_audio": {"data": data}}))),
-        (Surface::Gemini, gemini_part(&json!({"inlineData": {"mimeType": "audio/wav", "data": data}}))),
+        (ClientApi::OpenAi, user(&json!({"type": "input_audio", "input_audio": {"data": data}}))),
+        (ClientApi::Gemini, gemini_part(&json!({"inlineData": {"mimeType": "audio/wav", "data": data}}))),
     ] {
         let request = native(api, &fields).request;
         assert!((3_000..3_200).contains(&request.prompt_bound(&model).unwrap().get()));
-        assert_eq!(request.sound_bound(&model), Tokens::new(3_000));
+        assert_eq!(request.audio_bound(&model), Tokens::new(3_000));
     }
 }
 
@@ -204,18 +213,18 @@ fn a_refusal_names_the_field_that_the_client_sent() {
     let mcp = json!({"type": "namespace", "name": "n", "tools": [{"type": "image_generation"}]});
     let late = json!({"type": "tool_addition", "tool": {"definition": {"type": "web_search_20250305"}}});
     for (api, fields, field) in [
-        (Surface::OpenAi, json!({"enable_search": true}), "enable_search"),
-        (Surface::OpenAi, json!({"tools": [{"type": "browser_search"}]}), "tools[type=browser_search]"),
-        (Surface::Responses, json!({"tools": [mcp]}), "tools[type=image_generation]"),
+        (ClientApi::OpenAi, json!({"enable_search": true}), "enable_search"),
+        (ClientApi::OpenAi, json!({"tools": [{"type": "browser_search"}]}), "tools[type=browser_search]"),
+        (ClientApi::Responses, json!({"tools": [mcp]}), "tools[type=image_generation]"),
         (
-            Surface::Responses,
+            ClientApi::Responses,
             json!({"tools": [{"type": "shell", "environment": {"type": "container_auto"}}]}),
             "tools[type=shell]",
         ),
-        (Surface::Responses, json!({"prompt": {"id": "p"}}), "prompt"),
-        (Surface::Anthropic, json!({"fallbacks": "default"}), "fallbacks"),
-        (Surface::Anthropic, user(&late), "messages.content.tool[type=web_search_20250305]"),
-        (Surface::Gemini, json!({"tools": [{"google_search": {}}]}), "tools.google_search"),
+        (ClientApi::Responses, json!({"prompt": {"id": "p"}}), "prompt"),
+        (ClientApi::Anthropic, json!({"fallbacks": "default"}), "fallbacks"),
+        (ClientApi::Anthropic, user(&late), "messages.content.tool[type=web_search_20250305]"),
+        (ClientApi::Gemini, json!({"tools": [{"google_search": {}}]}), "tools.google_search"),
     ] {
         assert_eq!(native(api, &fields).refusal().1, field);
     }
@@ -223,8 +232,8 @@ fn a_refusal_names_the_field_that_the_client_sent() {
 
 #[test]
 fn an_unknown_field_is_refused_only_where_the_key_says_so() {
-    let strict = Terms { refuses_unknown_fields: true, ..budget_terms() };
-    for api in [Surface::OpenAi, Surface::Responses, Surface::Anthropic, Surface::Gemini] {
+    let strict = BoundOptions { refuses_unknown_fields: true, ..budget_terms() };
+    for api in [ClientApi::OpenAi, ClientApi::Responses, ClientApi::Anthropic, ClientApi::Gemini] {
         assert!(native(api, &json!({})).with(strict).prompt() < 200);
         let refusal = native(api, &json!({"turbo": 1})).with(strict).refusal();
         assert_eq!(refusal, (Unbounded::UnknownField, "turbo".to_owned()));
@@ -235,27 +244,27 @@ fn an_unknown_field_is_refused_only_where_the_key_says_so() {
 fn a_hosted_tool_is_sent_with_the_call_limit_that_was_reserved() {
     let search = |max_uses: Value| json!({"tools": [{"type": "web_search_20260209", "name": "s", "max_uses": max_uses}]});
     for (stated, lowered_to, sent) in [(json!(null), None, 8), (json!(3), None, 3), (json!(30), Some(2), 2)] {
-        let terms = Terms { stated_calls_max: lowered_to, ..budget_terms() };
-        let native = native(Surface::Anthropic, &search(stated)).with(terms);
+        let terms = BoundOptions { stated_calls_max: lowered_to, ..budget_terms() };
+        let native = native(ClientApi::Anthropic, &search(stated)).with(terms);
         assert_eq!(native.sent(None)["tools"][0]["max_uses"], sent);
         let (usage, reruns) = (native.usage(100), u64::from(sent) + 1);
         assert_eq!(usage.tool_calls.of(HostedTool::WebSearch), sent);
         assert_eq!(usage.prompt.get(), native.prompt() + reruns * CONTEXT);
         assert_eq!(usage.output.get(), 100 * (1 + reruns));
     }
-    let responses = native(Surface::Responses, &json!({"tools": [{"type": "web_search"}]}));
+    let responses = native(ClientApi::Responses, &json!({"tools": [{"type": "web_search"}]}));
     assert_eq!(responses.sent(None)["max_tool_calls"], 8);
     let switched_off = json!({"tools": [{"type": "web_search"}], "max_tool_calls": 0});
-    assert_eq!(native(Surface::Responses, &switched_off).sent(None)["max_tool_calls"], 0);
+    assert_eq!(native(ClientApi::Responses, &switched_off).sent(None)["max_tool_calls"], 0);
     let usage = responses.usage(100);
     assert_eq!((usage.prompt.get(), usage.output.get()), (9 * responses.prompt() + 8 * (131_072 + 100), 100));
 }
 
 #[test]
 fn a_hosted_tool_has_no_bound_where_no_limit_can_be_sent_or_the_vendor_ignores_it() {
-    let search = || native(Surface::Responses, &json!({"tools": [{"type": "web_search"}]}));
-    let xai = Terms { rules: BillingRules::of(Some("xai"), "grok-4.7"), ..budget_terms() };
-    for terms in [Terms::default(), xai] {
+    let search = || native(ClientApi::Responses, &json!({"tools": [{"type": "web_search"}]}));
+    let xai = BoundOptions { rules: BillingRules::of(Some("xai"), "grok-4.7"), ..budget_terms() };
+    for terms in [BoundOptions::default(), xai] {
         assert_eq!(search().with(terms).refusal().0, Unbounded::UnlimitedCalls);
         assert_eq!(search().with(terms).sent(None).get("max_tool_calls"), None);
     }
@@ -265,7 +274,7 @@ fn a_hosted_tool_has_no_bound_where_no_limit_can_be_sent_or_the_vendor_ignores_i
 fn a_search_for_deferred_tools_rereads_only_the_request() {
     for kind in ["tool_search_tool_bm25", "tool_search_tool_bm25_20251119", "tool_search_tool_regex_20251119"]
     {
-        let native = native(Surface::Anthropic, &json!({"tools": [{"type": kind, "name": "search"}]}));
+        let native = native(ClientApi::Anthropic, &json!({"tools": [{"type": kind, "name": "search"}]}));
         assert_eq!(native.usage(100).prompt.get(), 12 * native.prompt() + 11 * 1_200, "{kind}");
     }
 }
@@ -275,62 +284,67 @@ fn a_duplicate_field_cannot_hide_a_cost() {
     let messages = |rest: &str| format!(r#"{{"model":"m","max_tokens":9,"messages":[],{rest}}}"#);
     let twice = messages(r#""tools":[{"type":"web_search_20250305","name":"s","max_uses":1,"max_uses":99}]"#);
     let wording =
-        native_bytes(Surface::Anthropic, Dialect::Anthropic, twice).wording(Dialect::Anthropic, None);
+        native_bytes(ClientApi::Anthropic, Dialect::Anthropic, twice).wording(Dialect::Anthropic, None);
     assert!(String::from_utf8_lossy(&wording.unwrap().body).contains(r#""max_uses":8,"max_uses":8"#));
     let two_types = messages(r#""tools":[{"type":"custom","type":"code_execution_20260120","name":"s"}]"#);
     assert_eq!(
-        native_bytes(Surface::Anthropic, Dialect::Anthropic, two_types).refusal().0,
+        native_bytes(ClientApi::Anthropic, Dialect::Anthropic, two_types).refusal().0,
         Unbounded::UnknownPart
     );
     let escaped = messages(r#""n_pr\u0065dict":500"#);
     assert_eq!(
-        native_bytes(Surface::OpenAi, Dialect::OpenAi, escaped).request.limit_override(),
+        native_bytes(ClientApi::OpenAi, Dialect::OpenAi, escaped).request.limit_override(),
         Some(Tokens::new(500))
     );
 }
 
 #[test]
 fn output_that_the_limit_does_not_cover_is_bounded_by_the_models_maximum() {
-    let at = |vendor, model| Terms { rules: BillingRules::of(Some(vendor), model), ..budget_terms() };
+    let at = |vendor, model| BoundOptions { rules: BillingRules::of(Some(vendor), model), ..budget_terms() };
     let output = |api, fields: Value, terms| native(api, &fields).with(terms).usage(300).output.get();
-    assert_eq!(output(Surface::OpenAi, json!({}), at("openai", "gpt-5.6")), 300);
-    assert_eq!(output(Surface::OpenAi, json!({}), at("dashscope", "qwen3-max")), 300 + OUTPUT_MAX);
+    assert_eq!(output(ClientApi::OpenAi, json!({}), at("openai", "gpt-5.6")), 300);
+    assert_eq!(output(ClientApi::OpenAi, json!({}), at("dashscope", "qwen3-max")), 300 + OUTPUT_MAX);
     for (fields, reasoning) in [(json!({"enable_thinking": false}), 0), (json!({"thinking_budget": 50}), 50)]
     {
-        assert_eq!(output(Surface::OpenAi, fields.clone(), at("dashscope", "qwen-plus")), 300 + reasoning);
-        assert_eq!(output(Surface::OpenAi, fields, at("xai", "grok-4.7")), 300 + OUTPUT_MAX);
+        assert_eq!(output(ClientApi::OpenAi, fields.clone(), at("dashscope", "qwen-plus")), 300 + reasoning);
+        assert_eq!(output(ClientApi::OpenAi, fields, at("xai", "grok-4.7")), 300 + OUTPUT_MAX);
     }
-    assert_eq!(output(Surface::Responses, json!({}), at("xai", "grok-4.7")), 300 + OUTPUT_MAX);
+    assert_eq!(output(ClientApi::Responses, json!({}), at("xai", "grok-4.7")), 300 + OUTPUT_MAX);
     assert_eq!(
-        output(Surface::Responses, json!({"reasoning": {"mode": "pro"}}), budget_terms()),
+        output(ClientApi::Responses, json!({"reasoning": {"mode": "pro"}}), budget_terms()),
         300 + OUTPUT_MAX
     );
     let compaction = json!({"context_management": {"edits": [{"type": "compact_20260112"}]}});
-    assert_eq!(output(Surface::Anthropic, compaction, budget_terms()), 300 + OUTPUT_MAX);
-    assert_eq!(output(Surface::OpenAi, json!({"n_cmpl": 3}), budget_terms()), 900);
+    assert_eq!(output(ClientApi::Anthropic, compaction, budget_terms()), 300 + OUTPUT_MAX);
+    assert_eq!(output(ClientApi::OpenAi, json!({"n_cmpl": 3}), budget_terms()), 900);
 }
 
 #[test]
 fn a_cut_request_stays_valid() {
     let thinking =
-        native(Surface::Anthropic, &json!({"thinking": {"type": "enabled", "budget_tokens": 8_000}}));
+        native(ClientApi::Anthropic, &json!({"thinking": {"type": "enabled", "budget_tokens": 8_000}}));
     let shortest = thinking.request.output_limit_min().get();
     assert!(
         (1_024..shortest)
             .contains(&thinking.sent(Some(shortest))["thinking"]["budget_tokens"].as_u64().unwrap())
     );
     assert_eq!(thinking.sent(Some(4_000))["thinking"]["budget_tokens"], 3_000);
-    let gemini =
-        native(Surface::Gemini, &json!({"generationConfig": {"thinkingConfig": {"thinkingBudget": 8_000}}}));
+    let gemini = native(
+        ClientApi::Gemini,
+        &json!({"generationConfig": {"thinkingConfig": {"thinkingBudget": 8_000}}}),
+    );
     assert_eq!(gemini.sent(Some(4_000))["generationConfig"]["thinkingConfig"]["thinkingBudget"], 3_000);
     for (stated, sent) in [(-1, 100), (5_000, 100), (7, 7)] {
-        assert_eq!(native(Surface::OpenAi, &json!({"n_predict": stated})).sent(Some(100))["n_predict"], sent);
+        assert_eq!(
+            native(ClientApi::OpenAi, &json!({"n_predict": stated})).sent(Some(100))["n_predict"],
+            sent
+        );
     }
 }
 
 #[test]
 fn a_shape_that_the_decoder_does_not_know_reaches_only_its_own_api() {
-    let native = native(Surface::Gemini, &json!({"contents": {"parts": {"text": "hello"}}}));
+    let native = native(ClientApi::Gemini, &json!({"contents": {"parts": {"text": "hello"}}}));
     assert_eq!(native.sent(None)["contents"]["parts"]["text"], "hello");
     assert_eq!(native.wording(Dialect::OpenAi, None).unwrap_err().field(), "contents");
 }
@@ -343,7 +357,8 @@ fn a_tokenizer_counts_tools_and_tool_results_of_a_native_request() {
     let mut fields = user(&result);
     fields["tools"] = json!([{"name": "f", "description": text, "input_schema": {}}]);
     let words = |text: &str| Tokens::new(text.split(' ').count() as u64);
-    let counted = native(Surface::Anthropic, &fields).request.prompt_counted(&model(), &words).unwrap().get();
+    let counted =
+        native(ClientApi::Anthropic, &fields).request.tokenized_prompt_bound(&model(), &words).unwrap().get();
     assert!((8_000 + 1_060..8_000 + 1_300).contains(&counted), "{counted}");
 }
 
@@ -356,24 +371,24 @@ fn a_count_request_has_the_whole_prompt_and_nothing_that_the_endpoint_rejects() 
     };
     let messages = json!({"system": "s", "stream": true, "metadata": {}});
     assert_eq!(
-        count(Surface::Anthropic, messages, Dialect::Anthropic, "anthropic").unwrap(),
+        count(ClientApi::Anthropic, messages, Dialect::Anthropic, "anthropic").unwrap(),
         ("messages/count_tokens".to_owned(), json!({"model": "m", "messages": [], "system": "s"}))
     );
     let system = json!({"systemInstruction": {"parts": [{"text": "s"}]}});
-    let (path, wrapped) = count(Surface::Gemini, system.clone(), Dialect::Gemini, "gemini").unwrap();
+    let (path, wrapped) = count(ClientApi::Gemini, system.clone(), Dialect::Gemini, "gemini").unwrap();
     assert_eq!(path, "models/m:countTokens");
     assert_eq!(wrapped["generateContentRequest"]["model"], "models/m");
     assert_eq!(wrapped["generateContentRequest"]["systemInstruction"], system["systemInstruction"]);
-    let (_, flat) = count(Surface::Gemini, system.clone(), Dialect::Gemini, "vertex").unwrap();
+    let (_, flat) = count(ClientApi::Gemini, system.clone(), Dialect::Gemini, "vertex").unwrap();
     assert_eq!(flat["systemInstruction"], system["systemInstruction"]);
     let chat = json!({"messages": [{"role": "user", "content": "hi"}]});
     assert_eq!(
-        count(Surface::OpenAi, chat.clone(), Dialect::Anthropic, "").unwrap().0,
+        count(ClientApi::OpenAi, chat.clone(), Dialect::Anthropic, "").unwrap().0,
         "messages/count_tokens"
     );
-    assert_eq!(count(Surface::OpenAi, chat, Dialect::OpenAi, "openai"), None);
+    assert_eq!(count(ClientApi::OpenAi, chat, Dialect::OpenAi, "openai"), None);
     assert_eq!(
-        count(Surface::Responses, json!({}), Dialect::OpenAi, "openai").unwrap().0,
+        count(ClientApi::Responses, json!({}), Dialect::OpenAi, "openai").unwrap().0,
         "responses/input_tokens"
     );
 }

@@ -2,16 +2,18 @@
 
 use bytes::Bytes;
 use expect_test::{Expect, expect};
-use quorate_dialect::openai::{StreamEnd, StreamReader, UsageChunk, read_answer};
-use quorate_dialect::{Dialect, Heading, Operation, Translated, Translator, Untranslatable, Words};
+use quorate_dialect::chat::{StreamEnd, StreamReader, UsageChunk, read_response};
+use quorate_dialect::{
+    BodyFormat, Dialect, Operation, ResponseMetadata, StreamDecoder, TranslatedRequest, Untranslatable,
+};
 use quorate_domain::Tokens;
 
-fn chat(fields: &str) -> Result<Translated, Untranslatable> {
+fn chat(fields: &str) -> Result<TranslatedRequest, Untranslatable> {
     let body = Bytes::from(format!(r#"{{"model":"command-x","max_tokens":64,{fields}}}"#));
-    Dialect::Cohere.request(Operation::Chat, &body)
+    Dialect::Cohere.encode_request(Operation::Chat, &body)
 }
 
-fn shown(told: Result<Translated, Untranslatable>) -> String {
+fn shown(told: Result<TranslatedRequest, Untranslatable>) -> String {
     match told {
         Ok(told) => {
             let body = String::from_utf8_lossy(&told.body);
@@ -196,13 +198,13 @@ data: {"type":"message-end","delta":{"finish_reason":"COMPLETE"}}
 const STREAMS: [(&str, &str); 4] =
     [("text", TEXT), ("tools", TOOLS), ("failed", FAILED), ("unreadable", UNREADABLE)];
 
-fn heading() -> Heading {
-    Heading { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 }
+fn heading() -> ResponseMetadata {
+    ResponseMetadata { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 }
 }
 
 fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut translator =
-        Translator::new(Dialect::Cohere, Words::OpenAis, heading()).expect("there is much to translate");
+    let mut translator = StreamDecoder::new(Dialect::Cohere, BodyFormat::OpenAis, heading())
+        .expect("there is much to translate");
     let said = pieces.into_iter().map(|piece| translator.feed(piece).expect("events are short"));
     said.collect::<Vec<_>>().concat().into()
 }
@@ -288,7 +290,7 @@ fn what_reads_openais_streams_reads_these() {
         let mut reader = StreamReader::new(UsageChunk::Hide, 1, 4_096);
         reader.feed(&translated([stream.as_bytes()])).expect("events are short");
         reader.close();
-        let usage = reader.seen().usage.found();
+        let usage = reader.progress().usage.found();
         (reader.end(), usage.map(|usage| [usage.prompt, usage.cached, usage.completion].map(Tokens::get)))
     };
     // Twelve were read anew, of which all may be billed: eight of the twenty came from the cache for sure.
@@ -300,7 +302,8 @@ fn what_reads_openais_streams_reads_these() {
 }
 
 fn answer(body: &str) -> String {
-    let answer = Dialect::Cohere.answer(Bytes::from(body.to_owned()), Words::OpenAis, heading());
+    let answer =
+        Dialect::Cohere.decode_response(Bytes::from(body.to_owned()), BodyFormat::OpenAis, heading());
     String::from_utf8_lossy(&answer).into_owned()
 }
 
@@ -320,7 +323,7 @@ fn a_whole_answer_is_translated() {
         {"id":"r","object":"chat.completion","created":1700000000,"model":"m","choices":[{"index":0,"message":{"role":"assistant","content":null},"finish_reason":"length"}],"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"cache_write_tokens":0}}}
         {"error":{"message":"the provider broke its answer off","type":"timeout_error","param":null,"code":"TIMEOUT"},"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"cache_write_tokens":0}}}
     "#]].assert_eq(&lines.concat());
-    let broken = read_answer(lines[3].as_bytes());
+    let broken = read_response(lines[3].as_bytes());
     assert!(broken.error.is_some() && broken.usage.found().is_some(), "it costs what it says");
     assert_eq!(answer("<html>"), "<html>");
 }
@@ -328,7 +331,8 @@ fn a_whole_answer_is_translated() {
 #[test]
 fn a_refusal_is_of_the_kind_that_its_status_says() {
     let told = |status, body: &'static str| {
-        let told = Dialect::Cohere.refusal(status, Bytes::from_static(body.as_bytes()), Words::OpenAis);
+        let told =
+            Dialect::Cohere.decode_error(status, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis);
         String::from_utf8_lossy(&told).into_owned() + "\n"
     };
     let lines = [
@@ -344,12 +348,12 @@ fn a_refusal_is_of_the_kind_that_its_status_says() {
         {"error":{"message":"a","type":"rate_limit_exceeded","param":null,"code":null}}
         {"error":{"message":"a","type":"server_error","param":null,"code":null}}
     "#]].assert_eq(&lines.concat());
-    assert!(read_answer(lines[0].as_bytes()).error.expect("it is one").objection().is_some());
+    assert!(read_response(lines[0].as_bytes()).error.expect("it is one").rejection_reason().is_some());
 }
 
 fn asked(operation: Operation, fields: &str) -> (String, Bytes) {
     let body = Bytes::from(format!(r#"{{"model":"e",{fields}}}"#));
-    (shown(Dialect::Cohere.request(operation, &body)), body)
+    (shown(Dialect::Cohere.encode_request(operation, &body)), body)
 }
 
 #[test]
@@ -371,7 +375,7 @@ fn embeddings_are_for_documents_unless_said_otherwise_and_never_of_half_a_text()
     "#]].assert_eq(&(one + &several + &tokens + &many));
     let body = r#"{"id":"i","embeddings":{"float":[[0.5,-1]]},"texts":["a"],"meta":{"api_version":{"version":"2"},"billed_units":{"input_tokens":3}}}"#;
     let told = |request: &Bytes, body: &'static str| {
-        let told = Dialect::Cohere.vectors(request, Bytes::from_static(body.as_bytes()), None);
+        let told = Dialect::Cohere.decode_embeddings(request, Bytes::from_static(body.as_bytes()), None);
         String::from_utf8_lossy(&told).into_owned() + "\n"
     };
     expect![[r#"
@@ -399,7 +403,7 @@ fn a_ranking_has_the_texts_if_they_are_wanted() {
     "#]]
     .assert_eq(&(plain + &shown + &pictures));
     let body = r#"{"id":"r","results":[{"index":1,"relevance_score":9e-1},{"index":0,"relevance_score":0.1}],"meta":{}}"#;
-    let told = |request: &Bytes| Dialect::Cohere.ranking(request, Bytes::from_static(body.as_bytes()));
+    let told = |request: &Bytes| Dialect::Cohere.decode_rerank(request, Bytes::from_static(body.as_bytes()));
     assert_eq!(told(&without), body);
     expect![[r#"{"id":"r","meta":{},"results":[{"document":{"text":"b\"c"},"index":1,"relevance_score":9e-1},{"document":{"text":"a"},"index":0,"relevance_score":0.1}]}"#]].assert_eq(&String::from_utf8_lossy(&told(&with)));
 }

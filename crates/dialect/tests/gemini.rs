@@ -2,8 +2,10 @@
 
 use bytes::Bytes;
 use expect_test::{Expect, expect, expect_file};
-use quorate_dialect::openai::{StreamEnd, StreamReader, UsageChunk, read_answer};
-use quorate_dialect::{Dialect, Hints, Operation, Translated, Translator, Untranslatable, Words};
+use quorate_dialect::chat::{StreamEnd, StreamReader, UsageChunk, read_response};
+use quorate_dialect::{
+    BodyFormat, Dialect, ErrorHints, Operation, StreamDecoder, TranslatedRequest, Untranslatable,
+};
 use quorate_domain::Tokens;
 use std::time::Duration;
 
@@ -20,12 +22,12 @@ const STREAMS: &[(&str, &[u8])] = &[
     ("unreadable", include_bytes!("golden/gemini/unreadable.sse")),
 ];
 
-fn chat(fields: &str) -> Result<Translated, Untranslatable> {
+fn chat(fields: &str) -> Result<TranslatedRequest, Untranslatable> {
     let body = Bytes::from(format!(r#"{{"model":"gemini-x","max_tokens":64,{fields}}}"#));
-    Dialect::Gemini.request(Operation::Chat, &body)
+    Dialect::Gemini.encode_request(Operation::Chat, &body)
 }
 
-fn shown(told: Result<Translated, Untranslatable>) -> String {
+fn shown(told: Result<TranslatedRequest, Untranslatable>) -> String {
     match told {
         Ok(told) => {
             let body = String::from_utf8_lossy(&told.body);
@@ -275,8 +277,8 @@ fn no_way_of_cutting_a_stream_matters() {
 }
 
 fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut translator =
-        Translator::new(Dialect::Gemini, Words::OpenAis, CREATED).expect("there is much to translate");
+    let mut translator = StreamDecoder::new(Dialect::Gemini, BodyFormat::OpenAis, CREATED)
+        .expect("there is much to translate");
     let said = pieces.into_iter().map(|piece| translator.feed(piece).expect("events are short"));
     said.collect::<Vec<_>>().concat().into()
 }
@@ -288,8 +290,8 @@ fn what_reads_openais_streams_reads_these() {
         let mut reader = StreamReader::new(UsageChunk::Hide, 1, 4_096);
         reader.feed(&translated([*stream])).expect("events are short");
         reader.close();
-        let error = reader.seen().error.clone().map(|error| error.message);
-        (reader.end(), reader.seen().usage.found(), error)
+        let error = reader.progress().error.clone().map(|error| error.message);
+        (reader.end(), reader.progress().usage.found(), error)
     };
     let (end, usage, _) = read("text");
     let usage = usage.expect("it was said");
@@ -307,7 +309,7 @@ fn what_reads_openais_streams_reads_these() {
 }
 
 fn answer(body: &str) -> String {
-    let answer = Dialect::Gemini.answer(Bytes::from(body.to_owned()), Words::OpenAis, CREATED);
+    let answer = Dialect::Gemini.decode_response(Bytes::from(body.to_owned()), BodyFormat::OpenAis, CREATED);
     String::from_utf8_lossy(&answer).into_owned()
 }
 
@@ -371,7 +373,7 @@ fn a_prompt_that_was_blocked_has_an_answer_that_says_so_and_costs_what_it_says()
     let nothing = answer(&format!("{{{usage}}}"));
     expect![[r#"{"id":"","object":"chat.completion","created":1700000000,"model":"","choices":[{"index":0,"message":{"role":"assistant","content":null},"finish_reason":"content_filter"}],"usage":{"prompt_tokens":9,"completion_tokens":0,"total_tokens":9,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":0,"audio_tokens":0}}}"#]].assert_eq(&nothing);
     assert_eq!(
-        read_answer(nothing.as_bytes()).usage.found().map(|usage| usage.total()),
+        read_response(nothing.as_bytes()).usage.found().map(|usage| usage.total()),
         Some(Tokens::new(9))
     );
     assert_eq!(answer("<html>"), "<html>");
@@ -382,7 +384,7 @@ fn a_prompt_that_was_blocked_has_an_answer_that_says_so_and_costs_what_it_says()
 fn every_token_is_charged_once_and_in_its_class() {
     let charged = |metadata: &str| {
         let body = format!(r#"{{"candidates":[{{"finishReason":"STOP"}}],"usageMetadata":{{{metadata}}}}}"#);
-        let Some(usage) = read_answer(answer(&body).as_bytes()).usage.found() else {
+        let Some(usage) = read_response(answer(&body).as_bytes()).usage.found() else {
             return "nothing".to_owned();
         };
         let [prompt, cached, sound] = [usage.prompt, usage.cached, usage.audio_prompt].map(Tokens::get);
@@ -438,7 +440,7 @@ fn refusal(status: &str, details: &str) -> String {
 #[test]
 fn a_refusal_is_one_that_sdks_understand_and_what_is_none_stays_as_it_is() {
     let kind = |status: &str| {
-        let told = Dialect::Gemini.refusal(400, Bytes::from(refusal(status, "")), Words::OpenAis);
+        let told = Dialect::Gemini.decode_error(400, Bytes::from(refusal(status, "")), BodyFormat::OpenAis);
         let told: serde_json::Value = serde_json::from_slice(&told).expect("it is JSON");
         assert_eq!((&told["error"]["code"], &told["error"]["message"]), (&status.into(), &"No".into()));
         told["error"]["type"].as_str().expect("a word").to_owned()
@@ -451,30 +453,34 @@ fn a_refusal_is_one_that_sdks_understand_and_what_is_none_stays_as_it_is() {
     assert_eq!(kind("NOT_FOUND"), "invalid_request_error");
     let in_a_list = Bytes::from(format!("[{}\n]", refusal("UNAVAILABLE", "")));
     assert_eq!(
-        Dialect::Gemini.refusal(400, in_a_list, Words::OpenAis),
+        Dialect::Gemini.decode_error(400, in_a_list, BodyFormat::OpenAis),
         r#"{"error":{"message":"No","type":"server_error","param":null,"code":"UNAVAILABLE"}}"#
     );
-    assert_eq!(Dialect::Gemini.refusal(400, Bytes::from_static(b"<html>"), Words::OpenAis), "<html>");
+    assert_eq!(
+        Dialect::Gemini.decode_error(400, Bytes::from_static(b"<html>"), BodyFormat::OpenAis),
+        "<html>"
+    );
 }
 
 #[test]
 fn whom_it_refuses_and_for_how_long_is_read_where_google_says_it() {
-    let hints = |status: &str, details: &str| Dialect::Gemini.hints(refusal(status, details).as_bytes());
+    let hints =
+        |status: &str, details: &str| Dialect::Gemini.error_hints(refusal(status, details).as_bytes());
     let retry = r#"{"@type":"type.googleapis.com/google.rpc.QuotaFailure","violations":[{}]},{"@type":"type.googleapis.com/google.rpc.RetryInfo","retryDelay":"34.5s"}"#;
     let after = Some(Duration::from_millis(34_500));
-    assert_eq!(hints("RESOURCE_EXHAUSTED", retry), Hints { retry_after: after, refuses_us: false });
+    assert_eq!(hints("RESOURCE_EXHAUSTED", retry), ErrorHints { retry_after: after, refuses_us: false });
     let key = r#"{"@type":"type.googleapis.com/google.rpc.ErrorInfo","reason":"API_KEY_INVALID"}"#;
-    assert_eq!(hints("INVALID_ARGUMENT", key), Hints { retry_after: None, refuses_us: true });
+    assert_eq!(hints("INVALID_ARGUMENT", key), ErrorHints { retry_after: None, refuses_us: true });
     assert!(hints("FAILED_PRECONDITION", "").refuses_us, "billing is not enabled");
-    assert_eq!(hints("INVALID_ARGUMENT", r#"{"retryDelay":"soon"}"#), Hints::default());
-    assert_eq!(Dialect::Gemini.hints(b"<html>"), Hints::default());
+    assert_eq!(hints("INVALID_ARGUMENT", r#"{"retryDelay":"soon"}"#), ErrorHints::default());
+    assert_eq!(Dialect::Gemini.error_hints(b"<html>"), ErrorHints::default());
 }
 
 #[test]
 fn embeddings_are_a_batch_and_come_back_as_they_are_wanted() {
     let ask = |fields: &str| {
         let body = Bytes::from(format!(r#"{{"model":"e/1",{fields}}}"#));
-        (shown(Dialect::Gemini.request(Operation::Embeddings, &body)), body)
+        (shown(Dialect::Gemini.encode_request(Operation::Embeddings, &body)), body)
     };
     let (one, numbers) = ask(r#""input":"a\"b","user":"ann""#);
     let (several, packed) = ask(r#""input":["a","b"],"dimensions":2,"encoding_format":"base64""#);
@@ -490,7 +496,7 @@ fn embeddings_are_a_batch_and_come_back_as_they_are_wanted() {
     "#]].assert_eq(&(one + &several + &tokens));
     let body = r#"{"embeddings":[{"values":[0.5,-1]},{"values":[0.1,2e0,0]}],"usageMetadata":{"promptTokenCount":3}}"#;
     let told = |request: &Bytes, body: &'static str| {
-        let told = Dialect::Gemini.vectors(request, Bytes::from_static(body.as_bytes()), None);
+        let told = Dialect::Gemini.decode_embeddings(request, Bytes::from_static(body.as_bytes()), None);
         String::from_utf8_lossy(&told).into_owned() + "\n"
     };
     expect![[r#"
@@ -505,7 +511,7 @@ fn embeddings_are_a_batch_and_come_back_as_they_are_wanted() {
             + &told(&packed, "{}")),
     );
     assert_eq!(
-        read_answer(told(&packed, body).as_bytes()).usage.found().map(|usage| usage.total()),
+        read_response(told(&packed, body).as_bytes()).usage.found().map(|usage| usage.total()),
         Some(Tokens::new(3))
     );
 }

@@ -2,9 +2,12 @@
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that finds something else has failed")]
 
-use quorate_dialect::openai::{ReportedUsage, Unbounded, Usage};
-use quorate_dialect::realtime::{Conversation, Extras, News, Refused, Said, Told, Wish, error_event};
-use quorate_dialect::{ErrorBody, ErrorKind};
+use quorate_dialect::chat::{ReportedUsage, Unbounded, Usage};
+use quorate_dialect::operations::realtime::{
+    ClientEvent, ClientEventError, Conversation, ProviderEvent, ResponseRequest, TurnEvent, UnboundedPolicy,
+    error_event,
+};
+use quorate_dialect::wire::{ErrorBody, ErrorKind};
 use quorate_domain::Tokens;
 use serde_json::{Value, json};
 
@@ -12,41 +15,41 @@ const CREATED: &str = r#"{"type":"session.created","session":{"type":"realtime",
     "audio":{"input":{"turn_detection":{"type":"server_vad","create_response":true,"idle_timeout_ms":null}}}}}"#;
 
 fn strict() -> Conversation {
-    Conversation::open(CREATED, "talk", Extras::Refused).unwrap()
+    Conversation::open(CREATED, "talk", UnboundedPolicy::Refused).unwrap()
 }
 
-fn forwarded(told: Told<'_>) -> Value {
+fn forwarded(told: ProviderEvent<'_>) -> Value {
     serde_json::from_str(&told.forward.unwrap()).unwrap()
 }
 
-fn passed(said: Result<Said<'_>, Refused>) -> Value {
+fn passed(said: Result<ClientEvent<'_>, ClientEventError>) -> Value {
     match said.unwrap() {
-        Said::Plain(event) => serde_json::from_str(&event).unwrap(),
-        Said::Answer(wish) => panic!("{wish:?}"),
+        ClientEvent::Plain(event) => serde_json::from_str(&event).unwrap(),
+        ClientEvent::Answer(wish) => panic!("{wish:?}"),
     }
 }
 
-fn wish(conversation: &mut Conversation, event: &str) -> Wish {
-    match conversation.hear(event).unwrap() {
-        Said::Answer(wish) => wish,
-        Said::Plain(event) => panic!("{event}"),
+fn wish(conversation: &mut Conversation, event: &str) -> ResponseRequest {
+    match conversation.on_client_event(event).unwrap() {
+        ClientEvent::Answer(wish) => wish,
+        ClientEvent::Plain(event) => panic!("{event}"),
     }
 }
 
 #[test]
 fn a_provider_is_told_not_to_answer_by_itself_and_the_client_sees_what_it_wanted() {
     let mut conversation = strict();
-    let opening: Value = serde_json::from_str(&conversation.opening(CREATED).unwrap()).unwrap();
+    let opening: Value = serde_json::from_str(&conversation.initial_update(CREATED).unwrap()).unwrap();
     assert_eq!(opening["session"]["audio"]["input"]["turn_detection"]["create_response"], false);
     let updated = CREATED.replace("created\"", "updated\"");
-    assert!(!conversation.is_agreed(&updated), "it answers still");
+    assert!(!conversation.confirms_update(&updated), "it answers still");
     let updated = updated.replace("true", "false");
-    assert!(conversation.is_agreed(&updated));
-    let shown = forwarded(conversation.told(&updated));
+    assert!(conversation.confirms_update(&updated));
+    let shown = forwarded(conversation.on_provider_event(&updated));
     assert_eq!(shown["session"]["model"], "talk");
     assert_eq!(shown["session"]["audio"]["input"]["turn_detection"]["create_response"], true);
     let update = r#"{"type":"session.update","session":{"type":"realtime","model":"talk","audio":{"input":{"turn_detection":{"type":"semantic_vad"}}}}}"#;
-    let sent = passed(conversation.hear(update));
+    let sent = passed(conversation.on_client_event(update));
     assert_eq!(sent["session"]["audio"]["input"]["turn_detection"]["create_response"], false);
     assert!(sent["session"].get("model").is_none());
 }
@@ -56,7 +59,7 @@ fn sessions_that_begin_otherwise_are_none_of_this_api() {
     for event in
         ["", "{}", r#"{"type":"session.created","session":{"turn_detection":{"type":"server_vad"}}}"#]
     {
-        assert!(Conversation::open(event, "talk", Extras::Refused).is_none(), "{event}");
+        assert!(Conversation::open(event, "talk", UnboundedPolicy::Refused).is_none(), "{event}");
     }
 }
 
@@ -64,15 +67,17 @@ fn sessions_that_begin_otherwise_are_none_of_this_api() {
 fn speech_is_answered_when_it_is_part_of_the_conversation_unless_the_client_does_that_itself() {
     let mut conversation = strict();
     let news = |conversation: &mut Conversation, kind: &str| {
-        conversation.told(&format!(r#"{{"type":"input_audio_buffer.{kind}","item_id":"i"}}"#)).news
+        conversation
+            .on_provider_event(&format!(r#"{{"type":"input_audio_buffer.{kind}","item_id":"i"}}"#))
+            .news
     };
-    assert_eq!(news(&mut conversation, "committed"), News::Nothing, "by the client");
-    assert_eq!(news(&mut conversation, "speech_stopped"), News::Nothing);
-    assert_eq!(news(&mut conversation, "committed"), News::Spoken);
+    assert_eq!(news(&mut conversation, "committed"), TurnEvent::Nothing, "by the client");
+    assert_eq!(news(&mut conversation, "speech_stopped"), TurnEvent::Nothing);
+    assert_eq!(news(&mut conversation, "committed"), TurnEvent::Spoken);
     let quiet = r#"{"type":"session.update","session":{"audio":{"input":{"turn_detection":{"type":"server_vad","create_response":false}}}}}"#;
-    passed(conversation.hear(quiet));
+    passed(conversation.on_client_event(quiet));
     news(&mut conversation, "speech_stopped");
-    assert_eq!(news(&mut conversation, "committed"), News::Nothing);
+    assert_eq!(news(&mut conversation, "committed"), TurnEvent::Nothing);
 }
 
 #[test]
@@ -82,16 +87,16 @@ fn an_answer_has_the_shortest_of_the_limits_that_are_said() {
         serde_json::from_str::<Value>(&event).unwrap()["response"]["max_output_tokens"].clone()
     };
     let plain = wish(&mut conversation, r#"{"type":"response.create"}"#);
-    assert_eq!(limit_of(conversation.ask(plain.clone(), None)), Value::Null);
-    assert_eq!(limit_of(conversation.ask(plain, Some(Tokens::new(9)))), 9);
-    passed(conversation.hear(r#"{"type":"session.update","session":{"max_output_tokens":50}}"#));
+    assert_eq!(limit_of(conversation.request_response(plain.clone(), None)), Value::Null);
+    assert_eq!(limit_of(conversation.request_response(plain, Some(Tokens::new(9)))), 9);
+    passed(conversation.on_client_event(r#"{"type":"session.update","session":{"max_output_tokens":50}}"#));
     let by_session = wish(&mut conversation, r#"{"type":"response.create","response":{"metadata":{}}}"#);
-    assert_eq!(limit_of(conversation.ask(by_session, None)), 50);
+    assert_eq!(limit_of(conversation.request_response(by_session, None)), 50);
     let own = wish(&mut conversation, r#"{"type":"response.create","response":{"max_output_tokens":70}}"#);
-    assert_eq!(limit_of(conversation.ask(own, None)), 70);
+    assert_eq!(limit_of(conversation.request_response(own, None)), 70);
     for limit in ["0", "-1", "1.5", "\"many\""] {
         let event = format!(r#"{{"type":"response.create","response":{{"max_output_tokens":{limit}}}}}"#);
-        assert!(conversation.hear(&event).is_err(), "{limit}");
+        assert!(conversation.on_client_event(&event).is_err(), "{limit}");
     }
 }
 
@@ -99,17 +104,17 @@ fn an_answer_has_the_shortest_of_the_limits_that_are_said() {
 fn a_complaint_about_an_answer_names_it_as_the_client_did_and_no_other_passes_for_one() {
     let mut conversation = strict();
     let wish = wish(&mut conversation, r#"{"type":"response.create","event_id":"mine"}"#);
-    let sent: Value = serde_json::from_str(&conversation.ask(wish, None)).unwrap();
+    let sent: Value = serde_json::from_str(&conversation.request_response(wish, None)).unwrap();
     let complaint =
         |about: &Value| json!({"type": "error", "error": {"code": "no", "event_id": about}}).to_string();
-    assert_eq!(conversation.told(&complaint(&"mine".into())).news, News::Nothing);
+    assert_eq!(conversation.on_provider_event(&complaint(&"mine".into())).news, TurnEvent::Nothing);
     let event = complaint(&sent["event_id"]);
-    let told = conversation.told(&event);
-    assert_eq!(told.news, News::NotBegun);
+    let told = conversation.on_provider_event(&event);
+    assert_eq!(told.news, TurnEvent::NotBegun);
     assert_eq!(forwarded(told)["error"]["event_id"], "mine");
-    assert_eq!(conversation.told(&event).news, News::Nothing, "once");
+    assert_eq!(conversation.on_provider_event(&event).news, TurnEvent::Nothing, "once");
     let forged = json!({"type": "input_audio_buffer.clear", "event_id": sent["event_id"]}).to_string();
-    assert!(conversation.hear(&forged).is_err());
+    assert!(conversation.on_client_event(&forged).is_err());
 }
 
 #[test]
@@ -127,9 +132,9 @@ fn what_has_no_bound_is_refused_where_a_budget_counts_it_alone() {
         ),
     ];
     for (event, why) in cases {
-        assert_eq!(strict().hear(event).unwrap_err(), Refused::Unbounded(why), "{event}");
-        let mut free = Conversation::open(CREATED, "talk", Extras::Allowed).unwrap();
-        assert!(free.hear(event).is_ok(), "{event}");
+        assert_eq!(strict().on_client_event(event).unwrap_err(), ClientEventError::Unbounded(why), "{event}");
+        let mut free = Conversation::open(CREATED, "talk", UnboundedPolicy::Allowed).unwrap();
+        assert!(free.on_client_event(event).is_ok(), "{event}");
     }
 }
 
@@ -143,7 +148,7 @@ fn what_the_gateway_does_not_know_or_two_readers_may_read_differently_is_refused
         r#"{"type":"session.update","session":{"turn_detection":{"type":"server_vad"}}}"#,
         r#"{"type":"session.update","session":{"audio":{"input":{"turn_detection":{"type":"server_vad","idle_timeout_ms":5000}}}}}"#,
     ] {
-        assert!(matches!(strict().hear(event), Err(Refused::Invalid(_))), "{event}");
+        assert!(matches!(strict().on_client_event(event), Err(ClientEventError::Invalid(_))), "{event}");
     }
 }
 
@@ -169,7 +174,7 @@ fn no_event_panics_whatever_stands_in_the_place_of_an_object() {
         "response.done",
         "error",
     ] {
-        assert!(strict().hear(&format!(r#"["{kind}"]"#)).is_err(), "{kind}");
+        assert!(strict().on_client_event(&format!(r#"["{kind}"]"#)).is_err(), "{kind}");
         let nested = |(path, value): (&str, &str)| {
             let inner =
                 path.rsplit('.').fold(value.to_owned(), |inner, name| format!(r#"{{"{name}":{inner}}}"#));
@@ -178,12 +183,12 @@ fn no_event_panics_whatever_stands_in_the_place_of_an_object() {
         let events = paths.into_iter().flat_map(|path| odd.map(|value| (path, value))).map(nested);
         for event in events.chain([format!(r#"["{kind}"]"#)]) {
             let mut conversation = strict();
-            if let Ok(Said::Answer(wish)) = conversation.hear(&event) {
+            if let Ok(ClientEvent::Answer(wish)) = conversation.on_client_event(&event) {
                 let asked: Value =
-                    serde_json::from_str(&conversation.ask(wish, Some(Tokens::new(5)))).unwrap();
+                    serde_json::from_str(&conversation.request_response(wish, Some(Tokens::new(5)))).unwrap();
                 assert_eq!(asked["response"]["max_output_tokens"], 5, "{event}");
             }
-            assert!(conversation.told(&event).forward.is_some(), "{event}");
+            assert!(conversation.on_provider_event(&event).forward.is_some(), "{event}");
         }
     }
 }
@@ -194,7 +199,7 @@ fn the_bound_grows_with_all_that_was_said_on_either_side() {
     let begun = conversation.bound();
     assert!(begun.text.get() > CREATED.len() as u64 && begun.sound == Tokens::ZERO);
     let item = r#"{"type":"conversation.item.create","item":{"type":"message","content":[{"type":"input_text","text":"hello"}]}}"#;
-    passed(conversation.hear(item));
+    passed(conversation.on_client_event(item));
     assert!(conversation.bound().text.get() > begun.text.get() + 100);
     let second = format!(r#"{{"type":"input_audio_buffer.append","audio":"{}"}}"#, "A".repeat(64_000));
     passed_as_it_is(&mut conversation, &second);
@@ -202,7 +207,7 @@ fn the_bound_grows_with_all_that_was_said_on_either_side() {
     let before = conversation.bound();
     let done = r#"{"type":"response.done","response":{"status":"completed","usage":{"input_tokens":9,"output_tokens":30,
         "output_token_details":{"text_tokens":10,"audio_tokens":20}}}}"#;
-    assert!(matches!(conversation.told(done).news, News::Ended(ReportedUsage::Found(_))));
+    assert!(matches!(conversation.on_provider_event(done).news, TurnEvent::Ended(ReportedUsage::Found(_))));
     let after = conversation.bound();
     assert_eq!((after.text.get() - before.text.get(), after.sound.get() - before.sound.get()), (26, 20));
     let referring = r#"{"type":"response.create","response":{"input":[{"type":"item_reference","id":"a"}]}}"#;
@@ -211,13 +216,14 @@ fn the_bound_grows_with_all_that_was_said_on_either_side() {
 }
 
 fn passed_as_it_is(conversation: &mut Conversation, event: &str) {
-    assert_eq!(conversation.hear(event).unwrap(), Said::Plain(event.into()));
+    assert_eq!(conversation.on_client_event(event).unwrap(), ClientEvent::Plain(event.into()));
 }
 
 #[test]
 fn usage_tells_text_sound_and_what_was_cached_of_each() {
-    let usage =
-        |response: &str| strict().told(&format!(r#"{{"type":"response.done","response":{response}}}"#)).news;
+    let usage = |response: &str| {
+        strict().on_provider_event(&format!(r#"{{"type":"response.done","response":{response}}}"#)).news
+    };
     let read = usage(
         r#"{"status":"cancelled","usage":{"total_tokens":150,"input_tokens":100,"output_tokens":50,
             "input_token_details":{"text_tokens":40,"audio_tokens":60,"cached_tokens":50,"cached_tokens_details":{"text_tokens":20,"audio_tokens":30}},
@@ -233,31 +239,44 @@ fn usage_tells_text_sound_and_what_was_cached_of_each() {
         audio_completion: tokens(40),
         ..Usage::default()
     };
-    assert_eq!(read, News::Ended(ReportedUsage::Found(expected)));
+    assert_eq!(read, TurnEvent::Ended(ReportedUsage::Found(expected)));
     assert_eq!((expected.uncached(), expected.uncached_audio()), (tokens(20), tokens(30)));
-    assert_eq!(usage(r#"{"status":"failed","usage":null}"#), News::Failed(ReportedUsage::Absent));
-    assert_eq!(usage(r#"{"status":"completed","usage":{}}"#), News::Ended(ReportedUsage::Unreadable));
+    assert_eq!(usage(r#"{"status":"failed","usage":null}"#), TurnEvent::Failed(ReportedUsage::Absent));
+    assert_eq!(usage(r#"{"status":"completed","usage":{}}"#), TurnEvent::Ended(ReportedUsage::Unreadable));
 }
 
 #[test]
 fn an_answer_that_fails_after_content_was_worked_on() {
     let mut conversation = strict();
     let failed = r#"{"type":"response.done","response":{"status":"failed","usage":null}}"#;
-    assert_eq!(conversation.told(r#"{"type":"response.output_text.delta","delta":"a"}"#).news, News::Nothing);
-    assert_eq!(conversation.told(failed).news, News::Ended(ReportedUsage::Absent));
-    assert_eq!(conversation.told(failed).news, News::Failed(ReportedUsage::Absent), "the next one has none");
+    assert_eq!(
+        conversation.on_provider_event(r#"{"type":"response.output_text.delta","delta":"a"}"#).news,
+        TurnEvent::Nothing
+    );
+    assert_eq!(conversation.on_provider_event(failed).news, TurnEvent::Ended(ReportedUsage::Absent));
+    assert_eq!(
+        conversation.on_provider_event(failed).news,
+        TurnEvent::Failed(ReportedUsage::Absent),
+        "the next one has none"
+    );
 }
 
 #[test]
 fn what_a_provider_still_lets_us_ask_is_not_told_on() {
-    assert_eq!(strict().told(r#"{"type":"rate_limits.updated","rate_limits":[]}"#).forward, None);
+    assert_eq!(
+        strict().on_provider_event(r#"{"type":"rate_limits.updated","rate_limits":[]}"#).forward,
+        None
+    );
     let delta = r#"{"type":"response.output_audio.delta","delta":"AAAA"}"#;
-    assert_eq!(strict().told(delta), Told { forward: Some(delta.into()), news: News::Nothing });
+    assert_eq!(
+        strict().on_provider_event(delta),
+        ProviderEvent { forward: Some(delta.into()), news: TurnEvent::Nothing }
+    );
 }
 
 #[test]
 fn an_error_event_is_as_openais() {
-    let error = ErrorBody::new(ErrorKind::InsufficientQuota, "spent").coded("credit_balance_exhausted");
+    let error = ErrorBody::new(ErrorKind::InsufficientQuota, "spent").with_code("credit_balance_exhausted");
     let event: Value = serde_json::from_str(&error_event(&error, Some("mine"))).unwrap();
     assert_eq!(
         event["error"],

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use quorate_dialect::openai::{ChatRequest, OutputLimitField, Rewrite};
+use quorate_dialect::chat::{ChatRequest, OutputLimitField, Rewrite};
 use quorate_domain::Tokens;
 use serde_json::Value;
 

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use expect_test::{ExpectFile, expect_file};
 use proptest::prelude::*;
-use quorate_dialect::openai::{Covers, Seen, StreamEnd, StreamReader, UsageChunk, without_comments};
+use quorate_dialect::chat::{
+    StreamEnd, StreamProgress, StreamReader, UsageChunk, UsageCoverage, without_comments,
+};
 
 const EVENT_BYTES_MAX: usize = 4_096;
 
@@ -27,7 +29,7 @@ const STREAMS: &[(&str, &[u8])] = &[
 struct Played {
     forward: Vec<u8>,
     last: Vec<u8>,
-    seen: Seen,
+    seen: StreamProgress,
     end: StreamEnd,
 }
 
@@ -43,7 +45,7 @@ fn play<'a>(pieces: impl Iterator<Item = &'a [u8]>, usage_chunk: UsageChunk) -> 
     let passed = reader.close();
     forward.extend_from_slice(&passed.forward);
     last.extend_from_slice(&passed.last);
-    Played { forward, last, seen: reader.seen().clone(), end: reader.end() }
+    Played { forward, last, seen: reader.progress().clone(), end: reader.end() }
 }
 
 fn check(stream: &[u8], expected: &ExpectFile) {
@@ -97,7 +99,7 @@ fn is_usage_final_after(chunks: &[&str]) -> (bool, StreamEnd) {
     for chunk in chunks {
         reader.feed(&Bytes::from(format!("data: {chunk}\n\n"))).expect("every event is short");
     }
-    (reader.seen().usage_covers == Covers::All, reader.end())
+    (reader.progress().usage_covers == UsageCoverage::All, reader.end())
 }
 
 #[test]
@@ -126,7 +128,7 @@ fn each_chunk_but_roles_and_reasons_to_finish_is_a_token_at_the_least() {
         assert!(seen.n_chunks_without_tokens <= seen.n_chunks, "{name}");
     }
     let plain = play(std::iter::once(STREAMS[0].1), UsageChunk::Hide).seen;
-    assert_eq!((plain.n_chunks, plain.least_tokens().get()), (3, 1), "a role, words, and the end");
+    assert_eq!((plain.n_chunks, plain.min_tokens().get()), (3, 1), "a role, words, and the end");
 }
 
 #[test]
@@ -139,7 +141,7 @@ fn content_begins_with_the_first_part_of_an_answer_or_its_end() {
         for chunk in chunks {
             reader.feed(&Bytes::from(format!("data: {chunk}\n\n"))).expect("every event is short");
         }
-        reader.seen().has_content()
+        reader.progress().has_content()
     };
     assert!(!has_content_after(&[FILTERS, ROLE, ROLE]));
     assert!(!has_content_after(&[ROLE, r#"{"error":{"message":"overloaded"}}"#]));

@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use expect_test::{Expect, expect, expect_file};
-use quorate_dialect::openai::{
+use quorate_dialect::chat::{
     ChunkHead, MediaBounds, ModelBounds, OutputLimitField, Rewrite, StreamReader, Unbounded, UsageChunk,
     length_event,
 };
 use quorate_dialect::{
-    Address, Dialect, Foreign, Surface, Teller, Translator, Untranslatable, Wording, Words,
+    BodyFormat, ClientApi, Dialect, NativeRequest, StreamDecoder, StreamEncoder, Untranslatable,
+    UpstreamBody, UrlParams,
 };
 use quorate_domain::Tokens;
 
@@ -29,23 +30,25 @@ const ANTHROPICS: &[(&str, &[u8])] = &[
 ];
 
 fn told<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut teller = Teller::new(Surface::Anthropic).expect("there is much to tell");
+    let mut teller = StreamEncoder::new(ClientApi::Anthropic).expect("there is much to tell");
     pieces.into_iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat().into()
 }
 
-fn heard(fields: &str) -> (Bytes, Foreign) {
+fn heard(fields: &str) -> (Bytes, NativeRequest) {
     let body = Bytes::from(format!(r#"{{"model":"m","max_tokens":64,{fields}}}"#));
-    let (ours, foreign) = Surface::Anthropic.hear(&body, &Address::default()).expect("it is a request");
+    let (ours, foreign) =
+        ClientApi::Anthropic.decode_request(&body, &UrlParams::default()).expect("it is a request");
     (ours.body().clone(), foreign.expect("it is not in OpenAI's dialect"))
 }
 
-fn wording(fields: &str, dialect: Dialect) -> Result<Wording, Untranslatable> {
+fn wording(fields: &str, dialect: Dialect) -> Result<UpstreamBody, Untranslatable> {
     let body = Bytes::from(format!(r#"{{"model":"m","max_tokens":64,{fields}}}"#));
-    let (ours, foreign) = Surface::Anthropic.hear(&body, &Address::default()).expect("it is a request");
+    let (ours, foreign) =
+        ClientApi::Anthropic.decode_request(&body, &UrlParams::default()).expect("it is a request");
     let field = OutputLimitField::MaxCompletionTokens;
     let output_limit = Some((field, Tokens::new(9)));
     let changes = Rewrite { model: Some("big"), output_limit, include_usage: true };
-    foreign.expect("it is not in OpenAI's dialect").wording_for(dialect, &ours, &changes, field)
+    foreign.expect("it is not in OpenAI's dialect").upstream_body(dialect, &ours, &changes, field)
 }
 
 fn check(fields: &str, expected: &Expect) {
@@ -113,7 +116,10 @@ fn what_anthropic_alone_has_is_kept_for_it_and_refused_elsewhere() {
         (r#""messages":[],"speed":"fast""#, "an extension of the client's API"),
     ] {
         assert_eq!(wording(fields, Dialect::OpenAi), Err(Untranslatable::Unsupported { field }));
-        assert_eq!(wording(fields, Dialect::Anthropic).expect("it is its own").words(), Words::Providers);
+        assert_eq!(
+            wording(fields, Dialect::Anthropic).expect("it is its own").format(),
+            BodyFormat::Providers
+        );
     }
 }
 
@@ -136,7 +142,8 @@ fn what_has_a_price_of_its_own_has_no_bound() {
         ModelBounds { media: MediaBounds { image, ..MediaBounds::default() }, ..ModelBounds::default() };
     let bound = |fields: &str| {
         let body = Bytes::from(format!(r#"{{"model":"m","max_tokens":64,{fields}}}"#));
-        let (ours, _) = Surface::Anthropic.hear(&body, &Address::default()).expect("it is a request");
+        let (ours, _) =
+            ClientApi::Anthropic.decode_request(&body, &UrlParams::default()).expect("it is a request");
         ours.prompt_bound(&model).map(Tokens::get)
     };
     assert_eq!(bound(r#""messages":[],"container":"container_1""#), Err(Unbounded::PaidExtras));
@@ -163,19 +170,25 @@ fn what_only_the_provider_reads_counts_for_the_bound() {
     let fields =
         format!(r#"{{"model":"m","max_tokens":64,"messages":[{{"role":"user","content":[{block}]}}]}}"#);
     let body = Bytes::from(fields);
-    let (mut ours, foreign) = Surface::Anthropic.hear(&body, &Address::default()).expect("it is a request");
+    let (mut ours, foreign) =
+        ClientApi::Anthropic.decode_request(&body, &UrlParams::default()).expect("it is a request");
     let foreign = foreign.expect("it is not in OpenAI's dialect");
     let mut bound_at = |dialect| {
-        ours.bound_for(dialect, foreign.own_bytes(dialect));
+        ours.set_target_dialect(dialect, foreign.native_len(dialect));
         let model = ModelBounds::default();
-        let counted = ours.prompt_counted(&model, &|text| Tokens::new(text.len() as u64)).map(Tokens::get);
+        let counted =
+            ours.tokenized_prompt_bound(&model, &|text| Tokens::new(text.len() as u64)).map(Tokens::get);
         assert!(counted.unwrap() <= ours.prompt_bound(&model).unwrap().get());
         counted.unwrap()
     };
     assert!(bound_at(Dialect::Anthropic) > hidden.len() as u64);
     assert!(bound_at(Dialect::OpenAi) < 200);
     let twice = r#"{"model":"m","messages":[],"system":"long","system":"short"}"#;
-    assert!(Surface::Anthropic.hear(&Bytes::from_static(twice.as_bytes()), &Address::default()).is_err());
+    assert!(
+        ClientApi::Anthropic
+            .decode_request(&Bytes::from_static(twice.as_bytes()), &UrlParams::default())
+            .is_err()
+    );
 }
 
 #[test]
@@ -191,7 +204,8 @@ fn streams_of_openais_dialect_are_told_as_expected_however_they_are_cut() {
 
 /// As a stream passes through the gateway: translated, read, and told again.
 fn passed<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut translator = Translator::new(Dialect::Anthropic, Words::Providers, 0).expect("it is translated");
+    let mut translator =
+        StreamDecoder::new(Dialect::Anthropic, BodyFormat::Providers, 0).expect("it is translated");
     let mut reader = StreamReader::new(UsageChunk::Show, 1, 1 << 20);
     let mut passed = Vec::new();
     for piece in pieces {
@@ -217,7 +231,8 @@ fn whoever_speaks_as_the_provider_does_gets_its_very_words_however_they_are_cut(
 fn an_end_of_the_gateways_own_closes_what_the_provider_had_opened() {
     let (_, stream) = ANTHROPICS[1];
     let until = memchr::memmem::find(stream, b"\n\nevent: content_block_stop").expect("a block ends") + 2;
-    let mut translator = Translator::new(Dialect::Anthropic, Words::Providers, 0).expect("it is translated");
+    let mut translator =
+        StreamDecoder::new(Dialect::Anthropic, BodyFormat::Providers, 0).expect("it is translated");
     let begun = translator.feed(&stream[..until]).expect("events are short");
     let end = length_event(&ChunkHead::default(), 1);
     let all = told([&begun[..], &end]);
@@ -236,7 +251,8 @@ fn an_end_of_the_gateways_own_closes_what_the_provider_had_opened() {
 
 #[test]
 fn a_whole_answer_is_a_message_and_the_providers_own_where_there_is_one() {
-    let answer = |body: &'static str| Surface::Anthropic.answer(200, Bytes::from_static(body.as_bytes()));
+    let answer =
+        |body: &'static str| ClientApi::Anthropic.encode_response(200, Bytes::from_static(body.as_bytes()));
     let text = |answer: Bytes| String::from_utf8(answer.to_vec()).unwrap();
     expect![[r#"{"id":"c","type":"message","role":"assistant","model":"m","content":[{"type":"thinking","thinking":"Hm","signature":""},{"type":"text","text":"It rains."},{"type":"tool_use","id":"a","name":"w","input":{"z":1}},{"type":"tool_use","id":"b","name":"v","input":{"INVALID_JSON":"{\"cut"}}],"stop_reason":"max_tokens","stop_sequence":null,"usage":{"input_tokens":4,"cache_creation_input_tokens":0,"cache_read_input_tokens":5,"output_tokens":4}}"#]].assert_eq(&text(answer(
         r#"{"id":"c","model":"m","choices":[{"message":{"role":"assistant","reasoning_content":"Hm","content":"It rains.","tool_calls":[
@@ -251,7 +267,7 @@ fn a_whole_answer_is_a_message_and_the_providers_own_where_there_is_one() {
 fn a_refusal_is_one_of_anthropics_by_its_status() {
     let refusal = |status, kind: &str| {
         let body = format!(r#"{{"error":{{"message":"No.","type":"{kind}","param":null,"code":"why"}}}}"#);
-        String::from_utf8(Surface::Anthropic.answer(status, body.into()).to_vec()).unwrap()
+        String::from_utf8(ClientApi::Anthropic.encode_response(status, body.into()).to_vec()).unwrap()
     };
     for (status, kind) in [
         (400, "invalid_request_error"),

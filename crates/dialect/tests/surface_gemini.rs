@@ -2,8 +2,10 @@
 
 use bytes::Bytes;
 use expect_test::{Expect, expect, expect_file};
-use quorate_dialect::openai::{OutputLimitField, Rewrite, StreamReader, UsageChunk};
-use quorate_dialect::{Address, Dialect, Surface, Teller, Translator, Untranslatable, Wording, Words};
+use quorate_dialect::chat::{OutputLimitField, Rewrite, StreamReader, UsageChunk};
+use quorate_dialect::{
+    BodyFormat, ClientApi, Dialect, StreamDecoder, StreamEncoder, Untranslatable, UpstreamBody, UrlParams,
+};
 use quorate_domain::Tokens;
 
 const STREAMS: &[(&str, &[u8])] = &[
@@ -13,14 +15,14 @@ const STREAMS: &[(&str, &[u8])] = &[
     ("error_inside", include_bytes!("golden/openai/error_inside.sse")),
 ];
 
-fn wording(body: &str, dialect: Dialect) -> Result<Wording, Untranslatable> {
-    let address = Address { model: "m".to_owned(), is_stream: true };
+fn wording(body: &str, dialect: Dialect) -> Result<UpstreamBody, Untranslatable> {
+    let address = UrlParams { model: "m".to_owned(), is_stream: true };
     let (ours, foreign) =
-        Surface::Gemini.hear(&Bytes::from(body.to_owned()), &address).expect("it is a request");
+        ClientApi::Gemini.decode_request(&Bytes::from(body.to_owned()), &address).expect("it is a request");
     let field = OutputLimitField::MaxCompletionTokens;
     let output_limit = Some((field, Tokens::new(9)));
     let changes = Rewrite { model: Some("big/er"), output_limit, include_usage: true };
-    foreign.expect("it is not in OpenAI's dialect").wording_for(dialect, &ours, &changes, field)
+    foreign.expect("it is not in OpenAI's dialect").upstream_body(dialect, &ours, &changes, field)
 }
 
 fn check(body: &str, expected: &Expect) {
@@ -102,7 +104,7 @@ fn what_google_alone_has_is_kept_for_it() {
         r#"{"contents":[{"role":"user","parts":[{"codeExecutionResult":{}}]}]}"#,
     ] {
         assert!(matches!(wording(body, Dialect::OpenAi), Err(Untranslatable::Unsupported { .. })), "{body}");
-        assert_eq!(wording(body, Dialect::Gemini).expect("it is its own").words(), Words::Providers);
+        assert_eq!(wording(body, Dialect::Gemini).expect("it is its own").format(), BodyFormat::Providers);
     }
 }
 
@@ -116,7 +118,7 @@ fn a_gemini_provider_gets_the_clients_own_bytes_at_its_models_address() {
 #[test]
 fn streams_of_openais_dialect_are_told_as_expected_however_they_are_cut() {
     let told = |pieces: &[&[u8]]| {
-        let mut teller = Teller::new(Surface::Gemini).expect("there is much to tell");
+        let mut teller = StreamEncoder::new(ClientApi::Gemini).expect("there is much to tell");
         pieces.iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat()
     };
     for (name, stream) in STREAMS {
@@ -136,9 +138,10 @@ fn whoever_speaks_as_the_provider_does_gets_its_very_words() {
         &include_bytes!("golden/gemini/text.sse")[..],
         include_bytes!("golden/gemini/thoughts_and_tools.sse"),
     ] {
-        let mut translator = Translator::new(Dialect::Gemini, Words::Providers, 0).expect("it is translated");
+        let mut translator =
+            StreamDecoder::new(Dialect::Gemini, BodyFormat::Providers, 0).expect("it is translated");
         let mut reader = StreamReader::new(UsageChunk::Show, 1, 1 << 20);
-        let mut teller = Teller::new(Surface::Gemini).expect("there is much to tell");
+        let mut teller = StreamEncoder::new(ClientApi::Gemini).expect("there is much to tell");
         let read = reader.feed(&translator.feed(stream).unwrap()).unwrap();
         let told = [read.forward, read.last, Bytes::from_static(b"data: [DONE]\n\n")]
             .map(|piece| teller.feed(&piece));
@@ -152,7 +155,7 @@ fn whoever_speaks_as_the_provider_does_gets_its_very_words() {
 #[test]
 fn whole_answers_and_refusals_are_googles() {
     let answer = |status, body: &'static str| {
-        let told = Surface::Gemini.answer(status, Bytes::from_static(body.as_bytes()));
+        let told = ClientApi::Gemini.encode_response(status, Bytes::from_static(body.as_bytes()));
         String::from_utf8(told.to_vec()).unwrap()
     };
     expect![[r#"{"candidates":[{"content":{"parts":[{"text":"Hm","thought":true},{"text":"It rains."},{"functionCall":{"id":"a","name":"w","args":{"z":1}}}],"role":"model"},"finishReason":"STOP","index":0}],"usageMetadata":{"promptTokenCount":9,"cachedContentTokenCount":0,"candidatesTokenCount":3,"thoughtsTokenCount":1,"totalTokenCount":13},"modelVersion":"m","responseId":"c"}"#]].assert_eq(&answer(

@@ -4,10 +4,12 @@
 
 use bytes::Bytes;
 use expect_test::{Expect, expect, expect_file};
-use quorate_dialect::openai::{
-    Covers, ModelBounds, OutputLimitField, Rewrite, StreamReader, Unbounded, UsageChunk,
+use quorate_dialect::chat::{
+    ModelBounds, OutputLimitField, Rewrite, StreamReader, Unbounded, UsageChunk, UsageCoverage,
 };
-use quorate_dialect::{Address, Dialect, Surface, Teller, Translator, Untranslatable, Wording, Words};
+use quorate_dialect::{
+    BodyFormat, ClientApi, Dialect, StreamDecoder, StreamEncoder, Untranslatable, UpstreamBody, UrlParams,
+};
 use quorate_domain::Tokens;
 
 const STREAMS: &[(&str, &[u8])] = &[
@@ -18,12 +20,13 @@ const STREAMS: &[(&str, &[u8])] = &[
     ("keep_alive_comments", include_bytes!("golden/openai/keep_alive_comments.sse")),
 ];
 
-fn wording(fields: &str) -> Result<Wording, Untranslatable> {
+fn wording(fields: &str) -> Result<UpstreamBody, Untranslatable> {
     let body = Bytes::from(format!(r#"{{"model":"m",{fields}}}"#));
-    let (ours, foreign) = Surface::Responses.hear(&body, &Address::default()).expect("it is a request");
+    let (ours, foreign) =
+        ClientApi::Responses.decode_request(&body, &UrlParams::default()).expect("it is a request");
     let changes = Rewrite { model: Some("big"), ..Rewrite::default() };
     let field = OutputLimitField::MaxCompletionTokens;
-    foreign.expect("it is none of chat completions").wording_for(Dialect::OpenAi, &ours, &changes, field)
+    foreign.expect("it is none of chat completions").upstream_body(Dialect::OpenAi, &ours, &changes, field)
 }
 
 fn check(fields: &str, expected: &Expect) {
@@ -91,8 +94,8 @@ fn what_only_this_api_has_is_refused_elsewhere_and_is_not_bounded_by_its_bytes()
         r#""input":[{"type":"item_reference","id":"msg_1"}]"#,
     ] {
         assert!(matches!(wording(fields), Err(Untranslatable::Unsupported { .. })), "{fields}");
-        let (ours, _) = Surface::Responses
-            .hear(&Bytes::from(format!(r#"{{"model":"m",{fields}}}"#)), &Address::default())
+        let (ours, _) = ClientApi::Responses
+            .decode_request(&Bytes::from(format!(r#"{{"model":"m",{fields}}}"#)), &UrlParams::default())
             .unwrap();
         let bound = ours.prompt_bound(&ModelBounds::default());
         assert!(
@@ -100,22 +103,23 @@ fn what_only_this_api_has_is_refused_elsewhere_and_is_not_bounded_by_its_bytes()
             "{fields}: {bound:?}"
         );
     }
-    let refused =
-        Surface::Responses.hear(&Bytes::from_static(br#"{"model":"m"}"#), &Address::default()).unwrap_err();
+    let refused = ClientApi::Responses
+        .decode_request(&Bytes::from_static(br#"{"model":"m"}"#), &UrlParams::default())
+        .unwrap_err();
     assert_eq!(refused.param(), Some("input"));
 }
 
 /// The request for a provider that has this API itself.
 fn natively(fields: &str, limit: Option<u64>) -> (String, Result<u64, Unbounded>) {
     let body = Bytes::from(format!(r#"{{"model":"m",{fields}}}"#));
-    let (mut ours, foreign) = Surface::Responses.hear(&body, &Address::default()).unwrap();
+    let (mut ours, foreign) = ClientApi::Responses.decode_request(&body, &UrlParams::default()).unwrap();
     let mut foreign = foreign.unwrap();
-    foreign.meet(true);
-    ours.bound_for(Dialect::OpenAi, foreign.own_bytes(Dialect::OpenAi));
+    foreign.set_has_responses_api(true);
+    ours.set_target_dialect(Dialect::OpenAi, foreign.native_len(Dialect::OpenAi));
     let field = OutputLimitField::MaxTokens;
     let output_limit = limit.map(|limit| (field, Tokens::new(limit)));
     let changes = Rewrite { model: Some("big"), output_limit, ..Rewrite::default() };
-    let wording = foreign.wording_for(Dialect::OpenAi, &ours, &changes, field).unwrap();
+    let wording = foreign.upstream_body(Dialect::OpenAi, &ours, &changes, field).unwrap();
     assert_eq!(wording.own_path.as_deref(), Some("responses"));
     let bounds = ModelBounds { context: Tokens::new(100_000), ..ModelBounds::default() };
     let bound = ours.prompt_bound(&bounds).map(Tokens::get);
@@ -152,17 +156,17 @@ fn a_native_stream_passes_as_it_is_and_is_read_for_its_cost() {
     let stream = "event: response.created\ndata: {\"type\":\"response.created\",\"response\":{\"id\":\"resp_1\"}}\n\n\
         event: response.output_text.delta\ndata: {\"type\":\"response.output_text.delta\",\"delta\":\"Hi\"}\n\n\
         event: response.completed\ndata: {\"type\":\"response.completed\",\"response\":{\"usage\":{\"input_tokens\":3,\"output_tokens\":1}}}\n\n";
-    let mut translator = Translator::new(Dialect::OpenAi, Words::Providers, 0).unwrap();
+    let mut translator = StreamDecoder::new(Dialect::OpenAi, BodyFormat::Providers, 0).unwrap();
     let ours = translator.feed(stream.as_bytes()).unwrap();
     let mut reader = StreamReader::new(UsageChunk::Hide, 1, 1 << 20);
     let passed = reader.feed(&ours).unwrap();
-    let seen = reader.seen();
+    let seen = reader.progress();
     assert_eq!(
         (seen.usage.found().unwrap().total(), seen.done, seen.usage_covers),
-        (Tokens::new(4), true, Covers::All)
+        (Tokens::new(4), true, UsageCoverage::All)
     );
-    for surface in [Surface::Responses, Surface::OpenAiEvents] {
-        let mut teller = Teller::new(surface).unwrap();
+    for surface in [ClientApi::Responses, ClientApi::OpenAiEvents] {
+        let mut teller = StreamEncoder::new(surface).unwrap();
         let told = [teller.feed(&passed.forward), teller.feed(&passed.last)].concat();
         assert_eq!(String::from_utf8(told).unwrap(), stream, "{surface:?}");
     }
@@ -171,7 +175,7 @@ fn a_native_stream_passes_as_it_is_and_is_read_for_its_cost() {
 #[test]
 fn streams_are_told_as_expected_however_they_are_cut() {
     let told = |pieces: &[&[u8]]| {
-        let mut teller = Teller::new(Surface::Responses).expect("there is much to tell");
+        let mut teller = StreamEncoder::new(ClientApi::Responses).expect("there is much to tell");
         pieces.iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat()
     };
     for (name, stream) in STREAMS {
@@ -186,7 +190,7 @@ fn streams_are_told_as_expected_however_they_are_cut() {
 #[test]
 fn a_whole_answer_is_a_response_and_a_refusal_stays_as_it_is() {
     let answer = |status, body: &'static str| {
-        let told = Surface::Responses.answer(status, Bytes::from_static(body.as_bytes()));
+        let told = ClientApi::Responses.encode_response(status, Bytes::from_static(body.as_bytes()));
         String::from_utf8(told.to_vec()).unwrap()
     };
     expect![[r#"{"id":"c","object":"response","created_at":7,"status":"incomplete","error":null,"incomplete_details":{"reason":"max_output_tokens"},"model":"m","output":[{"type":"reasoning","id":"rs_c","summary":[{"type":"summary_text","text":"Hm"}],"status":"incomplete"},{"type":"message","id":"msg_c","role":"assistant","content":[{"type":"output_text","text":"It rains.","annotations":[]}],"status":"incomplete"},{"type":"function_call","id":"fc_a","call_id":"a","name":"w","arguments":"{}","status":"incomplete"}],"usage":{"input_tokens":9,"input_tokens_details":{"cached_tokens":0},"output_tokens":4,"output_tokens_details":{"reasoning_tokens":1},"total_tokens":13},"tools":[],"tool_choice":"auto","parallel_tool_calls":true,"metadata":null,"store":false}"#]].assert_eq(&answer(

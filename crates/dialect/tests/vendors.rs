@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use expect_test::expect_file;
 use proptest::prelude::*;
-use quorate_dialect::{Difference, Operation, Translated, Untranslatable, Vendor};
+use quorate_dialect::{FieldDifference, Operation, TranslatedRequest, Untranslatable, Vendor};
 use serde_json::Value;
 use std::fmt::Write;
 
@@ -29,9 +29,9 @@ const ASKS: [&str; 11] = [
     r#""dimensions":256"#,
 ];
 
-fn told(vendor: &Vendor, body: &str) -> Result<Translated, Untranslatable> {
-    let told = vendor.dialect.request(Operation::Chat, &Bytes::copy_from_slice(body.as_bytes()))?;
-    Ok(told.but_for(vendor.differences)?.at(vendor, None))
+fn told(vendor: &Vendor, body: &str) -> Result<TranslatedRequest, Untranslatable> {
+    let told = vendor.dialect.encode_request(Operation::Chat, &Bytes::copy_from_slice(body.as_bytes()))?;
+    Ok(told.with_vendor_fields(vendor.differences)?.with_vendor_path(vendor, None))
 }
 
 fn refused(vendor: &Vendor) -> Vec<&'static str> {
@@ -43,7 +43,7 @@ fn refused(vendor: &Vendor) -> Vec<&'static str> {
 fn each_vendor_is_told_what_it_understands() {
     let mut all = format!("{REQUEST}\n");
     for vendor in Vendor::all() {
-        let Translated { path, body, ignored } = told(vendor, REQUEST).unwrap();
+        let TranslatedRequest { path, body, ignored } = told(vendor, REQUEST).unwrap();
         let header = vendor.credential.unwrap_or_else(|| vendor.dialect.credential()).0;
         writeln!(all, "\n== {}: {}/{path}, {header}", vendor.name, vendor.address).unwrap();
         let is_same = body == REQUEST;
@@ -151,9 +151,9 @@ fn differences(vendor: &Vendor) -> String {
     let mut lacks = Vec::new();
     for difference in vendor.differences {
         match difference {
-            Difference::Calls(field, other) => said.push(format!("`{field}` is `{other}`")),
-            Difference::Lacks(field) => lacks.push(format!("`{field}`")),
-            Difference::LacksWord(field, word) => lacks.push(format!("`{field}` of `{word}`")),
+            FieldDifference::Calls(field, other) => said.push(format!("`{field}` is `{other}`")),
+            FieldDifference::Lacks(field) => lacks.push(format!("`{field}`")),
+            FieldDifference::LacksWord(field, word) => lacks.push(format!("`{field}` of `{word}`")),
         }
     }
     if !lacks.is_empty() {

@@ -2,7 +2,7 @@
 
 /// An API that clients speak.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Surface {
+pub enum ClientApi {
     /// OpenAI's chat completions and embeddings.
     OpenAi,
     /// What else of OpenAI's APIs answers with events of its own: sound that is written down, pictures.

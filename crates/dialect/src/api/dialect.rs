@@ -43,7 +43,7 @@ impl Dialect {
 
     /// Whether every request says how long its answer may be. Anthropic's must; models of others that are told no limit may go on as long as they can.
     #[must_use]
-    pub const fn wants_limit(self) -> bool {
+    pub const fn requires_output_limit(self) -> bool {
         match self {
             Self::OpenAi => false,
             Self::Anthropic | Self::Gemini | Self::Bedrock | Self::Cohere => true,
@@ -70,7 +70,7 @@ impl Dialect {
 
     /// The most tokens that providers write around tools and schemas, once for a request that has any. Anthropic says 530 for some of its models: doubled.
     /// Those are behind Bedrock, too. Cohere writes more, and does not bill it.
-    pub(crate) const fn around_tools(self) -> Tokens {
+    pub(crate) const fn tool_overhead(self) -> Tokens {
         match self {
             Self::OpenAi | Self::Gemini | Self::Cohere => Tokens::ZERO,
             Self::Anthropic | Self::Bedrock => Tokens::new(1_060),

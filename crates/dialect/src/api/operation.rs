@@ -1,6 +1,6 @@
 //! The operations that a client can ask for, such as chat or embeddings, and their paths.
 
-use super::client_api::Surface;
+use super::client_api::ClientApi;
 
 /// What a client asks a provider to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,16 +65,16 @@ impl Operation {
 
     /// What clients speak at that path.
     #[must_use]
-    pub const fn surface(self) -> Surface {
+    pub const fn client_api(self) -> ClientApi {
         match self {
-            Self::Chat | Self::Embeddings | Self::Moderations | Self::Rerank => Surface::OpenAi,
-            Self::Completions => Surface::Completions,
+            Self::Chat | Self::Embeddings | Self::Moderations | Self::Rerank => ClientApi::OpenAi,
+            Self::Completions => ClientApi::Completions,
             Self::Images
             | Self::Speech
             | Self::Transcriptions
             | Self::Translations
             | Self::ImageEdits
-            | Self::ImageVariations => Surface::OpenAiEvents,
+            | Self::ImageVariations => ClientApi::OpenAiEvents,
         }
     }
 

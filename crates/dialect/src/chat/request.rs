@@ -19,26 +19,27 @@ pub(crate) mod top_level_fields;
 pub(crate) mod unbounded;
 pub(crate) mod usage_bound;
 
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
 use crate::wire::json;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{
-    Text, even_null, optional_bool, optional_count, optional_text, required_text, said, text_of,
+    StringField, body_as_str, keep_null, non_null, optional_bool, optional_count, optional_string,
+    required_string,
 };
 use billable_features::Features;
 use bytes::Bytes;
-use capabilities::Format;
-use media_counts::{Listed, Media};
+use capabilities::OutputFormat;
+use media_counts::{ListLength, MediaCounts};
 use quorate_domain::Tokens;
-use routing_preferences::Preferences;
+use routing_preferences::RoutingPreferences;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::ops::Range;
 use std::sync::Arc;
 use top_level_fields::Fields;
-use usage_bound::Terms;
+use usage_bound::BoundOptions;
 
 /// By how much a request grows at most when it becomes one for chat.
 const FRAMING_BYTES: usize = r#""messages":[{"role":"user","content":}]"#.len() - r#""prompt":"#.len();
@@ -53,7 +54,7 @@ pub struct ChatRequest {
     body: Bytes,
     /// Just after the brace that opens the body: where fields can be added.
     inside: usize,
-    model: Text,
+    model: StringField,
     usage_option: UsageOption,
     /// Where `max_tokens` and `max_completion_tokens` stand.
     stated_limits: [StatedLimit; 2],
@@ -61,11 +62,11 @@ pub struct ChatRequest {
     output_limit: Option<OutputLimit>,
     n_choices: u64,
     /// Apart, as most say nothing of it.
-    service_tier: Option<Box<Text>>,
-    end_user: Option<Text>,
+    service_tier: Option<Box<StringField>>,
+    end_user: Option<StringField>,
     n_messages: u32,
     n_tools: u32,
-    format: Format,
+    format: OutputFormat,
     /// What the provider writes around tools and schemas.
     around_tools: Tokens,
     /// The length of what the provider gets in place of this body.
@@ -74,24 +75,24 @@ pub struct ChatRequest {
     is_recalled: bool,
     /// Whether the provider gets its prompt as a message.
     is_framed: bool,
-    media: Media,
+    media: MediaCounts,
     prediction_bytes: u64,
     /// `None` for a chat request that is plain text, which is not scanned.
     scanned: Option<Arc<Scanned>>,
-    terms: Terms,
-    preferences: Option<Box<Preferences>>,
+    terms: BoundOptions,
+    preferences: Option<Box<RoutingPreferences>>,
 }
 
 /// A request as its client sent it, and its billable features.
 #[derive(Debug)]
 struct Scanned {
-    api: Surface,
+    api: ClientApi,
     body: Bytes,
     features: Features,
 }
 
 impl Scanned {
-    fn of(api: Surface, body: &Bytes) -> Arc<Self> {
+    fn of(api: ClientApi, body: &Bytes) -> Arc<Self> {
         Arc::new(Self { api, body: body.clone(), features: Features::of(api, body) })
     }
 }
@@ -129,7 +130,7 @@ enum UsageOption {
     /// `stream_options` is `null`: the whole value may be replaced.
     Null(Range<usize>),
     /// `stream_options` is an object without the field; fields can be added at `inside`.
-    Unsaid { inside: usize, empty: bool },
+    Unset { inside: usize, empty: bool },
     /// `include_usage` is false or null: its value may be replaced.
     No(Range<usize>),
     /// The client wants the usage chunk.
@@ -142,9 +143,9 @@ impl ChatRequest {
     /// # Errors
     /// When the body is no JSON object, or a field that decides route or cost is missing, doubled or ill-typed.
     pub fn parse(body: &Bytes) -> Result<Self, InvalidRequest> {
-        let text = text_of(body)?;
+        let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
-        if let Some((rest, preferences)) = routing_preferences::cut_out(&fields, text) {
+        if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse(&rest)? });
         }
         let n_messages = n_messages(fields.messages)?;
@@ -155,10 +156,10 @@ impl ChatRequest {
     /// Reads the internal form of a request of another API, and scans the body that the client sent.
     pub(crate) fn parse_translation(
         body: &Bytes,
-        api: Surface,
+        api: ClientApi,
         native: &Bytes,
     ) -> Result<Self, InvalidRequest> {
-        let text = text_of(body)?;
+        let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
         let counts = (n_messages(fields.messages)?, n_choices(fields.n)?);
         let request = Self::of(Operation::Chat, (body, text), &fields, counts)?;
@@ -170,13 +171,13 @@ impl ChatRequest {
     /// # Errors
     /// As [`ChatRequest::parse`], with `prompt` in place of messages. Also when `max_completion_tokens` is its only limit.
     pub fn parse_completion(body: &Bytes) -> Result<Self, InvalidRequest> {
-        let text = text_of(body)?;
+        let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
-        if let Some((rest, preferences)) = routing_preferences::cut_out(&fields, text) {
+        if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse_completion(&rest)? });
         }
         // This API has no such field, and a limit that is not heeded is no bound.
-        if said(fields.max_completion_tokens).is_some() && said(fields.max_tokens).is_none() {
+        if non_null(fields.max_completion_tokens).is_some() && non_null(fields.max_tokens).is_none() {
             return Err(InvalidRequest::WrongType { field: "max_completion_tokens", expected: "max_tokens" });
         }
         let n_prompts = n_prompts(fields.prompt)?;
@@ -191,9 +192,9 @@ impl ChatRequest {
         let options = [fields.modalities, fields.service_tier, fields.best_of];
         if fields.has_billable_option
             || options.iter().any(Option::is_some)
-            || fields.media != Media::default()
+            || fields.media != MediaCounts::default()
         {
-            self.scanned = Some(Scanned::of(self.operation.surface(), &self.body));
+            self.scanned = Some(Scanned::of(self.operation.client_api(), &self.body));
         }
         self
     }
@@ -208,29 +209,29 @@ impl ChatRequest {
         Ok(Self {
             operation,
             inside: text.len() - text.trim_ascii_start().len() + 1,
-            model: required_text(fields.model, "model", text)?,
+            model: required_string(fields.model, "model", text)?,
             usage_option: usage_option(fields.stream_options, text)?,
             stated_limits: [fields.max_tokens, fields.max_completion_tokens]
                 .map(|value| StatedLimit::of(value, text)),
             stream: optional_bool(fields.stream, "stream")?,
             output_limit: output_limit(fields)?,
             n_choices,
-            service_tier: optional_text(fields.service_tier, "service_tier", text)?.map(Box::new),
+            service_tier: optional_string(fields.service_tier, "service_tier", text)?.map(Box::new),
             end_user: top_level_fields::end_user(fields, text)?,
             n_messages,
             n_tools: [fields.tools, fields.functions]
-                .map(|list| list.map_or(0, Listed::count))
+                .map(|list| list.map_or(0, ListLength::count))
                 .into_iter()
                 .fold(0, u32::saturating_add),
-            format: Format::of(said(fields.response_format)),
+            format: OutputFormat::of(non_null(fields.response_format)),
             around_tools: Tokens::ZERO,
             own_bytes: None,
             is_recalled: false,
             is_framed: false,
             media: fields.media,
-            prediction_bytes: said(fields.prediction).map_or(0, |value| value.get().len() as u64),
+            prediction_bytes: non_null(fields.prediction).map_or(0, |value| value.get().len() as u64),
             scanned: None,
-            terms: Terms::default(),
+            terms: BoundOptions::default(),
             preferences: None,
             body: body.clone(),
         })
@@ -238,19 +239,19 @@ impl ChatRequest {
 
     /// From now on its bounds are those at providers of this dialect, which get so many bytes if that is not this body: of what its client said in other words,
     /// this one may lack some.
-    pub const fn bound_for(&mut self, dialect: Dialect, own_bytes: Option<usize>) {
-        self.around_tools = dialect.around_tools();
+    pub const fn set_target_dialect(&mut self, dialect: Dialect, own_bytes: Option<usize>) {
+        self.around_tools = dialect.tool_overhead();
         self.own_bytes = own_bytes;
         self.is_framed = matches!(self.operation, Operation::Completions) && !dialect.is_openai();
     }
 
     /// Says whether a provider that gets the client's own words adds to them what it kept.
-    pub(crate) const fn recalls(&mut self, is_recalled: bool) {
+    pub(crate) const fn set_uses_stored_context(&mut self, is_recalled: bool) {
         self.is_recalled = is_recalled;
     }
 
     /// Whether the prompt is longer than what is sent, and nobody here knows by how much.
-    const fn is_longer_than_sent(&self) -> bool {
+    const fn has_stored_context(&self) -> bool {
         self.is_recalled && self.own_bytes.is_some()
     }
 
@@ -260,14 +261,14 @@ impl ChatRequest {
     }
 
     /// Returns the client's API and the body as the client sent it.
-    fn native(&self) -> (Surface, &Bytes) {
-        let own = (self.operation.surface(), &self.body);
+    fn native(&self) -> (ClientApi, &Bytes) {
+        let own = (self.operation.client_api(), &self.body);
         self.scanned.as_ref().map_or(own, |scanned| (scanned.api, &scanned.body))
     }
 
     /// Checks whether the provider receives a translation instead of the client's body.
     fn is_translated(&self) -> bool {
-        self.own_bytes.is_none() && self.native().0 != self.operation.surface()
+        self.own_bytes.is_none() && self.native().0 != self.operation.client_api()
     }
 
     /// Returns how many bytes of text the provider receives.
@@ -278,13 +279,13 @@ impl ChatRequest {
     }
 
     /// Returns the tokens that the provider adds for tools and schemas.
-    fn around_tools(&self) -> Tokens {
+    fn tool_overhead(&self) -> Tokens {
         if self.has_template() { self.around_tools.max(self.terms.rules.tool_template) } else { Tokens::ZERO }
     }
 
     /// Checks whether the request has tools or an output schema, which providers wrap in a template.
     fn has_template(&self) -> bool {
-        self.n_tools.max(self.features().tools) > 0 || !matches!(self.format, Format::Unsaid)
+        self.n_tools.max(self.features().tools) > 0 || !matches!(self.format, OutputFormat::Unset)
     }
 
     /// Whether it continues a conversation or a text.
@@ -301,7 +302,7 @@ impl ChatRequest {
 
     /// Where the client wants it to be sent.
     #[must_use]
-    pub fn preferences(&self) -> Option<&Preferences> {
+    pub fn preferences(&self) -> Option<&RoutingPreferences> {
         self.preferences.as_deref()
     }
 
@@ -356,17 +357,17 @@ fn output_limit(fields: &Fields<'_>) -> Result<Option<OutputLimit>, InvalidReque
 }
 
 /// How many messages there are. `null` in their place is the same as not there, as with every field.
-fn n_messages(list: Option<Listed>) -> Result<u32, InvalidRequest> {
+fn n_messages(list: Option<ListLength>) -> Result<u32, InvalidRequest> {
     match list {
-        Some(Listed::Entries(count)) => Ok(count),
-        Some(Listed::Null) | None => Err(InvalidRequest::Missing { field: "messages" }),
+        Some(ListLength::Entries(count)) => Ok(count),
+        Some(ListLength::Null) | None => Err(InvalidRequest::Missing { field: "messages" }),
     }
 }
 
 /// How many texts there are to continue: one, or a list of texts, or of tokens.
 fn n_prompts(value: Option<&RawValue>) -> Result<u32, InvalidRequest> {
     let refused = || InvalidRequest::WrongType { field: "prompt", expected: "a string or a list" };
-    let prompt = said(value).ok_or(InvalidRequest::Missing { field: "prompt" })?;
+    let prompt = non_null(value).ok_or(InvalidRequest::Missing { field: "prompt" })?;
     if prompt.get().starts_with('"') {
         return Ok(1);
     }
@@ -385,7 +386,7 @@ fn n_choices(value: Option<&RawValue>) -> Result<u64, InvalidRequest> {
 }
 
 fn check_modalities(value: Option<&RawValue>) -> Result<(), InvalidRequest> {
-    let Some(value) = said(value) else { return Ok(()) };
+    let Some(value) = non_null(value) else { return Ok(()) };
     serde_json::from_str::<Vec<String>>(value.get())
         .map(drop)
         .map_err(|_| InvalidRequest::WrongType { field: "modalities", expected: "a list of strings" })
@@ -394,7 +395,7 @@ fn check_modalities(value: Option<&RawValue>) -> Result<(), InvalidRequest> {
 fn usage_option(value: Option<&RawValue>, body: &str) -> Result<UsageOption, InvalidRequest> {
     #[derive(Deserialize)]
     struct StreamOptions<'a> {
-        #[serde(borrow, default, deserialize_with = "even_null")]
+        #[serde(borrow, default, deserialize_with = "keep_null")]
         include_usage: Option<&'a RawValue>,
     }
     const FIELD: &str = "stream_options";
@@ -411,7 +412,7 @@ fn usage_option(value: Option<&RawValue>, body: &str) -> Result<UsageOption, Inv
     match options.include_usage {
         None => {
             let empty = value.get()[1..].trim_ascii_start().starts_with('}');
-            Ok(UsageOption::Unsaid { inside: span.start + 1, empty })
+            Ok(UsageOption::Unset { inside: span.start + 1, empty })
         }
         Some(said) if optional_bool(Some(said), FIELD)? => Ok(UsageOption::Yes),
         Some(said) => Ok(UsageOption::No(json::span_of(said.get(), body))),

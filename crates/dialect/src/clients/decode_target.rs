@@ -1,7 +1,7 @@
 //! Who reads what a client said in the words of another API, and what becomes of that which the reader does not know.
 
 use crate::chat::request::rewrite::OutputLimitField;
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use serde_json::value::RawValue;
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 /// Who is to read a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reader {
+pub(crate) enum DecodeTarget {
     /// This gateway, which also knows what other dialects have and OpenAI's lacks.
     Gateway,
     /// A provider of OpenAI's dialect, which knows this field as the limit of an answer.
@@ -18,7 +18,7 @@ pub(crate) enum Reader {
 
 /// What a client said, in OpenAI's words.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Heard {
+pub(crate) struct DecodedRequest {
     pub(crate) body: Bytes,
     /// What its reader has no word for, and only hints at how to answer.
     pub(crate) ignored: Vec<String>,
@@ -26,14 +26,14 @@ pub(crate) struct Heard {
 
 /// What a reader has no word for.
 #[derive(Debug)]
-pub(crate) struct Ignored {
-    pub(crate) reader: Reader,
+pub(crate) struct IgnoredFields {
+    pub(crate) reader: DecodeTarget,
     fields: BTreeSet<&'static str>,
 }
 
-impl Reader {
-    pub(crate) const fn ignoring(self) -> Ignored {
-        Ignored { reader: self, fields: BTreeSet::new() }
+impl DecodeTarget {
+    pub(crate) const fn ignored_fields(self) -> IgnoredFields {
+        IgnoredFields { reader: self, fields: BTreeSet::new() }
     }
 
     pub(crate) const fn limit_field(self) -> OutputLimitField {
@@ -44,16 +44,16 @@ impl Reader {
     }
 }
 
-impl Ignored {
+impl IgnoredFields {
     /// A hint that only this gateway hears.
-    pub(crate) fn unless_heard<'a>(
+    pub(crate) fn keep_for_gateway<'a>(
         &mut self,
         field: &'static str,
         value: Option<&'a RawValue>,
     ) -> Option<&'a RawValue> {
         match self.reader {
-            Reader::Gateway => value,
-            Reader::OpenAi(_) => {
+            DecodeTarget::Gateway => value,
+            DecodeTarget::OpenAi(_) => {
                 self.fields.extend(value.map(|_| field));
                 None
             }
@@ -69,25 +69,25 @@ impl Ignored {
     ///
     /// # Errors
     /// The reader has no word for it, and the answer would be another one.
-    pub(crate) fn extras(
+    pub(crate) fn unknown_fields(
         &mut self,
-        rest: &Taken<'_>,
+        rest: &ObjectReader<'_>,
         without_a_price: &[&'static str],
     ) -> Result<Vec<String>, Untranslatable> {
-        let mut extras = rest.left().filter(|field| !without_a_price.contains(field));
-        let is_left = |field: &&&'static str| rest.left().any(|left| left == **field);
+        let mut extras = rest.remaining().filter(|field| !without_a_price.contains(field));
+        let is_left = |field: &&&'static str| rest.remaining().any(|left| left == **field);
         self.fields.extend(without_a_price.iter().filter(is_left));
         match self.reader {
-            Reader::Gateway => Ok(extras.map(str::to_owned).collect()),
-            Reader::OpenAi(_) if extras.next().is_some() => {
+            DecodeTarget::Gateway => Ok(extras.map(str::to_owned).collect()),
+            DecodeTarget::OpenAi(_) if extras.next().is_some() => {
                 Err(Untranslatable::Unsupported { field: "an extension of the client's API" })
             }
-            Reader::OpenAi(_) => Ok(Vec::new()),
+            DecodeTarget::OpenAi(_) => Ok(Vec::new()),
         }
     }
 
     /// The names of all that was ignored.
-    pub(crate) fn named(self) -> Vec<String> {
+    pub(crate) fn into_names(self) -> Vec<String> {
         self.fields.into_iter().map(str::to_owned).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 /// What some APIs say in the address of a request, and others in its body.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Address {
+pub struct UrlParams {
     /// The model.
     pub model: String,
     /// Whether the answer is to come as it grows.

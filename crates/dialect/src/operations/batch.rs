@@ -1,14 +1,14 @@
 //! Batches of OpenAI's API: a file with a request on each line, and the call that has them all answered by and by.
 
-use super::stored_ids::{Unopened, opened};
-use crate::api::client_api::Surface;
+use super::stored_ids::{UnsealError, unseal_ids};
+use crate::api::client_api::ClientApi;
 use crate::api::operation::Operation;
-use crate::chat::request::native_body::OwnWords;
+use crate::chat::request::native_body::NativeBody;
 use crate::vendors::Vendor;
-use crate::vendors::differences::Difference;
+use crate::vendors::differences::FieldDifference;
 use crate::wire::json;
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::splice::{Insert, edited};
+use crate::wire::splice::{Insert, apply_edits};
 use bytes::Bytes;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -22,7 +22,7 @@ pub struct Batch {
     /// The id of its file.
     pub file: String,
     /// The API of its requests.
-    pub surface: Surface,
+    pub surface: ClientApi,
     /// What they ask for.
     pub operation: Operation,
 }
@@ -75,7 +75,7 @@ impl Batch {
                 && json::fields(body).iter().any(|field| json::text(&body[field.name.clone()]) == name)
         };
         for difference in vendor.into_iter().flat_map(|vendor| vendor.differences) {
-            if let Difference::Calls(field, expected) = *difference
+            if let FieldDifference::Calls(field, expected) = *difference
                 && has(field)
             {
                 return Err(InvalidRequest::WrongType { field, expected });
@@ -111,13 +111,13 @@ impl Batch {
 }
 
 /// What is asked for at a path. Azure writes them without the version.
-fn served_at(path: &str) -> Option<(Surface, Operation)> {
+fn served_at(path: &str) -> Option<(ClientApi, Operation)> {
     let path = path.strip_prefix("/v1/").or_else(|| path.strip_prefix('/'))?;
     if path == "responses" {
-        return Some((Surface::Responses, Operation::Chat));
+        return Some((ClientApi::Responses, Operation::Chat));
     }
     let operation = Operation::ALL.into_iter().find(|each| each.path() == path && !each.takes_form())?;
-    Some((operation.surface(), operation))
+    Some((operation.client_api(), operation))
 }
 
 /// Reads an object; `serde` alone would take an array for one, too.
@@ -135,9 +135,9 @@ fn lines(file: &[u8]) -> impl Iterator<Item = &[u8]> + Send {
 
 /// Why a file of requests is not taken.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum BadLine<E> {
+pub enum BatchLineError<E> {
     /// A line cannot be read.
-    Unreadable(Unopened),
+    Unreadable(UnsealError),
     /// Its model is refused.
     Model(E),
 }
@@ -146,21 +146,22 @@ pub enum BadLine<E> {
 ///
 /// # Errors
 /// A line is no request, or is refused.
-pub fn requests<E>(
+pub fn rewrite_batch_file<E>(
     file: &[u8],
     mut rename: impl FnMut(&str) -> Result<String, E>,
     mut open: impl FnMut(&str) -> Option<String>,
-) -> Result<Vec<u8>, BadLine<E>> {
+) -> Result<Vec<u8>, BatchLineError<E>> {
     let mut told = Vec::with_capacity(file.len() + file.len() / 8);
     for line in lines(file) {
-        let invalid = |error| BadLine::Unreadable(Unopened::Invalid(error));
+        let invalid = |error| BatchLineError::Unreadable(UnsealError::Invalid(error));
         let body = body_of(line).map_err(invalid)?;
         let request = Bytes::copy_from_slice(&line[body.clone()]);
-        let request = opened(Surface::OpenAi, &request, &mut open).map_err(BadLine::Unreadable)?;
-        let words = OwnWords::parse(Surface::OpenAi, &request).map_err(invalid)?;
-        let model = rename(words.model()).map_err(BadLine::Model)?;
+        let request =
+            unseal_ids(ClientApi::OpenAi, &request, &mut open).map_err(BatchLineError::Unreadable)?;
+        let words = NativeBody::parse(ClientApi::OpenAi, &request).map_err(invalid)?;
+        let model = rename(words.model()).map_err(BatchLineError::Model)?;
         told.extend_from_slice(&line[..body.start]);
-        told.extend_from_slice(&words.rewritten(&model, None));
+        told.extend_from_slice(&words.rewrite(&model, None));
         told.extend_from_slice(&line[body.end..]);
         told.push(b'\n');
     }
@@ -183,7 +184,7 @@ fn body_of(line: &[u8]) -> Result<std::ops::Range<usize>, InvalidRequest> {
 
 /// The call with one more entry in its `metadata`, by which its batch is found again.
 #[must_use]
-pub fn marked(body: &Bytes, name: &str, value: &str) -> Bytes {
+pub fn add_batch_metadata(body: &Bytes, name: &str, value: &str) -> Bytes {
     let fields = json::fields(body);
     let metadata = fields.iter().find(|field| json::text(&body[field.name.clone()]) == "metadata");
     let (place, text) = match metadata.map(|field| (field, body[field.value.clone()].trim_ascii())) {
@@ -200,17 +201,17 @@ pub fn marked(body: &Bytes, name: &str, value: &str) -> Bytes {
             (inside..inside, format!(r#""{name}":"{value}","#))
         }
     };
-    edited(body, vec![(place, Insert::Written(text))])
+    apply_edits(body, vec![(place, Insert::Owned(text))])
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn told(file: &str) -> Result<String, BadLine<String>> {
+    fn told(file: &str) -> Result<String, BatchLineError<String>> {
         let rename = |model: &str| if model == "m" { Ok("big".to_owned()) } else { Err(model.to_owned()) };
         let open = |id: &str| id.strip_prefix("mine:").map(str::to_owned);
-        requests(file.as_bytes(), rename, open).map(|told| String::from_utf8(told).unwrap())
+        rewrite_batch_file(file.as_bytes(), rename, open).map(|told| String::from_utf8(told).unwrap())
     }
 
     #[test]
@@ -223,20 +224,21 @@ mod tests {
 
     #[test]
     fn a_line_that_asks_for_what_is_not_the_clients_refuses_the_file() {
-        assert_eq!(told(r#"{"body":{"model":"n"}}"#), Err(BadLine::Model("n".to_owned())));
-        let unknown = Err(BadLine::Unreadable(Unopened::Unknown("f".to_owned())));
+        assert_eq!(told(r#"{"body":{"model":"n"}}"#), Err(BatchLineError::Model("n".to_owned())));
+        let unknown = Err(BatchLineError::Unreadable(UnsealError::Unknown("f".to_owned())));
         assert_eq!(told(r#"{"body":{"model":"m","file_id":"f"}}"#), unknown);
         for line in
             ["hello", "{}", r#"{"body":3}"#, r#"{"body":{}}"#, r#"{"body":{"model":"m","model":"n"}}"#]
         {
-            assert!(matches!(told(line), Err(BadLine::Unreadable(Unopened::Invalid(_)))), "{line}");
+            assert!(matches!(told(line), Err(BatchLineError::Unreadable(UnsealError::Invalid(_)))), "{line}");
         }
     }
 
     #[test]
     fn a_mark_is_added_to_whatever_metadata_there_is() {
-        let marked =
-            |body: &'static str| String::from_utf8(marked(&Bytes::from(body), "q", "1").to_vec()).unwrap();
+        let marked = |body: &'static str| {
+            String::from_utf8(add_batch_metadata(&Bytes::from(body), "q", "1").to_vec()).unwrap()
+        };
         assert_eq!(marked(r#"{"a":1}"#), r#"{"metadata":{"q":"1"},"a":1}"#);
         assert_eq!(marked("{}"), r#"{"metadata":{"q":"1"}}"#);
         assert_eq!(marked(r#"{"a":1,"metadata":null}"#), r#"{"a":1,"metadata":{"q":"1"}}"#);

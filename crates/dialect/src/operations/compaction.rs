@@ -1,17 +1,17 @@
 //! `POST /v1/responses/compact`: a Responses request whose output is a shorter form of its input.
 
-use crate::api::client_api::Surface;
-use crate::chat::request::native_body::OwnWords;
-use crate::wire::object_reader::Taken;
+use crate::api::client_api::ClientApi;
+use crate::chat::request::native_body::NativeBody;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::{InvalidRequest, Untranslatable};
-use crate::wire::upstream_body::Wording;
+use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
 
 const PATH: &str = "responses/compact";
 
 /// A compaction request as the client sent it.
 #[derive(Clone, Debug)]
-pub struct Compaction(OwnWords);
+pub struct Compaction(NativeBody);
 
 impl Compaction {
     /// Parses a request. Also returns the Responses request that has the same cost.
@@ -20,9 +20,10 @@ impl Compaction {
     /// The body has no model, or sets an output limit. The endpoint has no such parameter, so a bound based on
     /// it would not hold.
     pub fn parse(body: &Bytes) -> Result<(Bytes, Self), InvalidRequest> {
-        let request = OwnWords::parse(Surface::Responses, body)?;
-        let fields = Taken::of(body).map_err(|twice| InvalidRequest::Duplicate { field: twice.field() })?;
-        if fields.left().any(|field| field == "max_output_tokens") {
+        let request = NativeBody::parse(ClientApi::Responses, body)?;
+        let fields =
+            ObjectReader::of(body).map_err(|twice| InvalidRequest::Duplicate { field: twice.field() })?;
+        if fields.remaining().any(|field| field == "max_output_tokens") {
             return Err(InvalidRequest::WrongType {
                 field: "max_output_tokens",
                 expected: "left out of a compaction",
@@ -35,8 +36,8 @@ impl Compaction {
     ///
     /// # Errors
     /// The provider does not have the Responses API.
-    pub fn upstream_body(&self, model: &str, has_responses: bool) -> Result<Wording, Untranslatable> {
-        let body = has_responses.then(|| Wording::own(self.0.rewritten(model, None), PATH.into()));
+    pub fn upstream_body(&self, model: &str, has_responses: bool) -> Result<UpstreamBody, Untranslatable> {
+        let body = has_responses.then(|| UpstreamBody::native(self.0.rewrite(model, None), PATH.into()));
         body.ok_or(Untranslatable::Unsupported { field: PATH })
     }
 }

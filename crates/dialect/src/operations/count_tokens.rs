@@ -3,7 +3,7 @@
 use crate::wire::google_fields::is_google_name;
 use crate::wire::json::node::Node;
 use crate::wire::native_response;
-use crate::wire::upstream_body::Wording;
+use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
 use quorate_domain::Tokens;
 
@@ -14,7 +14,7 @@ pub(crate) const GEMINI_WRAPPER: &str = "generateContentRequest";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountRequest {
     /// The path and the body.
-    pub upstream: Wording,
+    pub upstream: UpstreamBody,
     /// The bytes of the fields that the endpoint does not take. Some reach the prompt, as `output_format` does.
     pub omitted_bytes: u64,
 }
@@ -38,7 +38,7 @@ pub fn counted_tokens(response: &[u8]) -> Option<Tokens> {
         #[serde(alias = "totalTokens")]
         input_tokens: u64,
     }
-    let native = native_response::of_answer(response).unwrap_or(response);
+    let native = native_response::extract_body(response).unwrap_or(response);
     let Count { input_tokens } = serde_json::from_slice(native).ok()?;
     (input_tokens > 0).then_some(Tokens::new(input_tokens))
 }

@@ -1,6 +1,6 @@
 //! Embeddings as they are written here, for providers that say them in other words.
 
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -48,11 +48,11 @@ enum Written<'a> {
     Base64(String),
 }
 
-/// Takes the texts out of a request, and the form of their vectors, which is for [`told`].
+/// Takes the texts out of a request, and the form of their vectors, which is for [`build_response`].
 ///
 /// # Errors
 /// Its inputs are tokens, which are OpenAI's, or more than the provider takes at once.
-pub(crate) fn take_texts(rest: &mut Taken<'_>, n_max: usize) -> Result<Vec<String>, Untranslatable> {
+pub(crate) fn take_texts(rest: &mut ObjectReader<'_>, n_max: usize) -> Result<Vec<String>, Untranslatable> {
     rest.take::<&RawValue>("encoding_format")?;
     let unsupported = Untranslatable::Unsupported { field: "input" };
     match rest.take("input").map_err(|_| unsupported)? {
@@ -64,7 +64,7 @@ pub(crate) fn take_texts(rest: &mut Taken<'_>, n_max: usize) -> Result<Vec<Strin
 }
 
 /// The answer with these vectors, each a list of numbers, written as the request wants them; `None` if that cannot be read.
-pub(crate) fn told<'a>(
+pub(crate) fn build_response<'a>(
     request: &[u8],
     vectors: impl IntoIterator<Item = &'a RawValue>,
     usage: Option<impl Serialize>,

@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn a_failed_decryption_is_recognised_at_each_vendor() {
-        let is_undecryptable = |body: &str| ProviderError::of_refusal(body.as_bytes()).is_undecryptable();
+        let is_undecryptable = |body: &str| ProviderError::from_body(body.as_bytes()).is_undecryptable();
         assert!(is_undecryptable(r#"{"error":{"message":"no","code":"invalid_encrypted_content"}}"#));
         assert!(is_undecryptable(
             r#"{"code":"invalid-argument","error":"Could not decrypt the provided encrypted_content."}"#

@@ -1,13 +1,13 @@
 //! A request that comes with files: sound to write down, pictures to change. Of its body, which may be large, only the model's name is replaced.
 
-use super::non_chat_request::SEVERAL_IN_A_STREAM;
+use super::non_chat_request::MULTIPLE_IMAGES_IN_STREAM;
 use super::workload::Workload;
 use crate::api::operation::Operation;
 use crate::chat::request::prompt_bound::ModelBounds;
 use crate::chat::request::unbounded::Unbounded;
 use crate::wire::multipart::{Form, text_at};
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::splice::replaced;
+use crate::wire::splice::replace_ranges;
 use bytes::Bytes;
 use quorate_domain::Tokens;
 use std::ops::Range;
@@ -32,16 +32,16 @@ impl FormRequest {
     /// It is no form, or what decides route or cost is missing, doubled or a file.
     pub fn parse(operation: Operation, content_type: &str, body: &Bytes) -> Result<Self, InvalidRequest> {
         let form = Form::parse(content_type, body)?;
-        let model = form.place("model")?.filter(|model| !model.is_empty());
+        let model = form.text_span("model")?.filter(|model| !model.is_empty());
         let stream = match form.text("stream")?.map(str::to_ascii_lowercase).as_deref() {
             None | Some("" | "false" | "0") => false,
             Some("true" | "1") => true,
             Some(_) => return Err(InvalidRequest::WrongType { field: "stream", expected: "true or false" }),
         };
         if stream && !matches!(form.text("n")?, None | Some("" | "1")) {
-            return Err(SEVERAL_IN_A_STREAM);
+            return Err(MULTIPLE_IMAGES_IN_STREAM);
         }
-        let end_users = [form.place("safety_identifier")?, form.place("user")?];
+        let end_users = [form.text_span("safety_identifier")?, form.text_span("user")?];
         Ok(Self {
             operation,
             model: model.ok_or(InvalidRequest::Missing { field: "model" })?,
@@ -96,7 +96,7 @@ impl FormRequest {
         if model == self.model() {
             return vec![self.body.clone()];
         }
-        replaced(&self.body, [(self.model.clone(), Bytes::copy_from_slice(model.as_bytes()))])
+        replace_ranges(&self.body, [(self.model.clone(), Bytes::copy_from_slice(model.as_bytes()))])
     }
 
     /// The most tokens the provider can bill for what it is given. What is said costs at most as much as the model says of a clip; one that bills
@@ -126,7 +126,7 @@ impl FormRequest {
 
     /// The most tokens of the prompt that may be billed as sound; nothing if that has no bound.
     #[must_use]
-    pub fn sound_bound(&self, model: &ModelBounds) -> Tokens {
+    pub fn audio_bound(&self, model: &ModelBounds) -> Tokens {
         model.media.audio.unwrap_or_default().saturating_mul(self.n_files)
     }
 }
@@ -166,7 +166,10 @@ mod tests {
         let of = |fields: &[_]| parse(Operation::Transcriptions, fields);
         let request = of(&[("model", "m"), ("stream", "True"), ("user", "ann")]).unwrap();
         assert_eq!((request.model(), request.stream(), request.end_user()), ("m", true, Some("ann")));
-        assert_eq!(of(&[("model", "m"), ("stream", "true"), ("n", "2")]).unwrap_err(), SEVERAL_IN_A_STREAM);
+        assert_eq!(
+            of(&[("model", "m"), ("stream", "true"), ("n", "2")]).unwrap_err(),
+            MULTIPLE_IMAGES_IN_STREAM
+        );
         assert_eq!(of(&[]).unwrap_err(), InvalidRequest::Missing { field: "model" });
         assert_eq!(of(&[("model", "")]).unwrap_err(), InvalidRequest::Missing { field: "model" });
         assert_eq!(
@@ -185,7 +188,7 @@ mod tests {
         let texts = request.body().len() as u64 - 9 + 32;
         let thousand = Some(Tokens::new(1_000));
         assert_eq!(request.prompt_bound(&bounds(thousand)), Ok(Tokens::new(texts + 1_000)));
-        assert_eq!(request.sound_bound(&bounds(thousand)), Tokens::new(1_000));
+        assert_eq!(request.audio_bound(&bounds(thousand)), Tokens::new(1_000));
         assert_eq!(request.prompt_bound(&bounds(None)), Err(Unbounded::Audio));
         let edit = parse(Operation::ImageEdits, &[("model", "m")]).unwrap();
         assert_eq!(edit.prompt_bound(&bounds(thousand)), Err(Unbounded::NotByTokens));

@@ -2,33 +2,35 @@
 
 use super::workload::Workload;
 use crate::api::operation::Operation;
-use crate::chat::request::prompt_bound::{ModelBounds, grown_by_normalisation};
-use crate::chat::request::routing_preferences::{self, Preferences};
-use crate::chat::request::tokenized_bound::{Count, Counter};
+use crate::chat::request::prompt_bound::{ModelBounds, normalisation_growth};
+use crate::chat::request::routing_preferences::{self, RoutingPreferences};
+use crate::chat::request::tokenized_bound::{BodyCounter, TokenCounter};
 use crate::chat::request::top_level_fields;
 use crate::chat::request::unbounded::Unbounded;
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::typed_fields::{Text, optional_bool, optional_count, required_text, said, text_of};
+use crate::wire::typed_fields::{
+    StringField, body_as_str, non_null, optional_bool, optional_count, required_string,
+};
 use crate::wire::{json, splice};
 use bytes::Bytes;
 use quorate_domain::Tokens;
 use serde_json::value::RawValue;
 
 /// A stream that broke after its first picture would pass for a whole one. OpenAI refuses it, too.
-pub(super) const SEVERAL_IN_A_STREAM: InvalidRequest =
+pub(super) const MULTIPLE_IMAGES_IN_STREAM: InvalidRequest =
     InvalidRequest::WrongType { field: "n", expected: "1 in a stream" };
 
 /// A request for anything but an answer in words: its body as it came, and what decides route and cost.
 #[derive(Clone, Debug)]
-pub struct PlainRequest {
+pub struct NonChatRequest {
     operation: Operation,
     body: Bytes,
-    model: Text,
-    end_user: Option<Text>,
+    model: StringField,
+    end_user: Option<StringField>,
     pub(super) input: Input,
     workload: Workload,
     stream: bool,
-    preferences: Option<Box<Preferences>>,
+    preferences: Option<Box<RoutingPreferences>>,
 }
 
 /// What a request gives to work on, as far as its cost goes.
@@ -46,16 +48,16 @@ pub(super) enum Input {
     NotByTokens,
 }
 
-impl PlainRequest {
+impl NonChatRequest {
     /// Reads a request body. The body is kept, not copied.
     ///
     /// # Errors
     /// When the body is no JSON object, or `model` or what is needed beside it is missing, doubled or ill-typed; when it wants a stream, whose end nobody
     /// could tell.
     pub fn parse(operation: Operation, body: &Bytes) -> Result<Self, InvalidRequest> {
-        let text = text_of(body)?;
+        let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
-        if let Some((rest, preferences)) = routing_preferences::cut_out(&fields, text) {
+        if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse(operation, &rest)? });
         }
         let says_stream = optional_bool(fields.stream, "stream")?;
@@ -63,7 +65,7 @@ impl PlainRequest {
             return Err(InvalidRequest::WrongType { field: "stream", expected: "false here" });
         }
         if says_stream && optional_count(fields.n, "n")?.is_some_and(|n| n > 1) {
-            return Err(SEVERAL_IN_A_STREAM);
+            return Err(MULTIPLE_IMAGES_IN_STREAM);
         }
         let input = match operation {
             Operation::Embeddings | Operation::Moderations => {
@@ -80,10 +82,10 @@ impl PlainRequest {
         };
         // Speech by itself comes as bytes. Nobody else has this field.
         let is_of_events =
-            said(fields.stream_format).and_then(json::text_of).is_some_and(|form| form == "sse");
+            non_null(fields.stream_format).and_then(json::string_value).is_some_and(|form| form == "sse");
         let stream = says_stream || (operation == Operation::Speech && is_of_events);
         let (model, end_user) =
-            (required_text(fields.model, "model", text)?, top_level_fields::end_user(&fields, text)?);
+            (required_string(fields.model, "model", text)?, top_level_fields::end_user(&fields, text)?);
         let workload = Workload::of_json(operation, text)?;
         Ok(Self {
             operation,
@@ -123,7 +125,7 @@ impl PlainRequest {
 
     /// Where the client wants it to be sent.
     #[must_use]
-    pub fn preferences(&self) -> Option<&Preferences> {
+    pub fn preferences(&self) -> Option<&RoutingPreferences> {
         self.preferences.as_deref()
     }
 
@@ -142,7 +144,7 @@ impl PlainRequest {
     /// The body with another model name; the same bytes where the name is the same.
     #[must_use]
     pub fn with_model(&self, model: &str) -> Bytes {
-        splice::edited(&self.body, self.model.edit_to(model, &self.body).into_iter().collect())
+        splice::apply_edits(&self.body, self.model.edit_to(model, &self.body).into_iter().collect())
     }
 }
 
@@ -162,7 +164,7 @@ fn input(input: &RawValue) -> Result<Input, InvalidRequest> {
     }
 }
 
-impl PlainRequest {
+impl NonChatRequest {
     /// The most tokens the provider can bill. There is no output.
     ///
     /// Tokenizers that mark the beginning and the end of each input add two tokens to it; the quotes and the comma
@@ -177,7 +179,7 @@ impl PlainRequest {
             Input::Objects { bytes, .. } => bytes,
             Input::NotByTokens => return Err(Unbounded::NotByTokens),
         };
-        let text = self.body().len() as u64 - object_bytes + grown_by_normalisation(self.body());
+        let text = self.body().len() as u64 - object_bytes + normalisation_growth(self.body());
         Ok(Tokens::new(text).saturating_add(self.objects_bound(model)).saturating_add(model.overhead.request))
     }
 
@@ -191,17 +193,21 @@ impl PlainRequest {
     }
 }
 
-impl PlainRequest {
+impl NonChatRequest {
     /// The most tokens the provider can bill, the inputs that are texts counted; never more than by bytes.
     ///
     /// # Errors
-    /// As [`PlainRequest::prompt_bound`].
-    pub fn prompt_counted(&self, model: &ModelBounds, count: Count<'_>) -> Result<Tokens, Unbounded> {
+    /// As [`NonChatRequest::prompt_bound`].
+    pub fn tokenized_prompt_bound(
+        &self,
+        model: &ModelBounds,
+        count: TokenCounter<'_>,
+    ) -> Result<Tokens, Unbounded> {
         let by_bytes = self.prompt_bound(model)?;
         if self.objects_bound(model) != Tokens::ZERO {
             return Ok(by_bytes);
         }
-        let counter = Counter { body: self.body(), media: &[], count };
+        let counter = BodyCounter { body: self.body(), media: &[], count };
         let tokens = counter.request(|name, value| match name {
             "input" => value.items().map(|input| counter.embedding_input(input)).sum(),
             _ => counter.field(name, value),
@@ -214,8 +220,8 @@ impl PlainRequest {
 mod tests {
     use super::*;
 
-    fn parse(body: &'static str) -> Result<PlainRequest, InvalidRequest> {
-        PlainRequest::parse(Operation::Embeddings, &Bytes::from_static(body.as_bytes()))
+    fn parse(body: &'static str) -> Result<NonChatRequest, InvalidRequest> {
+        NonChatRequest::parse(Operation::Embeddings, &Bytes::from_static(body.as_bytes()))
     }
 
     #[test]
@@ -252,7 +258,7 @@ mod tests {
     fn the_end_user_is_whom_the_newer_field_names() {
         let of = |fields: &str| {
             let body = Bytes::from(format!(r#"{{"model":"e","input":"x",{fields}}}"#));
-            PlainRequest::parse(Operation::Embeddings, &body)
+            NonChatRequest::parse(Operation::Embeddings, &body)
                 .map(|request| request.end_user().map(str::to_owned))
         };
         assert_eq!(of(r#""user":"old","safety_identifier":"n\u0065w""#).unwrap().as_deref(), Some("new"));
@@ -276,7 +282,7 @@ mod tests {
             (Operation::Speech, r#"{"model":"p","input":"Hi","voice":"v"}"#),
             (Operation::Rerank, r#"{"model":"p","query":"q","documents":["a"]}"#),
         ] {
-            let request = PlainRequest::parse(operation, &Bytes::from_static(body.as_bytes())).unwrap();
+            let request = NonChatRequest::parse(operation, &Bytes::from_static(body.as_bytes())).unwrap();
             assert_eq!(request.prompt_bound(&ModelBounds::default()), Err(Unbounded::NotByTokens));
         }
     }
@@ -284,9 +290,12 @@ mod tests {
     #[test]
     fn a_stream_is_of_one_picture() {
         let several = Bytes::from_static(br#"{"model":"p","prompt":"a cat","stream":true,"n":2}"#);
-        assert_eq!(PlainRequest::parse(Operation::Images, &several).unwrap_err(), SEVERAL_IN_A_STREAM);
+        assert_eq!(
+            NonChatRequest::parse(Operation::Images, &several).unwrap_err(),
+            MULTIPLE_IMAGES_IN_STREAM
+        );
         let stream = Bytes::from_static(br#"{"model":"p","prompt":"a cat","stream":true}"#);
-        assert!(PlainRequest::parse(Operation::Images, &stream).unwrap().stream());
-        assert!(PlainRequest::parse(Operation::Rerank, &stream).is_err());
+        assert!(NonChatRequest::parse(Operation::Images, &stream).unwrap().stream());
+        assert!(NonChatRequest::parse(Operation::Rerank, &stream).is_err());
     }
 }

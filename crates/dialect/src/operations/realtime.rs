@@ -2,7 +2,7 @@
 //!
 //! Every answer in it is asked for by the gateway, also those that providers begin by themselves when somebody has
 //! stopped speaking: only so each has a bound before it begins. Start with [`Conversation::open`]; what a client says goes through
-//! [`Conversation::hear`], what a provider says through [`Conversation::told`].
+//! [`Conversation::on_client_event`], what a provider says through [`Conversation::on_provider_event`].
 
 mod client_events;
 mod conversation;
@@ -10,9 +10,9 @@ mod provider_events;
 mod session_settings;
 mod usage;
 
-pub use client_events::{Refused, Said};
-pub use conversation::{Bound, Conversation, Extras, Wish};
-pub use provider_events::{News, Told};
+pub use client_events::{ClientEvent, ClientEventError};
+pub use conversation::{Conversation, PromptBound, ResponseRequest, UnboundedPolicy};
+pub use provider_events::{ProviderEvent, TurnEvent};
 
 use crate::wire::error_body::ErrorBody;
 use serde::Deserialize;
@@ -24,7 +24,7 @@ pub const PATH: &str = "realtime";
 
 /// What every event has. One that names its type twice has none: two readers could each believe another one.
 #[derive(Deserialize)]
-struct Head<'e> {
+struct EventHeader<'e> {
     #[serde(borrow, rename = "type")]
     kind: Cow<'e, str>,
     #[serde(borrow, default)]
@@ -48,5 +48,5 @@ pub fn cancel_event() -> String {
 /// What the client calls an event, if it says so.
 #[must_use]
 pub fn event_id(event: &str) -> Option<String> {
-    serde_json::from_str::<Head<'_>>(event).ok()?.event_id.map(Cow::into_owned)
+    serde_json::from_str::<EventHeader<'_>>(event).ok()?.event_id.map(Cow::into_owned)
 }

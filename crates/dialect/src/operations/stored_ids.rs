@@ -4,10 +4,10 @@
 //! they send reaches a provider.
 
 use super::encrypted_content::ENCRYPTED_CONTENT;
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::splice::{Insert, edited};
-use crate::wire::typed_fields::text_of as text_of_body;
+use crate::wire::splice::{Insert, apply_edits};
+use crate::wire::typed_fields::body_as_str;
 use bytes::Bytes;
 use memchr::memmem::Finder;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
@@ -17,7 +17,7 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 /// Gives clients ids of their own.
-pub trait Seal: fmt::Debug + Send + Sync {
+pub trait IdSealer: fmt::Debug + Send + Sync {
     /// The client's id for one of the provider's, which stands under this name; `None` if it has none.
     fn seal(&self, field: &str, id: &str) -> Option<String>;
 
@@ -27,7 +27,7 @@ pub trait Seal: fmt::Debug + Send + Sync {
 
 /// Why a request is not sent on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unopened {
+pub enum UnsealError {
     /// Nothing that the client may use has this id.
     Unknown(String),
     /// It could not be read.
@@ -87,11 +87,13 @@ const GEMINIS: Words = Words {
 };
 
 impl Words {
-    const fn of(surface: Surface) -> &'static Self {
+    const fn of(surface: ClientApi) -> &'static Self {
         match surface {
-            Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions | Surface::Responses => &OPENAIS,
-            Surface::Anthropic => &ANTHROPICS,
-            Surface::Gemini => &GEMINIS,
+            ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions | ClientApi::Responses => {
+                &OPENAIS
+            }
+            ClientApi::Anthropic => &ANTHROPICS,
+            ClientApi::Gemini => &GEMINIS,
         }
     }
 }
@@ -122,7 +124,7 @@ struct Found<'a> {
 
 /// Whether a request might name something that a provider keeps, or that lies elsewhere. One that is asked to continue a conversation seldom does.
 #[must_use]
-pub fn may_name_deposits(surface: Surface, body: &[u8]) -> bool {
+pub fn may_reference_stored_objects(surface: ClientApi, body: &[u8]) -> bool {
     static FINDERS: LazyLock<[Finder<'static>; 5]> =
         LazyLock::new(|| ["file_id", "container", ":/", r":\/", r"\u00"].map(Finder::new));
     let [file_id, container, scheme, escaped_scheme, escape] = &*FINDERS;
@@ -130,11 +132,11 @@ pub fn may_name_deposits(surface: Surface, body: &[u8]) -> bool {
     // Nobody needs escapes for these characters, but for hiding them.
     let is_plain = |at: usize| matches!(body.get(at + 4), Some(b'2'..=b'7'));
     let may_name = match surface {
-        Surface::OpenAi | Surface::Completions => has(file_id),
-        Surface::Anthropic => has(file_id) || has(container),
-        Surface::Responses | Surface::Gemini => true,
+        ClientApi::OpenAi | ClientApi::Completions => has(file_id),
+        ClientApi::Anthropic => has(file_id) || has(container),
+        ClientApi::Responses | ClientApi::Gemini => true,
         // Those have words and files in them, and no names.
-        Surface::OpenAiEvents => return false,
+        ClientApi::OpenAiEvents => return false,
     };
     may_name || has(scheme) || has(escaped_scheme) || escape.find_iter(body).any(is_plain)
 }
@@ -143,12 +145,12 @@ pub fn may_name_deposits(surface: Surface, body: &[u8]) -> bool {
 ///
 /// # Errors
 /// One of them is not for this client, something is at an address that only our account can read, or the body is no JSON.
-pub fn opened(
-    surface: Surface,
+pub fn unseal_ids(
+    surface: ClientApi,
     body: &Bytes,
     mut open: impl FnMut(&str) -> Option<String>,
-) -> Result<Bytes, Unopened> {
-    let (text, words) = (text_of_body(body).map_err(Unopened::Invalid)?, Words::of(surface));
+) -> Result<Bytes, UnsealError> {
+    let (text, words) = (body_as_str(body).map_err(UnsealError::Invalid)?, Words::of(surface));
     let mut edits = Vec::new();
     let mut refused = None;
     let read = each_text(text, words, &mut |found| {
@@ -159,14 +161,16 @@ pub fn opened(
             return;
         }
         match (open(&found.text), found.place) {
-            (Some(id), Some(place)) => edits.push((place, Insert::Written(id))),
-            (_, _) => refused = Some(Unopened::Unknown(found.text.into_owned())),
+            (Some(id), Some(place)) => edits.push((place, Insert::Owned(id))),
+            (_, _) => refused = Some(UnsealError::Unknown(found.text.into_owned())),
         }
     });
     match (read, refused) {
         (_, Some(refused)) => Err(refused),
-        (Err(error), None) => Err(Unopened::Invalid(InvalidRequest::NotJson { reason: error.to_string() })),
-        (Ok(()), None) => Ok(edited(body, edits)),
+        (Err(error), None) => {
+            Err(UnsealError::Invalid(InvalidRequest::NotJson { reason: error.to_string() }))
+        }
+        (Ok(()), None) => Ok(apply_edits(body, edits)),
     }
 }
 
@@ -191,7 +195,7 @@ impl Found<'_> {
 
 /// Why a provider is not sent to an address, if it is not: in its own storage, or on its own disk, it would read whatever our account may, for whoever
 /// asks.
-fn refusal_of_address(found: &Found<'_>) -> Option<Unopened> {
+fn refusal_of_address(found: &Found<'_>) -> Option<UnsealError> {
     const EXPECTED: &str = "at an address that begins with https:, http: or data:";
     // Whoever reads an address leaves out what stands before it, and breaks of lines anywhere.
     let address = found.text.trim_start_matches(|letter: char| letter <= ' ').replace(['\t', '\r', '\n'], "");
@@ -202,18 +206,18 @@ fn refusal_of_address(found: &Found<'_>) -> Option<Unopened> {
         Some("data") => None,
         Some("http" | "https") => {
             let is_googles = address.to_ascii_lowercase().contains(GOOGLES_FILES);
-            is_googles.then(|| Unopened::Unknown(address.clone()))
+            is_googles.then(|| UnsealError::Unknown(address.clone()))
         }
-        Some(_) => Some(Unopened::Invalid(InvalidRequest::WrongType { field: "url", expected: EXPECTED })),
+        Some(_) => Some(UnsealError::Invalid(InvalidRequest::WrongType { field: "url", expected: EXPECTED })),
         // Google knows its files by their names, too. Elsewhere it is the thing itself.
-        None if matches!(found.field, "fileUri" | "file_uri") => Some(Unopened::Unknown(address)),
+        None if matches!(found.field, "fileUri" | "file_uri") => Some(UnsealError::Unknown(address)),
         None => None,
     }
 }
 
 /// The answer with the client's ids; what is no JSON stays as it is.
 #[must_use]
-pub fn sealed(body: &Bytes, seal: &dyn Seal) -> Bytes {
+pub fn seal_ids(body: &Bytes, seal: &dyn IdSealer) -> Bytes {
     let Ok(text) = std::str::from_utf8(body) else { return body.clone() };
     let mut edits = Vec::new();
     let read = each_text(text, &OPENAIS, &mut |found| {
@@ -225,21 +229,21 @@ pub fn sealed(body: &Bytes, seal: &dyn Seal) -> Bytes {
             && KEPT.iter().any(|prefix| found.text.starts_with(prefix))
             && let (Some(place), Some(id)) = (found.place, seal.seal(found.field, &found.text))
         {
-            edits.push((place, Insert::Written(id)));
+            edits.push((place, Insert::Owned(id)));
         }
     });
-    if read.is_ok() { edited(body, edits) } else { body.clone() }
+    if read.is_ok() { apply_edits(body, edits) } else { body.clone() }
 }
 
 /// An event of a stream with the client's ids.
-pub(crate) fn sealed_event(event: &[u8], seal: &dyn Seal) -> Vec<u8> {
+pub(crate) fn seal_event_ids(event: &[u8], seal: &dyn IdSealer) -> Vec<u8> {
     let mut told = Vec::with_capacity(event.len() + 128);
     for line in event.split_inclusive(|byte| *byte == b'\n') {
         let json = line.strip_prefix(b"data:").filter(|_| memchr::memmem::find(line, b"_").is_some());
         match json {
             Some(json) => {
                 told.extend_from_slice(b"data:");
-                told.extend_from_slice(&sealed(&Bytes::copy_from_slice(json), seal));
+                told.extend_from_slice(&seal_ids(&Bytes::copy_from_slice(json), seal));
             }
             None => told.extend_from_slice(line),
         }

@@ -1,26 +1,26 @@
 //! Encodes a buffered response or an error in the client's API.
 
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::clients::{anthropic, completions, gemini, responses};
 use crate::wire::native_response;
 use bytes::Bytes;
 
-impl Surface {
+impl ClientApi {
     /// A whole answer or refusal for the client, of which this is the one in OpenAI's dialect. An answer that cannot be read stays as it is.
     #[must_use]
-    pub fn answer(self, status: u16, body: Bytes) -> Bytes {
-        if let Some(original) = native_response::of_answer(&body) {
+    pub fn encode_response(self, status: u16, body: Bytes) -> Bytes {
+        if let Some(original) = native_response::extract_body(&body) {
             return body.slice_ref(original);
         }
         match self {
             Self::OpenAi | Self::OpenAiEvents => body,
-            Self::Completions => completions::response::told(&body).unwrap_or(body),
+            Self::Completions => completions::response::encode(&body).unwrap_or(body),
             Self::Responses if status >= 400 => body,
-            Self::Responses => responses::response::told(&body).unwrap_or(body),
-            Self::Anthropic if status < 400 => anthropic::response::told(&body).unwrap_or(body),
-            Self::Anthropic => anthropic::error::told_refusal(&body, status),
-            Self::Gemini if status < 400 => gemini::response::told(&body).unwrap_or(body),
-            Self::Gemini => gemini::error::told_refusal(&body, status),
+            Self::Responses => responses::response::encode(&body).unwrap_or(body),
+            Self::Anthropic if status < 400 => anthropic::response::encode(&body).unwrap_or(body),
+            Self::Anthropic => anthropic::error::encode(&body, status),
+            Self::Gemini if status < 400 => gemini::response::encode(&body).unwrap_or(body),
+            Self::Gemini => gemini::error::encode(&body, status),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Encodes a stream of chat chunks in the client's API.
 
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::clients::{anthropic, completions, gemini, responses};
 use crate::wire::native_response;
 use crate::wire::sse::Splitter;
@@ -8,34 +8,34 @@ use bytes::{Bytes, BytesMut};
 
 /// Tells a client a stream in its own dialect.
 #[derive(Debug)]
-pub struct Teller {
+pub struct StreamEncoder {
     splitter: Splitter,
     held: BytesMut,
-    voice: Voice,
+    voice: ApiEncoder,
 }
 
 #[derive(Debug)]
-enum Voice {
+enum ApiEncoder {
     /// Who hears nothing but the provider's own words, and ends of ours.
     Own,
     Completions,
-    Responses(Box<responses::stream::Voice>),
-    Anthropic(Box<anthropic::stream::Voice>),
-    Gemini(Box<gemini::stream::Voice>),
+    Responses(Box<responses::stream::Encoder>),
+    Anthropic(Box<anthropic::stream::Encoder>),
+    Gemini(Box<gemini::stream::Encoder>),
     JsonArray(gemini::json_array_stream::JsonArray),
 }
 
-impl Teller {
+impl StreamEncoder {
     /// One at the beginning of a stream; `None` for clients who hear it as it is.
     #[must_use]
-    pub fn new(surface: Surface) -> Option<Self> {
+    pub fn new(surface: ClientApi) -> Option<Self> {
         let voice = match surface {
-            Surface::OpenAi => return None,
-            Surface::OpenAiEvents => Voice::Own,
-            Surface::Completions => Voice::Completions,
-            Surface::Responses => Voice::Responses(Box::default()),
-            Surface::Anthropic => Voice::Anthropic(Box::default()),
-            Surface::Gemini => Voice::Gemini(Box::default()),
+            ClientApi::OpenAi => return None,
+            ClientApi::OpenAiEvents => ApiEncoder::Own,
+            ClientApi::Completions => ApiEncoder::Completions,
+            ClientApi::Responses => ApiEncoder::Responses(Box::default()),
+            ClientApi::Anthropic => ApiEncoder::Anthropic(Box::default()),
+            ClientApi::Gemini => ApiEncoder::Gemini(Box::default()),
         };
         Some(Self { splitter: Splitter::default(), held: BytesMut::new(), voice })
     }
@@ -43,7 +43,7 @@ impl Teller {
     /// Creates an encoder that frames a stream of server-sent events as one JSON array.
     #[must_use]
     pub fn json_array() -> Self {
-        let voice = Voice::JsonArray(gemini::json_array_stream::JsonArray::default());
+        let voice = ApiEncoder::JsonArray(gemini::json_array_stream::JsonArray::default());
         Self { splitter: Splitter::default(), held: BytesMut::new(), voice }
     }
 
@@ -55,12 +55,12 @@ impl Teller {
             self.held.extend_from_slice(&rest[..end]);
             let event = self.held.split();
             match &mut self.voice {
-                Voice::Own => native_response::tell(&event, &mut told),
-                Voice::Completions => completions::stream::tell(&event, &mut told),
-                Voice::Responses(voice) => voice.tell(&event, &mut told),
-                Voice::Anthropic(voice) => voice.tell(&event, &mut told),
-                Voice::Gemini(voice) => voice.tell(&event, &mut told),
-                Voice::JsonArray(array) => array.push(&event, &mut told),
+                ApiEncoder::Own => native_response::forward_event(&event, &mut told),
+                ApiEncoder::Completions => completions::stream::encode(&event, &mut told),
+                ApiEncoder::Responses(voice) => voice.encode(&event, &mut told),
+                ApiEncoder::Anthropic(voice) => voice.encode(&event, &mut told),
+                ApiEncoder::Gemini(voice) => voice.encode(&event, &mut told),
+                ApiEncoder::JsonArray(array) => array.push(&event, &mut told),
             }
             rest = &rest[end..];
         }
@@ -70,7 +70,7 @@ impl Teller {
 
     /// Says that no more comes, and gives the event that ended with a CR: it has waited for an LF that might have belonged to it.
     pub fn close(&mut self) -> Bytes {
-        if let Voice::JsonArray(array) = &mut self.voice {
+        if let ApiEncoder::JsonArray(array) = &mut self.voice {
             let mut last = Vec::new();
             array.close(&self.held, &mut last);
             return last.into();

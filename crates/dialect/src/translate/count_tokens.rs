@@ -4,11 +4,11 @@ use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
 use crate::operations::count_tokens::{CountRequest, GEMINI_WRAPPER};
 use crate::vendors::Vendor;
-use crate::vendors::differences::Paths;
+use crate::vendors::differences::PathStyle;
 use crate::wire::google_fields::is_google_name;
 use crate::wire::json::node::Node;
-use crate::wire::translated_request::Translated;
-use crate::wire::upstream_body::Wording;
+use crate::wire::translated_request::TranslatedRequest;
+use crate::wire::upstream_body::UpstreamBody;
 
 /// The fields that each endpoint takes. It rejects the others.
 const MESSAGES_FIELDS: &str =
@@ -19,10 +19,10 @@ const RESPONSES_FIELDS: &str = "conversation input instructions model parallel_t
 
 const VERTEX_FIELDS: &str = "contents generationConfig systemInstruction tools";
 
-impl Wording {
+impl UpstreamBody {
     /// Undoes [`unwrap_count_request`] for this provider. Only a body that was wrapped names a model.
     #[must_use]
-    pub fn rewrapped(self, dialect: Dialect, vendor: Option<&Vendor>) -> Self {
+    pub fn rewrap_count_request(self, dialect: Dialect, vendor: Option<&Vendor>) -> Self {
         let was_wrapped = dialect == Dialect::Gemini && Node::of(&self.body).get("model").is_some();
         let wrapped = was_wrapped.then(|| self.count_request(dialect, vendor)).flatten();
         wrapped.map_or(self, |wrapped| wrapped.upstream)
@@ -33,10 +33,12 @@ impl Wording {
     /// Returns `None` if the provider has no such endpoint or the request cannot be translated for it.
     #[must_use]
     pub fn count_request(&self, dialect: Dialect, vendor: Option<&Vendor>) -> Option<CountRequest> {
-        let Translated { path, body, .. } = match &self.own_path {
-            Some(path) => Translated { path: path.clone(), body: self.body.clone(), ignored: Vec::new() },
+        let TranslatedRequest { path, body, .. } = match &self.own_path {
+            Some(path) => {
+                TranslatedRequest { path: path.clone(), body: self.body.clone(), ignored: Vec::new() }
+            }
             None if matches!(dialect, Dialect::Anthropic | Dialect::Gemini) => {
-                dialect.request(Operation::Chat, &self.body).ok()?
+                dialect.encode_request(Operation::Chat, &self.body).ok()?
             }
             None => return None,
         };
@@ -52,7 +54,7 @@ impl Wording {
             }
             (Dialect::Gemini, _) => {
                 let (model, _method) = path.rsplit_once(':')?;
-                let body = if vendor.is_some_and(|vendor| vendor.paths == Paths::Predict) {
+                let body = if vendor.is_some_and(|vendor| vendor.paths == PathStyle::Predict) {
                     format!("{{{}}}", listed(VERTEX_FIELDS))
                 } else {
                     // Without this wrapper the Gemini API counts `contents` alone.
@@ -65,7 +67,7 @@ impl Wording {
             (Dialect::OpenAi | Dialect::Bedrock | Dialect::Cohere, _) => return None,
         };
         let omitted_bytes = all_bytes.saturating_sub(body.len()) as u64;
-        Some(CountRequest { upstream: Self::own(body.into(), path.into()), omitted_bytes })
+        Some(CountRequest { upstream: Self::native(body.into(), path.into()), omitted_bytes })
     }
 }
 

@@ -5,7 +5,7 @@ use crate::api::operation::Operation;
 use crate::clients::completions;
 use crate::providers::{anthropic, bedrock, cohere, gemini};
 use crate::wire::request_error::Untranslatable;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 
 impl Dialect {
@@ -13,22 +13,28 @@ impl Dialect {
     ///
     /// # Errors
     /// It asks for something that the provider does not have.
-    pub fn request(self, operation: Operation, body: &Bytes) -> Result<Translated, Untranslatable> {
+    pub fn encode_request(
+        self,
+        operation: Operation,
+        body: &Bytes,
+    ) -> Result<TranslatedRequest, Untranslatable> {
         match (self, operation) {
-            (Self::OpenAi, _) => {
-                Ok(Translated { path: operation.path().into(), body: body.clone(), ignored: Vec::new() })
-            }
+            (Self::OpenAi, _) => Ok(TranslatedRequest {
+                path: operation.path().into(),
+                body: body.clone(),
+                ignored: Vec::new(),
+            }),
             (_, Operation::Completions) => {
-                self.request(Operation::Chat, &completions::request::as_chat(body)?)
+                self.encode_request(Operation::Chat, &completions::request::decode(body)?)
             }
-            (Self::Anthropic, Operation::Chat) => anthropic::request::request(body),
-            (Self::Gemini, Operation::Chat) => gemini::request::request(body),
-            (Self::Gemini, Operation::Embeddings) => gemini::embeddings::embeddings(body),
-            (Self::Bedrock, Operation::Chat) => bedrock::request::request(body),
-            (Self::Bedrock, Operation::Embeddings) => bedrock::embeddings::embeddings(body),
-            (Self::Cohere, Operation::Chat) => cohere::request::request(body),
-            (Self::Cohere, Operation::Embeddings) => cohere::embeddings::embeddings(body),
-            (Self::Cohere, Operation::Rerank) => cohere::rerank::rerank(body),
+            (Self::Anthropic, Operation::Chat) => anthropic::request::encode(body),
+            (Self::Gemini, Operation::Chat) => gemini::request::encode(body),
+            (Self::Gemini, Operation::Embeddings) => gemini::embeddings::encode_request(body),
+            (Self::Bedrock, Operation::Chat) => bedrock::request::encode(body),
+            (Self::Bedrock, Operation::Embeddings) => bedrock::embeddings::encode_request(body),
+            (Self::Cohere, Operation::Chat) => cohere::request::encode(body),
+            (Self::Cohere, Operation::Embeddings) => cohere::embeddings::encode_request(body),
+            (Self::Cohere, Operation::Rerank) => cohere::rerank::encode_request(body),
             (Self::Anthropic | Self::Gemini | Self::Bedrock | Self::Cohere, _) => {
                 Err(Untranslatable::Unsupported { field: operation.path() })
             }

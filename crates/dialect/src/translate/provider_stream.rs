@@ -4,11 +4,11 @@
 
 use crate::api::dialect::Dialect;
 use crate::chat::response::chunk_writer::unreadable_event;
-use crate::chat::response::metadata::Heading;
-use crate::operations::stored_ids::{self, Seal};
+use crate::chat::response::metadata::ResponseMetadata;
+use crate::operations::stored_ids::{self, IdSealer};
 use crate::providers::{anthropic, bedrock, cohere, gemini, openai};
 use crate::wire::sse::{self, Event};
-use crate::wire::upstream_body::Words;
+use crate::wire::upstream_body::BodyFormat;
 use crate::wire::{aws_event_stream, native_response};
 use bytes::{Bytes, BytesMut};
 use serde::de::IgnoredAny;
@@ -25,32 +25,32 @@ pub struct EventTooLong {
 
 /// A stream of another dialect, translated event by event as it comes.
 #[derive(Debug)]
-pub struct Translator {
+pub struct StreamDecoder {
     splitter: Splitter,
     held: BytesMut,
-    events: Events,
-    words: Words,
-    seal: Option<Arc<dyn Seal>>,
+    events: DialectDecoder,
+    words: BodyFormat,
+    seal: Option<Arc<dyn IdSealer>>,
 }
 
 /// What is known of a stream of each dialect.
 #[derive(Debug)]
-enum Events {
-    OpenAi(openai::stream::Events),
-    Anthropic(anthropic::stream::Events),
-    Gemini(gemini::stream::Events),
-    Bedrock(bedrock::stream::Events),
-    Cohere(cohere::stream::Events),
+enum DialectDecoder {
+    OpenAi(openai::stream::Decoder),
+    Anthropic(anthropic::stream::Decoder),
+    Gemini(gemini::stream::Decoder),
+    Bedrock(bedrock::stream::Decoder),
+    Cohere(cohere::stream::Decoder),
 }
 
-impl Events {
-    fn say(&mut self, event: &[u8], into: &mut Vec<u8>) {
+impl DialectDecoder {
+    fn decode(&mut self, event: &[u8], into: &mut Vec<u8>) {
         match self {
-            Self::OpenAi(events) => events.say(&Event::read(event), into),
-            Self::Anthropic(events) => events.say(&Event::read(event), into),
-            Self::Gemini(events) => events.say(&Event::read(event), into),
-            Self::Bedrock(events) => events.say(event, into),
-            Self::Cohere(events) => events.say(&Event::read(event), into),
+            Self::OpenAi(events) => events.decode(&Event::read(event), into),
+            Self::Anthropic(events) => events.decode(&Event::read(event), into),
+            Self::Gemini(events) => events.decode(&Event::read(event), into),
+            Self::Bedrock(events) => events.decode(event, into),
+            Self::Cohere(events) => events.decode(&Event::read(event), into),
         }
     }
 }
@@ -71,27 +71,29 @@ impl Splitter {
     }
 }
 
-impl Translator {
+impl StreamDecoder {
     /// A provider's event may be this long: one may hold a whole picture in base64, also in a conversation.
     pub const EVENT_BYTES_MAX: usize = 32 << 20;
 
     /// One at the beginning of a stream; `None` where there is nothing to translate. Its client may want the provider's words beside ours.
     #[must_use]
-    pub fn new(dialect: Dialect, words: Words, heading: impl Into<Heading>) -> Option<Self> {
-        if words == Words::Unread {
+    pub fn new(dialect: Dialect, words: BodyFormat, heading: impl Into<ResponseMetadata>) -> Option<Self> {
+        if words == BodyFormat::Unread {
             return None;
         }
         let heading = heading.into();
         let lines = Splitter::Lines(sse::Splitter::default());
         let (splitter, events) = match dialect {
-            Dialect::OpenAi if words == Words::OpenAis => return None,
-            Dialect::OpenAi => (lines, Events::OpenAi(openai::stream::Events)),
-            Dialect::Anthropic => (lines, Events::Anthropic(anthropic::stream::Events::new(heading))),
-            Dialect::Gemini => (lines, Events::Gemini(gemini::stream::Events::new(heading.created))),
-            Dialect::Cohere => (lines, Events::Cohere(cohere::stream::Events::new(heading))),
+            Dialect::OpenAi if words == BodyFormat::OpenAis => return None,
+            Dialect::OpenAi => (lines, DialectDecoder::OpenAi(openai::stream::Decoder)),
+            Dialect::Anthropic => {
+                (lines, DialectDecoder::Anthropic(anthropic::stream::Decoder::new(heading)))
+            }
+            Dialect::Gemini => (lines, DialectDecoder::Gemini(gemini::stream::Decoder::new(heading.created))),
+            Dialect::Cohere => (lines, DialectDecoder::Cohere(cohere::stream::Decoder::new(heading))),
             Dialect::Bedrock => {
                 let frames = Splitter::Frames(aws_event_stream::Splitter::default());
-                (frames, Events::Bedrock(bedrock::stream::Events::new(heading)))
+                (frames, DialectDecoder::Bedrock(bedrock::stream::Decoder::new(heading)))
             }
         };
         Some(Self { splitter, held: BytesMut::new(), events, words, seal: None })
@@ -99,7 +101,7 @@ impl Translator {
 
     /// The same for a client that gets ids of its own in the provider's words.
     #[must_use]
-    pub fn sealing(self, seal: Option<Arc<dyn Seal>>) -> Self {
+    pub fn with_sealer(self, seal: Option<Arc<dyn IdSealer>>) -> Self {
         Self { seal, ..self }
     }
 
@@ -113,17 +115,21 @@ impl Translator {
         while let Some(end) = self.splitter.find_end(rest) {
             self.held.extend_from_slice(&rest[..end]);
             let (event, begun) = (self.held.split(), said.len());
-            self.events.say(&event, &mut said);
-            if self.words == Words::Providers {
+            self.events.decode(&event, &mut said);
+            if self.words == BodyFormat::Providers {
                 // The client may understand what we do not.
                 if said[begun..] == *unreadable_event() {
                     said.truncate(begun);
                     said.extend_from_slice(b": unknown\n\n");
                 }
                 match &self.seal {
-                    None => native_response::attach(&event, &mut said, begun),
+                    None => native_response::attach_event(&event, &mut said, begun),
                     Some(seal) => {
-                        native_response::attach(&stored_ids::sealed_event(&event, &**seal), &mut said, begun);
+                        native_response::attach_event(
+                            &stored_ids::seal_event_ids(&event, &**seal),
+                            &mut said,
+                            begun,
+                        );
                     }
                 }
             }

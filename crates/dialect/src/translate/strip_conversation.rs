@@ -1,9 +1,9 @@
 //! A request without its conversation and tools, for bodies whose shape the decoders do not know.
 
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::wire::google_fields::is_google_name;
 use crate::wire::json::node::Node;
-use crate::wire::splice::{Insert, edited};
+use crate::wire::splice::{Insert, apply_edits};
 use bytes::Bytes;
 
 /// Fields that the outline leaves out, besides the conversation.
@@ -14,12 +14,12 @@ const CONTENT_FIELDS: &[&str] =
 const STORED_INPUTS: &[&str] = &["conversation", "previous_response_id", "prompt"];
 
 /// Empties the conversation and the tools of a request. Returns `None` if it has no conversation.
-pub(super) fn of(api: Surface, body: &Bytes) -> Option<Bytes> {
+pub(super) fn strip(api: ClientApi, body: &Bytes) -> Option<Bytes> {
     let conversation = match api {
-        Surface::Responses => "input",
-        Surface::Anthropic => "messages",
-        Surface::Gemini => "contents",
-        Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions => return None,
+        ClientApi::Responses => "input",
+        ClientApi::Anthropic => "messages",
+        ClientApi::Gemini => "contents",
+        ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => return None,
     };
     let request = Node::of(body);
     let left_out =
@@ -27,19 +27,19 @@ pub(super) fn of(api: Surface, body: &Bytes) -> Option<Bytes> {
     let mut edits: Vec<_> = left_out.map(|(_, value)| (value.span(body), Insert::Literal("null"))).collect();
     let is_stored = || STORED_INPUTS.iter().any(|name| request.get(name).is_some());
     let is_conversation = |value: Node<'_>| match api {
-        Surface::Responses => value.is_list() || value.text().is_some(),
-        Surface::Gemini => value.is_list() || value.is_object(),
-        Surface::Anthropic | Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions => {
+        ClientApi::Responses => value.is_list() || value.text().is_some(),
+        ClientApi::Gemini => value.is_list() || value.is_object(),
+        ClientApi::Anthropic | ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => {
             value.is_list()
         }
     };
     edits.push(match request.get(conversation) {
         Some(value) if is_conversation(value) => (value.span(body), Insert::Literal("[]")),
-        None if api == Surface::Responses && is_stored() => {
+        None if api == ClientApi::Responses && is_stored() => {
             let inside = request.span(body).start + 1;
             (inside..inside, Insert::Literal(r#""input":[],"#))
         }
         Some(_) | None => return None,
     });
-    Some(edited(body, edits))
+    Some(apply_edits(body, edits))
 }

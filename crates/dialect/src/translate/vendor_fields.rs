@@ -2,11 +2,11 @@
 //!
 //! The bytes stay the client's own but for the fields at issue. Nothing is dropped in silence that would have said something.
 
-use crate::vendors::differences::Difference;
+use crate::vendors::differences::FieldDifference;
 use crate::wire::json::{self, Field};
 use crate::wire::request_error::Untranslatable;
-use crate::wire::splice::{Edit, Insert, edited};
-use crate::wire::translated_request::Translated;
+use crate::wire::splice::{Edit, Insert, apply_edits};
+use crate::wire::translated_request::TranslatedRequest;
 use std::borrow::Cow;
 
 /// What is lost with a field that a vendor does not have.
@@ -35,7 +35,7 @@ const OF_THE_ANSWER: [&str; 13] = [
     "web_search_options",
 ];
 
-impl Difference {
+impl FieldDifference {
     /// The field, as the dialect calls it.
     const fn field(self) -> &'static str {
         match self {
@@ -44,12 +44,12 @@ impl Difference {
     }
 }
 
-impl Translated {
+impl TranslatedRequest {
     /// The same for a vendor that differs so from the dialect; the very same bytes where that changes nothing.
     ///
     /// # Errors
     /// It asks for something that the vendor does not have.
-    pub fn but_for(mut self, differences: &[Difference]) -> Result<Self, Untranslatable> {
+    pub fn with_vendor_fields(mut self, differences: &[FieldDifference]) -> Result<Self, Untranslatable> {
         if differences.is_empty() {
             return Ok(self);
         }
@@ -61,8 +61,8 @@ impl Translated {
                 continue;
             };
             match *difference {
-                Difference::Calls(_, other) => edits.extend(fields.renamed(place, other)),
-                Difference::Lacks(field) => {
+                FieldDifference::Calls(_, other) => edits.extend(fields.renamed(place, other)),
+                FieldDifference::Lacks(field) => {
                     match loss(field, fields.value(place)) {
                         Loss::Answer => return Err(Untranslatable::Unsupported { field }),
                         Loss::Hint => self.ignored.push(field.to_owned()),
@@ -70,13 +70,13 @@ impl Translated {
                     }
                     edits.extend(fields.removed(place));
                 }
-                Difference::LacksWord(field, word) if fields.says(place, word) => {
+                FieldDifference::LacksWord(field, word) if fields.says(place, word) => {
                     return Err(Untranslatable::Unsupported { field });
                 }
-                Difference::LacksWord(_, _) => {}
+                FieldDifference::LacksWord(_, _) => {}
             }
         }
-        self.body = edited(&body, edits);
+        self.body = apply_edits(&body, edits);
         Ok(self)
     }
 }

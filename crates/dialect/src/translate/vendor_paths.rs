@@ -1,31 +1,31 @@
 //! Vendors that have a dialect, but not at its paths: the model is part of the address there.
 
-use crate::providers::gemini::embeddings::vertex::as_prediction;
-use crate::providers::gemini::url_path::path_of;
+use crate::providers::gemini::embeddings::vertex::encode_request;
+use crate::providers::gemini::url_path::method_path;
 use crate::vendors::Vendor;
-use crate::vendors::differences::Paths;
+use crate::vendors::differences::PathStyle;
 use crate::wire::json;
-use crate::wire::percent_encoding::escaped;
-use crate::wire::splice::{Insert, edited};
-use crate::wire::translated_request::Translated;
+use crate::wire::percent_encoding::encode_segment;
+use crate::wire::splice::{Insert, apply_edits};
+use crate::wire::translated_request::TranslatedRequest;
 
 /// The last version of the API that Azure had before its `v1`, of those that do not end.
 const OF_DEPLOYMENTS: &str = "2024-10-21";
 
-impl Translated {
+impl TranslatedRequest {
     /// The same where this vendor takes it. A body in JSON is asked for its model; that of a form has to be said.
     #[must_use]
-    pub fn at(self, vendor: &Vendor, form_model: Option<String>) -> Self {
+    pub fn with_vendor_path(self, vendor: &Vendor, form_model: Option<String>) -> Self {
         match vendor.paths {
-            Paths::OfDialect => self,
-            Paths::Deployments => {
+            PathStyle::OfDialect => self,
+            PathStyle::Deployments => {
                 let model = form_model.or_else(|| Some(self.model()?.0));
-                let below = model.map(|model| format!("deployments/{}/", escaped(&model)));
+                let below = model.map(|model| format!("deployments/{}/", encode_segment(&model)));
                 let path = format!("{}{}", below.unwrap_or_default(), self.path);
                 Self { path: path.into(), ..self }.with_version(vendor)
             }
-            Paths::RawPredict => self.predicted(),
-            Paths::Predict => as_prediction(&self).unwrap_or(self),
+            PathStyle::RawPredict => self.predicted(),
+            PathStyle::Predict => encode_request(&self).unwrap_or(self),
         }
     }
 
@@ -33,7 +33,7 @@ impl Translated {
     #[must_use]
     pub fn with_version(self, vendor: &Vendor) -> Self {
         let is_said = self.path.split(['?', '&']).skip(1).any(|pair| pair.starts_with("api-version="));
-        if vendor.paths != Paths::Deployments || is_said {
+        if vendor.paths != PathStyle::Deployments || is_said {
             return self;
         }
         let joint = if self.path.contains('?') { '&' } else { '?' };
@@ -43,7 +43,7 @@ impl Translated {
     fn predicted(self) -> Self {
         if self.path == "messages/count_tokens" {
             // The model is one that counts tokens, and the body names the one that they are counted for.
-            return Self { path: path_of("count-tokens", "rawPredict").into(), ..self };
+            return Self { path: method_path("count-tokens", "rawPredict").into(), ..self };
         }
         let Some((model, field)) = self.model().filter(|_| self.path == "messages") else { return self };
         let fields = json::fields(&self.body);
@@ -53,8 +53,8 @@ impl Translated {
         });
         let method = if is_stream { "streamRawPredict" } else { "rawPredict" };
         let version = Insert::Literal(r#""anthropic_version":"vertex-2023-10-16""#);
-        let body = edited(&self.body, vec![(field.name.start..field.value.end, version)]);
-        Self { path: path_of(&model, method).into(), body, ..self }
+        let body = apply_edits(&self.body, vec![(field.name.start..field.value.end, version)]);
+        Self { path: method_path(&model, method).into(), body, ..self }
     }
 
     /// What the model is called, and where that stands.
@@ -73,9 +73,12 @@ mod tests {
     use bytes::Bytes;
 
     fn at(vendor: &str, path: &'static str, body: &'static str) -> (String, String) {
-        let told =
-            Translated { path: path.into(), body: Bytes::from_static(body.as_bytes()), ignored: Vec::new() };
-        let told = told.at(Vendor::named(vendor).unwrap(), None);
+        let told = TranslatedRequest {
+            path: path.into(),
+            body: Bytes::from_static(body.as_bytes()),
+            ignored: Vec::new(),
+        };
+        let told = told.with_vendor_path(Vendor::named(vendor).unwrap(), None);
         (told.path.into_owned(), String::from_utf8(told.body.to_vec()).unwrap())
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A family's rules follow its name, so they hold at every reseller.
 
-use super::self_hosted::SERVERS;
+use super::self_hosted::SELF_HOSTED;
 use quorate_domain::Tokens;
 
 /// The billing rules of one model at one vendor.
@@ -47,7 +47,8 @@ impl BillingRules {
         let is_grok = vendor == Some("xai") || has("grok");
         Self {
             tool_template: Tokens::new(template.map_or(0, |(_, tokens)| *tokens)),
-            lacks_output_max: vendor.is_some_and(|vendor| SERVERS.iter().any(|server| server.name == vendor)),
+            lacks_output_max: vendor
+                .is_some_and(|vendor| SELF_HOSTED.iter().any(|server| server.name == vendor)),
             // xAI's limits cover visible tokens only. At DashScope that depends on the model and the field.
             reasons_beyond_limit: (is_grok && !has("non-reasoning")) || vendor == Some("dashscope"),
             obeys_thinking_budget: vendor == Some("dashscope"),

@@ -2,7 +2,7 @@
 
 /// One thing about a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Difference {
+pub enum FieldDifference {
     /// The vendor calls the first field by the second name.
     Calls(&'static str, &'static str),
     /// It does not have the field, or pays no heed to it.
@@ -13,7 +13,7 @@ pub enum Difference {
 
 /// Where a vendor takes requests, below its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Paths {
+pub enum PathStyle {
     /// Where the dialect has them.
     OfDialect,
     /// Below the model, which is a deployment of the operator's there, with the version behind.

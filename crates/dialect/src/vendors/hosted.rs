@@ -3,18 +3,18 @@
 //! Who stops when a stream is left is as OpenRouter tells it of its providers, on
 //! <https://openrouter.ai/docs/api_reference/streaming>: most vendors do not say it themselves.
 
-use super::differences::Difference::{Calls, Lacks, LacksWord};
-use super::differences::Paths;
-use super::{LIKE_OPENAI, OLD_LIMIT, Vendor};
+use super::differences::FieldDifference::{Calls, Lacks, LacksWord};
+use super::differences::PathStyle;
+use super::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation::{Chat, Embeddings, Rerank};
 
-pub(super) const SERVICES: &[Vendor] = &[
+pub(super) const HOSTED: &[Vendor] = &[
     Vendor {
         name: "ai21",
         address: "https://api.ai21.com/studio/v1",
         operations: &[Chat],
-        differences: &[OLD_LIMIT],
+        differences: &[LEGACY_MAX_TOKENS],
         page: "https://docs.ai21.com/reference/jamba-1-6-api-ref",
         ..LIKE_OPENAI
     },
@@ -39,7 +39,7 @@ pub(super) const SERVICES: &[Vendor] = &[
     Vendor {
         name: "azure-deployments",
         address: "https://{resource}.openai.azure.com/openai",
-        paths: Paths::Deployments,
+        paths: PathStyle::Deployments,
         credential: Some(("api-key", "")),
         stops_when_left: true,
         page: "https://learn.microsoft.com/en-us/azure/ai-foundry/openai/reference",
@@ -91,7 +91,7 @@ pub(super) const SERVICES: &[Vendor] = &[
     Vendor {
         name: "databricks",
         address: "https://{workspace}/serving-endpoints",
-        differences: &[OLD_LIMIT],
+        differences: &[LEGACY_MAX_TOKENS],
         page: "https://docs.databricks.com/en/machine-learning/foundation-models/api-reference.html",
         ..LIKE_OPENAI
     },
@@ -107,7 +107,7 @@ pub(super) const SERVICES: &[Vendor] = &[
         address: "https://api.deepseek.com",
         operations: &[Chat],
         differences: &[
-            OLD_LIMIT,
+            LEGACY_MAX_TOKENS,
             Lacks("logit_bias"),
             Lacks("n"),
             Lacks("seed"),
@@ -166,7 +166,7 @@ pub(super) const SERVICES: &[Vendor] = &[
         name: "huggingface",
         address: "https://router.huggingface.co/v1",
         operations: &[Chat],
-        differences: &[OLD_LIMIT],
+        differences: &[LEGACY_MAX_TOKENS],
         page: "https://huggingface.co/docs/inference-providers/tasks/chat-completion",
         ..LIKE_OPENAI
     },
@@ -202,7 +202,7 @@ pub(super) const SERVICES: &[Vendor] = &[
         name: "mistral",
         address: "https://api.mistral.ai/v1",
         differences: &[
-            OLD_LIMIT,
+            LEGACY_MAX_TOKENS,
             Calls("seed", "random_seed"),
             Lacks("audio"),
             Lacks("function_call"),
@@ -246,7 +246,7 @@ pub(super) const SERVICES: &[Vendor] = &[
     Vendor {
         name: "nvidia",
         address: "https://integrate.api.nvidia.com/v1",
-        differences: &[OLD_LIMIT],
+        differences: &[LEGACY_MAX_TOKENS],
         page: "https://docs.api.nvidia.com/nim/",
         ..LIKE_OPENAI
     },
@@ -281,7 +281,7 @@ pub(super) const SERVICES: &[Vendor] = &[
         name: "perplexity",
         address: "https://api.perplexity.ai",
         operations: &[Chat],
-        differences: &[OLD_LIMIT],
+        differences: &[LEGACY_MAX_TOKENS],
         remark: "announced the end of chat completions for 27 September 2026; bills a fee per request besides tokens",
         page: "https://docs.perplexity.ai/api-reference/chat-completions",
         ..LIKE_OPENAI
@@ -304,7 +304,7 @@ pub(super) const SERVICES: &[Vendor] = &[
         name: "scaleway",
         address: "https://api.scaleway.ai/v1",
         differences: &[
-            OLD_LIMIT,
+            LEGACY_MAX_TOKENS,
             Lacks("frequency_penalty"),
             Lacks("logit_bias"),
             Lacks("n"),
@@ -325,7 +325,7 @@ pub(super) const SERVICES: &[Vendor] = &[
     Vendor {
         name: "together",
         address: "https://api.together.ai/v1",
-        differences: &[OLD_LIMIT],
+        differences: &[LEGACY_MAX_TOKENS],
         stops_when_left: true,
         page: "https://github.com/togethercomputer/openapi/blob/main/openapi.yaml",
         ..LIKE_OPENAI
@@ -347,7 +347,7 @@ pub(super) const SERVICES: &[Vendor] = &[
         name: "vertex",
         address: "https://{location}-aiplatform.googleapis.com/v1/projects/{project}/locations/{location}/publishers/google",
         dialect: Dialect::Gemini,
-        paths: Paths::Predict,
+        paths: PathStyle::Predict,
         remark: "wants `auth = \"google\"`",
         page: "https://cloud.google.com/vertex-ai/generative-ai/docs/model-reference/inference",
         ..LIKE_OPENAI
@@ -356,7 +356,7 @@ pub(super) const SERVICES: &[Vendor] = &[
         name: "vertex-claude",
         address: "https://{location}-aiplatform.googleapis.com/v1/projects/{project}/locations/{location}/publishers/anthropic",
         dialect: Dialect::Anthropic,
-        paths: Paths::RawPredict,
+        paths: PathStyle::RawPredict,
         operations: &[Chat],
         remark: "wants `auth = \"google\"`",
         page: "https://cloud.google.com/vertex-ai/generative-ai/docs/partner-models/claude/use-claude",
@@ -384,7 +384,7 @@ pub(super) const SERVICES: &[Vendor] = &[
         name: "zai",
         address: "https://api.z.ai/api/paas/v4",
         operations: &[Chat],
-        differences: &[OLD_LIMIT, LacksWord("response_format", "json_schema")],
+        differences: &[LEGACY_MAX_TOKENS, LacksWord("response_format", "json_schema")],
         page: "https://docs.z.ai/api-reference/llm/chat-completion",
         ..LIKE_OPENAI
     },

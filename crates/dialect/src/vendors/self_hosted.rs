@@ -1,10 +1,10 @@
 //! Programs that serve models on machines of one's own, by their names. Their addresses have the port that they listen on by themselves.
 
-use super::differences::Difference::Lacks;
-use super::{LIKE_OPENAI, OLD_LIMIT, Vendor};
+use super::differences::FieldDifference::Lacks;
+use super::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};
 use crate::api::operation::Operation::Chat;
 
-pub(super) const SERVERS: &[Vendor] = &[
+pub(super) const SELF_HOSTED: &[Vendor] = &[
     Vendor {
         name: "llama-cpp",
         address: "http://{host}:8080/v1",
@@ -14,7 +14,7 @@ pub(super) const SERVERS: &[Vendor] = &[
     Vendor {
         name: "lm-studio",
         address: "http://{host}:1234/v1",
-        differences: &[OLD_LIMIT, Lacks("logprobs"), Lacks("n")],
+        differences: &[LEGACY_MAX_TOKENS, Lacks("logprobs"), Lacks("n")],
         page: "https://lmstudio.ai/docs/developer/openai-compat/chat-completions",
         ..LIKE_OPENAI
     },
@@ -28,7 +28,7 @@ pub(super) const SERVERS: &[Vendor] = &[
         name: "ollama",
         address: "http://{host}:11434/v1",
         differences: &[
-            OLD_LIMIT,
+            LEGACY_MAX_TOKENS,
             Lacks("logit_bias"),
             Lacks("logprobs"),
             Lacks("n"),
@@ -42,7 +42,7 @@ pub(super) const SERVERS: &[Vendor] = &[
     Vendor {
         name: "older-openai",
         address: "http://{host}/v1",
-        differences: &[OLD_LIMIT],
+        differences: &[LEGACY_MAX_TOKENS],
         page: "https://platform.openai.com/docs/api-reference/chat",
         ..LIKE_OPENAI
     },
@@ -56,7 +56,7 @@ pub(super) const SERVERS: &[Vendor] = &[
         name: "tgi",
         address: "http://{host}:3000/v1",
         operations: &[Chat],
-        differences: &[OLD_LIMIT],
+        differences: &[LEGACY_MAX_TOKENS],
         page: "https://huggingface.co/docs/text-generation-inference/messages_api",
         ..LIKE_OPENAI
     },

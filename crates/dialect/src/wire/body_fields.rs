@@ -1,30 +1,30 @@
 //! Single fields of a request's body, for whoever goes by what they say and not by what they mean.
 
-use super::json::text_of;
-use super::object_reader::Taken;
+use super::json::string_value;
+use super::object_reader::ObjectReader;
 use std::borrow::Cow;
 
 /// The fields of a body. Reading them is a pass over all of it.
 #[derive(Debug, Default)]
-pub struct BodyFields<'a>(Taken<'a>);
+pub struct BodyFields<'a>(ObjectReader<'a>);
 
 impl<'a> BodyFields<'a> {
     /// Those of a JSON object. One in which a field stands twice has none, and neither has what is no object.
     #[must_use]
     pub fn read(body: &'a [u8]) -> Self {
-        Self(Taken::of(body).unwrap_or_default())
+        Self(ObjectReader::of(body).unwrap_or_default())
     }
 
     /// What the field says that is found by these names, from the outermost object on: a text, or a number or truth value as it is written.
     /// `None` of anything else.
     #[must_use]
-    pub fn said<'n>(&self, mut names: impl Iterator<Item = &'n str>) -> Option<Cow<'a, str>> {
+    pub fn scalar_at<'n>(&self, mut names: impl Iterator<Item = &'n str>) -> Option<Cow<'a, str>> {
         let mut value = self.0.get(names.next()?)?;
         for name in names {
-            value = Taken::of(value.get().as_bytes()).ok()?.get(name)?;
+            value = ObjectReader::of(value.get().as_bytes()).ok()?.get(name)?;
         }
         match value.get().as_bytes().first()? {
-            b'"' => text_of(value),
+            b'"' => string_value(value),
             b'{' | b'[' | b'n' => None,
             _ => Some(Cow::Borrowed(value.get())),
         }
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     fn said(body: &'static str, path: &str) -> Option<Cow<'static, str>> {
-        BodyFields::read(body.as_bytes()).said(path.split('.'))
+        BodyFields::read(body.as_bytes()).scalar_at(path.split('.'))
     }
 
     #[test]

@@ -57,14 +57,14 @@ impl ErrorBody {
 
     /// The same error, with the field of the request that is at fault.
     #[must_use]
-    pub fn about(mut self, param: impl Into<Cow<'static, str>>) -> Self {
+    pub fn with_param(mut self, param: impl Into<Cow<'static, str>>) -> Self {
         self.param = Some(param.into());
         self
     }
 
     /// The same error, with its exact cause.
     #[must_use]
-    pub fn coded(mut self, code: impl Into<Cow<'static, str>>) -> Self {
+    pub fn with_code(mut self, code: impl Into<Cow<'static, str>>) -> Self {
         self.code = Some(code.into());
         self
     }
@@ -103,8 +103,9 @@ mod tests {
             plain.to_bytes(),
             r#"{"error":{"message":"the \"provider\" is away","type":"server_error","param":null,"code":null}}"#
         );
-        let full =
-            ErrorBody::new(ErrorKind::InvalidRequestError, "no").about("model").coded("model_not_found");
+        let full = ErrorBody::new(ErrorKind::InvalidRequestError, "no")
+            .with_param("model")
+            .with_code("model_not_found");
         assert_eq!(
             full.to_bytes(),
             r#"{"error":{"message":"no","type":"invalid_request_error","param":"model","code":"model_not_found"}}"#

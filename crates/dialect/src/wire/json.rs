@@ -72,7 +72,7 @@ pub(crate) fn text(string: &[u8]) -> Cow<'_, str> {
 }
 
 /// A number of tokens, which may be written as `37.0`.
-pub(crate) fn whole(number: &RawValue) -> Option<u64> {
+pub(crate) fn token_count(number: &RawValue) -> Option<u64> {
     number.get().split('.').next()?.parse().ok()
 }
 
@@ -115,7 +115,7 @@ pub(crate) fn is_null(value: &RawValue) -> bool {
 }
 
 /// The text of a value that is one. It is copied only if it has escapes.
-pub(crate) fn text_of(value: &RawValue) -> Option<Cow<'_, str>> {
+pub(crate) fn string_value(value: &RawValue) -> Option<Cow<'_, str>> {
     let inner = value.get().strip_prefix('"')?.strip_suffix('"')?;
     if memchr::memchr(b'\\', inner.as_bytes()).is_none() {
         return Some(Cow::Borrowed(inner));
@@ -163,9 +163,9 @@ mod tests {
     #[test]
     fn a_text_is_copied_only_if_it_has_escapes() {
         let raw = |text: &'static str| serde_json::from_str::<&'static RawValue>(text).expect("JSON");
-        assert!(matches!(text_of(raw(r#""plain""#)), Some(Cow::Borrowed("plain"))));
-        assert_eq!(text_of(raw(r#""a\nb""#)).as_deref(), Some("a\nb"));
-        assert_eq!(text_of(raw("7")), None);
+        assert!(matches!(string_value(raw(r#""plain""#)), Some(Cow::Borrowed("plain"))));
+        assert_eq!(string_value(raw(r#""a\nb""#)).as_deref(), Some("a\nb"));
+        assert_eq!(string_value(raw("7")), None);
     }
 
     #[test]

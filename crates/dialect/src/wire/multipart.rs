@@ -30,7 +30,7 @@ struct Part {
 
 /// A file in a form.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct File {
+pub struct FormFile {
     /// Where its name stands.
     pub name: Range<usize>,
     /// Where what is in it stands.
@@ -76,7 +76,7 @@ impl Form {
     ///
     /// # Errors
     /// It is there twice, is a file or no text.
-    pub(crate) fn place(&self, field: &'static str) -> Result<Option<Range<usize>>, InvalidRequest> {
+    pub(crate) fn text_span(&self, field: &'static str) -> Result<Option<Range<usize>>, InvalidRequest> {
         let mut named = self.parts.iter().filter(|part| self.body[part.name.clone()] == *field.as_bytes());
         let (Some(part), None) = (named.next(), named.next()) else {
             let is_there = self.parts.iter().any(|part| self.body[part.name.clone()] == *field.as_bytes());
@@ -94,12 +94,13 @@ impl Form {
     /// # Errors
     /// It is there twice, is a file or no text.
     pub fn text(&self, field: &'static str) -> Result<Option<&str>, InvalidRequest> {
-        Ok(self.place(field)?.map(|place| text_at(&self.body, place)))
+        Ok(self.text_span(field)?.map(|place| text_at(&self.body, place)))
     }
 
     /// All files.
-    pub fn files(&self) -> impl Iterator<Item = File> {
-        let file = |part: &Part| Some(File { name: part.filename.clone()?, content: part.content.clone() });
+    pub fn files(&self) -> impl Iterator<Item = FormFile> {
+        let file =
+            |part: &Part| Some(FormFile { name: part.filename.clone()?, content: part.content.clone() });
         self.parts.iter().filter_map(file)
     }
 }

@@ -14,7 +14,7 @@ const NAME: &[u8] = b"original:";
 const FIELD: &[u8] = br#","original":"#;
 
 /// Adds an event of a provider to the last one that it was translated into since `begun`, or to an empty one of its own.
-pub(crate) fn attach(event: &[u8], translated: &mut Vec<u8>, begun: usize) {
+pub(crate) fn attach_event(event: &[u8], translated: &mut Vec<u8>, begun: usize) {
     let lines = event.split(|byte| *byte == b'\n' || *byte == b'\r').filter(|line| !line.is_empty());
     let mut lines = lines.peekable();
     if lines.peek().is_none() {
@@ -49,7 +49,7 @@ fn leave_to_the_last(translated: &mut Vec<u8>, begun: usize) {
 }
 
 /// The provider's event that one of ours carries, if it does; nothing, if a later one carries it.
-pub(crate) fn of_event(event: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn extract_event(event: &[u8]) -> Option<Vec<u8>> {
     let mut original = Vec::new();
     let mut lines = event.split(|byte| *byte == b'\n').filter_map(|line| line.strip_prefix(NAME)).peekable();
     lines.peek()?;
@@ -62,8 +62,8 @@ pub(crate) fn of_event(event: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Tells a client the provider's own words. Of events that carry none only errors are for it, which the gateway wrote itself: others are translations.
-pub(crate) fn tell(event: &[u8], into: &mut Vec<u8>) {
-    match of_event(event) {
+pub(crate) fn forward_event(event: &[u8], into: &mut Vec<u8>) {
+    match extract_event(event) {
         Some(original) => into.extend_from_slice(&original),
         None if memchr::memmem::find(event, br#""error""#).is_some() => into.extend_from_slice(event),
         None => {}
@@ -71,7 +71,7 @@ pub(crate) fn tell(event: &[u8], into: &mut Vec<u8>) {
 }
 
 /// A translated answer with the provider's own in it, where both are JSON objects.
-pub(crate) fn beside(translated: Bytes, original: &[u8]) -> Bytes {
+pub(crate) fn attach_body(translated: Bytes, original: &[u8]) -> Bytes {
     let is_json = serde_json::from_slice::<&RawValue>(original).is_ok();
     match translated.strip_suffix(b"}") {
         Some(fields) if is_json && fields.len() > 1 => [fields, FIELD, original, b"}"].concat().into(),
@@ -80,7 +80,7 @@ pub(crate) fn beside(translated: Bytes, original: &[u8]) -> Bytes {
 }
 
 /// The provider's own answer that a translated one carries, if it does.
-pub(crate) fn of_answer(answer: &[u8]) -> Option<&[u8]> {
+pub(crate) fn extract_body(answer: &[u8]) -> Option<&[u8]> {
     #[derive(Deserialize)]
     struct Carrying<'a> {
         #[serde(borrow)]
@@ -102,37 +102,37 @@ mod tests {
     #[test]
     fn an_event_carries_another_one_unseen() {
         let mut translated = b"data: {}\n\n".to_vec();
-        attach(b"event: ping\r\ndata: {\"a\":1}\r\n\r\n", &mut translated, 0);
+        attach_event(b"event: ping\r\ndata: {\"a\":1}\r\n\r\n", &mut translated, 0);
         let text = String::from_utf8(translated.clone()).unwrap();
         assert_eq!(text, "data: {}\noriginal: event: ping\noriginal: data: {\"a\":1}\n\n");
         assert_eq!(Event::read(&translated).data.unwrap(), &b"{}"[..]);
-        assert_eq!(of_event(&translated).unwrap(), b"event: ping\ndata: {\"a\":1}\n\n");
-        assert_eq!(of_event(b"data: {}\n\n"), None);
+        assert_eq!(extract_event(&translated).unwrap(), b"event: ping\ndata: {\"a\":1}\n\n");
+        assert_eq!(extract_event(b"data: {}\n\n"), None);
     }
 
     #[test]
     fn of_several_events_the_last_one_carries_it() {
         let mut translated = b"data: 0\n\ndata: 1\n\ndata: 2\n\n".to_vec();
-        attach(b"data: a\n\n", &mut translated, 9);
+        attach_event(b"data: a\n\n", &mut translated, 9);
         assert_eq!(translated, b"data: 0\n\ndata: 1\noriginal:\n\ndata: 2\noriginal: data: a\n\n");
-        assert_eq!(of_event(b"data: 1\noriginal:\n\n").unwrap(), b"");
+        assert_eq!(extract_event(b"data: 1\noriginal:\n\n").unwrap(), b"");
     }
 
     #[test]
     fn an_event_without_a_translation_travels_alone_and_a_blank_one_not_at_all() {
         let mut translated = b"data: 1\n\n".to_vec();
-        attach(b": hm\n\n", &mut translated, 9);
-        attach(b"\n", &mut translated, 9);
+        attach_event(b": hm\n\n", &mut translated, 9);
+        attach_event(b"\n", &mut translated, 9);
         assert_eq!(translated, b"data: 1\n\noriginal: : hm\n\n");
     }
 
     #[test]
     fn an_answer_carries_another_one_as_it_was_written() {
-        let both = beside(Bytes::from_static(br#"{"a":1}"#), br#"{ "b" : 1e0 }"#);
+        let both = attach_body(Bytes::from_static(br#"{"a":1}"#), br#"{ "b" : 1e0 }"#);
         assert_eq!(both, r#"{"a":1,"original":{ "b" : 1e0 }}"#);
-        assert_eq!(of_answer(&both).unwrap(), br#"{ "b" : 1e0 }"#);
-        assert_eq!(beside(Bytes::from_static(br#"{"a":1}"#), b"<html>"), r#"{"a":1}"#);
-        assert_eq!(of_answer(br#"{"a":1}"#), None);
-        assert_eq!(of_answer(br#"[{"a":1}]"#), None);
+        assert_eq!(extract_body(&both).unwrap(), br#"{ "b" : 1e0 }"#);
+        assert_eq!(attach_body(Bytes::from_static(br#"{"a":1}"#), b"<html>"), r#"{"a":1}"#);
+        assert_eq!(extract_body(br#"{"a":1}"#), None);
+        assert_eq!(extract_body(br#"[{"a":1}]"#), None);
     }
 }

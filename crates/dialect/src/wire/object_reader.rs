@@ -11,34 +11,34 @@ const TWICE: Untranslatable = Untranslatable::Unreadable { field: "(one that sta
 
 /// What is left of an object.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Taken<'a>(BTreeMap<String, &'a RawValue>);
+pub(crate) struct ObjectReader<'a>(BTreeMap<String, &'a RawValue>);
 
 /// Reads an object in which no field stands twice: of two, this reader could believe one and a provider the other.
-impl<'a> Deserialize<'a> for Taken<'a> {
+impl<'a> Deserialize<'a> for ObjectReader<'a> {
     fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
         struct Fields;
         impl<'a> Visitor<'a> for Fields {
-            type Value = Taken<'a>;
+            type Value = ObjectReader<'a>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an object")
             }
 
-            fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<Taken<'a>, M::Error> {
+            fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<ObjectReader<'a>, M::Error> {
                 let mut fields = BTreeMap::new();
                 while let Some((name, value)) = map.next_entry::<String, &'a RawValue>()? {
                     if fields.insert(name, value).is_some() {
                         return Err(M::Error::custom("a field stands twice"));
                     }
                 }
-                Ok(Taken(fields))
+                Ok(ObjectReader(fields))
             }
         }
         deserializer.deserialize_map(Fields)
     }
 }
 
-impl<'a> Taken<'a> {
+impl<'a> ObjectReader<'a> {
     /// All fields of an object.
     ///
     /// # Errors
@@ -79,7 +79,7 @@ impl<'a> Taken<'a> {
     }
 
     /// The names of all that is left and says something.
-    pub(crate) fn left(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn remaining(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter(|(_, value)| value.get() != "null").map(|(name, _)| name.as_str())
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 /// A model's name as a part of a path.
-pub(crate) fn escaped(model: &str) -> String {
+pub(crate) fn encode_segment(model: &str) -> String {
     let mut escaped = String::with_capacity(model.len());
     for byte in model.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~@".contains(&byte) {
@@ -21,7 +21,7 @@ mod tests {
 
     #[test]
     fn a_models_name_cannot_lead_elsewhere() {
-        assert_eq!(escaped("gemini-3.8-flash"), "gemini-3.8-flash");
-        assert_eq!(escaped("../a?b#é:0"), "..%2Fa%3Fb%23%C3%A9%3A0");
+        assert_eq!(encode_segment("gemini-3.8-flash"), "gemini-3.8-flash");
+        assert_eq!(encode_segment("../a?b#é:0"), "..%2Fa%3Fb%23%C3%A9%3A0");
     }
 }

@@ -84,9 +84,9 @@ impl InvalidRequest {
     /// The body of the 400 that answers it.
     #[must_use]
     pub fn body(&self) -> ErrorBody {
-        let body = ErrorBody::new(ErrorKind::InvalidRequestError, self.to_string()).coded(self.code());
+        let body = ErrorBody::new(ErrorKind::InvalidRequestError, self.to_string()).with_code(self.code());
         match self.param() {
-            Some(param) => body.about(param),
+            Some(param) => body.with_param(param),
             None => body,
         }
     }

@@ -9,7 +9,7 @@ const INSERTS_BYTES: usize = 128;
 
 /// The body with something else in these places, which stand in their order, in pieces: what stays is not copied.
 #[must_use]
-pub fn replaced(body: &Bytes, places: impl IntoIterator<Item = (Range<usize>, Bytes)>) -> Vec<Bytes> {
+pub fn replace_ranges(body: &Bytes, places: impl IntoIterator<Item = (Range<usize>, Bytes)>) -> Vec<Bytes> {
     let (mut pieces, mut at) = (Vec::new(), 0);
     for (place, with) in places {
         pieces.extend([body.slice(at..place.start), with]);
@@ -27,14 +27,14 @@ pub(crate) enum Insert<'a> {
     /// A field with its comma, for the front of an object that has others.
     Field(&'static str, u64),
     Literal(&'static str),
-    Written(String),
+    Owned(String),
 }
 
 /// The place to replace, and what with.
 pub(crate) type Edit<'a> = (Range<usize>, Insert<'a>);
 
 /// The body with each place replaced; the very same bytes where there is none. Places do not overlap.
-pub(crate) fn edited(body: &Bytes, mut edits: Vec<Edit<'_>>) -> Bytes {
+pub(crate) fn apply_edits(body: &Bytes, mut edits: Vec<Edit<'_>>) -> Bytes {
     if edits.is_empty() {
         return body.clone();
     }
@@ -57,7 +57,7 @@ impl Insert<'_> {
             Self::Number(number) => write!(into, "{number}"),
             Self::Field(field, number) => write!(into, r#""{field}":{number},"#),
             Self::Literal(literal) => into.write_all(literal.as_bytes()),
-            Self::Written(text) => into.write_all(text.as_bytes()),
+            Self::Owned(text) => into.write_all(text.as_bytes()),
         }
         .expect("writing to memory does not fail");
     }

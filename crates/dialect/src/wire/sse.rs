@@ -130,13 +130,13 @@ fn field<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
 }
 
 /// Writes an event with this for data.
-pub(crate) fn write(data: &impl Serialize, into: &mut Vec<u8>) {
+pub(crate) fn write_event(data: &impl Serialize, into: &mut Vec<u8>) {
     write_data(data, into);
     into.extend_from_slice(b"\n\n");
 }
 
 /// Writes an event with this JSON for data.
-pub(crate) fn write_json(data: &[u8], into: &mut Vec<u8>) {
+pub(crate) fn write_json_event(data: &[u8], into: &mut Vec<u8>) {
     into.extend_from_slice(b"data: ");
     let start = into.len();
     into.extend_from_slice(data);
@@ -145,7 +145,7 @@ pub(crate) fn write_json(data: &[u8], into: &mut Vec<u8>) {
 }
 
 /// Writes an event that says nothing, but keeps the connection alive.
-pub(crate) fn wait(into: &mut Vec<u8>) {
+pub(crate) fn write_keep_alive(into: &mut Vec<u8>) {
     into.extend_from_slice(b": waiting\n\n");
 }
 

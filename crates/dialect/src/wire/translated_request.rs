@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 /// A request in its provider's dialect.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Translated {
+pub struct TranslatedRequest {
     /// Where the provider takes it, below its base URL; with a query, if it needs one.
     pub path: Cow<'static, str>,
     /// Its body.

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 /// The body of a request for one provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wording {
+pub struct UpstreamBody {
     /// As it is to be sent, or to be translated.
     pub body: Bytes,
     /// Where it goes below the provider's base URL, if it is in the provider's own words, because its client speaks as the provider does.
@@ -22,7 +22,7 @@ pub struct Wording {
 
 /// Whose words a client and its provider have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Words {
+pub enum BodyFormat {
     /// OpenAI's, which everything here speaks.
     OpenAis,
     /// The provider's own, because its client speaks as it does. The client wants its answer in them, too.
@@ -31,10 +31,10 @@ pub enum Words {
     Unread,
 }
 
-impl Wording {
+impl UpstreamBody {
     /// In the words that everything here speaks.
     #[must_use]
-    pub const fn ours(body: Bytes) -> Self {
+    pub const fn internal(body: Bytes) -> Self {
         Self {
             body,
             own_path: None,
@@ -47,7 +47,7 @@ impl Wording {
 
     /// In the provider's own words, for this path.
     #[must_use]
-    pub const fn own(body: Bytes, path: Cow<'static, str>) -> Self {
+    pub const fn native(body: Bytes, path: Cow<'static, str>) -> Self {
         Self {
             body,
             own_path: Some(path),
@@ -60,25 +60,25 @@ impl Wording {
 
     /// The same in pieces.
     #[must_use]
-    pub fn in_pieces(pieces: Vec<Bytes>, path: Cow<'static, str>) -> Self {
+    pub fn native_chunks(pieces: Vec<Bytes>, path: Cow<'static, str>) -> Self {
         let mut pieces = pieces.into_iter();
         let first = pieces.next().unwrap_or_default();
-        Self { rest: pieces.collect(), ..Self::own(first, path) }
+        Self { rest: pieces.collect(), ..Self::native(first, path) }
     }
 
     /// The same of a request whose answer nobody here reads.
     #[must_use]
-    pub fn unread(self) -> Self {
+    pub fn opaque(self) -> Self {
         Self { is_unread: true, ..self }
     }
 
     /// Whose words it has.
     #[must_use]
-    pub const fn words(&self) -> Words {
+    pub const fn format(&self) -> BodyFormat {
         match (&self.own_path, self.is_unread) {
-            (_, true) => Words::Unread,
-            (Some(_), false) => Words::Providers,
-            (None, false) => Words::OpenAis,
+            (_, true) => BodyFormat::Unread,
+            (Some(_), false) => BodyFormat::Providers,
+            (None, false) => BodyFormat::OpenAis,
         }
     }
 }

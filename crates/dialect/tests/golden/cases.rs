@@ -3,10 +3,9 @@
 use crate::played::{DIALECTS, Heard, MODEL, SURFACES, Streamed, answered, refused, streamed};
 use crate::shown::{Frame, events, laid_out};
 use bytes::Bytes;
-use quorate_dialect::openai::Terms;
-use quorate_dialect::openai::{ModelBounds, ServedTier, StreamEnd, Usage, read_answer};
-use quorate_dialect::{Dialect, Hints, Surface, Vendor};
-use quorate_domain::Tokens;
+use quorate_dialect::chat::{BoundOptions, ModelBounds, StreamEnd, Usage, read_response};
+use quorate_dialect::{ClientApi, Dialect, ErrorHints, Vendor};
+use quorate_domain::{ServiceTier, Tokens};
 use std::path::PathBuf;
 
 /// How far apart the cuts of a stream are that is cut everywhere. Each place has its turn.
@@ -56,7 +55,7 @@ pub(crate) enum Scene {
 /// By a client.
 pub(crate) struct Said {
     client: &'static str,
-    pub(crate) surface: Surface,
+    pub(crate) surface: ClientApi,
     pub(crate) wants_stream: bool,
     vendor: Option<&'static Vendor>,
     written: String,
@@ -102,8 +101,8 @@ impl Theme {
         let mut got_before = [const { Vec::new() }; SURFACES.len()];
         // Completions have nothing but text: their clients are shown in themes of their own.
         let is_of_completions =
-            matches!(self.scenes.first(), Some(Scene::Said(said)) if said.surface == Surface::Completions);
-        let is_shown = |surface| (surface == Surface::Completions) == is_of_completions;
+            matches!(self.scenes.first(), Some(Scene::Said(said)) if said.surface == ClientApi::Completions);
+        let is_shown = |surface| (surface == ClientApi::Completions) == is_of_completions;
         for scene in &self.scenes {
             text += &format!("\n== {}\n{}", scene.header(), scene.written());
             match scene {
@@ -196,7 +195,7 @@ impl Said {
             Err(refused) => return *text += &format!("\n-- it is refused: {refused}"),
         };
         let mut budgeted = heard.ours.clone();
-        budgeted.set_terms(Terms { default_calls: Some(1), ..Terms::default() });
+        budgeted.set_bound_options(BoundOptions { default_calls: Some(1), ..BoundOptions::default() });
         let model = ModelBounds { context: Tokens::new(100_000), ..ModelBounds::default() };
         if let Err(unbounded) = budgeted.prompt_bound(&model) {
             *text += &format!("\n-- no hard budget lets it pass: {unbounded}");
@@ -257,15 +256,15 @@ impl Answered {
 
     fn tell(
         &self,
-        is_shown: impl Fn(Surface) -> bool,
+        is_shown: impl Fn(ClientApi) -> bool,
         before: &mut [Vec<(String, String)>; SURFACES.len()],
         text: &mut String,
     ) {
         *text += &match self.form {
             Form::Stream => self.charged_stream(),
-            Form::Whole => {
-                charged(read_answer(&answered(Surface::OpenAi, self.dialect, &self.bytes).0).usage.found())
-            }
+            Form::Whole => charged(
+                read_response(&answered(ClientApi::OpenAi, self.dialect, &self.bytes).0).usage.found(),
+            ),
             Form::Refusal(status) => self.meaning(status),
         };
         for ((name, surface), before) in
@@ -297,7 +296,7 @@ impl Answered {
 
     /// What goes into the bill of a stream, and how it ended.
     fn charged_stream(&self) -> String {
-        let streamed = self.stream(Surface::OpenAi, [&*self.bytes].into_iter());
+        let streamed = self.stream(ClientApi::OpenAi, [&*self.bytes].into_iter());
         let end = match streamed.end {
             StreamEnd::Done => "",
             StreamEnd::Finished => "; it ends without a word",
@@ -309,20 +308,20 @@ impl Answered {
 
     /// What a refusal means for us, beyond its status.
     fn meaning(&self, status: u16) -> String {
-        let (ours, _) = refused(Surface::OpenAi, self.dialect, status, &self.bytes);
-        let Hints { retry_after, refuses_us } = self.dialect.hints(&self.bytes);
-        let objection = read_answer(&ours).error.and_then(|error| error.objection());
+        let (ours, _) = refused(ClientApi::OpenAi, self.dialect, status, &self.bytes);
+        let ErrorHints { retry_after, refuses_us } = self.dialect.error_hints(&self.bytes);
+        let objection = read_response(&ours).error.and_then(|error| error.rejection_reason());
         let objection = objection.map(|objection| format!("\n-- another model may take it: {objection:?}"));
         let pause = retry_after.map(|pause| format!("\n-- we are to wait for {pause:?}"));
         let us = refuses_us.then(|| "\n-- it is we who are refused".to_owned());
         [objection, pause, us].into_iter().flatten().collect()
     }
 
-    fn stream<'a>(&self, surface: Surface, pieces: impl Iterator<Item = &'a [u8]>) -> Streamed {
+    fn stream<'a>(&self, surface: ClientApi, pieces: impl Iterator<Item = &'a [u8]>) -> Streamed {
         streamed(surface, self.dialect, pieces)
     }
 
-    fn told_stream(&self, surface: Surface) -> String {
+    fn told_stream(&self, surface: ClientApi) -> String {
         let got = self.stream(surface, [&*self.bytes].into_iter()).got;
         let got = String::from_utf8(got).expect("whole events are text");
         let came = String::from_utf8_lossy(&self.bytes);
@@ -330,23 +329,23 @@ impl Answered {
             return " that".to_owned();
         }
         let frame = match surface {
-            Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions => Frame::Data,
-            Surface::Responses | Surface::Anthropic => Frame::Named,
+            ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => Frame::Data,
+            ClientApi::Responses | ClientApi::Anthropic => Frame::Named,
             // Line ends are all that changes in a provider's own words.
-            Surface::Gemini if self.dialect == Dialect::Gemini => Frame::Data,
-            Surface::Gemini => Frame::Crlf,
+            ClientApi::Gemini if self.dialect == Dialect::Gemini => Frame::Data,
+            ClientApi::Gemini => Frame::Crlf,
         };
         let left_out: Vec<_> = events(&came).filter(|event| !got.contains(*event)).collect();
         let came_without = events(&came).filter(|event| !left_out.contains(event)).collect::<String>();
         if got == came_without && !got.is_empty() {
             return format!(" that, but for\n{}", frame.written(&left_out.concat()));
         }
-        let got = if surface == Surface::Responses { without_numbers(&got) } else { got };
+        let got = if surface == ClientApi::Responses { without_numbers(&got) } else { got };
         format!("\n{}", frame.written(&got.replace(WAITING, "")))
     }
 
     /// Where a cut changes what a client gets.
-    pub(crate) fn depends_on_cuts(&self, surface: Surface) -> Option<String> {
+    pub(crate) fn depends_on_cuts(&self, surface: ClientApi) -> Option<String> {
         if self.form != Form::Stream {
             return None;
         }
@@ -400,6 +399,6 @@ fn charged(usage: Option<Usage>) -> String {
         usage.completion.get(),
         of(usage.reasoning, "thought"),
         of(usage.audio_completion, "of sound"),
-        if usage.tier == ServedTier::Ordinary { "" } else { ", at prices of their own" },
+        if usage.tier == ServiceTier::Ordinary { "" } else { ", at prices of their own" },
     )
 }

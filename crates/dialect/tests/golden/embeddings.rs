@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use expect_test::expect_file;
-use quorate_dialect::{Operation, Translated, Untranslatable, Vendor};
+use quorate_dialect::{Operation, TranslatedRequest, Untranslatable, Vendor};
 
 /// What clients say beside the model.
 pub(crate) const ASKED: [&str; 4] = [
@@ -54,12 +54,16 @@ impl Embedder {
         format!(r#"{{"model":"{}",{fields}}}"#, self.model).into()
     }
 
-    pub(crate) fn told(&self, request: &Bytes) -> Result<Translated, Untranslatable> {
-        Ok(self.row().dialect.request(Operation::Embeddings, request)?.at(self.row(), None))
+    pub(crate) fn told(&self, request: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+        Ok(self
+            .row()
+            .dialect
+            .encode_request(Operation::Embeddings, request)?
+            .with_vendor_path(self.row(), None))
     }
 
     pub(crate) fn got(&self, request: &Bytes, answer: Bytes) -> Bytes {
-        self.row().dialect.vectors(request, answer, None)
+        self.row().dialect.decode_embeddings(request, answer, None)
     }
 
     fn row(&self) -> &'static Vendor {
@@ -74,7 +78,7 @@ fn every_case_is_as_it_was_read() {
         text += &format!("== {} at {}\n", embedder.model, embedder.vendor);
         for fields in ASKED {
             text += &match embedder.told(&embedder.request(fields)) {
-                Ok(Translated { path, body, ignored }) => {
+                Ok(TranslatedRequest { path, body, ignored }) => {
                     format!(
                         "{fields}\n-- is told, but for {ignored:?}: {path} {}\n",
                         String::from_utf8_lossy(&body)

@@ -13,8 +13,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, RngAlgorithm, RngSeed, TestCaseError, TestRng, TestRunner};
-use quorate_dialect::openai::{ChatRequest, ModelBounds};
-use quorate_dialect::{Dialect, Surface};
+use quorate_dialect::chat::{ChatRequest, ModelBounds};
+use quorate_dialect::{ClientApi, Dialect};
 use quorate_domain::Tokens;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -252,7 +252,7 @@ fn check_told(said: &Said, body: &Bytes, dialect: Dialect, heard: &Heard) -> Res
     let Ok(told) = serde_json::from_slice::<Value>(&told.body) else { return Ok(()) };
     let (limits, choices) = limits(&told, dialect);
     // Only Anthropic reads a limit of 0 as no output. Its clients send that to fill the prompt cache.
-    let may_be_zero = (said.surface, dialect) == (Surface::Anthropic, Dialect::Anthropic);
+    let may_be_zero = (said.surface, dialect) == (ClientApi::Anthropic, Dialect::Anthropic);
     let is_reserved = |limit: &&Value| **limit == LIMIT || (may_be_zero && **limit == 0);
     if limits.is_empty() || !limits.iter().all(is_reserved) {
         return Err(fail("a provider is told another limit than was reserved"));
@@ -280,7 +280,8 @@ fn whatever_a_client_says_its_providers_are_told_json_with_the_limit_that_was_re
 /// Bounds by bytes and by a count of tokens.
 fn bounds(request: &ChatRequest) -> Option<[Tokens; 2]> {
     let model = ModelBounds::default();
-    let counted = request.prompt_counted(&model, &|text: &str| Tokens::new(text.len().div_ceil(3) as u64));
+    let counted =
+        request.tokenized_prompt_bound(&model, &|text: &str| Tokens::new(text.len().div_ceil(3) as u64));
     Some([request.prompt_bound(&model).ok()?, counted.ok()?])
 }
 

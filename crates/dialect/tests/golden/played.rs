@@ -1,23 +1,24 @@
 //! The way of a request and of its answer through this crate, as the gateway goes it.
 
 use bytes::Bytes;
-use quorate_dialect::openai::{
-    ChatRequest, DONE, InvalidRequest, OutputLimitField, Rewrite, Seen, StreamEnd, StreamReader, UsageChunk,
-    error_event, read_answer,
+use quorate_dialect::chat::{
+    ChatRequest, OutputLimitField, Rewrite, StreamEnd, StreamProgress, StreamReader, UsageChunk, error_event,
+    read_response,
 };
+use quorate_dialect::wire::{DONE, ErrorBody, ErrorKind, InvalidRequest};
 use quorate_dialect::{
-    Address, Dialect, ErrorBody, ErrorKind, Foreign, Heading, Operation, Surface, Teller, Translated,
-    Translator, Untranslatable, Vendor, Words,
+    BodyFormat, ClientApi, Dialect, NativeRequest, Operation, ResponseMetadata, StreamDecoder, StreamEncoder,
+    TranslatedRequest, Untranslatable, UrlParams, Vendor,
 };
 use quorate_domain::Tokens;
 
 /// What clients speak.
-pub(crate) const SURFACES: [(&str, Surface); 5] = [
-    ("openai", Surface::OpenAi),
-    ("responses", Surface::Responses),
-    ("anthropic", Surface::Anthropic),
-    ("gemini", Surface::Gemini),
-    ("completions", Surface::Completions),
+pub(crate) const SURFACES: [(&str, ClientApi); 5] = [
+    ("openai", ClientApi::OpenAi),
+    ("responses", ClientApi::Responses),
+    ("anthropic", ClientApi::Anthropic),
+    ("gemini", ClientApi::Gemini),
+    ("completions", ClientApi::Completions),
 ];
 
 /// What providers speak. Of a new dialect a line here writes every case.
@@ -42,13 +43,13 @@ const EVENT_BYTES_MAX: usize = 4 << 20;
 /// A request that was heard.
 pub(crate) struct Heard {
     pub(crate) ours: ChatRequest,
-    pub(crate) foreign: Option<Foreign>,
+    pub(crate) foreign: Option<NativeRequest>,
 }
 
 impl Heard {
-    pub(crate) fn of(surface: Surface, body: &Bytes, is_stream: bool) -> Result<Self, InvalidRequest> {
-        let address = Address { model: "m".to_owned(), is_stream };
-        let (ours, foreign) = surface.hear(body, &address)?;
+    pub(crate) fn of(surface: ClientApi, body: &Bytes, is_stream: bool) -> Result<Self, InvalidRequest> {
+        let address = UrlParams { model: "m".to_owned(), is_stream };
+        let (ours, foreign) = surface.decode_request(body, &address)?;
         Ok(Self { ours, foreign })
     }
 
@@ -58,50 +59,55 @@ impl Heard {
         dialect: Dialect,
         cut_to: Option<Tokens>,
         vendor: Option<&Vendor>,
-    ) -> Result<(Translated, Words), Untranslatable> {
+    ) -> Result<(TranslatedRequest, BodyFormat), Untranslatable> {
         let of_client = || self.ours.output_limit().map_or(OUTPUT_TOKENS_MAX, |limit| limit.0);
         let field = OutputLimitField::MaxCompletionTokens;
         let changes = Rewrite {
             model: Some(if dialect == Dialect::Bedrock { MODEL_OF_BEDROCK } else { MODEL }),
             output_limit: cut_to
-                .or_else(|| dialect.wants_limit().then(of_client))
+                .or_else(|| dialect.requires_output_limit().then(of_client))
                 .map(|limit| (field, limit)),
             include_usage: true,
         };
         let Some(foreign) = &self.foreign else {
-            let told = dialect.request(self.ours.operation(), &self.ours.rewrite(&changes))?;
-            return Ok((told.but_for(vendor.map_or(&[], |vendor| vendor.differences))?, Words::OpenAis));
+            let told = dialect.encode_request(self.ours.operation(), &self.ours.rewrite(&changes))?;
+            return Ok((
+                told.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?,
+                BodyFormat::OpenAis,
+            ));
         };
-        let wording = foreign.wording_for(dialect, &self.ours, &changes, field)?;
-        let words = wording.words();
+        let wording = foreign.upstream_body(dialect, &self.ours, &changes, field)?;
+        let words = wording.format();
         if let Some(path) = wording.own_path {
-            return Ok((Translated { path, body: wording.body, ignored: wording.ignored }, words));
+            return Ok((TranslatedRequest { path, body: wording.body, ignored: wording.ignored }, words));
         }
-        let told = dialect.request(Operation::Chat, &wording.body)?;
-        let told = told.but_for(vendor.map_or(&[], |vendor| vendor.differences))?;
-        Ok((Translated { ignored: [wording.ignored, told.ignored].concat(), ..told }, words))
+        let told = dialect.encode_request(Operation::Chat, &wording.body)?;
+        let told = told.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?;
+        Ok((TranslatedRequest { ignored: [wording.ignored, told.ignored].concat(), ..told }, words))
     }
 }
 
 /// Whose words a client and a provider have in common.
-fn words(surface: Surface, dialect: Dialect) -> Words {
+fn words(surface: ClientApi, dialect: Dialect) -> BodyFormat {
     match (surface, dialect) {
-        (Surface::Anthropic, Dialect::Anthropic) | (Surface::Gemini, Dialect::Gemini) => Words::Providers,
+        (ClientApi::Anthropic, Dialect::Anthropic) | (ClientApi::Gemini, Dialect::Gemini) => {
+            BodyFormat::Providers
+        }
         (
-            Surface::OpenAi
-            | Surface::OpenAiEvents
-            | Surface::Completions
-            | Surface::Responses
-            | Surface::Anthropic
-            | Surface::Gemini,
+            ClientApi::OpenAi
+            | ClientApi::OpenAiEvents
+            | ClientApi::Completions
+            | ClientApi::Responses
+            | ClientApi::Anthropic
+            | ClientApi::Gemini,
             _,
-        ) => Words::OpenAis,
+        ) => BodyFormat::OpenAis,
     }
 }
 
 /// What those who do not say it are said to have answered with.
-fn heading() -> Heading {
-    Heading { id: "r".to_owned(), model: MODEL.to_owned(), created: CREATED }
+fn heading() -> ResponseMetadata {
+    ResponseMetadata { id: "r".to_owned(), model: MODEL.to_owned(), created: CREATED }
 }
 
 /// A stream that was passed on to its end.
@@ -109,24 +115,24 @@ fn heading() -> Heading {
 pub(crate) struct Streamed {
     /// What the client got.
     pub(crate) got: Vec<u8>,
-    pub(crate) seen: Seen,
+    pub(crate) seen: StreamProgress,
     pub(crate) end: StreamEnd,
 }
 
 /// Passes on a stream that comes in these pieces.
 pub(crate) fn streamed<'a>(
-    surface: Surface,
+    surface: ClientApi,
     dialect: Dialect,
     pieces: impl Iterator<Item = &'a [u8]>,
 ) -> Streamed {
-    let mut translator = Translator::new(dialect, words(surface, dialect), heading());
-    let usage_chunk = if matches!(surface, Surface::OpenAi | Surface::Completions) {
+    let mut translator = StreamDecoder::new(dialect, words(surface, dialect), heading());
+    let usage_chunk = if matches!(surface, ClientApi::OpenAi | ClientApi::Completions) {
         UsageChunk::Hide
     } else {
         UsageChunk::Show
     };
     let mut reader = StreamReader::new(usage_chunk, 1, EVENT_BYTES_MAX);
-    let mut teller = Teller::new(surface);
+    let mut teller = StreamEncoder::new(surface);
     let (mut got, mut last) = (Vec::new(), Bytes::new());
     let mut tell = |piece: &[u8]| match &mut teller {
         Some(teller) => got.extend_from_slice(&teller.feed(piece)),
@@ -140,16 +146,16 @@ pub(crate) fn streamed<'a>(
         let passed = reader.feed(&said).expect("events are short");
         tell(&passed.forward);
         last = passed.last;
-        if !last.is_empty() || reader.seen().done {
+        if !last.is_empty() || reader.progress().done {
             break;
         }
     }
-    if let Some(translator) = translator.as_mut().filter(|_| last.is_empty() && !reader.seen().done) {
+    if let Some(translator) = translator.as_mut().filter(|_| last.is_empty() && !reader.progress().done) {
         let passed = reader.feed(&translator.close()).expect("events are short");
         tell(&passed.forward);
         last = passed.last;
     }
-    if last.is_empty() && !reader.seen().done {
+    if last.is_empty() && !reader.progress().done {
         let passed = reader.close();
         tell(&passed.forward);
         last = passed.last;
@@ -159,26 +165,26 @@ pub(crate) fn streamed<'a>(
         StreamEnd::Done => {}
         StreamEnd::Failed | StreamEnd::Finished => tell(DONE),
         StreamEnd::Cut => {
-            let error = ErrorBody::new(ErrorKind::ServerError, "the provider went away").coded("cut");
+            let error = ErrorBody::new(ErrorKind::ServerError, "the provider went away").with_code("cut");
             tell(&error_event(&reader.chunk_head().unwrap_or_default(), &error));
         }
     }
     if let Some(teller) = &mut teller {
         got.extend_from_slice(&teller.close());
     }
-    Streamed { got, end: reader.end(), seen: reader.seen().clone() }
+    Streamed { got, end: reader.end(), seen: reader.progress().clone() }
 }
 
 /// A whole answer: as this gateway reads it, and as the client gets it.
-pub(crate) fn answered(surface: Surface, dialect: Dialect, body: &Bytes) -> (Bytes, Bytes) {
-    let ours = dialect.answer(body.clone(), words(surface, dialect), heading());
+pub(crate) fn answered(surface: ClientApi, dialect: Dialect, body: &Bytes) -> (Bytes, Bytes) {
+    let ours = dialect.decode_response(body.clone(), words(surface, dialect), heading());
     // An error under a good status is answered with its own, or with 502.
-    let status = read_answer(&ours).error.map_or(200, |error| error.status().unwrap_or(502));
-    (ours.clone(), surface.answer(status, ours))
+    let status = read_response(&ours).error.map_or(200, |error| error.status().unwrap_or(502));
+    (ours.clone(), surface.encode_response(status, ours))
 }
 
 /// The same of a refusal.
-pub(crate) fn refused(surface: Surface, dialect: Dialect, status: u16, body: &Bytes) -> (Bytes, Bytes) {
-    let ours = dialect.refusal(status, body.clone(), words(surface, dialect));
-    (ours.clone(), surface.answer(status, ours))
+pub(crate) fn refused(surface: ClientApi, dialect: Dialect, status: u16, body: &Bytes) -> (Bytes, Bytes) {
+    let ours = dialect.decode_error(status, body.clone(), words(surface, dialect));
+    (ours.clone(), surface.encode_response(status, ours))
 }

@@ -9,7 +9,7 @@ pub(crate) mod options;
 pub(crate) mod tools;
 
 use super::unbounded::Unbounded;
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::wire::json::node::Node;
 use quorate_domain::InferenceRegion;
 use std::ops::Range;
@@ -61,7 +61,7 @@ pub(crate) struct Features {
 
 /// The state of one scan.
 struct Scan<'a> {
-    api: Surface,
+    api: ClientApi,
     body: &'a [u8],
     found: Features,
     /// The size of the largest tool definition.
@@ -97,7 +97,7 @@ impl Features {
     };
 
     /// Scans a request body, which must be valid JSON.
-    pub(crate) fn of(api: Surface, body: &[u8]) -> Self {
+    pub(crate) fn of(api: ClientApi, body: &[u8]) -> Self {
         let mut scan =
             Scan { api, body, found: Self::NONE.clone(), tool_bytes_max: 0, references: Vec::new() };
         let request = Node::of(body);
@@ -115,7 +115,7 @@ impl Features {
     }
 
     /// Returns the first top-level field that is not part of the client's API.
-    pub(crate) fn unknown_field(api: Surface, body: &[u8]) -> Option<String> {
+    pub(crate) fn unknown_field(api: ClientApi, body: &[u8]) -> Option<String> {
         let mut fields = Node::of(body).fields().filter(|(_, value)| !value.is_null());
         fields.find(|(name, _)| !options::is_documented(api, name)).map(|(name, _)| shortened(&name))
     }

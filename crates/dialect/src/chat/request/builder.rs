@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// A request. What says nothing is not written.
 #[derive(Default, Serialize)]
-pub(crate) struct Written<'a> {
+pub(crate) struct RequestBuilder<'a> {
     pub(crate) model: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     max_tokens: Option<u64>,
@@ -20,11 +20,11 @@ pub(crate) struct Written<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) tools: Vec<Tool<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) tool_choice: Option<Choice<'a>>,
+    pub(crate) tool_choice: Option<ToolChoice<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) parallel_tool_calls: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) response_format: Option<Format<'a>>,
+    pub(crate) response_format: Option<ResponseFormat<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) user: Option<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -67,11 +67,11 @@ pub(crate) struct Message<'a> {
 #[serde(untagged)]
 pub(crate) enum Content<'a> {
     #[default]
-    Nothing,
+    Empty,
     /// Which every provider takes, where some take no list.
     Text(&'a RawValue),
     /// One that is written anew.
-    Said(Cow<'a, str>),
+    Owned(Cow<'a, str>),
     Parts(Vec<Part<'a>>),
 }
 
@@ -85,7 +85,7 @@ pub(crate) enum Part<'a> {
         cache_control: Option<&'a RawValue>,
     },
     ImageUrl {
-        image_url: Address<'a>,
+        image_url: ImageUrl<'a>,
     },
     InputAudio {
         input_audio: &'a RawValue,
@@ -95,11 +95,11 @@ pub(crate) enum Part<'a> {
     },
     /// One that only the client's own API has.
     #[serde(untagged)]
-    Foreign(&'a RawValue),
+    Native(&'a RawValue),
 }
 
 #[derive(Serialize)]
-pub(crate) struct Address<'a> {
+pub(crate) struct ImageUrl<'a> {
     pub(crate) url: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) detail: Option<&'a RawValue>,
@@ -138,7 +138,7 @@ pub(crate) enum Tool<'a> {
         cache_control: Option<&'a RawValue>,
     },
     /// One that only the client's own API has.
-    Foreign(&'a RawValue),
+    Native(&'a RawValue),
 }
 
 #[derive(Default, Serialize)]
@@ -155,8 +155,8 @@ pub(crate) struct Function<'a> {
 /// Which tools the model may call.
 #[derive(Serialize)]
 #[serde(untagged)]
-pub(crate) enum Choice<'a> {
-    Word(&'static str),
+pub(crate) enum ToolChoice<'a> {
+    Mode(&'static str),
     Only {
         #[serde(rename = "type")]
         kind: &'static str,
@@ -167,7 +167,7 @@ pub(crate) enum Choice<'a> {
 /// What form the answer must have.
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(crate) enum Format<'a> {
+pub(crate) enum ResponseFormat<'a> {
     JsonObject,
     JsonSchema { json_schema: Schema<'a> },
 }
@@ -180,7 +180,7 @@ pub(crate) struct Schema<'a> {
     pub(crate) schema: Cow<'a, RawValue>,
 }
 
-impl<'a> Written<'a> {
+impl<'a> RequestBuilder<'a> {
     /// Limits the answer in the field that is known.
     pub(crate) const fn limit(&mut self, field: OutputLimitField, limit: Option<u64>) {
         match field {
@@ -196,7 +196,7 @@ impl<'a> Written<'a> {
     }
 
     /// Says a field that both APIs write alike, if it says something.
-    pub(crate) fn say_alike(&mut self, field: &'static str, value: Option<&'a RawValue>) {
+    pub(crate) fn copy_field(&mut self, field: &'static str, value: Option<&'a RawValue>) {
         self.alike.extend(value.filter(|value| value.get() != "null").map(|value| (field, value)));
     }
 
@@ -206,8 +206,8 @@ impl<'a> Written<'a> {
     /// None is known: texts, numbers and JSON always serialise.
     pub(crate) fn body(mut self) -> Result<Bytes, Untranslatable> {
         for message in &mut self.messages {
-            if matches!(message.content, Content::Nothing) && message.tool_calls.is_empty() {
-                message.content = Content::Said("".into());
+            if matches!(message.content, Content::Empty) && message.tool_calls.is_empty() {
+                message.content = Content::Owned("".into());
             }
         }
         let body = serde_json::to_vec(&self).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
@@ -219,7 +219,7 @@ impl<'a> Content<'a> {
     /// One text is said as such.
     pub(crate) fn of(parts: Vec<Part<'a>>) -> Self {
         match parts.as_slice() {
-            [] => Self::Nothing,
+            [] => Self::Empty,
             [Part::Text { text, cache_control: None }] => Self::Text(text),
             [_, ..] => Self::Parts(parts),
         }
@@ -244,7 +244,7 @@ impl<'a> Tool<'a> {
     }
 }
 
-impl<'a> Choice<'a> {
+impl<'a> ToolChoice<'a> {
     pub(crate) fn only(name: Cow<'a, str>) -> Self {
         Self::Only { kind: "function", function: Function { name, ..Function::default() } }
     }

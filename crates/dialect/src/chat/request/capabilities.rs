@@ -33,27 +33,27 @@ impl ChatRequest {
     /// Whether its answer has to follow a schema.
     #[must_use]
     pub const fn has_schema(&self) -> bool {
-        matches!(self.format, Format::Schema)
+        matches!(self.format, OutputFormat::Schema)
     }
 }
 
 /// What form of an answer is asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Format {
-    Unsaid,
+pub(super) enum OutputFormat {
+    Unset,
     /// Text, or any JSON.
     Plain,
     Schema,
 }
 
-impl Format {
+impl OutputFormat {
     pub(super) fn of(response_format: Option<&RawValue>) -> Self {
         #[derive(Deserialize)]
         struct Said<'a> {
             #[serde(borrow, rename = "type")]
             kind: Cow<'a, str>,
         }
-        let Some(said) = response_format else { return Self::Unsaid };
+        let Some(said) = response_format else { return Self::Unset };
         let said = serde_json::from_str::<Said<'_>>(said.get());
         if said.is_ok_and(|said| said.kind == "json_schema") { Self::Schema } else { Self::Plain }
     }

@@ -1,6 +1,6 @@
 //! What a message says, part by part: texts, images, sound, files.
 
-use crate::wire::json::text_of;
+use crate::wire::json::string_value;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -16,7 +16,7 @@ pub(crate) enum Part<'a> {
         cache: Option<&'a RawValue>,
     },
     Image(Source<'a>),
-    Sound(Source<'a>),
+    Audio(Source<'a>),
     File {
         source: Source<'a>,
         name: Option<Cow<'a, str>>,
@@ -105,7 +105,7 @@ pub(super) fn parts_of<'a>(
     content: &'a RawValue,
     unheard: &mut BTreeSet<String>,
 ) -> Result<Vec<Part<'a>>, Untranslatable> {
-    if let Some(text) = text_of(content) {
+    if let Some(text) = string_value(content) {
         return Ok(vec![Part::text(text)]);
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "messages.content" };
@@ -114,20 +114,20 @@ pub(super) fn parts_of<'a>(
 }
 
 fn part_of<'a>(value: &'a RawValue, unheard: &mut BTreeSet<String>) -> Result<Part<'a>, Untranslatable> {
-    if let Some(text) = text_of(value) {
+    if let Some(text) = string_value(value) {
         return Ok(Part::text(text));
     }
     let unreadable = || Untranslatable::Unreadable { field: "messages.content" };
     let part: Written<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
-    let kind = part.kind.and_then(text_of).unwrap_or_default();
+    let kind = part.kind.and_then(string_value).unwrap_or_default();
     if !kind.ends_with("text") && part.cache_control.is_some() {
         unheard.insert("messages.content.cache_control".to_owned());
     }
     let read = match &*kind {
         "text" | "input_text" | "output_text" => {
-            part.text.and_then(text_of).map(|text| Part::Text { text, cache: part.cache_control })
+            part.text.and_then(string_value).map(|text| Part::Text { text, cache: part.cache_control })
         }
-        "refusal" => part.refusal.and_then(text_of).map(Part::text),
+        "refusal" => part.refusal.and_then(string_value).map(Part::text),
         "image_url" | "input_image" => {
             part.image_url.and_then(|image| image_of(image, unheard)).map(Part::Image)
         }
@@ -139,7 +139,7 @@ fn part_of<'a>(value: &'a RawValue, unheard: &mut BTreeSet<String>) -> Result<Pa
 }
 
 fn image_of<'a>(value: &'a RawValue, unheard: &mut BTreeSet<String>) -> Option<Source<'a>> {
-    if let Some(url) = text_of(value) {
+    if let Some(url) = string_value(value) {
         return Source::of(url);
     }
     let WrittenImage { url, detail } = serde_json::from_str(value.get()).ok()?;
@@ -151,13 +151,13 @@ fn image_of<'a>(value: &'a RawValue, unheard: &mut BTreeSet<String>) -> Option<S
 
 fn sound_of(sound: WrittenSound<'_>) -> Part<'_> {
     let media_type = format!("audio/{}", sound.format).into();
-    Part::Sound(Source::Inline { media_type, bytes: sound.data })
+    Part::Audio(Source::Inline { media_type, bytes: sound.data })
 }
 
 /// A file that lies at a provider is that provider's.
 fn file_of<'a>(file: &WrittenFile<'a>) -> Option<Part<'a>> {
-    let source = Source::of(file.file_data.and_then(text_of)?)?;
-    Some(Part::File { source, name: file.filename.and_then(text_of) })
+    let source = Source::of(file.file_data.and_then(string_value)?)?;
+    Some(Part::File { source, name: file.filename.and_then(string_value) })
 }
 
 #[cfg(test)]

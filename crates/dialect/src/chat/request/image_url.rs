@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 /// Whether an `image_url` is that of a picture, as far as it says: not data of another type, a document or a film by its name, or a video at `YouTube`, which
 /// Google's models watch whatever they are told that it is.
-pub(super) fn names_a_picture(image_url: &str) -> bool {
+pub(super) fn is_image_url(image_url: &str) -> bool {
     #[derive(Deserialize)]
     struct Image<'a> {
         #[serde(borrow)]

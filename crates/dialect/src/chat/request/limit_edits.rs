@@ -4,17 +4,17 @@
 
 use super::billable_features::options::LIMIT_OVERRIDES;
 use super::billable_features::tools::{stated_calls, takes_max_uses};
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::wire::google_fields::google_values;
 use crate::wire::json::node::Node;
-use crate::wire::splice::{Edit, Insert, edited};
-use crate::wire::upstream_body::Wording;
+use crate::wire::splice::{Edit, Insert, apply_edits};
+use crate::wire::upstream_body::UpstreamBody;
 use quorate_domain::Tokens;
 
 /// The smallest thinking budget that Anthropic accepts.
 pub(super) const THINKING_BUDGET_MIN: u64 = 1_024;
 
-impl Wording {
+impl UpstreamBody {
     /// Lowers the fields that must not exceed an output limit that the gateway has set.
     ///
     /// A thinking budget that does not leave a quarter of the limit for the response becomes three quarters of it.
@@ -39,23 +39,23 @@ impl Wording {
             .filter(|stated| stated.count().is_none_or(|stated| stated > limit))
             .map(|stated| (stated, limit));
         let edits = budgets.chain(overrides).map(|(old, new)| (old.span(&self.body), Insert::Number(new)));
-        Self { body: edited(&self.body, edits.collect()), ..self }
+        Self { body: apply_edits(&self.body, edits.collect()), ..self }
     }
 
     /// Writes the call limits of hosted tools into a native request of `api`.
     ///
     /// `calls` maps the client's limit, if it set a valid one, to the limit that was reserved.
-    pub(crate) fn with_call_limits(self, api: Surface, calls: impl Fn(Option<u32>) -> Option<u32>) -> Self {
+    pub(crate) fn with_call_limits(self, api: ClientApi, calls: impl Fn(Option<u32>) -> Option<u32>) -> Self {
         let request = Node::of(&self.body);
         let limit = |object, field| call_limit_edits(&self.body, object, field, &calls);
-        let edits = if api == Surface::Anthropic {
+        let edits = if api == ClientApi::Anthropic {
             let tools = request.all("tools").flat_map(Node::items);
             let limited = tools.filter(|tool| tool.text_at("type").is_some_and(|kind| takes_max_uses(&kind)));
             limited.flat_map(|tool| limit(tool, "max_uses")).collect()
         } else {
             limit(request, "max_tool_calls")
         };
-        Self { body: edited(&self.body, edits), ..self }
+        Self { body: apply_edits(&self.body, edits), ..self }
     }
 }
 

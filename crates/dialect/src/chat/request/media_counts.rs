@@ -1,6 +1,6 @@
 //! The lists of a request (messages, tools, parts of a message): how many entries, and what they hold besides text.
 
-use super::image_url::names_a_picture;
+use super::image_url::is_image_url;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -8,7 +8,7 @@ use std::fmt;
 
 /// What a conversation holds besides text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Media {
+pub(super) struct MediaCounts {
     pub(super) images: u32,
     pub(super) audios: u32,
     pub(super) files: u32,
@@ -29,12 +29,12 @@ pub(super) enum EntryKind {
 
 /// What stands where a list belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Listed {
+pub(super) enum ListLength {
     Null,
     Entries(u32),
 }
 
-impl Listed {
+impl ListLength {
     /// How many entries there are.
     pub(super) const fn count(self) -> u32 {
         match self {
@@ -45,42 +45,42 @@ impl Listed {
 }
 
 /// A list to count, adding what its entries hold to `media`.
-pub(super) struct List<'m> {
+pub(super) struct ListCounter<'m> {
     of: EntryKind,
-    media: &'m mut Media,
+    media: &'m mut MediaCounts,
 }
 
-impl<'m> List<'m> {
-    pub(super) fn new(of: EntryKind, media: &'m mut Media) -> Self {
+impl<'m> ListCounter<'m> {
+    pub(super) fn new(of: EntryKind, media: &'m mut MediaCounts) -> Self {
         Self { of, media }
     }
 }
 
-impl<'a> DeserializeSeed<'a> for List<'_> {
-    type Value = Listed;
+impl<'a> DeserializeSeed<'a> for ListCounter<'_> {
+    type Value = ListLength;
 
-    fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<Listed, D::Error> {
+    fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<ListLength, D::Error> {
         deserializer.deserialize_any(self)
     }
 }
 
-impl<'a> Visitor<'a> for List<'_> {
-    type Value = Listed;
+impl<'a> Visitor<'a> for ListCounter<'_> {
+    type Value = ListLength;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a list of objects")
     }
 
-    fn visit_unit<E>(self) -> Result<Listed, E> {
-        Ok(Listed::Null)
+    fn visit_unit<E>(self) -> Result<ListLength, E> {
+        Ok(ListLength::Null)
     }
 
-    fn visit_seq<S: SeqAccess<'a>>(self, mut list: S) -> Result<Listed, S::Error> {
+    fn visit_seq<S: SeqAccess<'a>>(self, mut list: S) -> Result<ListLength, S::Error> {
         let mut count = 0_u32;
         while list.next_element_seed(Entry { of: self.of, media: self.media })?.is_some() {
             count = count.saturating_add(1);
         }
-        Ok(Listed::Entries(count))
+        Ok(ListLength::Entries(count))
     }
 }
 
@@ -97,7 +97,7 @@ enum EntryField {
 
 struct Entry<'m> {
     of: EntryKind,
-    media: &'m mut Media,
+    media: &'m mut MediaCounts,
 }
 
 impl<'a> DeserializeSeed<'a> for Entry<'_> {
@@ -137,7 +137,7 @@ impl<'a> Visitor<'a> for Entry<'_> {
                     // An assistant's earlier audio answer is named by its id and costs its tokens again.
                     self.media.audios += 1;
                 }
-                EntryField::ImageUrl => is_picture &= names_a_picture(value),
+                EntryField::ImageUrl => is_picture &= is_image_url(value),
                 EntryField::Type | EntryField::Audio | EntryField::Other => {}
             }
         }
@@ -154,7 +154,7 @@ impl Entry<'_> {
         if self.of != EntryKind::Message || !value.starts_with('[') {
             return Ok(());
         }
-        let parts = List::new(EntryKind::Part, self.media);
+        let parts = ListCounter::new(EntryKind::Part, self.media);
         parts.deserialize(&mut serde_json::Deserializer::from_str(value)).map(|_| ())
     }
 

@@ -1,11 +1,11 @@
 //! A request in the words of another API, of which the model's name and the limit of the answer are changed, and nothing else.
 
 use super::top_level_fields;
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::wire::json;
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::splice::{Insert, edited};
-use crate::wire::typed_fields::{Text, even_null, required_text, text_of};
+use crate::wire::splice::{Insert, apply_edits};
+use crate::wire::typed_fields::{StringField, body_as_str, keep_null, required_string};
 use bytes::Bytes;
 use quorate_domain::Tokens;
 use serde::Deserialize;
@@ -14,10 +14,10 @@ use std::ops::Range;
 
 /// A request as it came.
 #[derive(Clone, Debug)]
-pub(crate) struct OwnWords {
+pub(crate) struct NativeBody {
     body: Bytes,
     /// Some APIs have it in the address.
-    model: Option<Text>,
+    model: Option<StringField>,
     limit: Limit,
 }
 
@@ -50,15 +50,15 @@ fn inside(body: &str) -> usize {
     body.len() - body.trim_ascii_start().len() + 1
 }
 
-impl OwnWords {
+impl NativeBody {
     /// Reads a request that names its model and limits its answer at its top. The body is kept, not copied.
     ///
     /// # Errors
     /// It is no JSON object, or has no model, or something twice that decides route or cost.
-    pub(crate) fn parse(surface: Surface, body: &Bytes) -> Result<Self, InvalidRequest> {
-        let text = text_of(body)?;
+    pub(crate) fn parse(surface: ClientApi, body: &Bytes) -> Result<Self, InvalidRequest> {
+        let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
-        let (stated, name) = if surface == Surface::Responses {
+        let (stated, name) = if surface == ClientApi::Responses {
             (fields.max_output_tokens, r#""max_output_tokens":"#)
         } else {
             (fields.max_tokens, r#""max_tokens":"#)
@@ -68,28 +68,28 @@ impl OwnWords {
             Some(value) => Limit::stated(json::span_of(value.get(), text)),
             None => Limit::first(inside(text), name, ","),
         };
-        Ok(Self { model: Some(required_text(fields.model, "model", text)?), limit, body: body.clone() })
+        Ok(Self { model: Some(required_string(fields.model, "model", text)?), limit, body: body.clone() })
     }
 
     /// Reads a request of Google's Gemini API, whose model is in its address.
     ///
     /// # Errors
     /// It is no JSON object, or limits its answer twice.
-    pub(crate) fn parse_geminis(body: &Bytes) -> Result<Self, InvalidRequest> {
+    pub(crate) fn parse_gemini(body: &Bytes) -> Result<Self, InvalidRequest> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Body<'a> {
-            #[serde(borrow, default, alias = "generation_config", deserialize_with = "even_null")]
+            #[serde(borrow, default, alias = "generation_config", deserialize_with = "keep_null")]
             generation_config: Option<&'a RawValue>,
         }
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Manner<'a> {
-            #[serde(borrow, default, alias = "max_output_tokens", deserialize_with = "even_null")]
+            #[serde(borrow, default, alias = "max_output_tokens", deserialize_with = "keep_null")]
             max_output_tokens: Option<&'a RawValue>,
         }
         const FIELD: &str = "generationConfig";
-        let text = text_of(body)?;
+        let text = body_as_str(body)?;
         top_level_fields::check_object(text)?;
         let twice = |_| InvalidRequest::Duplicate { field: FIELD };
         let Body { generation_config } = serde_json::from_str(text).map_err(twice)?;
@@ -120,15 +120,15 @@ impl OwnWords {
     }
 
     /// The request for this model, its answer limited to so many tokens.
-    pub(crate) fn rewritten(&self, model: &str, limit: Option<Tokens>) -> Bytes {
+    pub(crate) fn rewrite(&self, model: &str, limit: Option<Tokens>) -> Bytes {
         let renamed = self.model.as_ref().and_then(|name| name.edit_to(model, &self.body));
         // Anthropic's `max_tokens: 0` is below every limit.
         let is_zero = self.body[self.limit.span.clone()] == *b"0";
         let limited = limit.filter(|_| !is_zero).map(|limit| {
             let Limit { span, before, after } = &self.limit;
-            (span.clone(), Insert::Written(format!("{before}{}{after}", limit.get())))
+            (span.clone(), Insert::Owned(format!("{before}{}{after}", limit.get())))
         });
-        edited(&self.body, renamed.into_iter().chain(limited).collect())
+        apply_edits(&self.body, renamed.into_iter().chain(limited).collect())
     }
 }
 
@@ -139,8 +139,8 @@ mod tests {
     #[test]
     fn a_limit_is_put_where_geminis_api_has_it() {
         let limited = |body: &'static str| {
-            let request = OwnWords::parse_geminis(&Bytes::from_static(body.as_bytes())).unwrap();
-            String::from_utf8(request.rewritten("m", Some(Tokens::new(7))).to_vec()).unwrap()
+            let request = NativeBody::parse_gemini(&Bytes::from_static(body.as_bytes())).unwrap();
+            String::from_utf8(request.rewrite("m", Some(Tokens::new(7))).to_vec()).unwrap()
         };
         assert_eq!(limited(r#"{"a":1}"#), r#"{"generationConfig":{"maxOutputTokens":7},"a":1}"#);
         assert_eq!(limited(r#"{"generationConfig":{ }}"#), r#"{"generationConfig":{"maxOutputTokens":7}}"#);
@@ -162,7 +162,7 @@ mod tests {
             r#"{"generationConfig":{},"generation_config":{"maxOutputTokens":9}}"#,
             r#"{"generationConfig":{"maxOutputTokens":1,"max_output_tokens":9}}"#,
         ] {
-            assert!(OwnWords::parse_geminis(&Bytes::from_static(twice.as_bytes())).is_err(), "{twice}");
+            assert!(NativeBody::parse_gemini(&Bytes::from_static(twice.as_bytes())).is_err(), "{twice}");
         }
     }
 }

@@ -3,8 +3,8 @@
 //! Schemas and arguments stay as they are written: their order means something to a model. What nobody takes is left, and can be named.
 
 use super::content_parts::{Part, parts_of};
-use crate::wire::json::text_of;
-use crate::wire::object_reader::Taken;
+use crate::wire::json::string_value;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// What a request says.
 #[derive(Debug)]
-pub(crate) struct Dialogue<'a> {
+pub(crate) struct ParsedRequest<'a> {
     pub(crate) model: Cow<'a, str>,
     pub(crate) is_stream: bool,
     /// For each choice, in tokens.
@@ -22,13 +22,13 @@ pub(crate) struct Dialogue<'a> {
     pub(crate) tools: Vec<Tool<'a>>,
     pub(crate) tool_choice: Option<ToolChoice<'a>>,
     pub(crate) stops: Vec<Cow<'a, str>>,
-    pub(crate) format: Format<'a>,
+    pub(crate) format: ResponseFormat<'a>,
     pub(crate) effort: Option<Cow<'a, str>>,
     pub(crate) end_user: Option<Cow<'a, str>>,
     /// Fields of messages that nobody here has a word for.
     pub(crate) unheard: BTreeSet<String>,
     /// All other fields.
-    pub(crate) rest: Taken<'a>,
+    pub(crate) rest: ObjectReader<'a>,
 }
 
 /// What one side says before the other answers.
@@ -93,7 +93,7 @@ pub(crate) enum ToolChoice<'a> {
 
 /// What form the answer must have.
 #[derive(Debug)]
-pub(crate) enum Format<'a> {
+pub(crate) enum ResponseFormat<'a> {
     Text,
     /// Some JSON.
     Json,
@@ -109,20 +109,20 @@ impl<'a> Tool<'a> {
     }
 }
 
-impl<'a> Dialogue<'a> {
+impl<'a> ParsedRequest<'a> {
     /// Takes a body apart that [`ChatRequest`](super::ChatRequest) has accepted.
     ///
     /// # Errors
     /// It asks for something that OpenAI's dialect alone has.
     pub(crate) fn read(body: &'a [u8]) -> Result<Self, Untranslatable> {
-        Self::of(Taken::of(body)?)
+        Self::of(ObjectReader::of(body)?)
     }
 
     /// The same of the fields that are left when a dialect has taken those that others lack.
     ///
     /// # Errors
-    /// As [`Dialogue::read`].
-    pub(crate) fn of(mut rest: Taken<'a>) -> Result<Self, Untranslatable> {
+    /// As [`ParsedRequest::read`].
+    pub(crate) fn of(mut rest: ObjectReader<'a>) -> Result<Self, Untranslatable> {
         if rest.take::<u64>("n")?.is_some_and(|n| n > 1) {
             return Err(Untranslatable::Unsupported { field: "n" });
         }
@@ -137,7 +137,7 @@ impl<'a> Dialogue<'a> {
         let limits = (rest.take("max_tokens")?, rest.take("max_completion_tokens")?);
         let users = (rest.take::<Cow<'_, str>>("user")?, rest.take::<Cow<'_, str>>("safety_identifier")?);
         let mut unheard = BTreeSet::new();
-        let messages: Vec<Taken<'a>> = rest.take("messages")?.unwrap_or_default();
+        let messages: Vec<ObjectReader<'a>> = rest.take("messages")?.unwrap_or_default();
         let turns = messages.into_iter().map(|message| turn(message, &mut unheard));
         Ok(Self {
             model: rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?,
@@ -147,7 +147,7 @@ impl<'a> Dialogue<'a> {
             tools: tools(rest.take("tools")?.unwrap_or_default())?,
             tool_choice: rest.take("tool_choice")?.map(tool_choice).transpose()?,
             stops: rest.take("stop")?.map_or(Ok(Vec::new()), stops)?,
-            format: rest.take("response_format")?.map_or(Ok(Format::Text), format)?,
+            format: rest.take("response_format")?.map_or(Ok(ResponseFormat::Text), format)?,
             effort: rest.take("reasoning_effort")?,
             end_user: users.1.or(users.0).filter(|user| !user.is_empty()),
             unheard,
@@ -156,8 +156,8 @@ impl<'a> Dialogue<'a> {
     }
 
     /// The names of all that is left.
-    pub(crate) fn left(&self) -> impl Iterator<Item = &str> {
-        self.unheard.iter().map(String::as_str).chain(self.rest.left())
+    pub(crate) fn ignored_fields(&self) -> impl Iterator<Item = &str> {
+        self.unheard.iter().map(String::as_str).chain(self.rest.remaining())
     }
 }
 
@@ -179,7 +179,10 @@ struct WrittenFunction<'a> {
     arguments: String,
 }
 
-fn turn<'a>(mut message: Taken<'a>, unheard: &mut BTreeSet<String>) -> Result<Turn<'a>, Untranslatable> {
+fn turn<'a>(
+    mut message: ObjectReader<'a>,
+    unheard: &mut BTreeSet<String>,
+) -> Result<Turn<'a>, Untranslatable> {
     let role =
         message.take::<Cow<'a, str>>("role")?.ok_or(Untranslatable::Unreadable { field: "messages" })?;
     let content = message.take::<&RawValue>("content")?;
@@ -188,7 +191,7 @@ fn turn<'a>(mut message: Taken<'a>, unheard: &mut BTreeSet<String>) -> Result<Tu
         "system" | "developer" => Turn::System(parts),
         "user" => Turn::User(parts),
         "assistant" => {
-            parts.extend(message.take::<&RawValue>("refusal")?.and_then(text_of).map(Part::text));
+            parts.extend(message.take::<&RawValue>("refusal")?.and_then(string_value).map(Part::text));
             // As LiteLLM and those after it hand back what a model thought.
             let thoughts: Vec<&RawValue> = message.take("thinking_blocks")?.unwrap_or_default();
             // The same without signatures, which no model wants back.
@@ -199,13 +202,13 @@ fn turn<'a>(mut message: Taken<'a>, unheard: &mut BTreeSet<String>) -> Result<Tu
             Turn::Assistant { thoughts, parts, calls, extra: message.take("extra_content")? }
         }
         "tool" => {
-            let call = message.take::<&RawValue>("tool_call_id")?.and_then(text_of);
+            let call = message.take::<&RawValue>("tool_call_id")?.and_then(string_value);
             let call = call.ok_or(Untranslatable::Unreadable { field: "messages.tool_call_id" })?;
             Turn::Tool { call, parts, is_error: message.take("is_error")?.unwrap_or(false) }
         }
         _ => return Err(Untranslatable::Unsupported { field: "messages.role" }),
     };
-    unheard.extend(message.left().map(|field| format!("messages.{field}")));
+    unheard.extend(message.remaining().map(|field| format!("messages.{field}")));
     Ok(turn)
 }
 
@@ -255,13 +258,13 @@ fn tool_choice(value: &RawValue) -> Result<ToolChoice<'_>, Untranslatable> {
 }
 
 fn stops(value: &RawValue) -> Result<Vec<Cow<'_, str>>, Untranslatable> {
-    if let Some(stop) = text_of(value) {
+    if let Some(stop) = string_value(value) {
         return Ok(vec![stop]);
     }
     serde_json::from_str(value.get()).map_err(|_| Untranslatable::Unreadable { field: "stop" })
 }
 
-fn format(value: &RawValue) -> Result<Format<'_>, Untranslatable> {
+fn format(value: &RawValue) -> Result<ResponseFormat<'_>, Untranslatable> {
     #[derive(Deserialize)]
     struct Written<'a> {
         #[serde(borrow, rename = "type")]
@@ -277,9 +280,9 @@ fn format(value: &RawValue) -> Result<Format<'_>, Untranslatable> {
     let unreadable = || Untranslatable::Unreadable { field: "response_format" };
     let written: Written<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
     match (&*written.kind, written.json_schema) {
-        ("text", _) => Ok(Format::Text),
-        ("json_object", _) => Ok(Format::Json),
-        ("json_schema", Some(named)) => Ok(Format::Schema(named.schema)),
+        ("text", _) => Ok(ResponseFormat::Text),
+        ("json_object", _) => Ok(ResponseFormat::Json),
+        ("json_schema", Some(named)) => Ok(ResponseFormat::Schema(named.schema)),
         ("json_schema", None) => Err(unreadable()),
         (_, _) => Err(Untranslatable::Unsupported { field: "response_format" }),
     }

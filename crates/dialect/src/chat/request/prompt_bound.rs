@@ -78,7 +78,7 @@ impl ChatRequest {
 
     pub(super) fn text_bound(&self) -> Tokens {
         let sent = if self.is_translated() { self.body() } else { self.native().1 };
-        Tokens::new(self.text_bytes() + grown_by_normalisation(sent))
+        Tokens::new(self.text_bytes() + normalisation_growth(sent))
     }
 
     /// Adds overhead, media and content of unknown size to the tokens of the text.
@@ -95,7 +95,7 @@ impl ChatRequest {
             (_, Some(each)) => Ok(each.saturating_mul(count.into())),
             (_, None) => window(reason),
         };
-        let is_opaque = features.has_opaque_content || self.is_longer_than_sent();
+        let is_opaque = features.has_opaque_content || self.has_stored_context();
         let hidden = of(features.images, model.media.image, Unbounded::Image)?
             .saturating_add(of(features.audios, model.media.audio, Unbounded::Audio)?)
             .saturating_add(of(features.files, model.media.file, Unbounded::File)?)
@@ -107,7 +107,7 @@ impl ChatRequest {
 
     /// Returns the most prompt tokens that can be billed as audio: those of audio clips, and of files.
     #[must_use]
-    pub fn sound_bound(&self, model: &ModelBounds) -> Tokens {
+    pub fn audio_bound(&self, model: &ModelBounds) -> Tokens {
         let of =
             |count: u32, each: Option<Tokens>| each.unwrap_or(model.context).saturating_mul(count.into());
         let features = self.features();
@@ -124,7 +124,7 @@ impl ChatRequest {
             .saturating_add(each.tool.saturating_mul(self.n_tools.max(features.tools).into()))
             .saturating_add(BUILTIN_TOOL_TOKENS.saturating_mul(features.builtin_tools.into()))
             .saturating_add(Tokens::new(features.repeated_bytes))
-            .saturating_add(self.around_tools())
+            .saturating_add(self.tool_overhead())
             .saturating_add(self.terms.learned_overhead)
     }
 
@@ -146,7 +146,7 @@ impl ChatRequest {
 
 /// By how many bytes a text can grow when its provider brings it into Unicode's form NFC before it cuts it into tokens, as Cohere does: a few characters are
 /// then written as two or three (UAX 15, composition exclusions).
-pub(crate) fn grown_by_normalisation(body: &[u8]) -> u64 {
+pub(crate) fn normalisation_growth(body: &[u8]) -> u64 {
     if body.is_ascii() {
         return 0;
     }

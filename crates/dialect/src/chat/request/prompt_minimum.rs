@@ -4,7 +4,7 @@
 //! Chinese, counts as next to nothing: this is no estimate.
 
 use super::ChatRequest;
-use super::prompt_text::texts;
+use super::prompt_text::sum_over_texts;
 use quorate_domain::Tokens;
 
 /// By these a request asks its provider to leave out, or to sum up, what is too long for the model.
@@ -23,13 +23,13 @@ impl ChatRequest {
 
     /// The fewest tokens that a model can be told; none if the provider is asked to shorten them. `written` is the body as its client wrote it.
     #[must_use]
-    pub fn prompt_least(&self, written: &[u8]) -> Tokens {
+    pub fn prompt_minimum(&self, written: &[u8]) -> Tokens {
         if SHORTENED_BY.iter().any(|name| memchr::memmem::find(written, name).is_some()) {
             return Tokens::ZERO;
         }
         let is_word = |word: &&str| word.bytes().any(|byte| byte.is_ascii_alphanumeric());
         let n_words = |text: &str| text.split_ascii_whitespace().filter(is_word).count() as u64;
-        Tokens::new(texts(self.body(), n_words))
+        Tokens::new(sum_over_texts(self.body(), n_words))
     }
 }
 
@@ -41,7 +41,7 @@ mod tests {
     fn least(body: &str) -> u64 {
         let body = Bytes::from(body.to_owned());
         let request = ChatRequest::parse(&body).unwrap();
-        let least = request.prompt_least(&body);
+        let least = request.prompt_minimum(&body);
         assert!(least == Tokens::ZERO || request.may_be_longer_than(Tokens::new(least.get() - 1)));
         least.get()
     }

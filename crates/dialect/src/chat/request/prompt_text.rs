@@ -1,7 +1,7 @@
 //! What a request asks: what its user said last.
 
 use super::ChatRequest;
-use crate::wire::json::text_of;
+use crate::wire::json::string_value;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -33,7 +33,7 @@ impl ChatRequest {
     ///
     /// While a model works through tools the question stays the same. Reading it costs another look at the body.
     #[must_use]
-    pub fn question(&self) -> Cow<'_, str> {
+    pub fn last_user_text(&self) -> Cow<'_, str> {
         let Ok(Body { messages, prompt }) = serde_json::from_slice(&self.body) else { return Cow::default() };
         let messages = messages.iter().flatten().rev();
         let mut said = messages.filter_map(|message| serde_json::from_str::<Message<'_>>(message.get()).ok());
@@ -43,7 +43,7 @@ impl ChatRequest {
 }
 
 /// What `count` makes of each text of a conversation, or of a prompt that is to be continued, together.
-pub(super) fn texts(body: &[u8], count: impl Fn(&str) -> u64) -> u64 {
+pub(super) fn sum_over_texts(body: &[u8], count: impl Fn(&str) -> u64) -> u64 {
     #[derive(Deserialize)]
     struct Content<'a> {
         #[serde(borrow, default)]
@@ -58,12 +58,13 @@ pub(super) fn texts(body: &[u8], count: impl Fn(&str) -> u64) -> u64 {
 
 /// One text, or those of a list, one on a line.
 fn texts_of(content: &RawValue) -> Cow<'_, str> {
-    if let Some(text) = text_of(content) {
+    if let Some(text) = string_value(content) {
         return text;
     }
     let parts: Vec<&RawValue> = serde_json::from_str(content.get()).unwrap_or_default();
-    let text_of_part =
-        |part| text_of(part).or_else(|| text_of(serde_json::from_str::<Part<'_>>(part.get()).ok()?.text?));
+    let text_of_part = |part| {
+        string_value(part).or_else(|| string_value(serde_json::from_str::<Part<'_>>(part.get()).ok()?.text?))
+    };
     let texts: Vec<_> = parts.into_iter().filter_map(text_of_part).collect();
     texts.join("\n").into()
 }
@@ -75,7 +76,7 @@ mod tests {
 
     fn question(messages: &str) -> String {
         let body = Bytes::from(format!(r#"{{"model":"m","messages":{messages}}}"#));
-        ChatRequest::parse(&body).unwrap().question().into_owned()
+        ChatRequest::parse(&body).unwrap().last_user_text().into_owned()
     }
 
     #[test]
@@ -109,7 +110,7 @@ mod tests {
     fn a_text_to_continue_is_a_question() {
         for (prompt, expected) in [(r#""a""#, "a"), (r#"["a","b"]"#, "a\nb"), ("[1,2]", "")] {
             let body = Bytes::from(format!(r#"{{"model":"m","prompt":{prompt}}}"#));
-            assert_eq!(ChatRequest::parse_completion(&body).unwrap().question(), expected);
+            assert_eq!(ChatRequest::parse_completion(&body).unwrap().last_user_text(), expected);
         }
     }
 }

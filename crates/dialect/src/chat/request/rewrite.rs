@@ -2,7 +2,7 @@
 
 use super::{ChatRequest, StatedLimit, UsageOption};
 use crate::api::operation::Operation;
-use crate::wire::splice::{Edit, Insert, edited};
+use crate::wire::splice::{Edit, Insert, apply_edits};
 use bytes::Bytes;
 use quorate_domain::Tokens;
 
@@ -46,7 +46,7 @@ impl ChatRequest {
         if rewrite.include_usage && self.stream() {
             edits.extend(self.usage_edit());
         }
-        edited(&self.body, edits)
+        apply_edits(&self.body, edits)
     }
 
     fn edit_output_limit(&self, limit: Option<(OutputLimitField, Tokens)>, edits: &mut Vec<Edit<'_>>) {
@@ -84,10 +84,10 @@ impl ChatRequest {
             UsageOption::Yes => None,
             UsageOption::No(span) => Some((span.clone(), Insert::Literal("true"))),
             UsageOption::Null(span) => Some((span.clone(), Insert::Literal(r#"{"include_usage":true}"#))),
-            UsageOption::Unsaid { inside, empty: true } => {
+            UsageOption::Unset { inside, empty: true } => {
                 Some((*inside..*inside, Insert::Literal(r#""include_usage":true"#)))
             }
-            UsageOption::Unsaid { inside, empty: false } => {
+            UsageOption::Unset { inside, empty: false } => {
                 Some((*inside..*inside, Insert::Literal(r#""include_usage":true,"#)))
             }
             UsageOption::Absent => Some((

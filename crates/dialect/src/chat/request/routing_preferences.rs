@@ -9,7 +9,7 @@ use std::ops::Range;
 
 /// The two fields, each as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Preferences {
+pub struct RoutingPreferences {
     /// `models`: what to go on with when the model that is asked for does not answer.
     pub models: Option<Box<str>>,
     /// `provider`: which providers may answer.
@@ -17,7 +17,7 @@ pub struct Preferences {
 }
 
 /// The body without the two fields, if it has one of them, and what they say.
-pub(crate) fn cut_out(fields: &Fields<'_>, body: &str) -> Option<(Bytes, Box<Preferences>)> {
+pub(crate) fn extract(fields: &Fields<'_>, body: &str) -> Option<(Bytes, Box<RoutingPreferences>)> {
     let found = [fields.models, fields.provider];
     let mut spans: Vec<_> =
         found.into_iter().flatten().map(|value| json::span_of(value.get(), body)).collect();
@@ -26,7 +26,7 @@ pub(crate) fn cut_out(fields: &Fields<'_>, body: &str) -> Option<(Bytes, Box<Pre
     }
     spans.sort_by_key(|span| span.start);
     let [models, provider] = found.map(|value| value.map(RawValue::get).map(Into::into));
-    Some((without(body, &spans).into(), Box::new(Preferences { models, provider })))
+    Some((without(body, &spans).into(), Box::new(RoutingPreferences { models, provider })))
 }
 
 /// An object without the fields whose values stand in these places, in this order.
@@ -61,14 +61,14 @@ mod tests {
     use super::*;
     use crate::chat::request::ChatRequest;
 
-    fn cut(body: &str) -> (String, Option<Preferences>) {
+    fn cut(body: &str) -> (String, Option<RoutingPreferences>) {
         let request = ChatRequest::parse(&Bytes::from(body.to_owned())).unwrap();
         let text = String::from_utf8(request.body().to_vec()).unwrap();
         (text, request.preferences().cloned())
     }
 
-    fn said(models: Option<&str>, provider: Option<&str>) -> Option<Preferences> {
-        Some(Preferences { models: models.map(Into::into), provider: provider.map(Into::into) })
+    fn said(models: Option<&str>, provider: Option<&str>) -> Option<RoutingPreferences> {
+        Some(RoutingPreferences { models: models.map(Into::into), provider: provider.map(Into::into) })
     }
 
     #[test]

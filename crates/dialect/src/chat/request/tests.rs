@@ -108,7 +108,7 @@ fn what_is_not_text_needs_a_bound_of_its_own() {
     let heard = of(r#"{"type":"input_audio","input_audio":{"data":"AAAA"}},{"type":"file","file":{}}"#);
     let bound = heard.prompt_bound(&model).unwrap();
     assert_eq!(bound.get(), 750 + 32 + 8 + heard.body().len() as u64 - heard.features().media_bytes());
-    assert_eq!((heard.sound_bound(&model).get(), image.sound_bound(&model).get()), (750, 0));
+    assert_eq!((heard.audio_bound(&model).get(), image.audio_bound(&model).get()), (750, 0));
 
     let refusal = |part: &str| of(part).prompt_bound(&ModelBounds::default()).unwrap_err();
     assert_eq!(refusal(r#"{"type":"input_audio","input_audio":{}}"#), Unbounded::Audio);

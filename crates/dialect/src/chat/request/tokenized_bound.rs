@@ -12,7 +12,7 @@ use quorate_domain::Tokens;
 use std::ops::Range;
 
 /// Counts the tokens of a text, never more than it has bytes.
-pub type Count<'c> = &'c dyn Fn(&str) -> Tokens;
+pub type TokenCounter<'c> = &'c dyn Fn(&str) -> Tokens;
 
 /// Fields of a request that no provider shows to its model.
 const OUTSIDE_THE_PROMPT: &[&str] = &[
@@ -77,22 +77,26 @@ impl ChatRequest {
     ///
     /// # Errors
     /// As [`ChatRequest::prompt_bound`].
-    pub fn prompt_counted(&self, model: &ModelBounds, count: Count<'_>) -> Result<Tokens, Unbounded> {
-        let counter = Counter { body: self.native().1, media: &self.features().media_spans, count };
+    pub fn tokenized_prompt_bound(
+        &self,
+        model: &ModelBounds,
+        count: TokenCounter<'_>,
+    ) -> Result<Tokens, Unbounded> {
+        let counter = BodyCounter { body: self.native().1, media: &self.features().media_spans, count };
         let tokens = counter.request(|name, value| counter.field(name, value));
         self.with_media(tokens.min(self.text_bound()), model)
     }
 }
 
 /// Counts the tokens of one body. A field that occurs twice counts twice.
-pub(crate) struct Counter<'a> {
+pub(crate) struct BodyCounter<'a> {
     pub(crate) body: &'a [u8],
     /// The images, audio clips and files in the body, in order. They have bounds of their own.
     pub(crate) media: &'a [Range<usize>],
-    pub(crate) count: Count<'a>,
+    pub(crate) count: TokenCounter<'a>,
 }
 
-impl Counter<'_> {
+impl BodyCounter<'_> {
     pub(crate) fn request(&self, field: impl Fn(&str, Node<'_>) -> u64) -> Tokens {
         let in_prompt =
             Node::of(self.body).fields().filter(|(name, _)| !OUTSIDE_THE_PROMPT.contains(&&**name));

@@ -2,10 +2,10 @@
 //!
 //! Everything else is only checked to be JSON. Values are borrowed, so their place in the body is known.
 
-use super::media_counts::{EntryKind, List, Listed, Media};
+use super::media_counts::{EntryKind, ListCounter, ListLength, MediaCounts};
 use crate::wire::json;
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::typed_fields::{Text, optional_text};
+use crate::wire::typed_fields::{StringField, optional_string};
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::error::Category;
@@ -38,10 +38,10 @@ pub(crate) struct Fields<'a> {
     pub(super) safety_identifier: Option<&'a RawValue>,
     pub(super) models: Option<&'a RawValue>,
     pub(super) provider: Option<&'a RawValue>,
-    pub(super) messages: Option<Listed>,
-    pub(super) tools: Option<Listed>,
-    pub(super) functions: Option<Listed>,
-    pub(super) media: Media,
+    pub(super) messages: Option<ListLength>,
+    pub(super) tools: Option<ListLength>,
+    pub(super) functions: Option<ListLength>,
+    pub(super) media: MediaCounts,
     /// The field that was being read: the one at fault when the pass fails.
     current: Option<Known>,
     refusal: Option<InvalidRequest>,
@@ -61,7 +61,7 @@ enum Known {
     BestOf,
     Prompt,
     Modalities,
-    /// The options in `features::options` that can change the bound of a chat request.
+    /// The options in `billable_features::options` that can change the bound of a chat request.
     #[serde(
         rename = "web_search_options",
         alias = "enable_code_interpreter",
@@ -192,17 +192,17 @@ impl<'a> Fields<'a> {
                 map.next_value::<IgnoredAny>().map(|_| ())
             }
             Known::Messages => {
-                let list = map.next_value_seed(List::new(EntryKind::Message, &mut self.media))?;
+                let list = map.next_value_seed(ListCounter::new(EntryKind::Message, &mut self.media))?;
                 let taken = self.messages.replace(list).is_some();
                 self.refuse_if(taken, known)
             }
             Known::Tools => {
-                let list = map.next_value_seed(List::new(EntryKind::Tool, &mut self.media))?;
+                let list = map.next_value_seed(ListCounter::new(EntryKind::Tool, &mut self.media))?;
                 let taken = self.tools.replace(list).is_some();
                 self.refuse_if(taken, known)
             }
             Known::Functions => {
-                let list = map.next_value_seed(List::new(EntryKind::Function, &mut self.media))?;
+                let list = map.next_value_seed(ListCounter::new(EntryKind::Function, &mut self.media))?;
                 let taken = self.functions.replace(list).is_some();
                 self.refuse_if(taken, known)
             }
@@ -266,9 +266,9 @@ impl<'a> Visitor<'a> for &mut Fields<'a> {
 }
 
 /// What `safety_identifier` says, which replaces `user`; else what `user` says.
-pub(crate) fn end_user(fields: &Fields<'_>, body: &str) -> Result<Option<Text>, InvalidRequest> {
-    let new = optional_text(fields.safety_identifier, "safety_identifier", body)?;
-    let old = optional_text(fields.user, "user", body)?;
-    let says = |text: &Text| !text.read(body.as_bytes()).is_empty();
+pub(crate) fn end_user(fields: &Fields<'_>, body: &str) -> Result<Option<StringField>, InvalidRequest> {
+    let new = optional_string(fields.safety_identifier, "safety_identifier", body)?;
+    let old = optional_string(fields.user, "user", body)?;
+    let says = |text: &StringField| !text.read(body.as_bytes()).is_empty();
     Ok(new.filter(says).or(old).filter(says))
 }

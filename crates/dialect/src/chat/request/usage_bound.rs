@@ -9,9 +9,9 @@ use super::billable_features::tools::{Calls, HostedTool};
 use super::limit_edits::THINKING_BUDGET_MIN;
 use super::prompt_bound::ModelBounds;
 use super::unbounded::Unbounded;
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::vendors::billing_rules::BillingRules;
-use crate::wire::upstream_body::Wording;
+use crate::wire::upstream_body::UpstreamBody;
 use memchr::memmem::Finder;
 use quorate_domain::{self as domain, InferenceRegion, Tokens, ToolCalls};
 use std::sync::LazyLock;
@@ -24,7 +24,7 @@ const RESPONSES_OUTPUT_MIN: u64 = 16;
 
 /// What a target and a key add to a request's bound. The default adds nothing and changes no field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Terms {
+pub struct BoundOptions {
     /// The rules of the vendor and the model family.
     pub rules: BillingRules,
     /// Prompt tokens that the provider was seen to add beyond the configured overhead.
@@ -77,7 +77,7 @@ pub enum PromptKind {
     Media,
 }
 
-impl Terms {
+impl BoundOptions {
     /// Returns the limit that is sent for a hosted tool whose client set `stated`.
     fn calls(&self, stated: Option<u32>) -> Option<u32> {
         stated
@@ -95,13 +95,13 @@ impl Terms {
 
 impl ChatRequest {
     /// Sets the terms of the next attempt.
-    pub const fn set_terms(&mut self, terms: Terms) {
+    pub const fn set_bound_options(&mut self, terms: BoundOptions) {
         self.terms = terms;
     }
 
     /// Returns the terms of the next attempt.
     #[must_use]
-    pub const fn terms(&self) -> &Terms {
+    pub const fn bound_options(&self) -> &BoundOptions {
         &self.terms
     }
 
@@ -126,9 +126,9 @@ impl ChatRequest {
     #[must_use]
     pub fn field_of(&self, reason: Unbounded) -> Option<String> {
         let [modalities, limit] = match self.native().0 {
-            Surface::Gemini => ["generationConfig.responseModalities", "generationConfig.maxOutputTokens"],
-            Surface::Responses => ["modalities", "max_output_tokens"],
-            Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions | Surface::Anthropic => {
+            ClientApi::Gemini => ["generationConfig.responseModalities", "generationConfig.maxOutputTokens"],
+            ClientApi::Responses => ["modalities", "max_output_tokens"],
+            ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions | ClientApi::Anthropic => {
                 ["modalities", "max_tokens"]
             }
         };
@@ -161,7 +161,7 @@ impl ChatRequest {
     }
 
     /// Writes the call limits that the bound assumes into the native request.
-    pub(crate) fn with_reserved_calls(&self, wording: Wording) -> Wording {
+    pub(crate) fn with_reserved_calls(&self, wording: UpstreamBody) -> UpstreamBody {
         if self.imposed_calls().is_none() {
             return wording;
         }
@@ -223,7 +223,7 @@ impl ChatRequest {
         Tokens::new(match (self.features().has_thinking_budget, self.native().0) {
             // A cut leaves three quarters of the limit for thinking.
             (true, _) => THINKING_BUDGET_MIN.div_ceil(3) * 4,
-            (false, Surface::Responses) => RESPONSES_OUTPUT_MIN,
+            (false, ClientApi::Responses) => RESPONSES_OUTPUT_MIN,
             (false, _) => 1,
         })
     }
@@ -241,11 +241,11 @@ impl ChatRequest {
     ) -> UsageBound {
         let (features, rules) = (self.features(), self.terms.rules);
         let (calls, tool_calls) = self.most_calls();
-        let is_messages = self.native().0 == Surface::Anthropic;
+        let is_messages = self.native().0 == ClientApi::Anthropic;
         // Anthropic runs the model once more when it answers a call beyond `max_uses` with an error.
         let reruns = calls + u64::from(is_messages && calls > 0);
         // The Responses API limits the output of all runs together.
-        let limited_runs = if self.native().0 == Surface::Responses { 1 } else { 1 + reruns };
+        let limited_runs = if self.native().0 == ClientApi::Responses { 1 } else { 1 + reruns };
         let hidden_runs = u64::from(features.has_hidden_pass);
         let reasoning = match (rules.reasons_beyond_limit, features.reasoning_max) {
             (false, _) => Tokens::ZERO,
@@ -273,7 +273,7 @@ impl ChatRequest {
         let mut total = 0_u64;
         for hosted in &self.features().hosted {
             let calls = self.terms.calls_of(hosted.calls).unwrap_or_default();
-            let is_shared = self.native().0 == Surface::Responses;
+            let is_shared = self.native().0 == ClientApi::Responses;
             total = if is_shared { total.max(calls.into()) } else { total.saturating_add(calls.into()) };
             billed = match hosted.tool {
                 HostedTool::WebSearch => billed.plus(domain::HostedTool::WebSearch, calls),
@@ -291,7 +291,7 @@ impl ChatRequest {
         let of_tool = |tool| match (tool, self.native().0) {
             // It loads only definitions that the first prompt's bound already covers.
             (HostedTool::ToolSearch, _) => Tokens::ZERO,
-            (HostedTool::WebSearch, Surface::Responses) => assumed.min(OPENAI_SEARCH_CONTEXT),
+            (HostedTool::WebSearch, ClientApi::Responses) => assumed.min(OPENAI_SEARCH_CONTEXT),
             (HostedTool::WebSearch | HostedTool::WebFetch | HostedTool::FileSearch | HostedTool::Mcp, _) => {
                 assumed
             }

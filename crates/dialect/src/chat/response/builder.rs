@@ -1,7 +1,7 @@
 //! Whole answers as they are written here, for providers that said them in other words, and what they cost.
 
-use super::metadata::Heading;
-use super::usage_builder::Counted;
+use super::metadata::ResponseMetadata;
+use super::usage_builder::UsageBuilder;
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -15,7 +15,7 @@ struct Completion<'a> {
     model: &'a str,
     choices: [Choice<'a>; 1],
     #[serde(skip_serializing_if = "Option::is_none")]
-    usage: Option<Counted>,
+    usage: Option<UsageBuilder>,
     #[serde(skip_serializing_if = "Option::is_none")]
     service_tier: Option<&'static str>,
 }
@@ -23,26 +23,26 @@ struct Completion<'a> {
 #[derive(Serialize)]
 struct Choice<'a> {
     index: u64,
-    message: Message<'a>,
+    message: ResponseBuilder<'a>,
     #[serde(flatten)]
-    end: Ending,
+    end: FinishReason,
 }
 
 /// Why an answer ended: in OpenAI's words, and in its provider's where those say more, under the name that OpenRouter has for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Ending {
+pub(crate) struct FinishReason {
     pub(super) finish_reason: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) native_finish_reason: Option<&'static str>,
 }
 
-impl Ending {
+impl FinishReason {
     /// At one of the texts at which the client wanted it to end. OpenAI's word for that is the one for every ordinary end.
-    pub(crate) const AT_STOP: Self =
+    pub(crate) const STOP_SEQUENCE: Self =
         Self { finish_reason: "stop", native_finish_reason: Some("stop_sequence") };
 }
 
-impl From<&'static str> for Ending {
+impl From<&'static str> for FinishReason {
     fn from(finish_reason: &'static str) -> Self {
         Self { finish_reason, native_finish_reason: None }
     }
@@ -50,7 +50,7 @@ impl From<&'static str> for Ending {
 
 /// What the model said.
 #[derive(Serialize)]
-pub(crate) struct Message<'a> {
+pub(crate) struct ResponseBuilder<'a> {
     role: &'static str,
     pub(crate) content: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -62,7 +62,7 @@ pub(crate) struct Message<'a> {
     pub(crate) tool_calls: Vec<Call<'a>>,
 }
 
-impl Default for Message<'_> {
+impl Default for ResponseBuilder<'_> {
     fn default() -> Self {
         Self {
             role: "assistant",
@@ -74,23 +74,28 @@ impl Default for Message<'_> {
     }
 }
 
-impl<'a> Message<'a> {
-    pub(crate) fn say(&mut self, text: &str) {
+impl<'a> ResponseBuilder<'a> {
+    pub(crate) fn push_text(&mut self, text: &str) {
         self.content.get_or_insert_default().push_str(text);
     }
 
     /// Adds a thought that its provider wrote in other words than Anthropic's.
-    pub(crate) fn think(&mut self, thought: &Thought<'_>) {
+    pub(crate) fn push_thinking(&mut self, thought: &ThinkingBlock<'_>) {
         let written = to_raw_value(thought).expect("texts always serialise");
         self.thinking_blocks.push(Cow::Owned(written));
     }
 
-    pub(crate) fn call(&mut self, id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) {
-        self.tool_calls.push(Call::whole(id, name, arguments));
+    pub(crate) fn push_tool_call(&mut self, id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) {
+        self.tool_calls.push(Call::complete(id, name, arguments));
     }
 
     /// The whole answer. What its provider did not say of itself, the heading says.
-    pub(crate) fn told(self, end: impl Into<Ending>, heading: &Heading, usage: Option<Counted>) -> Bytes {
+    pub(crate) fn build(
+        self,
+        end: impl Into<FinishReason>,
+        heading: &ResponseMetadata,
+        usage: Option<UsageBuilder>,
+    ) -> Bytes {
         let completion = Completion {
             id: &heading.id,
             object: "chat.completion",
@@ -107,7 +112,7 @@ impl<'a> Message<'a> {
 /// What the model thought, or a part of it, in Anthropic's words: clients put the parts together and give them back.
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(crate) enum Thought<'a> {
+pub(crate) enum ThinkingBlock<'a> {
     Thinking {
         thinking: &'a str,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -139,7 +144,7 @@ pub(super) struct Function<'a> {
 
 impl<'a> Call<'a> {
     /// One of a whole answer.
-    pub(super) const fn whole(id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) -> Self {
+    pub(super) const fn complete(id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) -> Self {
         let function = Function { name: Some(name), arguments };
         Self { index: None, id: Some(id), kind: Some("function"), function }
     }

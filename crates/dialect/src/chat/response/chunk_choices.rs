@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// Whether an answer gets longer by a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Growth {
+pub(super) enum NewContent {
     /// It says nothing: a chunk of roles, or of reasons to finish.
     None,
     /// It may bring a token or more.
@@ -63,15 +63,15 @@ impl<'a> Choices<'a> {
     }
 
     /// Whether the model gave up on any of them.
-    pub(super) fn are_broken_off(&self) -> bool {
+    pub(super) fn any_failed(&self) -> bool {
         let mut reasons = self.choices.iter().flatten().filter_map(|choice| choice.finish_reason);
         reasons.any(|reason| reason.get() == r#""error""#)
     }
 
     /// Whether any of them grows. What has no choices at all is another kind of answer, of which nothing is known.
-    pub(super) fn growth(&self) -> Growth {
+    pub(super) fn new_content(&self) -> NewContent {
         let is_bare = self.choices.as_ref().is_some_and(|choices| choices.iter().all(Choice::is_bare));
-        if is_bare { Growth::None } else { Growth::Possible }
+        if is_bare { NewContent::None } else { NewContent::Possible }
     }
 }
 
@@ -87,18 +87,21 @@ mod tests {
     fn roles_and_reasons_to_finish_bring_no_token_and_everything_else_may() {
         let growth = |delta: &str| {
             let chunk = format!(r#"{{"choices":[{{"index":0,"delta":{delta},"finish_reason":null}}]}}"#);
-            Choices::read(chunk.as_bytes()).unwrap().growth()
+            Choices::read(chunk.as_bytes()).unwrap().new_content()
         };
         for delta in ["{}", r#"{"role":"assistant"}"#, r#"{"role":"a","content":"","refusal":null}"#] {
-            assert_eq!(growth(delta), Growth::None, "{delta}");
+            assert_eq!(growth(delta), NewContent::None, "{delta}");
         }
         for delta in
             [r#""a""#, r#"{"content":" "}"#, r#"{"role":"a","reasoning":"so"}"#, r#"{"tool_calls":[{}]}"#]
         {
-            assert_eq!(growth(delta), Growth::Possible, "{delta}");
+            assert_eq!(growth(delta), NewContent::Possible, "{delta}");
         }
-        assert_eq!(Choices::read(br#"{"choices":[]}"#).unwrap().growth(), Growth::None);
-        assert_eq!(Choices::read(br#"{"type":"speech.audio.delta"}"#).unwrap().growth(), Growth::Possible);
+        assert_eq!(Choices::read(br#"{"choices":[]}"#).unwrap().new_content(), NewContent::None);
+        assert_eq!(
+            Choices::read(br#"{"type":"speech.audio.delta"}"#).unwrap().new_content(),
+            NewContent::Possible
+        );
         assert!(Choices::read(br#"{"choices":7}"#).is_none());
     }
 

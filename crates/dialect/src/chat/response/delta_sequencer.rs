@@ -3,8 +3,8 @@
 //! OpenAI's chunks may interleave the pieces of several calls, and text. Whatever arrives while the arguments of a call are unfinished is held
 //! until they are finished or the stream ends. Everything else passes at once.
 
-use super::message_content::says;
-use super::parsed::{CallGrown, Grown};
+use super::message_content::non_empty;
+use super::parsed::{CallDelta, ParsedDelta};
 use super::provider_error::ProviderError;
 use std::collections::VecDeque;
 use std::mem;
@@ -17,9 +17,9 @@ const CALLS_MAX: usize = 4_096;
 
 /// What is told next.
 #[derive(Debug)]
-pub(crate) enum Piece {
+pub(crate) enum Fragment {
     /// Anything but calls.
-    Words(Grown),
+    Content(ParsedDelta),
     /// A call begins, with the first of its arguments.
     Call { id: String, name: String, arguments: String },
     /// More arguments. Nothing comes between a call and these.
@@ -28,7 +28,7 @@ pub(crate) enum Piece {
 
 /// The calls of one stream, and what waits for them.
 #[derive(Debug, Default)]
-pub(crate) struct Sequence {
+pub(crate) struct DeltaSequencer {
     calls: Vec<Call>,
     /// The call that the client hears of now.
     open: Option<usize>,
@@ -39,7 +39,7 @@ pub(crate) struct Sequence {
 
 #[derive(Debug)]
 enum Waiting {
-    Words(Grown),
+    Words(ParsedDelta),
     Call(usize),
 }
 
@@ -67,15 +67,15 @@ impl Call {
     }
 }
 
-impl Sequence {
+impl DeltaSequencer {
     /// Takes what an answer grows by, and gives what can be told now.
     ///
     /// # Errors
     /// Too much is held, or a call goes on after it was whole.
-    pub(crate) fn feed(&mut self, mut grown: Grown) -> Result<Vec<Piece>, ProviderError> {
+    pub(crate) fn feed(&mut self, mut grown: ParsedDelta) -> Result<Vec<Fragment>, ProviderError> {
         let (calls, mut pieces) = (grown.tool_calls.take().unwrap_or_default(), Vec::new());
-        if grown.word_bytes() > 0 {
-            self.held_bytes += size_of::<Waiting>() + grown.word_bytes();
+        if grown.content_bytes() > 0 {
+            self.held_bytes += size_of::<Waiting>() + grown.content_bytes();
             self.waiting.push_back(Waiting::Words(grown));
         }
         for call in calls {
@@ -98,7 +98,7 @@ impl Sequence {
     ///
     /// # Errors
     /// A call was never given a name.
-    pub(crate) fn end(&mut self) -> Result<Vec<Piece>, ProviderError> {
+    pub(crate) fn end(&mut self) -> Result<Vec<Fragment>, ProviderError> {
         let pieces = std::iter::from_fn(|| self.release()).collect();
         if !self.waiting.is_empty() {
             return Err(ProviderError::of_stream("the provider sent a tool call without a name"));
@@ -106,7 +106,7 @@ impl Sequence {
         Ok(pieces)
     }
 
-    fn grow(&mut self, grown: CallGrown) -> Result<Option<Piece>, ProviderError> {
+    fn grow(&mut self, grown: CallDelta) -> Result<Option<Fragment>, ProviderError> {
         let said = [grown.id, grown.function.name, grown.function.arguments].map(Option::unwrap_or_default);
         if said.iter().all(String::is_empty) {
             return Ok(None);
@@ -120,7 +120,7 @@ impl Sequence {
         call.nesting.follow(&arguments);
         self.held_bytes += arguments.len();
         if self.open == Some(number) {
-            return Ok(says(Some(arguments)).map(Piece::Arguments));
+            return Ok(non_empty(Some(arguments)).map(Fragment::Arguments));
         }
         if !call.is_told {
             if call.name.is_empty() {
@@ -148,21 +148,21 @@ impl Sequence {
     }
 
     /// What has waited longest, unless it is a call whose name is still to come.
-    fn release(&mut self) -> Option<Piece> {
+    fn release(&mut self) -> Option<Fragment> {
         if matches!(self.waiting.front()?, Waiting::Call(number) if self.calls[*number].name.is_empty()) {
             return None;
         }
         Some(match self.waiting.pop_front()? {
             Waiting::Words(grown) => {
                 self.open = None;
-                self.held_bytes -= size_of::<Waiting>() + grown.word_bytes();
-                Piece::Words(grown)
+                self.held_bytes -= size_of::<Waiting>() + grown.content_bytes();
+                Fragment::Content(grown)
             }
             Waiting::Call(number) => {
                 let call = &mut self.calls[number];
                 (self.open, call.is_told) = (Some(number), true);
                 let (name, arguments) = (call.name.clone(), mem::take(&mut call.arguments));
-                Piece::Call { id: call.id.clone(), name, arguments }
+                Fragment::Call { id: call.id.clone(), name, arguments }
             }
         })
     }
@@ -197,7 +197,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn call(index: usize, arguments: &str) -> Grown {
+    fn call(index: usize, arguments: &str) -> ParsedDelta {
         let delta =
             json!({"tool_calls": [{"index": index, "function": {"name": "f", "arguments": arguments}}]});
         serde_json::from_str(&delta.to_string()).unwrap()
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn a_call_waits_only_until_the_one_before_is_whole() {
-        let mut sequence = Sequence::default();
+        let mut sequence = DeltaSequencer::default();
         let pieces = [(0, r#"{"a":[{}],"b":"\"#), (1, "{"), (0, r#""}"#), (0, r#""}"#), (1, "}"), (2, "")];
         let told = pieces.map(|(index, arguments)| sequence.feed(call(index, arguments)).unwrap().len());
         assert_eq!(told, [1, 0, 1, 2, 1, 1]);
@@ -213,25 +213,25 @@ mod tests {
 
     #[test]
     fn after_a_whole_call_comes_one_of_another_name_or_an_error() {
-        let mut sequence = Sequence::default();
+        let mut sequence = DeltaSequencer::default();
         sequence.feed(call(0, "{}")).unwrap();
         let next = r#"{"tool_calls":[{"index":0,"function":{"name":"g","arguments":"{}"}}]}"#;
         let told = sequence.feed(serde_json::from_str(next).unwrap()).unwrap();
-        assert!(matches!(&told[..], [Piece::Call { name, .. }] if name == "g"), "{told:?}");
+        assert!(matches!(&told[..], [Fragment::Call { name, .. }] if name == "g"), "{told:?}");
         let told = sequence.feed(call(0, "{}")).unwrap();
-        assert!(matches!(&told[..], [Piece::Call { name, .. }] if name == "f"), "{told:?}");
+        assert!(matches!(&told[..], [Fragment::Call { name, .. }] if name == "f"), "{told:?}");
         // It may be the same call said again, which must not be made twice.
         sequence.feed(call(0, "{}")).unwrap_err();
     }
 
     #[test]
     fn what_is_held_is_bounded() {
-        let mut sequence = Sequence::default();
+        let mut sequence = DeltaSequencer::default();
         sequence.feed(call(0, "{")).unwrap();
         sequence.feed(call(1, &" ".repeat(HELD_BYTES_MAX - "f{f".len()))).unwrap();
         sequence.feed(call(0, " ")).unwrap_err();
 
-        let mut sequence = Sequence::default();
+        let mut sequence = DeltaSequencer::default();
         assert_eq!((0..=CALLS_MAX).find(|index| sequence.feed(call(*index, "{}")).is_err()), Some(CALLS_MAX));
     }
 }

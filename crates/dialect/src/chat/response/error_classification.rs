@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Why a provider does not serve what another model may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Objection {
+pub enum RejectionReason {
     /// Prompt and answer are longer than its model's context.
     ContextWindow,
     /// Its policy forbids what was asked.
@@ -80,7 +80,7 @@ const UNPAID: [(&str, &str); 7] = [
 impl ProviderError {
     /// Whether it is our account that is refused, and not the request, though the status does not say so.
     #[must_use]
-    pub fn refuses_us(&self) -> bool {
+    pub fn is_account_error(&self) -> bool {
         let sentence = self.message.split(". ").next().unwrap_or_default().to_ascii_lowercase();
         let is_worded_so = |(start, rest): &(&str, &str)| {
             sentence.strip_prefix(start).is_some_and(|text| text.contains(rest))
@@ -92,7 +92,7 @@ impl ProviderError {
 
     /// What it has against the request, if that is something which another model may not mind.
     #[must_use]
-    pub fn objection(&self) -> Option<Objection> {
+    pub fn rejection_reason(&self) -> Option<RejectionReason> {
         let message = self.message.to_ascii_lowercase();
         let is_said = |codes: &[&str], words: &[&str]| {
             let has_code =
@@ -100,15 +100,15 @@ impl ProviderError {
             has_code || words.iter().any(|words| message.contains(words))
         };
         if is_said(&TOO_LONG_CODES, &TOO_LONG) {
-            return Some(Objection::ContextWindow);
+            return Some(RejectionReason::ContextWindow);
         }
-        is_said(&FORBIDDEN_CODES, &FORBIDDEN).then_some(Objection::ContentPolicy)
+        is_said(&FORBIDDEN_CODES, &FORBIDDEN).then_some(RejectionReason::ContentPolicy)
     }
 }
 
 /// What a refusal says in its body that others say by its status and headers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Hints {
+pub struct ErrorHints {
     /// How long we are to stay away.
     pub retry_after: Option<Duration>,
     /// Whether it is our credentials or our account that is refused, and not the request.
@@ -118,10 +118,10 @@ pub struct Hints {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chat::response::summary::read_answer;
+    use crate::chat::response::summary::read_response;
 
-    fn of(error: &str) -> Option<Objection> {
-        read_answer(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().objection()
+    fn of(error: &str) -> Option<RejectionReason> {
+        read_response(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().rejection_reason()
     }
 
     #[test]
@@ -136,7 +136,7 @@ mod tests {
             r#"{"message":"too many tokens: total number of tokens in the prompt cannot exceed 4081 - received 4292."}"#,
             r#""The input (9 tokens) is longer than the model's context length (8 tokens).""#,
         ] {
-            assert_eq!(of(error), Some(Objection::ContextWindow), "{error}");
+            assert_eq!(of(error), Some(RejectionReason::ContextWindow), "{error}");
         }
     }
 
@@ -147,14 +147,14 @@ mod tests {
             r#"{"message":"Output blocked by content filtering policy","type":"invalid_request_error"}"#,
             r#"{"message":"no","code":"content_policy_violation"}"#,
         ] {
-            assert_eq!(of(error), Some(Objection::ContentPolicy), "{error}");
+            assert_eq!(of(error), Some(RejectionReason::ContentPolicy), "{error}");
         }
     }
 
     #[test]
     fn an_account_that_is_not_paid_for_is_known_by_its_code_or_by_how_the_message_begins() {
         let refuses_us = |error: &str| {
-            read_answer(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().refuses_us()
+            read_response(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().is_account_error()
         };
         for error in [
             r#"{"message":"You exceeded your current quota.","type":"insufficient_quota","code":"insufficient_quota"}"#,
@@ -200,14 +200,14 @@ mod tests {
                 r#"{"error":{"message":"Account a is suspended, possibly due to reaching the monthly spending limit."}}"#,
             ),
         ] {
-            assert!(dialect.hints(body.as_bytes()).refuses_us, "{body}");
+            assert!(dialect.error_hints(body.as_bytes()).refuses_us, "{body}");
         }
         let quoted =
             br#"{"error":{"message":"Invalid value: 'You have reached your specified API usage limits'"}}"#;
         assert!(
             [OpenAi, Anthropic, Gemini, Bedrock, Cohere]
                 .iter()
-                .all(|dialect| !dialect.hints(quoted).refuses_us)
+                .all(|dialect| !dialect.error_hints(quoted).refuses_us)
         );
     }
 

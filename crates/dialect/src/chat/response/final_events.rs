@@ -77,7 +77,7 @@ mod tests {
     fn endings_of_our_own_are_chunks_like_the_others() {
         let head = ChunkHead { id: "chatcmpl-1".into(), created: 1_700_000_000, model: "m".into() };
         let error =
-            ErrorBody::new(ErrorKind::ServerError, "the provider went away").coded("provider_cut_stream");
+            ErrorBody::new(ErrorKind::ServerError, "the provider went away").with_code("provider_cut_stream");
         let text = |event: Bytes| String::from_utf8(event.to_vec()).unwrap();
         expect![[r#"
             data: {"id":"chatcmpl-1","created":1700000000,"model":"m","object":"chat.completion.chunk","error":{"message":"the provider went away","type":"server_error","param":null,"code":"provider_cut_stream"},"choices":[{"index":0,"delta":{"content":""},"finish_reason":"error"}]}

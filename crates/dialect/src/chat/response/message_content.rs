@@ -4,7 +4,7 @@ use serde::{Deserialize, Deserializer};
 
 /// A content, or as much as a chunk brings of one.
 #[derive(Debug, Default)]
-pub(crate) struct Worded {
+pub(crate) struct MessageContent {
     pub(crate) text: Option<String>,
     pub(crate) thought: Option<String>,
 }
@@ -29,7 +29,7 @@ enum Part {
     Other,
 }
 
-impl<'a> Deserialize<'a> for Worded {
+impl<'a> Deserialize<'a> for MessageContent {
     fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
         let mut worded = Self::default();
         match Option::deserialize(deserializer)? {
@@ -44,7 +44,7 @@ impl<'a> Deserialize<'a> for Worded {
                         Part::Other => {}
                     }
                 }
-                [worded.text, worded.thought] = [texts, thoughts].map(|text| says(Some(text)));
+                [worded.text, worded.thought] = [texts, thoughts].map(|text| non_empty(Some(text)));
             }
         }
         Ok(worded)
@@ -67,11 +67,11 @@ impl Written {
 }
 
 /// Those texts that say something.
-pub(crate) fn says(text: Option<String>) -> Option<String> {
+pub(crate) fn non_empty(text: Option<String>) -> Option<String> {
     text.filter(|text| !text.is_empty())
 }
 
 /// What a model thought, wherever its provider says it; some say it in several places.
-pub(crate) fn thought(said: [Option<String>; 3]) -> Option<String> {
-    said.into_iter().find_map(says)
+pub(crate) fn first_reasoning(said: [Option<String>; 3]) -> Option<String> {
+    said.into_iter().find_map(non_empty)
 }

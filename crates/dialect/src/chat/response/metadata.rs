@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 /// What is known of an answer before it comes. Some providers do not say it themselves.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Heading {
+pub struct ResponseMetadata {
     /// What it is called.
     pub id: String,
     /// The provider's name for the model.
@@ -13,7 +13,7 @@ pub struct Heading {
     pub created: u64,
 }
 
-impl Heading {
+impl ResponseMetadata {
     /// That of the answer to a request in OpenAI's dialect.
     #[must_use]
     pub fn of(request: &[u8], id: String, created: u64) -> Self {
@@ -28,7 +28,7 @@ impl Heading {
 }
 
 /// One of which only its beginning is known, in seconds since 1970.
-impl From<u64> for Heading {
+impl From<u64> for ResponseMetadata {
     fn from(created: u64) -> Self {
         Self { created, ..Self::default() }
     }

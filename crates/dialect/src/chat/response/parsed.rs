@@ -1,6 +1,6 @@
 //! What chat completions answer, whole and chunk by chunk, for whoever tells it in the words of another API.
 
-use super::message_content::Worded;
+use super::message_content::MessageContent;
 use super::provider_error::ProviderError;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
@@ -23,7 +23,7 @@ pub(crate) struct Completion<'a> {
 #[derive(Default, Deserialize)]
 pub(crate) struct Choice<'a> {
     #[serde(borrow)]
-    pub(crate) message: Said<'a>,
+    pub(crate) message: Message<'a>,
     #[serde(borrow, default)]
     pub(crate) logprobs: Option<&'a RawValue>,
     #[serde(default)]
@@ -35,9 +35,9 @@ pub(crate) struct Choice<'a> {
 
 /// What the model said.
 #[derive(Default, Deserialize)]
-pub(crate) struct Said<'a> {
+pub(crate) struct Message<'a> {
     #[serde(default)]
-    pub(crate) content: Worded,
+    pub(crate) content: MessageContent,
     #[serde(default)]
     pub(crate) refusal: Option<String>,
     #[serde(default)]
@@ -77,7 +77,7 @@ pub(crate) struct Chunk<'a> {
     #[serde(default)]
     pub(crate) created: Option<u64>,
     #[serde(default, deserialize_with = "or_nothing")]
-    pub(crate) choices: Vec<Growing>,
+    pub(crate) choices: Vec<ChunkChoice>,
     #[serde(borrow, default)]
     pub(crate) usage: Option<&'a RawValue>,
     /// `None` also where it says `null`.
@@ -86,11 +86,11 @@ pub(crate) struct Chunk<'a> {
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Growing {
+pub(crate) struct ChunkChoice {
     #[serde(default)]
     error: Option<Box<RawValue>>,
     #[serde(default, deserialize_with = "or_nothing")]
-    pub(crate) delta: Grown,
+    pub(crate) delta: ParsedDelta,
     #[serde(default)]
     pub(crate) logprobs: Option<Box<RawValue>>,
     #[serde(default)]
@@ -101,9 +101,9 @@ pub(crate) struct Growing {
 
 /// What an answer grows by.
 #[derive(Debug, Default, Deserialize)]
-pub(crate) struct Grown {
+pub(crate) struct ParsedDelta {
     #[serde(default)]
-    pub(crate) content: Worded,
+    pub(crate) content: MessageContent,
     #[serde(default)]
     pub(crate) refusal: Option<String>,
     #[serde(default)]
@@ -111,13 +111,13 @@ pub(crate) struct Grown {
     #[serde(default)]
     pub(crate) reasoning: Option<String>,
     #[serde(default)]
-    pub(crate) thinking_blocks: Option<Vec<Thought>>,
+    pub(crate) thinking_blocks: Option<Vec<ThinkingDelta>>,
     #[serde(default)]
-    pub(crate) tool_calls: Option<Vec<CallGrown>>,
+    pub(crate) tool_calls: Option<Vec<CallDelta>>,
 }
 
 #[derive(Debug, Deserialize)]
-pub(crate) struct Thought {
+pub(crate) struct ThinkingDelta {
     #[serde(default)]
     pub(crate) signature: Option<String>,
     /// What only its provider can read.
@@ -127,17 +127,17 @@ pub(crate) struct Thought {
 
 /// A call that begins or goes on. Some providers do not number them.
 #[derive(Debug, Deserialize)]
-pub(crate) struct CallGrown {
+pub(crate) struct CallDelta {
     #[serde(default)]
     pub(super) index: Option<u64>,
     #[serde(default)]
     pub(crate) id: Option<String>,
     #[serde(default, deserialize_with = "or_nothing")]
-    pub(crate) function: FunctionGrown,
+    pub(crate) function: FunctionDelta,
 }
 
 #[derive(Debug, Default, Deserialize)]
-pub(crate) struct FunctionGrown {
+pub(crate) struct FunctionDelta {
     #[serde(default)]
     pub(crate) name: Option<String>,
     #[serde(default)]
@@ -164,15 +164,15 @@ impl<'a> Chunk<'a> {
     }
 }
 
-impl Grown {
+impl ParsedDelta {
     /// Whether its tokens are those of the text. They may be too few for a character, and say nothing yet.
-    pub(crate) fn is_of_text(&self) -> bool {
-        let says_nothing = self.word_bytes() == 0 && self.tool_calls.as_ref().is_none_or(Vec::is_empty);
+    pub(crate) fn is_text(&self) -> bool {
+        let says_nothing = self.content_bytes() == 0 && self.tool_calls.as_ref().is_none_or(Vec::is_empty);
         says_nothing || self.content.text.as_ref().is_some_and(|text| !text.is_empty())
     }
 
     /// The memory that all but its calls takes.
-    pub(super) fn word_bytes(&self) -> usize {
+    pub(super) fn content_bytes(&self) -> usize {
         let thoughts = self.thinking_blocks.as_deref().unwrap_or_default();
         let signed = thoughts.iter().flat_map(|thought| [&thought.signature, &thought.data]);
         let texts = [

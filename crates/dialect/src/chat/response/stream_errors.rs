@@ -14,9 +14,9 @@ struct Refusal<'a> {
 
 /// The body that an error inside a stream would have had as an answer of its own, in the provider's words.
 #[must_use]
-pub fn refusal_of(event: &[u8]) -> Bytes {
+pub fn error_event_to_body(event: &[u8]) -> Bytes {
     let data = Event::read(event).data.unwrap_or_default();
-    let error = Envelope::read(&data).and_then(|envelope| envelope.written_error());
+    let error = Envelope::read(&data).and_then(|envelope| envelope.raw_error());
     match error.or_else(|| serde_json::from_slice(&data).ok()) {
         Some(error) => {
             serde_json::to_vec(&Refusal { error }).expect("what was read as JSON can be written").into()
@@ -27,7 +27,7 @@ pub fn refusal_of(event: &[u8]) -> Bytes {
 
 /// The end of a stream that is refused after it has begun: an event with the error, which SDKs raise, and `[DONE]`.
 #[must_use]
-pub fn refusal_event(status: u16, body: &[u8]) -> Bytes {
+pub fn error_body_to_event(status: u16, body: &[u8]) -> Bytes {
     // Written anew: in an event it must be one line.
     let body = match serde_json::from_slice::<serde_json::Value>(body) {
         Ok(refusal) if refusal.get("error").is_some() => refusal.to_string().into(),
@@ -59,15 +59,15 @@ mod tests {
                 r#"{"error":{"message":"no","type":"server_error","param":null,"code":null}}"#,
             ),
         ] {
-            assert_eq!(refusal_of(format!("{event}\n\n").as_bytes()), refusal, "{event}");
+            assert_eq!(error_event_to_body(format!("{event}\n\n").as_bytes()), refusal, "{event}");
         }
     }
 
     #[test]
     fn a_refusal_that_comes_late_is_one_event_and_the_end() {
-        let told = refusal_event(429, b"{\n \"error\": {\"code\": \"slow_down\"}\n}");
+        let told = error_body_to_event(429, b"{\n \"error\": {\"code\": \"slow_down\"}\n}");
         assert_eq!(told, "data: {\"error\":{\"code\":\"slow_down\"}}\n\ndata: [DONE]\n\n");
-        let told = refusal_event(429, b"<html>\n\n");
+        let told = error_body_to_event(429, b"<html>\n\n");
         assert_eq!(
             told,
             "data: {\"error\":{\"message\":\"<html>\\n\\n\",\"type\":\"rate_limit_exceeded\",\"param\":null,\"code\":null}}\n\ndata: [DONE]\n\n"

@@ -4,15 +4,15 @@
 //! are the chunk that carries nothing but usage, when the client did not ask for it, and `[DONE]` after half an answer.
 //! `"usage":null` in other chunks stays: SDKs read it as they read a missing field.
 
-use super::chunk_choices::{Choices, Growth};
+use super::chunk_choices::{Choices, NewContent};
 use super::final_events::ChunkHead;
 use super::provider_error::ProviderError;
-use super::summary::{ERROR, Envelope};
-use super::usage::{ReportedUsage, ServedTier};
+use super::summary::{ERROR_KEY, Envelope};
+use super::usage::ReportedUsage;
 use crate::wire::sse::{Event, Splitter, is_comment};
 use bytes::{Bytes, BytesMut};
 use memchr::memmem::Finder;
-use quorate_domain::Tokens;
+use quorate_domain::{ServiceTier, Tokens};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -38,12 +38,12 @@ pub struct StreamReader {
     first_event: Bytes,
     /// Choices that gave their reason to finish.
     ended: BTreeSet<u64>,
-    seen: Seen,
+    seen: StreamProgress,
 }
 
 /// What a stream has shown so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Seen {
+pub struct StreamProgress {
     /// Chunks for the client: neither errors, comments, nor usage alone.
     pub n_chunks: u64,
     /// Those of them that surely bring no token: roles at the beginning, reasons to finish.
@@ -51,7 +51,7 @@ pub struct Seen {
     /// The last usage said; chunks that say none do not undo it.
     pub usage: ReportedUsage,
     /// Of how much of the answer that is.
-    pub usage_covers: Covers,
+    pub usage_covers: UsageCoverage,
     /// Whether every choice that was asked for gave its `finish_reason`.
     pub finished: bool,
     /// Whether one of those reasons is `error`: however the stream ends, the answer is not whole.
@@ -64,7 +64,7 @@ pub struct Seen {
 
 /// Of how much of an answer a usage is: some providers say on the way what it has come to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Covers {
+pub enum UsageCoverage {
     /// Of what has come, which is all if the stream ends well now.
     #[default]
     SoFar,
@@ -74,10 +74,10 @@ pub enum Covers {
     All,
 }
 
-impl Seen {
+impl StreamProgress {
     /// The tokens that the answer has at the least: one for each chunk but those that bring none.
     #[must_use]
-    pub const fn least_tokens(&self) -> Tokens {
+    pub const fn min_tokens(&self) -> Tokens {
         Tokens::new(self.n_chunks.saturating_sub(self.n_chunks_without_tokens))
     }
 
@@ -90,7 +90,7 @@ impl Seen {
 
 /// Bytes to pass on to the client, in this order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Passed {
+pub struct RelayedBytes {
     /// May go at once.
     pub forward: Bytes,
     /// The end of the stream (`[DONE]`, or the provider's error): may go once the answer is settled.
@@ -145,13 +145,13 @@ impl StreamReader {
             held: BytesMut::new(),
             first_event: Bytes::new(),
             ended: BTreeSet::new(),
-            seen: Seen::default(),
+            seen: StreamProgress::default(),
         }
     }
 
     /// What the stream has shown so far.
     #[must_use]
-    pub const fn seen(&self) -> &Seen {
+    pub const fn progress(&self) -> &StreamProgress {
         &self.seen
     }
 
@@ -160,7 +160,7 @@ impl StreamReader {
     ///
     /// # Errors
     /// When an event is longer than allowed. The stream is then to be treated as cut.
-    pub fn feed(&mut self, piece: &Bytes) -> Result<Passed, StreamError> {
+    pub fn feed(&mut self, piece: &Bytes) -> Result<RelayedBytes, StreamError> {
         match self.splitter.find_end(piece) {
             Some(end) if self.held.is_empty() => Ok(self.read_events(piece, end)),
             Some(end) => {
@@ -174,18 +174,18 @@ impl StreamReader {
             }
             None => {
                 self.held.extend_from_slice(piece);
-                Ok(Passed::default())
+                Ok(RelayedBytes::default())
             }
         }
     }
 
     /// Says that the provider closed the stream in good order. An event that lacks only its blank line still counts.
-    pub fn close(&mut self) -> Passed {
+    pub fn close(&mut self) -> RelayedBytes {
         let tail = self.held.split().freeze();
         let is_whole =
             Event::read(&tail).data.is_some_and(|data| is_done(&data) || Envelope::read(&data).is_some());
         if !is_whole {
-            return Passed::default();
+            return RelayedBytes::default();
         }
         let mut event = BytesMut::from(&tail[..]);
         event.extend_from_slice(b"\n\n");
@@ -197,11 +197,11 @@ impl StreamReader {
     #[must_use]
     pub const fn end(&self) -> StreamEnd {
         match &self.seen {
-            Seen { error: Some(_), .. } => StreamEnd::Failed,
-            Seen { is_broken_off: true, .. } => StreamEnd::Cut,
-            Seen { done: true, .. } => StreamEnd::Done,
-            Seen { finished: true, .. } => StreamEnd::Finished,
-            Seen { .. } => StreamEnd::Cut,
+            StreamProgress { error: Some(_), .. } => StreamEnd::Failed,
+            StreamProgress { is_broken_off: true, .. } => StreamEnd::Cut,
+            StreamProgress { done: true, .. } => StreamEnd::Done,
+            StreamProgress { finished: true, .. } => StreamEnd::Finished,
+            StreamProgress { .. } => StreamEnd::Cut,
         }
     }
 
@@ -211,12 +211,12 @@ impl StreamReader {
         serde_json::from_slice(&Event::read(&self.first_event).data?).ok()
     }
 
-    fn first_tier(&self) -> Option<ServedTier> {
+    fn first_tier(&self) -> Option<ServiceTier> {
         Envelope::read(&Event::read(&self.first_event).data?)?.tier()
     }
 
     /// Reads the events of a buffer whose first one ends at `end`; what follows the last one is held back.
-    fn read_events(&mut self, buffer: &Bytes, mut end: usize) -> Passed {
+    fn read_events(&mut self, buffer: &Bytes, mut end: usize) -> RelayedBytes {
         let mut forward = Forward::new(buffer);
         let (mut start, mut last) = (0, Bytes::new());
         loop {
@@ -232,7 +232,7 @@ impl StreamReader {
             }
         }
         self.held.extend_from_slice(&buffer[start..]);
-        Passed { forward: forward.finish(), last }
+        RelayedBytes { forward: forward.finish(), last }
     }
 
     fn read_event(&mut self, buffer: &Bytes, span: Range<usize>) -> Fate {
@@ -248,14 +248,14 @@ impl StreamReader {
         }
         let is_answering = !self.seen.finished;
         let growth = self.read_choices(data);
-        if is_answering && growth != Growth::None && self.seen.usage != ReportedUsage::Absent {
+        if is_answering && growth != NewContent::None && self.seen.usage != ReportedUsage::Absent {
             // Unless this chunk says it anew.
-            self.seen.usage_covers = Covers::Part;
+            self.seen.usage_covers = UsageCoverage::Part;
         }
         let fate = self.read_chunk(data, event.is_error);
         if fate == Fate::Pass {
             self.seen.n_chunks += 1;
-            self.seen.n_chunks_without_tokens += u64::from(growth == Growth::None);
+            self.seen.n_chunks_without_tokens += u64::from(growth == NewContent::None);
             if self.seen.n_chunks == 1 {
                 self.first_event = buffer.slice(span);
             }
@@ -266,7 +266,7 @@ impl StreamReader {
     /// Looks for keys first: most chunks carry neither usage nor an error, and their JSON is never parsed.
     fn read_chunk(&mut self, data: &[u8], is_error: bool) -> Fate {
         let may_tell = |finder| has_key(finder, data, |value| value != b'n');
-        if !is_error && !may_tell(&USAGE) && !may_tell(&ERROR) {
+        if !is_error && !may_tell(&USAGE) && !may_tell(&ERROR_KEY) {
             return Fate::Pass;
         }
         let envelope = Envelope::read(data).unwrap_or_default();
@@ -274,9 +274,9 @@ impl StreamReader {
         if usage != ReportedUsage::Absent {
             // Where the chunk with the usage does not say at which tier it was served, the first one may.
             let tier = envelope.tier().or_else(|| self.first_tier());
-            self.seen.usage = usage.at(tier.unwrap_or_default());
+            self.seen.usage = usage.with_tier(tier.unwrap_or_default());
             let is_all = self.seen.finished || (self.n_choices == 1 && envelope.has_no_choices());
-            self.seen.usage_covers = if is_all { Covers::All } else { Covers::SoFar };
+            self.seen.usage_covers = if is_all { UsageCoverage::All } else { UsageCoverage::SoFar };
         }
         self.seen.error = envelope.error().or_else(|| is_error.then(|| ProviderError::of_event(data)));
         let usage_alone = usage != ReportedUsage::Absent && envelope.has_no_choices();
@@ -288,16 +288,16 @@ impl StreamReader {
     }
 
     /// Looks into those chunks that may end a choice, or may begin one without saying anything, and into all before the first content.
-    fn read_choices(&mut self, data: &[u8]) -> Growth {
+    fn read_choices(&mut self, data: &[u8]) -> NewContent {
         let is_end = has_key(&FINISH, data, |value| value == b'"');
         if !is_end && self.seen.n_chunks >= self.n_choices && self.seen.has_content() {
-            return Growth::Possible;
+            return NewContent::Possible;
         }
-        let Some(choices) = Choices::read(data) else { return Growth::Possible };
+        let Some(choices) = Choices::read(data) else { return NewContent::Possible };
         self.ended.extend(choices.ended());
         self.seen.finished = self.ended.len() as u64 >= self.n_choices;
-        self.seen.is_broken_off |= choices.are_broken_off();
-        choices.growth()
+        self.seen.is_broken_off |= choices.any_failed();
+        choices.new_content()
     }
 }
 

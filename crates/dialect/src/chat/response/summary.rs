@@ -2,21 +2,21 @@
 
 use super::hosted_tool_calls;
 use super::provider_error::ProviderError;
-use super::usage::{ReportedUsage, ServedTier, Usage, of_seconds, read_tier};
+use super::usage::{ReportedUsage, Usage, of_seconds, read_tier};
 use super::usage_extensions::ServerToolUse;
-use crate::wire::json::whole;
+use crate::wire::json::token_count;
 use memchr::memmem::Finder;
-use quorate_domain::BilledUnits;
+use quorate_domain::{BilledUnits, ServiceTier};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-pub(super) static ERROR: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""error""#));
+pub(super) static ERROR_KEY: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""error""#));
 
 /// What a whole answer says, besides what the client wants of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Answer {
+pub struct ResponseSummary {
     /// What it cost.
     pub usage: ReportedUsage,
     /// The error it carries, which some providers send under a good status.
@@ -57,10 +57,10 @@ pub(super) struct Envelope<'a> {
 
 /// Reads a whole answer. One that is not JSON says nothing.
 #[must_use]
-pub fn read_answer(body: &[u8]) -> Answer {
+pub fn read_response(body: &[u8]) -> ResponseSummary {
     let envelope = Envelope::read(body).unwrap_or_default();
     let is_broken_off = envelope.endings().any(|ending| ending.is_broken_off());
-    Answer { usage: envelope.usage(), error: envelope.error(), is_broken_off }
+    ResponseSummary { usage: envelope.usage(), error: envelope.error(), is_broken_off }
 }
 
 impl<'a> Envelope<'a> {
@@ -78,7 +78,7 @@ impl<'a> Envelope<'a> {
             let calls = hosted_tool_calls::count(self.output).max(ServerToolUse::calls(counted));
             usage.tool_calls = usage.tool_calls.max(calls);
         }
-        usage.at(self.tier().unwrap_or_default())
+        usage.with_tier(self.tier().unwrap_or_default())
     }
 
     /// Finds the usage of a response that has no `usage` field.
@@ -87,7 +87,7 @@ impl<'a> Envelope<'a> {
             return Some(ReportedUsage::read(usage.get()));
         }
         if let Some(billed) = self.meta.and_then(|meta| member(meta, "billed_units")) {
-            let searches = whole(member(billed, "search_units")?)?.try_into().ok()?;
+            let searches = token_count(member(billed, "search_units")?)?.try_into().ok()?;
             let units = BilledUnits { searches, ..BilledUnits::NONE };
             return Some(ReportedUsage::Found(Usage { units, ..Usage::default() }));
         }
@@ -96,23 +96,23 @@ impl<'a> Envelope<'a> {
     }
 
     /// How the answer was served, if it says so.
-    pub(super) fn tier(&self) -> Option<ServedTier> {
+    pub(super) fn tier(&self) -> Option<ServiceTier> {
         self.service_tier.map(read_tier)
     }
 
     pub(super) fn error(&self) -> Option<ProviderError> {
-        self.written_error().map(|value| ProviderError::read(value.get()))
+        self.raw_error().map(|value| ProviderError::read(value.get()))
     }
 
     /// The error as its provider wrote it.
-    pub(super) fn written_error(&self) -> Option<&'a RawValue> {
+    pub(super) fn raw_error(&self) -> Option<&'a RawValue> {
         self.error.or_else(|| self.endings().find_map(|ending| ending.error))
     }
 
     /// How the choices end. They are not parsed unless one of them may have failed.
     fn endings(&self) -> impl Iterator<Item = ChoiceEnding<'a>> {
         let choices = self.choices.map(RawValue::get);
-        let choices = choices.filter(|text| ERROR.find(text.as_bytes()).is_some());
+        let choices = choices.filter(|text| ERROR_KEY.find(text.as_bytes()).is_some());
         choices.and_then(|text| serde_json::from_str::<Vec<_>>(text).ok()).into_iter().flatten()
     }
 
@@ -147,14 +147,14 @@ impl ChoiceEnding<'_> {
 
 impl ProviderError {
     /// Reads the body of a refusal, whoever wrote it: some have no `error` in it, some are lists, some are no JSON at all.
-    pub(crate) fn of_refusal(body: &[u8]) -> Self {
+    pub(crate) fn from_body(body: &[u8]) -> Self {
         if let Some(error) = Envelope::read(body).and_then(|envelope| envelope.error()) {
             return error;
         }
         let text = String::from_utf8_lossy(body);
         let listed = serde_json::from_str::<Vec<&RawValue>>(&text).unwrap_or_default();
         match listed.first() {
-            Some(first) => Self::of_refusal(first.get().as_bytes()),
+            Some(first) => Self::from_body(first.get().as_bytes()),
             None => Some(Self::read(&text))
                 .filter(|error| !error.message.is_empty())
                 .unwrap_or_else(|| Self { message: text.into_owned(), ..Self::default() }),
@@ -171,47 +171,47 @@ mod tests {
     fn usage_is_read_at_the_top_and_nowhere_else() {
         let body = br#"{"choices":[{"usage":{"prompt_tokens":9}}],"x":{"usage":{}},
             "usage":{"prompt_tokens":3,"completion_tokens":4}}"#;
-        assert_eq!(read_answer(body).usage.found().unwrap().total(), Tokens::new(7));
-        assert_eq!(read_answer(br#"{"choices":[]}"#), Answer::default());
-        assert_eq!(read_answer(b"<html>"), Answer::default());
+        assert_eq!(read_response(body).usage.found().unwrap().total(), Tokens::new(7));
+        assert_eq!(read_response(br#"{"choices":[]}"#), ResponseSummary::default());
+        assert_eq!(read_response(b"<html>"), ResponseSummary::default());
     }
 
     #[test]
     fn the_tier_that_served_an_answer_is_read() {
         let tier = |field: &str| {
             let body = format!(r#"{{"usage":{{"prompt_tokens":3}}{field}}}"#);
-            read_answer(body.as_bytes()).usage.found().unwrap().tier
+            read_response(body.as_bytes()).usage.found().unwrap().tier
         };
         for field in ["", r#","service_tier":null"#, r#","service_tier":"default""#, r#","service_tier":"""#]
         {
-            assert_eq!(tier(field), ServedTier::Ordinary, "{field}");
+            assert_eq!(tier(field), ServiceTier::Ordinary, "{field}");
         }
-        assert_eq!(tier(r#","service_tier":"flex""#), ServedTier::Flex);
-        assert_eq!(tier(r#","service_tier":"priority""#), ServedTier::Priority);
+        assert_eq!(tier(r#","service_tier":"flex""#), ServiceTier::Flex);
+        assert_eq!(tier(r#","service_tier":"priority""#), ServiceTier::Priority);
         for field in [r#","service_tier":"new""#, r#","service_tier":2"#] {
-            assert_eq!(tier(field), ServedTier::Other, "{field}");
+            assert_eq!(tier(field), ServiceTier::Other, "{field}");
         }
     }
 
     #[test]
     fn an_error_under_a_good_status_is_seen() {
-        let error = read_answer(br#"{"error":{"code":429,"message":"slow down"}}"#).error.unwrap();
+        let error = read_response(br#"{"error":{"code":429,"message":"slow down"}}"#).error.unwrap();
         assert_eq!((error.status(), error.message.as_str()), (Some(429), "slow down"));
-        let error = read_answer(br#"{"error":{"code":"overloaded","type":"server_error"}}"#).error.unwrap();
+        let error = read_response(br#"{"error":{"code":"overloaded","type":"server_error"}}"#).error.unwrap();
         assert_eq!((error.status(), error.code.as_deref()), (None, Some("overloaded")));
         let error =
-            read_answer(br#"{"error":{"code":"overloaded_error","type":"server_error"}}"#).error.unwrap();
+            read_response(br#"{"error":{"code":"overloaded_error","type":"server_error"}}"#).error.unwrap();
         assert_eq!(error.status(), Some(529));
-        assert_eq!(read_answer(br#"{"error":"out of memory"}"#).error.unwrap().message, "out of memory");
-        assert_eq!(read_answer(br#"{"error":null}"#).error, None);
+        assert_eq!(read_response(br#"{"error":"out of memory"}"#).error.unwrap().message, "out of memory");
+        assert_eq!(read_response(br#"{"error":null}"#).error, None);
         let of_choice = br#"{"choices":[{"error":{"code":502,"message":"cut"},"finish_reason":"error"}]}"#;
-        assert_eq!(read_answer(of_choice).error.unwrap().status(), Some(502));
+        assert_eq!(read_response(of_choice).error.unwrap().status(), Some(502));
     }
 
     #[test]
     fn an_answer_is_broken_off_by_its_reason_to_finish_and_not_by_its_words() {
-        let broken = read_answer(br#"{"choices":[{},{"error":null,"finish_reason":"error"}]}"#);
-        assert_eq!(broken, Answer { is_broken_off: true, ..Answer::default() });
-        assert!(!read_answer(br#"{"choices":[{"text":"error","finish_reason":"stop"}]}"#).is_broken_off);
+        let broken = read_response(br#"{"choices":[{},{"error":null,"finish_reason":"error"}]}"#);
+        assert_eq!(broken, ResponseSummary { is_broken_off: true, ..ResponseSummary::default() });
+        assert!(!read_response(br#"{"choices":[{"text":"error","finish_reason":"stop"}]}"#).is_broken_off);
     }
 }

@@ -51,9 +51,6 @@ pub struct Usage {
     pub stated_cost: Option<NanoUsd>,
 }
 
-/// The earlier name of [`ServiceTier`].
-pub type ServedTier = ServiceTier;
-
 impl Usage {
     /// Everything together: what a token budget is charged.
     #[must_use]
@@ -93,7 +90,7 @@ impl Usage {
 
     /// Prompt tokens into the cache that were no sound.
     #[must_use]
-    pub fn written_text(&self) -> Tokens {
+    pub fn cache_write_text(&self) -> Tokens {
         self.written.min(self.text())
     }
 
@@ -104,7 +101,7 @@ impl Usage {
 
     /// Output tokens that were neither sound nor thought.
     #[must_use]
-    pub const fn shown(&self) -> Tokens {
+    pub const fn visible_output(&self) -> Tokens {
         self.completion.saturating_sub(self.audio_completion).saturating_sub(self.reasoning)
     }
 
@@ -227,7 +224,7 @@ impl ReportedUsage {
     }
 
     /// Sets the tier that is named beside the usage, unless that is the ordinary one.
-    pub(super) fn at(mut self, tier: ServiceTier) -> Self {
+    pub(super) fn with_tier(mut self, tier: ServiceTier) -> Self {
         if let Self::Found(usage) = &mut self
             && tier != ServiceTier::Ordinary
         {
@@ -347,7 +344,7 @@ mod tests {
         assert_eq!(read.total(), Tokens::new(150));
         assert_eq!((read.uncached(), read.cached_text()), (Tokens::new(35), Tokens::new(60)));
         assert_eq!((read.reasoning, read.audio_prompt), (Tokens::new(40), Tokens::new(5)));
-        assert_eq!((read.audio_completion, read.shown()), (Tokens::new(3), Tokens::new(7)));
+        assert_eq!((read.audio_completion, read.visible_output()), (Tokens::new(3), Tokens::new(7)));
     }
 
     #[test]
@@ -384,7 +381,7 @@ mod tests {
             (Tokens::ZERO, Tokens::new(3)),
             "sound is read anew"
         );
-        assert_eq!(read.shown(), Tokens::ZERO);
+        assert_eq!(read.visible_output(), Tokens::ZERO);
     }
 
     #[test]
@@ -394,7 +391,7 @@ mod tests {
                 r#"{{"prompt_tokens":100,"completion_tokens":1,"prompt_tokens_details":{{{details}}}{beside}}}"#
             ));
             assert_eq!(read.prompt, Tokens::new(100), "it is part of the prompt");
-            [read.written_text(), read.cached_text(), read.uncached()].map(Tokens::get)
+            [read.cache_write_text(), read.cached_text(), read.uncached()].map(Tokens::get)
         };
         assert_eq!(written(r#""cached_tokens":60,"cache_write_tokens":30"#, ""), [30, 60, 10]);
         assert_eq!(written(r#""cache_creation_tokens":30"#, ""), [30, 0, 70]);

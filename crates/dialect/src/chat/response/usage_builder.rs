@@ -6,7 +6,7 @@ use serde::Serialize;
 
 /// What an answer cost.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(crate) struct Counted {
+pub(crate) struct UsageBuilder {
     prompt_tokens: u64,
     completion_tokens: u64,
     total_tokens: u64,
@@ -30,7 +30,7 @@ struct Details {
     cache_write_tokens: u64,
 }
 
-impl Counted {
+impl UsageBuilder {
     /// `cached` and `written` are parts of the prompt.
     pub(crate) const fn new(prompt: u64, completion: u64, (cached, written): (u64, u64)) -> Self {
         Self {
@@ -46,16 +46,16 @@ impl Counted {
         }
     }
 
-    pub(crate) fn served_at(self, tier: ServiceTier) -> Self {
+    pub(crate) fn with_tier(self, tier: ServiceTier) -> Self {
         Self { tier: (tier != ServiceTier::Ordinary).then(|| tier.name()), ..self }
     }
 
-    pub(crate) fn served_in(self, region: InferenceRegion) -> Self {
+    pub(crate) fn with_region(self, region: InferenceRegion) -> Self {
         Self { inference_geo: (region != InferenceRegion::Global).then(|| region.name()), ..self }
     }
 
     /// Sets how many of the written tokens are kept for an hour.
-    pub(crate) fn with_written_1h(self, tokens: u64) -> Self {
+    pub(crate) fn with_cache_write_1h(self, tokens: u64) -> Self {
         let split = CacheCreation { ephemeral_1h_input_tokens: Some(tokens) };
         Self { cache_creation: (tokens > 0).then_some(split), ..self }
     }

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 /// An error.
 #[derive(Serialize)]
-pub(super) struct Refusal {
+pub(super) struct ErrorResponse {
     #[serde(rename = "type")]
     kind: &'static str,
     error: Cause,
@@ -22,7 +22,7 @@ struct Cause {
     code: Option<String>,
 }
 
-impl Refusal {
+impl ErrorResponse {
     /// `status` is that of the answer, if it has one of its own.
     pub(super) fn of(error: ProviderError, status: Option<u16>) -> Self {
         let kind = match status.or_else(|| error.status()) {
@@ -64,7 +64,7 @@ fn kind_of(openais: &str) -> Option<&'static str> {
 }
 
 /// A refusal that was answered with this status.
-pub(crate) fn told_refusal(body: &[u8], status: u16) -> Bytes {
-    let refusal = Refusal::of(ProviderError::of_refusal(body), Some(status));
+pub(crate) fn encode(body: &[u8], status: u16) -> Bytes {
+    let refusal = ErrorResponse::of(ProviderError::from_body(body), Some(status));
     serde_json::to_vec(&refusal).expect("texts always serialise").into()
 }

@@ -1,8 +1,8 @@
 //! The messages of a client that speaks Anthropic's Messages API, in OpenAI's words, block by block.
 
-use crate::chat::request::builder::{Address, Call, Content, File, Message, Part};
-use crate::clients::decode_target::{Ignored, Reader};
-use crate::wire::json::text_of;
+use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
+use crate::clients::decode_target::{DecodeTarget, IgnoredFields};
+use crate::wire::json::string_value;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -50,15 +50,18 @@ struct Source<'a> {
 }
 
 /// What the system says, as a message.
-pub(super) fn system<'a>(said: &'a RawValue, ignored: &mut Ignored) -> Result<Message<'a>, Untranslatable> {
+pub(super) fn decode_system<'a>(
+    said: &'a RawValue,
+    ignored: &mut IgnoredFields,
+) -> Result<Message<'a>, Untranslatable> {
     let content = Content::of(parts_of(said, ignored)?);
     Ok(Message { role: "system", content, ..Message::default() })
 }
 
 /// Adds a message. Results of tools are messages of their own, and come first.
-pub(super) fn message<'a>(
+pub(super) fn decode_message<'a>(
     written: &'a RawValue,
-    ignored: &mut Ignored,
+    ignored: &mut IgnoredFields,
     into: &mut Vec<Message<'a>>,
 ) -> Result<(), Untranslatable> {
     #[derive(Deserialize)]
@@ -71,7 +74,7 @@ pub(super) fn message<'a>(
     let Said { role, content } = serde_json::from_str(written.get()).map_err(unreadable)?;
     match role.as_str() {
         "assistant" => into.push(of_assistant(content, ignored)?),
-        "system" => into.push(system(content, ignored)?),
+        "system" => into.push(decode_system(content, ignored)?),
         "user" => of_user(content, ignored, into)?,
         _ => return Err(Untranslatable::Unreadable { field: "messages.role" }),
     }
@@ -80,10 +83,10 @@ pub(super) fn message<'a>(
 
 fn of_user<'a>(
     content: &'a RawValue,
-    ignored: &mut Ignored,
+    ignored: &mut IgnoredFields,
     into: &mut Vec<Message<'a>>,
 ) -> Result<(), Untranslatable> {
-    if text_of(content).is_some() {
+    if string_value(content).is_some() {
         into.push(Message { role: "user", content: Content::Text(content), ..Message::default() });
         return Ok(());
     }
@@ -94,13 +97,13 @@ fn of_user<'a>(
             parts.push(part(raw, &block, ignored)?);
             continue;
         }
-        let is_heard = ignored.reader == Reader::Gateway;
+        let is_heard = ignored.reader == DecodeTarget::Gateway;
         ignored.add_if(block.is_error && !is_heard, "is_error");
         let result = block.content.map_or(Ok(Vec::new()), |said| parts_of(said, ignored))?;
         // Tools of OpenAI's dialect answer in text: what else they show is shown by the person.
         let is_told = |part: &Part<'_>| is_heard || matches!(part, Part::Text { .. });
         let (mut told, shown): (Vec<_>, Vec<_>) = result.into_iter().partition(is_told);
-        let mark = ignored.unless_heard("cache_control", block.cache_control);
+        let mark = ignored.keep_for_gateway("cache_control", block.cache_control);
         if let Some(Part::Text { cache_control, .. }) = told.last_mut() {
             *cache_control = cache_control.or(mark);
         }
@@ -109,7 +112,7 @@ fn of_user<'a>(
         into.push(Message {
             role: "tool",
             content,
-            tool_call_id: block.tool_use_id.and_then(text_of),
+            tool_call_id: block.tool_use_id.and_then(string_value),
             is_error: block.is_error && is_heard,
             ..Message::default()
         });
@@ -120,18 +123,21 @@ fn of_user<'a>(
     Ok(())
 }
 
-fn of_assistant<'a>(content: &'a RawValue, ignored: &mut Ignored) -> Result<Message<'a>, Untranslatable> {
+fn of_assistant<'a>(
+    content: &'a RawValue,
+    ignored: &mut IgnoredFields,
+) -> Result<Message<'a>, Untranslatable> {
     let mut message = Message { role: "assistant", ..Message::default() };
-    if text_of(content).is_some() {
+    if string_value(content).is_some() {
         return Ok(Message { content: Content::Text(content), ..message });
     }
     let mut parts = Vec::new();
     for raw in list(content)? {
         let block = block(raw)?;
         match (block.kind.as_str(), ignored.reader) {
-            ("thinking" | "redacted_thinking", Reader::Gateway) => message.thinking_blocks.push(raw),
+            ("thinking" | "redacted_thinking", DecodeTarget::Gateway) => message.thinking_blocks.push(raw),
             // What another model thought helps none of OpenAI's, which think anew.
-            ("thinking" | "redacted_thinking", Reader::OpenAi(_)) => {}
+            ("thinking" | "redacted_thinking", DecodeTarget::OpenAi(_)) => {}
             ("tool_use", _) => message.tool_calls.push(call(&block)?),
             _ => parts.push(part(raw, &block, ignored)?),
         }
@@ -142,33 +148,37 @@ fn of_assistant<'a>(content: &'a RawValue, ignored: &mut Ignored) -> Result<Mess
 
 fn call<'a>(block: &Block<'a>) -> Result<Call<'a>, Untranslatable> {
     let text = |value: Option<&'a RawValue>| {
-        value.and_then(text_of).ok_or(Untranslatable::Unreadable { field: CONTENT })
+        value.and_then(string_value).ok_or(Untranslatable::Unreadable { field: CONTENT })
     };
     Ok(Call::new(text(block.id)?, text(block.name)?, block.input.map_or("{}", RawValue::get).into()))
 }
 
 /// The parts of a content: one text, or a list of blocks.
-fn parts_of<'a>(content: &'a RawValue, ignored: &mut Ignored) -> Result<Vec<Part<'a>>, Untranslatable> {
-    if text_of(content).is_some() {
+fn parts_of<'a>(content: &'a RawValue, ignored: &mut IgnoredFields) -> Result<Vec<Part<'a>>, Untranslatable> {
+    if string_value(content).is_some() {
         return Ok(vec![Part::text(content)]);
     }
     list(content)?.into_iter().map(|raw| part(raw, &block(raw)?, ignored)).collect()
 }
 
-fn part<'a>(raw: &'a RawValue, block: &Block<'a>, ignored: &mut Ignored) -> Result<Part<'a>, Untranslatable> {
-    let cache_control = ignored.unless_heard("cache_control", block.cache_control);
+fn part<'a>(
+    raw: &'a RawValue,
+    block: &Block<'a>,
+    ignored: &mut IgnoredFields,
+) -> Result<Part<'a>, Untranslatable> {
+    let cache_control = ignored.keep_for_gateway("cache_control", block.cache_control);
     let known = match (block.kind.as_str(), &block.source) {
         ("text", _) => block.text.map(|text| Part::Text { text, cache_control }),
         ("image", Some(source)) => source
             .address()
-            .map(|url| Part::ImageUrl { image_url: Address { url: url.into(), detail: None } }),
+            .map(|url| Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: None } }),
         ("document", Some(source)) => document(source, block.title),
         _ => None,
     };
     match (known, ignored.reader) {
         (Some(part), _) => Ok(part),
-        (None, Reader::Gateway) => Ok(Part::Foreign(raw)),
-        (None, Reader::OpenAi(_)) => Err(Untranslatable::Unsupported { field: CONTENT }),
+        (None, DecodeTarget::Gateway) => Ok(Part::Native(raw)),
+        (None, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: CONTENT }),
     }
 }
 
@@ -177,7 +187,7 @@ fn document<'a>(source: &Source<'a>, title: Option<&'a RawValue>) -> Option<Part
         "text" => source.data.map(Part::text),
         "base64" => Some(Part::File {
             file: File {
-                filename: title.and_then(text_of).unwrap_or(Cow::Borrowed("document.pdf")),
+                filename: title.and_then(string_value).unwrap_or(Cow::Borrowed("document.pdf")),
                 file_data: source.address()?.into(),
             },
         }),
@@ -191,7 +201,7 @@ impl Source<'_> {
         match self.kind.as_str() {
             "url" => Some(self.url.clone()),
             "base64" => {
-                let bytes = self.data.and_then(text_of)?;
+                let bytes = self.data.and_then(string_value)?;
                 Some(format!("data:{};base64,{bytes}", self.media_type))
             }
             _ => None,

@@ -4,9 +4,9 @@
 //! So its cost is bounded, or known to have no bound, and another dialect may be told of it. A provider of OpenAI's dialect gets none of that.
 
 use super::{messages, tools};
-use crate::chat::request::builder::{Format, Schema, Written};
-use crate::clients::decode_target::{Heard, Reader};
-use crate::wire::object_reader::Taken;
+use crate::chat::request::builder::{RequestBuilder, ResponseFormat, Schema};
+use crate::clients::decode_target::{DecodeTarget, DecodedRequest};
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use quorate_domain::EndUserId;
@@ -21,23 +21,24 @@ const WITHOUT_A_PRICE: [&str; 3] = ["cache_control", "diagnostics", "service_tie
 ///
 /// # Errors
 /// It cannot be read, or asks for something that its reader does not have.
-pub(crate) fn heard(body: &Bytes, reader: Reader) -> Result<Heard, Untranslatable> {
-    let mut rest = Taken::of(body)?;
-    let mut ignored = reader.ignoring();
-    let mut written = Written::default();
+pub(crate) fn decode(body: &Bytes, reader: DecodeTarget) -> Result<DecodedRequest, Untranslatable> {
+    let mut rest = ObjectReader::of(body)?;
+    let mut ignored = reader.ignored_fields();
+    let mut written = RequestBuilder::default();
     if let Some(system) = rest.take("system")? {
-        written.messages.push(messages::system(system, &mut ignored)?);
+        written.messages.push(messages::decode_system(system, &mut ignored)?);
     }
     for message in rest.take::<Vec<&RawValue>>("messages")?.unwrap_or_default() {
-        messages::message(message, &mut ignored, &mut written.messages)?;
+        messages::decode_message(message, &mut ignored, &mut written.messages)?;
     }
     let tools = rest.take::<Vec<&RawValue>>("tools")?.unwrap_or_default();
-    written.tools = tools.into_iter().map(|tool| tools::tool(tool, reader)).collect::<Result<_, _>>()?;
+    written.tools =
+        tools.into_iter().map(|tool| tools::decode_tool(tool, reader)).collect::<Result<_, _>>()?;
     if let Some(choice) = rest.take("tool_choice")?.filter(|_| !written.tools.is_empty()) {
-        (written.tool_choice, written.parallel_tool_calls) = tools::choice(choice)?;
+        (written.tool_choice, written.parallel_tool_calls) = tools::decode_tool_choice(choice)?;
     }
     let Output { effort, format } = rest.take("output_config")?.unwrap_or_default();
-    written.response_format = format.map(|Asked { schema }| Format::JsonSchema {
+    written.response_format = format.map(|Asked { schema }| ResponseFormat::JsonSchema {
         json_schema: Schema { name: "answer".into(), strict: Some(true), schema: Cow::Borrowed(schema) },
     });
     // Whoever is named in a way that no budget can know is named to Anthropic alone.
@@ -47,19 +48,19 @@ pub(crate) fn heard(body: &Bytes, reader: Reader) -> Result<Heard, Untranslatabl
     // 0 only fills the prompt cache. Other APIs reject it or read it as no limit, so it counts as one token.
     written.limit(reader.limit_field(), rest.take::<u64>("max_tokens")?.map(|limit| limit.max(1)));
     written.stream(rest.take("stream")?.unwrap_or(false));
-    written.say_alike("reasoning_effort", effort);
-    written.say_alike("stop", rest.take("stop_sequences")?);
+    written.copy_field("reasoning_effort", effort);
+    written.copy_field("stop", rest.take("stop_sequences")?);
     for field in ["temperature", "top_p"] {
-        written.say_alike(field, rest.take(field)?);
+        written.copy_field(field, rest.take(field)?);
     }
     for field in ["top_k", "thinking"] {
-        written.say_alike(field, ignored.unless_heard(field, rest.take(field)?));
+        written.copy_field(field, ignored.keep_for_gateway(field, rest.take(field)?));
     }
     if rest.get("context_management").is_some_and(only_clears) {
         ignored.add_if(rest.take::<&RawValue>("context_management")?.is_some(), "context_management");
     }
-    written.plugins = ignored.extras(&rest, &WITHOUT_A_PRICE)?;
-    Ok(Heard { body: written.body()?, ignored: ignored.named() })
+    written.plugins = ignored.unknown_fields(&rest, &WITHOUT_A_PRICE)?;
+    Ok(DecodedRequest { body: written.body()?, ignored: ignored.into_names() })
 }
 
 /// Whether a conversation that became too long is only shortened by leaving things out. Anything else, as a summary, the model writes first: that is

@@ -1,8 +1,8 @@
 //! What a client that speaks Anthropic's Messages API is told: messages, the blocks in them, why they ended, what they cost, what went wrong.
 
-use super::usage::Spent;
-use crate::chat::response::message_content::{says, thought};
-use crate::chat::response::parsed::{Choice, Completion, Said};
+use super::usage::Usage;
+use crate::chat::response::message_content::{first_reasoning, non_empty};
+use crate::chat::response::parsed::{self, Choice, Completion};
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -19,7 +19,7 @@ pub(super) struct Message<'a> {
     pub(super) content: Vec<Block<'a>>,
     pub(super) stop_reason: Option<&'static str>,
     pub(super) stop_sequence: Option<&'static str>,
-    pub(super) usage: Spent,
+    pub(super) usage: Usage,
 }
 
 /// A block of a message, whole or at its beginning.
@@ -42,11 +42,11 @@ pub(super) enum Block<'a> {
         input: Box<RawValue>,
     },
     #[serde(untagged)]
-    Again(&'a RawValue),
+    Native(&'a RawValue),
 }
 
 /// An object without fields.
-pub(super) fn empty() -> Box<RawValue> {
+pub(super) fn empty_object() -> Box<RawValue> {
     RawValue::from_string("{}".to_owned()).expect("it is JSON")
 }
 
@@ -67,7 +67,7 @@ pub(super) fn stop_reason(
 }
 
 /// The answer; `None` if it is none.
-pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
+pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
     let Choice { message, finish_reason, native_finish_reason, .. } =
         completion.choices.into_iter().next().unwrap_or_default();
@@ -84,20 +84,20 @@ pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
             has_called,
         ),
         stop_sequence: None,
-        usage: Spent::of(completion.usage).unwrap_or_default(),
+        usage: Usage::of(completion.usage).unwrap_or_default(),
     };
     serde_json::to_vec(&message).ok().map(Bytes::from)
 }
 
-fn blocks(said: Said<'_>) -> Vec<Block<'_>> {
+fn blocks(said: parsed::Message<'_>) -> Vec<Block<'_>> {
     let mut blocks: Vec<_> = match said.thinking_blocks {
-        Some(thoughts) => thoughts.into_iter().map(Block::Again).collect(),
-        None => thought([said.reasoning_content, said.reasoning, said.content.thought])
+        Some(thoughts) => thoughts.into_iter().map(Block::Native).collect(),
+        None => first_reasoning([said.reasoning_content, said.reasoning, said.content.thought])
             .map(|thinking| Block::Thinking { thinking: thinking.into(), signature: "" })
             .into_iter()
             .collect(),
     };
-    let texts = [says(said.content.text), says(said.refusal)];
+    let texts = [non_empty(said.content.text), non_empty(said.refusal)];
     blocks.extend(texts.into_iter().flatten().map(|text| Block::Text { text: text.into() }));
     blocks.extend(said.tool_calls.unwrap_or_default().into_iter().map(|call| Block::ToolUse {
         id: Cow::Owned(call.id),
@@ -110,7 +110,7 @@ fn blocks(said: Said<'_>) -> Vec<Block<'_>> {
 /// The arguments of a call as an object. Those that a limit cut off are none: they are given as Anthropic's guide to streams of tools wants them back.
 fn input(arguments: &str) -> Box<RawValue> {
     if arguments.trim().is_empty() {
-        return empty();
+        return empty_object();
     }
     match RawValue::from_string(arguments.to_owned()) {
         Ok(input) if input.get().trim_start().starts_with('{') => input,

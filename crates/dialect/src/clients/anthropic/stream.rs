@@ -3,12 +3,12 @@
 //! A message is a sequence of blocks, one open at a time; OpenAI's chunks say what grows, and blocks are opened and closed as that changes. What
 //! the provider said in Anthropic's own words is passed on as it is: of that only the place is kept, for endings that the gateway writes itself.
 
-use super::error::Refusal;
-use super::response::{Block, Message, empty, stop_reason};
-use super::usage::Spent;
-use crate::chat::response::delta_sequencer::{Piece, Sequence};
-use crate::chat::response::message_content::{says, thought};
-use crate::chat::response::parsed::{Chunk, Grown, Thought};
+use super::error::ErrorResponse;
+use super::response::{Block, Message, empty_object, stop_reason};
+use super::usage::Usage;
+use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::message_content::{first_reasoning, non_empty};
+use crate::chat::response::parsed::{Chunk, ParsedDelta, ThinkingDelta};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::native_response;
 use crate::wire::sse::{self, Event};
@@ -16,16 +16,16 @@ use serde::{Deserialize, Serialize};
 
 /// How far a message is told.
 #[derive(Debug, Default)]
-pub(crate) struct Voice {
+pub(crate) struct Encoder {
     stage: Stage,
     open: Option<Open>,
     /// Blocks that were begun.
     n_blocks: u64,
-    sequence: Sequence,
+    sequence: DeltaSequencer,
     has_called: bool,
     /// Why it ended, until that is told with its usage.
     stop_reason: Option<&'static str>,
-    usage: Spent,
+    usage: Usage,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,7 +55,7 @@ enum Told<'a> {
     ContentBlockStart { index: u64, content_block: Block<'a> },
     ContentBlockDelta { index: u64, delta: Delta<'a> },
     ContentBlockStop { index: u64 },
-    MessageDelta { delta: End, usage: Spent },
+    MessageDelta { delta: End, usage: Usage },
     MessageStop,
 }
 
@@ -91,10 +91,10 @@ impl Told<'_> {
     }
 }
 
-impl Voice {
+impl Encoder {
     /// Tells what one event of the stream says.
-    pub(crate) fn tell(&mut self, event: &[u8], into: &mut Vec<u8>) {
-        if let Some(original) = native_response::of_event(event) {
+    pub(crate) fn encode(&mut self, event: &[u8], into: &mut Vec<u8>) {
+        if let Some(original) = native_response::extract_event(event) {
             self.follow(&original);
             into.extend_from_slice(&original);
             return;
@@ -137,7 +137,7 @@ impl Voice {
 
     fn tell_chunk(&mut self, data: &[u8], into: &mut Vec<u8>) -> Result<(), ProviderError> {
         let chunk = Chunk::read(data)?;
-        self.usage = Spent::of(chunk.usage).unwrap_or(self.usage);
+        self.usage = Usage::of(chunk.usage).unwrap_or(self.usage);
         if self.stage == Stage::Unsaid {
             self.begin(chunk.id.as_deref(), chunk.model.as_deref(), into);
         }
@@ -153,7 +153,7 @@ impl Voice {
 
     fn fail(&mut self, error: ProviderError, into: &mut Vec<u8>) {
         self.stage = Stage::Over;
-        write("error", &Refusal::of(error, None), into);
+        write("error", &ErrorResponse::of(error, None), into);
     }
 
     fn begin(&mut self, id: Option<&str>, model: Option<&str>, into: &mut Vec<u8>) {
@@ -171,44 +171,44 @@ impl Voice {
         say(&Told::MessageStart { message }, into);
     }
 
-    fn grow(&mut self, grown: Grown, into: &mut Vec<u8>) {
-        let Grown { content, reasoning_content, reasoning, .. } = grown;
-        if let Some(thinking) = thought([reasoning_content, reasoning, content.thought]) {
+    fn grow(&mut self, grown: ParsedDelta, into: &mut Vec<u8>) {
+        let ParsedDelta { content, reasoning_content, reasoning, .. } = grown;
+        if let Some(thinking) = first_reasoning([reasoning_content, reasoning, content.thought]) {
             self.open(Open::Thinking, || Block::Thinking { thinking: "".into(), signature: "" }, into);
             self.say_more(Delta::Thinking { thinking: &thinking }, into);
         }
         for thought in grown.thinking_blocks.unwrap_or_default() {
             self.sign(thought, into);
         }
-        for text in [says(content.text), says(grown.refusal)].into_iter().flatten() {
+        for text in [non_empty(content.text), non_empty(grown.refusal)].into_iter().flatten() {
             self.open(Open::Text, || Block::Text { text: "".into() }, into);
             self.say_more(Delta::Text { text: &text }, into);
         }
     }
 
     /// Ends a thought. The next one has a signature of its own.
-    fn sign(&mut self, thought: Thought, into: &mut Vec<u8>) {
-        if let Some(signature) = says(thought.signature) {
+    fn sign(&mut self, thought: ThinkingDelta, into: &mut Vec<u8>) {
+        if let Some(signature) = non_empty(thought.signature) {
             // Of some thoughts nothing is shown but this.
             self.open(Open::Thinking, || Block::Thinking { thinking: "".into(), signature: "" }, into);
             self.say_more(Delta::Signature { signature: &signature }, into);
             self.close(into);
         }
-        if let Some(data) = says(thought.data) {
+        if let Some(data) = non_empty(thought.data) {
             self.close(into);
             self.open(Open::Thinking, || Block::RedactedThinking { data: data.into() }, into);
             self.close(into);
         }
     }
 
-    fn tell_piece(&mut self, piece: Piece, into: &mut Vec<u8>) {
+    fn tell_piece(&mut self, piece: Fragment, into: &mut Vec<u8>) {
         match piece {
-            Piece::Words(grown) => self.grow(grown, into),
-            Piece::Call { id, name, arguments } => {
+            Fragment::Content(grown) => self.grow(grown, into),
+            Fragment::Call { id, name, arguments } => {
                 self.close(into);
                 self.open(
                     Open::Tool,
-                    || Block::ToolUse { id: id.into(), name: name.into(), input: empty() },
+                    || Block::ToolUse { id: id.into(), name: name.into(), input: empty_object() },
                     into,
                 );
                 self.has_called = true;
@@ -216,7 +216,7 @@ impl Voice {
                     self.say_more(Delta::Input { partial_json: &arguments }, into);
                 }
             }
-            Piece::Arguments(more) => self.say_more(Delta::Input { partial_json: &more }, into),
+            Fragment::Arguments(more) => self.say_more(Delta::Input { partial_json: &more }, into),
         }
     }
 

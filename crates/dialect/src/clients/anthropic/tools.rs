@@ -1,13 +1,13 @@
 //! Decodes the tool definitions and the tool choice of a Messages API request.
 
-use crate::chat::request::builder::{Choice, Function, Tool};
-use crate::clients::decode_target::Reader;
+use crate::chat::request::builder::{Function, Tool, ToolChoice};
+use crate::clients::decode_target::DecodeTarget;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-pub(super) fn tool(written: &RawValue, reader: Reader) -> Result<Tool<'_>, Untranslatable> {
+pub(super) fn decode_tool(written: &RawValue, reader: DecodeTarget) -> Result<Tool<'_>, Untranslatable> {
     #[derive(Deserialize)]
     struct Said<'a> {
         #[serde(rename = "type", default)]
@@ -29,16 +29,18 @@ pub(super) fn tool(written: &RawValue, reader: Reader) -> Result<Tool<'_>, Untra
         (None | Some("custom"), _) => {
             let Said { name, description, input_schema, strict, .. } = tool;
             let parameters = input_schema.map(Cow::Borrowed);
-            let cache_control = tool.cache_control.filter(|_| reader == Reader::Gateway);
+            let cache_control = tool.cache_control.filter(|_| reader == DecodeTarget::Gateway);
             Ok(Tool::function(Function { name, description, parameters, strict }, cache_control))
         }
-        (Some(_), Reader::Gateway) => Ok(Tool::Foreign(written)),
-        (Some(_), Reader::OpenAi(_)) => Err(Untranslatable::Unsupported { field: "tools" }),
+        (Some(_), DecodeTarget::Gateway) => Ok(Tool::Native(written)),
+        (Some(_), DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: "tools" }),
     }
 }
 
 /// Which tools may be called, and whether several at once.
-pub(super) fn choice(written: &RawValue) -> Result<(Option<Choice<'_>>, Option<bool>), Untranslatable> {
+pub(super) fn decode_tool_choice(
+    written: &RawValue,
+) -> Result<(Option<ToolChoice<'_>>, Option<bool>), Untranslatable> {
     #[derive(Deserialize)]
     struct Said<'a> {
         #[serde(rename = "type")]
@@ -51,10 +53,10 @@ pub(super) fn choice(written: &RawValue) -> Result<(Option<Choice<'_>>, Option<b
     let unreadable = || Untranslatable::Unreadable { field: "tool_choice" };
     let said: Said<'_> = serde_json::from_str(written.get()).map_err(|_| unreadable())?;
     let choice = match said.kind.as_str() {
-        "auto" => Choice::Word("auto"),
-        "any" => Choice::Word("required"),
-        "none" => Choice::Word("none"),
-        "tool" => Choice::only(said.name),
+        "auto" => ToolChoice::Mode("auto"),
+        "any" => ToolChoice::Mode("required"),
+        "none" => ToolChoice::Mode("none"),
+        "tool" => ToolChoice::only(said.name),
         _ => return Err(unreadable()),
     };
     Ok((Some(choice), said.disable_parallel_tool_use.filter(|disabled| *disabled).map(|_| false)))

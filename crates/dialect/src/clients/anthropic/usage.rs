@@ -6,14 +6,14 @@ use serde_json::value::RawValue;
 
 /// What a message cost. What was read from or written into a cache stands beside the rest of the prompt, not in it.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
-pub(super) struct Spent {
+pub(super) struct Usage {
     input_tokens: u64,
     cache_creation_input_tokens: u64,
     cache_read_input_tokens: u64,
     output_tokens: u64,
 }
 
-impl Spent {
+impl Usage {
     pub(super) fn of(usage: Option<&RawValue>) -> Option<Self> {
         let usage = ReportedUsage::read(usage?.get()).found()?;
         let written = usage.written.min(usage.prompt);

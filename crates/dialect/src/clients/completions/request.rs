@@ -2,7 +2,7 @@
 //!
 //! Source: <https://platform.openai.com/docs/api-reference/completions>.
 
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use serde::Serialize;
@@ -23,7 +23,7 @@ const UNSUPPORTED: [(&str, &str); 7] = [
 struct Chat<'a> {
     messages: [Message<'a>; 1],
     #[serde(flatten)]
-    rest: Taken<'a>,
+    rest: ObjectReader<'a>,
 }
 
 #[derive(Serialize)]
@@ -36,8 +36,8 @@ struct Message<'a> {
 ///
 /// # Errors
 /// Its prompt is not a single text, or it asks for something that chat does not have.
-pub(crate) fn as_chat(body: &[u8]) -> Result<Bytes, Untranslatable> {
-    let mut rest = Taken::of(body)?;
+pub(crate) fn decode(body: &[u8]) -> Result<Bytes, Untranslatable> {
+    let mut rest = ObjectReader::of(body)?;
     for (field, nothing) in UNSUPPORTED {
         if rest.take::<&RawValue>(field)?.is_some_and(|value| value.get() != nothing) {
             return Err(Untranslatable::Unsupported { field });
@@ -66,16 +66,16 @@ mod tests {
     #[test]
     fn the_bound_covers_the_chat_that_is_sent() {
         let bounds = |mut request: ChatRequest| {
-            request.bound_for(Dialect::Anthropic, None);
+            request.set_target_dialect(Dialect::Anthropic, None);
             let (model, count) = (ModelBounds::default(), |text: &str| Tokens::new(text.len() as u64));
-            (request.prompt_bound(&model).unwrap(), request.prompt_counted(&model, &count).unwrap())
+            (request.prompt_bound(&model).unwrap(), request.tokenized_prompt_bound(&model, &count).unwrap())
         };
         for prompt in
             [r#""""#, r#""Once upon""#, r#"["é\n"]"#, r#""a","response_format":{"type":"json_object"}"#]
         {
             let body = Bytes::from(format!(r#"{{"model":"m","prompt":{prompt}}}"#));
             let reserved = bounds(ChatRequest::parse_completion(&body).unwrap());
-            let sent = bounds(ChatRequest::parse(&as_chat(&body).unwrap()).unwrap());
+            let sent = bounds(ChatRequest::parse(&decode(&body).unwrap()).unwrap());
             assert!(reserved.0 >= sent.0 && reserved.1 >= sent.1, "{prompt}: {reserved:?} for {sent:?}");
         }
     }

@@ -1,7 +1,7 @@
 //! Encodes a chat response as a legacy completion.
 
-use crate::chat::response::parsed::Grown;
-use crate::wire::object_reader::Taken;
+use crate::chat::response::parsed::ParsedDelta;
+use crate::wire::object_reader::ObjectReader;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 struct ChatChoice {
     index: u64,
     #[serde(alias = "message")]
-    delta: Grown,
+    delta: ParsedDelta,
     finish_reason: Option<String>,
 }
 
@@ -20,7 +20,7 @@ struct ChatChoice {
 pub(super) struct Completion<'a> {
     object: &'static str,
     #[serde(flatten)]
-    rest: Taken<'a>,
+    rest: ObjectReader<'a>,
     choices: Vec<Choice>,
 }
 
@@ -37,7 +37,7 @@ impl<'a> Completion<'a> {
     pub(super) fn of_chat(json: &'a [u8]) -> Option<Self> {
         // What comes from a provider that has completions itself is not parsed again.
         memchr::memmem::find(json, br#""object":"chat.completion"#)?;
-        let mut rest = Taken::of(json).ok()?;
+        let mut rest = ObjectReader::of(json).ok()?;
         rest.take::<&RawValue>("object").ok()?;
         let choices: Vec<ChatChoice> = rest.take("choices").ok()??;
         Some(Self {
@@ -55,6 +55,6 @@ impl From<ChatChoice> for Choice {
 }
 
 /// A whole answer of chat as a completion; `None` if it is none.
-pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
+pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     serde_json::to_vec(&Completion::of_chat(body)?).ok().map(Bytes::from)
 }

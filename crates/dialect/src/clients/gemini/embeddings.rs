@@ -4,15 +4,15 @@
 //! embeddings request, and its response is converted back.
 
 use crate::api::dialect::Dialect;
-use crate::providers::gemini::embeddings::vectors;
-use crate::providers::gemini::url_path::path_of;
+use crate::providers::gemini::embeddings::decode_response;
+use crate::providers::gemini::url_path::method_path;
 use crate::wire::json;
 use crate::wire::native_response;
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::{InvalidRequest, Untranslatable};
-use crate::wire::splice::{Insert, edited};
-use crate::wire::typed_fields::text_of as text_of_body;
-use crate::wire::upstream_body::Wording;
+use crate::wire::splice::{Insert, apply_edits};
+use crate::wire::typed_fields::body_as_str;
+use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -72,7 +72,7 @@ impl EmbedContent {
     /// # Errors
     /// The body is not such a request.
     pub fn parse(method: EmbedMethod, model: &str, body: &Bytes) -> Result<(Bytes, Self), InvalidRequest> {
-        let text = text_of_body(body)?;
+        let text = body_as_str(body)?;
         let whole = serde_json::from_str(text)
             .map_err(|error| InvalidRequest::NotJson { reason: error.to_string() })?;
         let entries = method.entries(whole).map_err(|error| InvalidRequest::WrongType {
@@ -93,13 +93,13 @@ impl EmbedContent {
     ///
     /// # Errors
     /// The provider is not Gemini, and the request has media or asks for vectors of several sizes.
-    pub fn upstream_body(&self, model: &str, dialect: Dialect) -> Result<Wording, Untranslatable> {
+    pub fn upstream_body(&self, model: &str, dialect: Dialect) -> Result<UpstreamBody, Untranslatable> {
         if dialect == Dialect::Gemini {
             let name = json!(format!("models/{model}")).to_string();
-            let edits = self.model_spans.iter().map(|span| (span.clone(), Insert::Written(name.clone())));
-            return Ok(Wording::own(
-                edited(&self.body, edits.collect()),
-                path_of(model, self.method.name()).into(),
+            let edits = self.model_spans.iter().map(|span| (span.clone(), Insert::Owned(name.clone())));
+            return Ok(UpstreamBody::native(
+                apply_edits(&self.body, edits.collect()),
+                method_path(model, self.method.name()).into(),
             ));
         }
         let whole = serde_json::from_slice(&self.body)
@@ -115,7 +115,7 @@ impl EmbedContent {
         let input = entries.iter().map(|entry| entry.texts.join("\n")).collect();
         let ignored: BTreeSet<_> = entries.into_iter().flat_map(|entry| entry.gemini_options).collect();
         let body = to_bytes(&Embeddings { model, input, dimensions });
-        Ok(Wording { ignored: ignored.into_iter().collect(), ..Wording::ours(body) })
+        Ok(UpstreamBody { ignored: ignored.into_iter().collect(), ..UpstreamBody::internal(body) })
     }
 
     /// Wraps a Gemini provider's response so that its usage can be read as OpenAI's. The client gets the original.
@@ -132,10 +132,10 @@ impl EmbedContent {
             predictions: Option<&'a RawValue>,
         }
         match serde_json::from_slice::<Response<'_>>(body) {
-            Ok(Response { predictions: Some(_), .. }) => vectors(REQUEST, body),
+            Ok(Response { predictions: Some(_), .. }) => decode_response(REQUEST, body),
             Ok(Response { usage_metadata, .. }) => {
                 let usage_only = to_bytes(&json!({ "embeddings": [], "usageMetadata": usage_metadata }));
-                vectors(REQUEST, &usage_only).map(|usage| native_response::beside(usage, body))
+                decode_response(REQUEST, &usage_only).map(|usage| native_response::attach_body(usage, body))
             }
             Err(_) => None,
         }
@@ -207,7 +207,7 @@ impl<'a> Entry<'a> {
         for part in list(&mut object(content, "content")?, "parts")? {
             let mut kinds = object(part, "parts")?;
             match kinds.take("text")? {
-                Some(text) if kinds.left().next().is_none() => texts.push(text),
+                Some(text) if kinds.remaining().next().is_none() => texts.push(text),
                 Some(_) | None => media.push(part),
             }
         }
@@ -218,7 +218,7 @@ impl<'a> Entry<'a> {
         for mut options in std::iter::once(fields).chain(config.transpose()?) {
             entry.dimensions =
                 options.take::<&RawValue>("outputDimensionality")?.and_then(number).or(entry.dimensions);
-            entry.gemini_options.extend(options.left().map(str::to_owned));
+            entry.gemini_options.extend(options.remaining().map(str::to_owned));
             if let Some(title) = options.take::<&RawValue>("title")? {
                 entry.title.get_or_insert_default().push_str(&json::text(title.get().as_bytes()));
             }
@@ -228,21 +228,21 @@ impl<'a> Entry<'a> {
 }
 
 /// Reads an object whose fields may be in either of Google's two spellings.
-fn object<'a>(value: &'a RawValue, field: &'static str) -> Result<Taken<'a>, Untranslatable> {
-    Taken::of(value.get().as_bytes())
-        .and_then(Taken::in_camel_case)
+fn object<'a>(value: &'a RawValue, field: &'static str) -> Result<ObjectReader<'a>, Untranslatable> {
+    ObjectReader::of(value.get().as_bytes())
+        .and_then(ObjectReader::in_camel_case)
         .map_err(|_| Untranslatable::Unreadable { field })
 }
 
 /// Takes a list. Google also accepts a single object in its place.
-fn list<'a>(fields: &mut Taken<'a>, field: &'static str) -> Result<Vec<&'a RawValue>, Untranslatable> {
+fn list<'a>(fields: &mut ObjectReader<'a>, field: &'static str) -> Result<Vec<&'a RawValue>, Untranslatable> {
     let value: &RawValue = fields.take(field)?.ok_or(Untranslatable::Unreadable { field })?;
     Ok(serde_json::from_str(value.get()).unwrap_or_else(|_| vec![value]))
 }
 
 /// Reads a whole number. Google also accepts one in quotes.
 fn number(value: &RawValue) -> Option<u64> {
-    json::whole(value).or_else(|| json::text(value.get().as_bytes()).parse().ok())
+    json::token_count(value).or_else(|| json::text(value.get().as_bytes()).parse().ok())
 }
 
 fn to_bytes(value: &impl Serialize) -> Bytes {
@@ -252,8 +252,8 @@ fn to_bytes(value: &impl Serialize) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::client_api::Surface;
-    use crate::chat::response::summary::read_answer;
+    use crate::api::client_api::ClientApi;
+    use crate::chat::response::summary::read_response;
 
     const BATCH: &str = r#"{"requests":[
         {"model":"models/alias","content":{"parts":[{"text":"a"},{"text":"b"}]},"task_type":"CLUSTERING","outputDimensionality":2},
@@ -301,14 +301,14 @@ mod tests {
             br#"{"embeddings":[{"values":[1e0]}], "usageMetadata":{"promptTokenCount":7}}"#,
         );
         let decoded = EmbedContent::decode_response(&body);
-        assert!(read_answer(&decoded).usage.found().is_some());
-        assert_eq!(EmbedMethod::Batch.encode_response(Surface::Gemini.answer(200, decoded)), body);
+        assert!(read_response(&decoded).usage.found().is_some());
+        assert_eq!(EmbedMethod::Batch.encode_response(ClientApi::Gemini.encode_response(200, decoded)), body);
     }
 
     #[test]
     fn other_responses_are_converted_in_the_order_of_the_inputs() {
         let list = br#"{"data":[{"index":1,"embedding":[2]},{"index":0,"embedding":[1]}],"usage":{"prompt_tokens":3}}"#;
-        let list = Surface::Gemini.answer(200, Bytes::from_static(list));
+        let list = ClientApi::Gemini.encode_response(200, Bytes::from_static(list));
         let usage = r#""usageMetadata":{"promptTokenCount":3}"#;
         let batch = format!(r#"{{"embeddings":[{{"values":[1]}},{{"values":[2]}}],{usage}}}"#);
         assert_eq!(EmbedMethod::Batch.encode_response(list.clone()), batch);

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 #[derive(Serialize)]
-pub(super) struct Refusal {
+pub(super) struct ErrorResponse {
     error: Cause,
 }
 
@@ -26,7 +26,7 @@ struct Detail {
     domain: &'static str,
 }
 
-impl Refusal {
+impl ErrorResponse {
     pub(super) fn of(error: ProviderError, status: Option<u16>) -> Self {
         let code = status.or_else(|| error.status()).unwrap_or_else(|| {
             [&error.kind, &error.code].into_iter().flatten().find_map(|word| code_of(word)).unwrap_or(500)
@@ -72,7 +72,7 @@ const fn status_name(code: u16) -> &'static str {
 }
 
 /// A refusal that was answered with this status.
-pub(crate) fn told_refusal(body: &[u8], status: u16) -> Bytes {
-    let refusal = Refusal::of(ProviderError::of_refusal(body), Some(status));
+pub(crate) fn encode(body: &[u8], status: u16) -> Bytes {
+    let refusal = ErrorResponse::of(ProviderError::from_body(body), Some(status));
     serde_json::to_vec(&refusal).expect("texts and numbers always serialise").into()
 }

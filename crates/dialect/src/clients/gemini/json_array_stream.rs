@@ -33,7 +33,7 @@ impl JsonArray {
 
 #[cfg(test)]
 mod tests {
-    use crate::translate::client_stream::Teller;
+    use crate::translate::client_stream::StreamEncoder;
     use serde_json::{Value, json};
 
     #[test]
@@ -43,7 +43,7 @@ mod tests {
             [(&stream[..], json!([{"a": 1}, {"a": 2}, {"error": {}}])), (b"", json!([]))]
         {
             for size in 1..=stream.len().max(1) {
-                let mut encoder = Teller::json_array();
+                let mut encoder = StreamEncoder::json_array();
                 let mut body: Vec<u8> = stream.chunks(size).flat_map(|chunk| encoder.feed(chunk)).collect();
                 body.extend(encoder.close());
                 assert_eq!(serde_json::from_slice::<Value>(&body).unwrap(), expected);

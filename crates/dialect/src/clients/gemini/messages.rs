@@ -1,8 +1,8 @@
 //! What a client of Google's Gemini API has said so far, in OpenAI's words. Calls need not have ids there: what a tool gives back belongs to the first call of its name that has no result yet.
 
-use crate::chat::request::builder::{Address, Call, Content, File, Message, Part};
-use crate::clients::decode_target::Reader;
-use crate::wire::json::text_of;
+use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
+use crate::clients::decode_target::DecodeTarget;
+use crate::wire::json::string_value;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -92,7 +92,7 @@ impl Written<'_> {
 }
 
 /// What the system says, as a message.
-pub(super) fn system(said: &RawValue, reader: Reader) -> Result<Message<'_>, Untranslatable> {
+pub(super) fn decode_system(said: &RawValue, reader: DecodeTarget) -> Result<Message<'_>, Untranslatable> {
     let unreadable = |_| Untranslatable::Unreadable { field: "systemInstruction" };
     let said: Said<'_> = serde_json::from_str(said.get()).map_err(unreadable)?;
     let parts = said.parts.into_iter().map(|raw| part(raw, read(raw)?, reader));
@@ -101,19 +101,19 @@ pub(super) fn system(said: &RawValue, reader: Reader) -> Result<Message<'_>, Unt
 }
 
 /// What was said, and which calls have no result yet.
-pub(super) struct Conversation<'m, 'a> {
-    reader: Reader,
+pub(super) struct MessageDecoder<'m, 'a> {
+    reader: DecodeTarget,
     messages: &'m mut Vec<Message<'a>>,
     open_calls: Vec<(Cow<'a, str>, String)>,
     n_calls: usize,
 }
 
-impl<'m, 'a> Conversation<'m, 'a> {
-    pub(super) const fn new(reader: Reader, messages: &'m mut Vec<Message<'a>>) -> Self {
+impl<'m, 'a> MessageDecoder<'m, 'a> {
+    pub(super) const fn new(reader: DecodeTarget, messages: &'m mut Vec<Message<'a>>) -> Self {
         Self { reader, messages, open_calls: Vec::new(), n_calls: 0 }
     }
 
-    pub(super) fn hear(&mut self, contents: &'a RawValue) -> Result<(), Untranslatable> {
+    pub(super) fn decode(&mut self, contents: &'a RawValue) -> Result<(), Untranslatable> {
         let unreadable = |_| Untranslatable::Unreadable { field: "contents" };
         let contents: Vec<Said<'a>> = serde_json::from_str(contents.get()).map_err(unreadable)?;
         contents.into_iter().try_for_each(|said| match said.role.as_deref() {
@@ -129,7 +129,7 @@ impl<'m, 'a> Conversation<'m, 'a> {
             match read(raw)? {
                 // What a model thought it thinks anew, unless the provider is the same: then it gets all of this as it is.
                 thought @ Written { thought: true, function_response: None, .. }
-                    if !thought.has_media() || self.reader != Reader::Gateway => {}
+                    if !thought.has_media() || self.reader != DecodeTarget::Gateway => {}
                 Written { function_call: Some(call), .. } => tool_calls.push(self.call(call)),
                 other => said.push(part(raw, other, self.reader)?),
             }
@@ -172,7 +172,7 @@ impl<'m, 'a> Conversation<'m, 'a> {
         let place = self.open_calls.iter().position(is_its_call);
         let place = place.ok_or(Untranslatable::Unreadable { field: "contents.parts.functionResponse" })?;
         let (_, id) = self.open_calls.remove(place);
-        let content = Content::Said(response.map_or("{}", RawValue::get).into());
+        let content = Content::Owned(response.map_or("{}", RawValue::get).into());
         self.messages.push(Message {
             role: "tool",
             content,
@@ -188,10 +188,14 @@ fn read(raw: &RawValue) -> Result<Written<'_>, Untranslatable> {
     written.filter(|written| !written.is_ambiguous()).ok_or(Untranslatable::Unreadable { field: PARTS })
 }
 
-fn part<'a>(raw: &'a RawValue, written: Written<'a>, reader: Reader) -> Result<Part<'a>, Untranslatable> {
+fn part<'a>(
+    raw: &'a RawValue,
+    written: Written<'a>,
+    reader: DecodeTarget,
+) -> Result<Part<'a>, Untranslatable> {
     let known = match written {
         Written { text: Some(text), .. } => Some(Part::text(text)),
-        Written { inline_data: Some(Inline { mime_type, data }), .. } => text_of(data)
+        Written { inline_data: Some(Inline { mime_type, data }), .. } => string_value(data)
             .and_then(|bytes| media(&mime_type, format!("data:{mime_type};base64,{bytes}"), reader)),
         Written { file_data: Some(AtAddress { mime_type, file_uri }), .. } => {
             media(&mime_type, file_uri, reader)
@@ -200,17 +204,17 @@ fn part<'a>(raw: &'a RawValue, written: Written<'a>, reader: Reader) -> Result<P
     };
     match (known, reader) {
         (Some(part), _) => Ok(part),
-        (None, Reader::Gateway) => Ok(Part::Foreign(raw)),
-        (None, Reader::OpenAi(_)) => Err(Untranslatable::Unsupported { field: PARTS }),
+        (None, DecodeTarget::Gateway) => Ok(Part::Native(raw)),
+        (None, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: PARTS }),
     }
 }
 
 /// Pictures and documents. Providers of OpenAI's dialect look up the former alone.
-fn media<'a>(mime_type: &str, url: String, reader: Reader) -> Option<Part<'a>> {
+fn media<'a>(mime_type: &str, url: String, reader: DecodeTarget) -> Option<Part<'a>> {
     if mime_type.starts_with("image/") {
-        return Some(Part::ImageUrl { image_url: Address { url: url.into(), detail: None } });
+        return Some(Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: None } });
     }
     let is_document = ["application/", "text/"].iter().any(|kind| mime_type.starts_with(kind));
-    let is_known = is_document && (reader == Reader::Gateway || url.starts_with("data:"));
+    let is_known = is_document && (reader == DecodeTarget::Gateway || url.starts_with("data:"));
     is_known.then(|| Part::File { file: File { filename: "file".into(), file_data: url.into() } })
 }

@@ -1,25 +1,25 @@
 //! Decodes the `generationConfig` of a Gemini API request.
 
 use super::json_schema::json_schema;
-use crate::chat::request::builder::{Format, Schema};
-use crate::wire::object_reader::Taken;
+use crate::chat::request::builder::{ResponseFormat, Schema};
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// How the answer is to be.
-pub(super) struct Manner<'a> {
+pub(super) struct GenerationConfig<'a> {
     pub(super) max_output_tokens: Option<u64>,
     pub(super) n: Option<&'a RawValue>,
     pub(super) wants_logprobs: bool,
-    pub(super) format: Option<Format<'a>>,
+    pub(super) format: Option<ResponseFormat<'a>>,
     pub(super) modalities: Vec<String>,
     pub(super) effort: Option<&'static RawValue>,
     /// Wishes by the names that they have in OpenAI's dialect.
     pub(super) alike: Vec<(&'static str, Option<&'a RawValue>)>,
     /// Wishes that this gateway alone hears, by the names that they have in both.
     pub(super) hints: [(&'static str, &'static str, Option<&'a RawValue>); 2],
-    pub(super) rest: Taken<'a>,
+    pub(super) rest: ObjectReader<'a>,
 }
 
 /// Reads the limit as Protocol Buffers' JSON does: as `100`, `100.0` or `"100"`.
@@ -32,10 +32,11 @@ fn output_limit(value: &RawValue) -> Result<u64, Untranslatable> {
         .map_err(|_| Untranslatable::Unreadable { field: "maxOutputTokens" })
 }
 
-impl<'a> Manner<'a> {
-    pub(super) fn of(said: Taken<'a>) -> Result<Self, Untranslatable> {
+impl<'a> GenerationConfig<'a> {
+    pub(super) fn of(said: ObjectReader<'a>) -> Result<Self, Untranslatable> {
         let mut rest = said.in_camel_case()?;
-        let mut thinking = rest.take::<Taken<'_>>("thinkingConfig")?.unwrap_or_default().in_camel_case()?;
+        let mut thinking =
+            rest.take::<ObjectReader<'_>>("thinkingConfig")?.unwrap_or_default().in_camel_case()?;
         let top_logprobs: Option<&RawValue> = rest.take("logprobs")?;
         Ok(Self {
             max_output_tokens: rest.take("maxOutputTokens")?.map(output_limit).transpose()?,
@@ -62,7 +63,7 @@ impl<'a> Manner<'a> {
     }
 }
 
-fn format<'a>(rest: &mut Taken<'a>) -> Result<Option<Format<'a>>, Untranslatable> {
+fn format<'a>(rest: &mut ObjectReader<'a>) -> Result<Option<ResponseFormat<'a>>, Untranslatable> {
     let [new, old] = [rest.take::<&RawValue>("responseJsonSchema")?, rest.take("_responseJsonSchema")?];
     let schema = new.or(old).map(Cow::Borrowed);
     let openapis = rest.take::<&RawValue>("responseSchema")?.and_then(json_schema);
@@ -70,9 +71,9 @@ fn format<'a>(rest: &mut Taken<'a>) -> Result<Option<Format<'a>>, Untranslatable
     Ok(match (schema.or(openapis.map(Cow::Owned)), mime_type.as_deref()) {
         (Some(schema), _) => {
             let json_schema = Schema { name: "answer".into(), strict: None, schema };
-            Some(Format::JsonSchema { json_schema })
+            Some(ResponseFormat::JsonSchema { json_schema })
         }
-        (None, Some("application/json")) => Some(Format::JsonObject),
+        (None, Some("application/json")) => Some(ResponseFormat::JsonObject),
         (None, _) => None,
     })
 }

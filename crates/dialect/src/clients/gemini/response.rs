@@ -1,9 +1,9 @@
 //! Answers in OpenAI's dialect, told to a client that speaks Google's Gemini API. A stream has the form of whole answers, piece by piece; calls are told whole, as that API has
 //! no word for the beginning of one.
 
-use super::usage::Spent;
-use crate::chat::response::message_content::{says, thought};
-use crate::chat::response::parsed::{Completion, Said};
+use super::usage::Usage;
+use crate::chat::response::message_content::{first_reasoning, non_empty};
+use crate::chat::response::parsed::{Completion, Message};
 use crate::providers::gemini::logprobs::LogprobsResult;
 use bytes::Bytes;
 use serde::Serialize;
@@ -12,10 +12,10 @@ use serde_json::value::RawValue;
 /// What a client is told.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Told<'a> {
+pub(super) struct Response<'a> {
     pub(super) candidates: [Candidate; 1],
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) usage_metadata: Option<Spent>,
+    pub(super) usage_metadata: Option<Usage>,
     pub(super) model_version: &'a str,
     pub(super) response_id: &'a str,
 }
@@ -54,11 +54,11 @@ pub(super) struct Call {
 
 impl Part {
     pub(super) fn text(text: Option<String>) -> Option<Self> {
-        says(text).map(|text| Self::Text { text })
+        non_empty(text).map(|text| Self::Text { text })
     }
 
     pub(super) fn thought(text: Option<String>) -> Option<Self> {
-        says(text).map(|text| Self::Thought { text, thought: true })
+        non_empty(text).map(|text| Self::Thought { text, thought: true })
     }
 
     /// `None` if the arguments are no object, as those that a limit cut off: this API has no word for half a call.
@@ -78,30 +78,31 @@ pub(super) fn finish_reason(reason: &str) -> &'static str {
 }
 
 /// Why an answer ended in which a call was not whole. A client must not take it for an ordinary end.
-pub(super) fn of_half_a_call(reason: &'static str) -> &'static str {
+pub(super) fn finish_reason_for_partial_call(reason: &'static str) -> &'static str {
     if reason == "STOP" { "MALFORMED_FUNCTION_CALL" } else { reason }
 }
 
 /// The answer; `None` if it is none.
-pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
+pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
     let choice = completion.choices.into_iter().next().unwrap_or_default();
-    let Said { content, refusal, reasoning_content, reasoning, tool_calls, .. } = choice.message;
-    let thought = Part::thought(thought([reasoning_content, reasoning, content.thought]));
+    let Message { content, refusal, reasoning_content, reasoning, tool_calls, .. } = choice.message;
+    let thought = Part::thought(first_reasoning([reasoning_content, reasoning, content.thought]));
     let texts = [thought, Part::text(content.text), Part::text(refusal)].into_iter().flatten();
     let calls = tool_calls.unwrap_or_default().into_iter();
     let calls = calls.map(|call| Part::call(call.id, call.function.name, call.function.arguments));
     let calls: Vec<_> = calls.collect();
     let reason = finish_reason(choice.finish_reason.as_deref().unwrap_or_default());
-    let reason = if calls.iter().all(Option::is_some) { reason } else { of_half_a_call(reason) };
-    let told = Told {
+    let reason =
+        if calls.iter().all(Option::is_some) { reason } else { finish_reason_for_partial_call(reason) };
+    let told = Response {
         candidates: [Candidate {
             content: Content { parts: texts.chain(calls.into_iter().flatten()).collect(), role: "model" },
             finish_reason: Some(reason),
             index: 0,
             logprobs_result: LogprobsResult::read(choice.logprobs),
         }],
-        usage_metadata: Spent::of(completion.usage),
+        usage_metadata: Usage::of(completion.usage),
         model_version: completion.model.as_deref().unwrap_or_default(),
         response_id: completion.id.as_deref().unwrap_or_default(),
     };

@@ -2,11 +2,11 @@
 //!
 //! A tool call is sent only when it is complete, because this API cannot express a partial call.
 
-use super::error::Refusal;
-use super::response::{Candidate, Content, Part, Told, finish_reason, of_half_a_call};
-use super::usage::Spent;
-use crate::chat::response::delta_sequencer::{Piece, Sequence};
-use crate::chat::response::message_content::{says, thought};
+use super::error::ErrorResponse;
+use super::response::{Candidate, Content, Part, Response, finish_reason, finish_reason_for_partial_call};
+use super::usage::Usage;
+use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::message_content::{first_reasoning, non_empty};
 use crate::chat::response::parsed::Chunk;
 use crate::chat::response::provider_error::ProviderError;
 use crate::providers::gemini::logprobs::LogprobsResult;
@@ -17,24 +17,24 @@ use std::mem;
 
 /// How far an answer is told.
 #[derive(Debug, Default)]
-pub(crate) struct Voice {
+pub(crate) struct Encoder {
     id: String,
     model: String,
-    sequence: Sequence,
+    sequence: DeltaSequencer,
     /// The call that grows: its id, name and arguments.
     call: Option<[String; 3]>,
     has_half_a_call: bool,
     finish_reason: Option<&'static str>,
-    usage: Option<Spent>,
+    usage: Option<Usage>,
     /// The provider speaks for itself, also of why it ends.
     is_explained: bool,
     is_over: bool,
 }
 
-impl Voice {
+impl Encoder {
     /// Tells what one event of the stream says.
-    pub(crate) fn tell(&mut self, event: &[u8], into: &mut Vec<u8>) {
-        if let Some(original) = native_response::of_event(event) {
+    pub(crate) fn encode(&mut self, event: &[u8], into: &mut Vec<u8>) {
+        if let Some(original) = native_response::extract_event(event) {
             self.is_explained = true;
             into.extend_from_slice(&original);
             return;
@@ -56,9 +56,9 @@ impl Voice {
 
     fn tell_chunk(&mut self, data: &[u8], into: &mut Vec<u8>) -> Result<(), ProviderError> {
         let chunk = Chunk::read(data)?;
-        self.id = says(chunk.id).unwrap_or_else(|| mem::take(&mut self.id));
-        self.model = says(chunk.model).unwrap_or_else(|| mem::take(&mut self.model));
-        self.usage = Spent::of(chunk.usage).or(self.usage);
+        self.id = non_empty(chunk.id).unwrap_or_else(|| mem::take(&mut self.id));
+        self.model = non_empty(chunk.model).unwrap_or_else(|| mem::take(&mut self.model));
+        self.usage = Usage::of(chunk.usage).or(self.usage);
         for choice in chunk.choices {
             let pieces = self.sequence.feed(choice.delta)?;
             let parts = self.parts(pieces);
@@ -72,22 +72,23 @@ impl Voice {
     }
 
     /// The parts that are whole with these pieces. A call is when something else follows it.
-    fn parts(&mut self, pieces: Vec<Piece>) -> Vec<Part> {
+    fn parts(&mut self, pieces: Vec<Fragment>) -> Vec<Part> {
         let mut parts = Vec::new();
         for piece in pieces {
             match piece {
-                Piece::Words(grown) => {
-                    let thought = thought([grown.reasoning_content, grown.reasoning, grown.content.thought]);
+                Fragment::Content(grown) => {
+                    let thought =
+                        first_reasoning([grown.reasoning_content, grown.reasoning, grown.content.thought]);
                     let texts =
                         [Part::thought(thought), Part::text(grown.content.text), Part::text(grown.refusal)];
                     parts.extend(self.whole_call());
                     parts.extend(texts.into_iter().flatten());
                 }
-                Piece::Call { id, name, arguments } => {
+                Fragment::Call { id, name, arguments } => {
                     parts.extend(self.whole_call());
                     self.call = Some([id, name, arguments]);
                 }
-                Piece::Arguments(more) => {
+                Fragment::Arguments(more) => {
                     if let Some([.., arguments]) = &mut self.call {
                         arguments.push_str(&more);
                     }
@@ -113,14 +114,14 @@ impl Voice {
         let mut parts = self.parts(pieces);
         parts.extend(self.whole_call());
         let reason = self.finish_reason.unwrap_or("STOP");
-        let reason = if self.has_half_a_call { of_half_a_call(reason) } else { reason };
+        let reason = if self.has_half_a_call { finish_reason_for_partial_call(reason) } else { reason };
         self.say(parts, None, Some(reason), into);
         Ok(())
     }
 
     fn fail(&mut self, error: ProviderError, into: &mut Vec<u8>) {
         self.is_over = true;
-        write(&Refusal::of(error, None), into);
+        write(&ErrorResponse::of(error, None), into);
     }
 
     fn say(
@@ -131,7 +132,7 @@ impl Voice {
         into: &mut Vec<u8>,
     ) {
         let content = Content { parts, role: "model" };
-        let told = Told {
+        let told = Response {
             candidates: [Candidate { content, finish_reason, index: 0, logprobs_result }],
             usage_metadata: self.usage.filter(|_| finish_reason.is_some()),
             model_version: &self.model,

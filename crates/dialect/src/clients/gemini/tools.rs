@@ -1,9 +1,9 @@
 //! The tools that a client of Google's Gemini API offers, in OpenAI's words.
 
 use super::json_schema::json_schema;
-use crate::chat::request::builder::{Choice, Function, Tool};
-use crate::clients::decode_target::Reader;
-use crate::wire::object_reader::Taken;
+use crate::chat::request::builder::{Function, Tool, ToolChoice};
+use crate::clients::decode_target::DecodeTarget;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -37,17 +37,20 @@ struct Calling<'a> {
     allowed_function_names: Vec<Cow<'a, str>>,
 }
 
-pub(super) fn tools(offered: Vec<&RawValue>, reader: Reader) -> Result<Vec<Tool<'_>>, Untranslatable> {
+pub(super) fn decode_tools(
+    offered: Vec<&RawValue>,
+    reader: DecodeTarget,
+) -> Result<Vec<Tool<'_>>, Untranslatable> {
     let mut tools = Vec::new();
     for raw in offered {
-        let mut entry = Taken::of(raw.get().as_bytes())?.in_camel_case()?;
+        let mut entry = ObjectReader::of(raw.get().as_bytes())?.in_camel_case()?;
         let declared: Option<Vec<Declared<'_>>> = entry.take("functionDeclarations")?;
         tools.extend(declared.into_iter().flatten().map(Declared::tool));
         // What stands beside functions Google runs itself, at its price.
-        match (entry.left().next(), reader) {
+        match (entry.remaining().next(), reader) {
             (None, _) => {}
-            (Some(_), Reader::Gateway) => tools.push(Tool::Foreign(raw)),
-            (Some(_), Reader::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: "tools" }),
+            (Some(_), DecodeTarget::Gateway) => tools.push(Tool::Native(raw)),
+            (Some(_), DecodeTarget::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: "tools" }),
         }
     }
     Ok(tools)
@@ -64,12 +67,12 @@ impl<'a> Declared<'a> {
 }
 
 /// Which tools may be called; `None` if that is as without it.
-pub(super) fn choice(config: &RawValue) -> Option<Choice<'_>> {
+pub(super) fn decode_tool_choice(config: &RawValue) -> Option<ToolChoice<'_>> {
     let Config { function_calling_config: calling } = serde_json::from_str(config.get()).ok()?;
     match (calling.mode.to_ascii_uppercase().as_str(), <[_; 1]>::try_from(calling.allowed_function_names)) {
-        ("ANY", Ok([only])) => Some(Choice::only(only)),
-        ("ANY", Err(_)) => Some(Choice::Word("required")),
-        ("NONE", _) => Some(Choice::Word("none")),
+        ("ANY", Ok([only])) => Some(ToolChoice::only(only)),
+        ("ANY", Err(_)) => Some(ToolChoice::Mode("required")),
+        ("NONE", _) => Some(ToolChoice::Mode("none")),
         (_, _) => None,
     }
 }

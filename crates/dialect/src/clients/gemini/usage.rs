@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Spent {
+pub(super) struct Usage {
     prompt_token_count: u64,
     cached_content_token_count: u64,
     candidates_token_count: u64,
@@ -14,7 +14,7 @@ pub(super) struct Spent {
     total_token_count: u64,
 }
 
-impl Spent {
+impl Usage {
     pub(super) fn of(usage: Option<&RawValue>) -> Option<Self> {
         let usage = ReportedUsage::read(usage?.get()).found()?;
         Some(Self {

@@ -5,12 +5,12 @@ use serde::Serialize;
 
 /// Why there is no response.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Failure {
+pub(super) struct ResponseError {
     pub(super) code: String,
     pub(super) message: String,
 }
 
-impl Failure {
+impl ResponseError {
     pub(super) fn of(error: ProviderError) -> Self {
         let code = error.code.or(error.kind).unwrap_or_else(|| "server_error".to_owned());
         Self { code, message: error.message }

@@ -1,8 +1,8 @@
 //! The items of a conversation in OpenAI's Responses API, as messages of chat completions. What the model said before, and the tools that it called then, are one message.
 
-use crate::chat::request::builder::{Address, Call, Content, File, Message, Part};
-use crate::clients::decode_target::Reader;
-use crate::wire::json::text_of;
+use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
+use crate::clients::decode_target::DecodeTarget;
+use crate::wire::json::string_value;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -53,9 +53,9 @@ struct Said<'a> {
 }
 
 /// Adds the items of an input.
-pub(super) fn read<'a>(
+pub(super) fn decode_items<'a>(
     input: &'a RawValue,
-    reader: Reader,
+    reader: DecodeTarget,
     into: &mut Vec<Message<'a>>,
 ) -> Result<(), Untranslatable> {
     let unreadable = |_| Untranslatable::Unreadable { field: INPUT };
@@ -73,12 +73,12 @@ pub(super) fn read<'a>(
             // Models of OpenAI that are asked by chat completions think anew.
             (Some("reasoning"), _) => {}
             // Its cost is unknown, which a part of an unknown kind says.
-            (Some(_), Reader::Gateway) => into.push(Message {
+            (Some(_), DecodeTarget::Gateway) => into.push(Message {
                 role: "user",
-                content: Content::Parts(vec![Part::Foreign(raw)]),
+                content: Content::Parts(vec![Part::Native(raw)]),
                 ..Message::default()
             }),
-            (Some(_), Reader::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: INPUT }),
+            (Some(_), DecodeTarget::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: INPUT }),
         }
     }
     show(&mut shown, into);
@@ -93,7 +93,7 @@ fn show<'a>(shown: &mut Vec<Part<'a>>, into: &mut Vec<Message<'a>>) {
     }
 }
 
-fn message<'a>(item: &Item<'a>, reader: Reader) -> Result<Message<'a>, Untranslatable> {
+fn message<'a>(item: &Item<'a>, reader: DecodeTarget) -> Result<Message<'a>, Untranslatable> {
     let role = match item.role.as_deref() {
         Some("user") => "user",
         Some("assistant") => "assistant",
@@ -107,7 +107,7 @@ fn message<'a>(item: &Item<'a>, reader: Reader) -> Result<Message<'a>, Untransla
 /// Belongs to what the model said just before.
 fn call<'a>(item: Item<'a>, into: &mut Vec<Message<'a>>) -> Result<(), Untranslatable> {
     let text = |value: Option<&'a RawValue>| {
-        value.and_then(text_of).ok_or(Untranslatable::Unreadable { field: INPUT })
+        value.and_then(string_value).ok_or(Untranslatable::Unreadable { field: INPUT })
     };
     let arguments = item.arguments.map_or(Cow::Borrowed("{}"), Cow::Owned);
     let call = Call::new(text(item.call_id)?, text(item.name)?, arguments);
@@ -121,25 +121,30 @@ fn call<'a>(item: Item<'a>, into: &mut Vec<Message<'a>>) -> Result<(), Untransla
 /// Tools of OpenAI's dialect answer in text: what else they show is shown by the person.
 fn result<'a>(
     item: &Item<'a>,
-    reader: Reader,
+    reader: DecodeTarget,
     shown: &mut Vec<Part<'a>>,
 ) -> Result<Message<'a>, Untranslatable> {
     let output = item.output.ok_or(Untranslatable::Unreadable { field: "input.output" })?;
     let content = match content_of(output, reader)? {
-        Content::Parts(parts) if reader != Reader::Gateway => {
+        Content::Parts(parts) if reader != DecodeTarget::Gateway => {
             let (told, others): (Vec<_>, Vec<_>) =
                 parts.into_iter().partition(|part| matches!(part, Part::Text { .. }));
             shown.extend(others);
-            if told.is_empty() { Content::Said("".into()) } else { Content::of(told) }
+            if told.is_empty() { Content::Owned("".into()) } else { Content::of(told) }
         }
-        Content::Nothing => Content::Said("".into()),
-        told @ (Content::Parts(_) | Content::Text(_) | Content::Said(_)) => told,
+        Content::Empty => Content::Owned("".into()),
+        told @ (Content::Parts(_) | Content::Text(_) | Content::Owned(_)) => told,
     };
-    Ok(Message { role: "tool", content, tool_call_id: item.call_id.and_then(text_of), ..Message::default() })
+    Ok(Message {
+        role: "tool",
+        content,
+        tool_call_id: item.call_id.and_then(string_value),
+        ..Message::default()
+    })
 }
 
-fn content_of(content: &RawValue, reader: Reader) -> Result<Content<'_>, Untranslatable> {
-    if text_of(content).is_some() {
+fn content_of(content: &RawValue, reader: DecodeTarget) -> Result<Content<'_>, Untranslatable> {
+    if string_value(content).is_some() {
         return Ok(Content::Text(content));
     }
     let unreadable = |_| Untranslatable::Unreadable { field: CONTENT };
@@ -147,7 +152,7 @@ fn content_of(content: &RawValue, reader: Reader) -> Result<Content<'_>, Untrans
     Ok(Content::of(parts.into_iter().map(|raw| part(raw, reader)).collect::<Result<_, _>>()?))
 }
 
-fn part(raw: &RawValue, reader: Reader) -> Result<Part<'_>, Untranslatable> {
+fn part(raw: &RawValue, reader: DecodeTarget) -> Result<Part<'_>, Untranslatable> {
     let unreadable = |_| Untranslatable::Unreadable { field: CONTENT };
     let said: Said<'_> = serde_json::from_str(raw.get()).map_err(unreadable)?;
     let known = match said.kind.as_str() {
@@ -155,7 +160,7 @@ fn part(raw: &RawValue, reader: Reader) -> Result<Part<'_>, Untranslatable> {
         "refusal" => said.refusal.map(Part::text),
         "input_image" => said
             .image_url
-            .map(|url| Part::ImageUrl { image_url: Address { url: url.into(), detail: said.detail } }),
+            .map(|url| Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: said.detail } }),
         "input_file" => said.file_data.map(|file_data| Part::File {
             file: File {
                 filename: said.filename.map_or(Cow::Borrowed("file"), Cow::Owned),
@@ -167,7 +172,7 @@ fn part(raw: &RawValue, reader: Reader) -> Result<Part<'_>, Untranslatable> {
     };
     match (known, reader) {
         (Some(part), _) => Ok(part),
-        (None, Reader::Gateway) => Ok(Part::Foreign(raw)),
-        (None, Reader::OpenAi(_)) => Err(Untranslatable::Unsupported { field: CONTENT }),
+        (None, DecodeTarget::Gateway) => Ok(Part::Native(raw)),
+        (None, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: CONTENT }),
     }
 }

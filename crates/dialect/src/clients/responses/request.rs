@@ -1,10 +1,10 @@
 //! A request of a client that speaks OpenAI's Responses API, in the words of chat completions.
 
 use super::{messages, tools};
-use crate::chat::request::builder::{Content, Format, Message, Schema, Written};
-use crate::clients::decode_target::{Heard, Reader};
-use crate::wire::json::text_of;
-use crate::wire::object_reader::Taken;
+use crate::chat::request::builder::{Content, Message, RequestBuilder, ResponseFormat, Schema};
+use crate::clients::decode_target::{DecodeTarget, DecodedRequest};
+use crate::wire::json::string_value;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use serde::Deserialize;
@@ -33,53 +33,54 @@ const LOGPROBS: &str = "message.output_text.logprobs";
 ///
 /// # Errors
 /// It cannot be read, or asks for something that its reader does not have.
-pub(crate) fn heard(body: &Bytes, reader: Reader) -> Result<Heard, Untranslatable> {
-    let mut rest = Taken::of(body)?;
-    let mut ignored = reader.ignoring();
-    let mut written = Written::default();
+pub(crate) fn decode(body: &Bytes, reader: DecodeTarget) -> Result<DecodedRequest, Untranslatable> {
+    let mut rest = ObjectReader::of(body)?;
+    let mut ignored = reader.ignored_fields();
+    let mut written = RequestBuilder::default();
     if let Some(instructions) = rest.take::<&RawValue>("instructions")? {
         let content = Content::Text(instructions);
         written.messages.push(Message { role: "system", content, ..Message::default() });
     }
     match rest.take::<&RawValue>("input")? {
-        Some(input) if text_of(input).is_some() => {
+        Some(input) if string_value(input).is_some() => {
             let content = Content::Text(input);
             written.messages.push(Message { role: "user", content, ..Message::default() });
         }
-        Some(input) => messages::read(input, reader, &mut written.messages)?,
+        Some(input) => messages::decode_items(input, reader, &mut written.messages)?,
         // The prompt may consist of instructions or tools, or of what the provider has stored.
         None if !written.messages.is_empty()
-            || rest.left().any(|field| matches!(field, "previous_response_id" | "tools")) => {}
+            || rest.remaining().any(|field| matches!(field, "previous_response_id" | "tools")) => {}
         None => return Err(Untranslatable::Unreadable { field: "input" }),
     }
     let tools = rest.take::<Vec<&RawValue>>("tools")?.unwrap_or_default();
-    written.tools = tools.into_iter().map(|tool| tools::tool(tool, reader)).collect::<Result<_, _>>()?;
+    written.tools =
+        tools.into_iter().map(|tool| tools::decode_tool(tool, reader)).collect::<Result<_, _>>()?;
     let choice = rest.take("tool_choice")?.filter(|_| !written.tools.is_empty());
-    written.tool_choice = choice.map(tools::choice).transpose()?;
+    written.tool_choice = choice.map(tools::decode_tool_choice).transpose()?;
     let parallel = rest.take::<bool>("parallel_tool_calls")?;
     written.parallel_tool_calls = parallel.filter(|_| !written.tools.is_empty());
     let Spelt { format, verbosity } = rest.take("text")?.unwrap_or_default();
     written.response_format = format.map(self::format).transpose()?.flatten();
-    written.say_alike("verbosity", verbosity);
+    written.copy_field("verbosity", verbosity);
     let Reasoning { effort } = rest.take("reasoning")?.unwrap_or_default();
-    written.say_alike("reasoning_effort", effort);
+    written.copy_field("reasoning_effort", effort);
     written.user = rest.take("user")?;
     written.model = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
     written.limit(reader.limit_field(), rest.take("max_output_tokens")?);
     written.stream(rest.take("stream")?.unwrap_or(false));
     for field in ALIKE {
-        written.say_alike(field, rest.take(field)?);
+        written.copy_field(field, rest.take(field)?);
     }
     let included = rest.take::<Vec<String>>("include")?.unwrap_or_default();
     let top_logprobs = rest.take::<&RawValue>("top_logprobs")?.filter(|n| n.get() != "0");
     written.logprobs = top_logprobs.is_some() || included.iter().any(|name| name == LOGPROBS);
-    written.say_alike("top_logprobs", top_logprobs);
+    written.copy_field("top_logprobs", top_logprobs);
     ignored.add_if(included.iter().any(|name| name != LOGPROBS), "include");
-    // Nobody hears of these but a provider that has this API itself, see `Kept`.
+    // Nobody hears of these but a provider that has this API itself, see `StoredState`.
     rest.take::<bool>("background")?;
     rest.take::<String>("previous_response_id")?;
-    written.plugins = ignored.extras(&rest, &WITHOUT_A_PRICE)?;
-    Ok(Heard { body: written.body()?, ignored: ignored.named() })
+    written.plugins = ignored.unknown_fields(&rest, &WITHOUT_A_PRICE)?;
+    Ok(DecodedRequest { body: written.body()?, ignored: ignored.into_names() })
 }
 
 #[derive(Default, Deserialize)]
@@ -108,12 +109,12 @@ struct Reasoning<'a> {
     effort: Option<&'a RawValue>,
 }
 
-fn format(asked: Asked<'_>) -> Result<Option<Format<'_>>, Untranslatable> {
+fn format(asked: Asked<'_>) -> Result<Option<ResponseFormat<'_>>, Untranslatable> {
     let Asked { kind, name, schema, strict } = asked;
     match (kind.as_str(), schema) {
         ("text", _) => Ok(None),
-        ("json_object", _) => Ok(Some(Format::JsonObject)),
-        ("json_schema", Some(schema)) => Ok(Some(Format::JsonSchema {
+        ("json_object", _) => Ok(Some(ResponseFormat::JsonObject)),
+        ("json_schema", Some(schema)) => Ok(Some(ResponseFormat::JsonSchema {
             json_schema: Schema { name, strict, schema: Cow::Borrowed(schema) },
         })),
         (_, _) => Err(Untranslatable::Unreadable { field: "text.format" }),

@@ -1,10 +1,10 @@
 //! What a client that speaks OpenAI's Responses API is told: responses and the items in them.
 
-use super::error::Failure;
+use super::error::ResponseError;
 use super::logprobs::Logprob;
-use super::usage::Spent;
-use crate::chat::response::message_content::{says, thought};
-use crate::chat::response::parsed::{Completion, Said};
+use super::usage::Usage;
+use crate::chat::response::message_content::{first_reasoning, non_empty};
+use crate::chat::response::parsed::{Completion, Message};
 use bytes::Bytes;
 use serde::Serialize;
 
@@ -18,11 +18,11 @@ pub(super) struct Response<'a> {
     pub(super) object: &'static str,
     pub(super) created_at: u64,
     pub(super) status: &'static str,
-    pub(super) error: Option<Failure>,
+    pub(super) error: Option<ResponseError>,
     pub(super) incomplete_details: Option<Incomplete>,
     pub(super) model: &'a str,
     pub(super) output: &'a [Item],
-    pub(super) usage: Option<Spent>,
+    pub(super) usage: Option<Usage>,
     /// Of the request nothing is repeated but what SDKs expect to find.
     pub(super) tools: [u8; 0],
     pub(super) tool_choice: &'static str,
@@ -66,49 +66,49 @@ pub(super) enum Part {
 
 /// How a response stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
-    Growing,
+pub(super) enum Status {
+    InProgress,
     Complete,
     /// Cut by its limit.
-    Cut,
+    Truncated,
     /// Cut by a filter.
     Filtered,
 }
 
-impl Standing {
+impl Status {
     pub(super) fn of(finish_reason: &str) -> Self {
         match finish_reason {
-            "length" => Self::Cut,
+            "length" => Self::Truncated,
             "content_filter" => Self::Filtered,
             _ => Self::Complete,
         }
     }
 
     /// Of a response, and of the items in it.
-    pub(super) const fn status(self) -> &'static str {
+    pub(super) const fn name(self) -> &'static str {
         match self {
-            Self::Growing => "in_progress",
+            Self::InProgress => "in_progress",
             Self::Complete => "completed",
-            Self::Cut | Self::Filtered => "incomplete",
+            Self::Truncated | Self::Filtered => "incomplete",
         }
     }
 
     const fn incomplete(self) -> Option<Incomplete> {
         match self {
-            Self::Growing | Self::Complete => None,
-            Self::Cut => Some(Incomplete { reason: "max_output_tokens" }),
+            Self::InProgress | Self::Complete => None,
+            Self::Truncated => Some(Incomplete { reason: "max_output_tokens" }),
             Self::Filtered => Some(Incomplete { reason: "content_filter" }),
         }
     }
 }
 
 impl<'a> Response<'a> {
-    pub(super) const fn new(id: &'a str, model: &'a str, created_at: u64, standing: Standing) -> Self {
+    pub(super) const fn new(id: &'a str, model: &'a str, created_at: u64, standing: Status) -> Self {
         Self {
             id,
             object: "response",
             created_at,
-            status: standing.status(),
+            status: standing.name(),
             error: None,
             incomplete_details: standing.incomplete(),
             model,
@@ -130,31 +130,31 @@ impl Part {
 }
 
 /// The answer; `None` if it is none.
-pub(crate) fn told(body: &[u8]) -> Option<Bytes> {
+pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
     let choice = completion.choices.into_iter().next().unwrap_or_default();
-    let standing = Standing::of(choice.finish_reason.as_deref().unwrap_or_default());
+    let standing = Status::of(choice.finish_reason.as_deref().unwrap_or_default());
     let id = completion.id.unwrap_or_default();
-    let output = items(choice.message, Logprob::all_of(choice.logprobs), &id, standing.status());
+    let output = items(choice.message, Logprob::all_of(choice.logprobs), &id, standing.name());
     let model = completion.model.unwrap_or_default();
     let response = Response {
         output: &output,
-        usage: Spent::of(completion.usage),
+        usage: Usage::of(completion.usage),
         ..Response::new(&id, &model, completion.created.unwrap_or(0), standing)
     };
     serde_json::to_vec(&response).ok().map(Bytes::from)
 }
 
-fn items(said: Said<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str) -> Vec<Item> {
-    let thought = thought([said.reasoning_content, said.reasoning, said.content.thought]);
+fn items(said: Message<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str) -> Vec<Item> {
+    let thought = first_reasoning([said.reasoning_content, said.reasoning, said.content.thought]);
     let thought = thought.map(|text| Item::Reasoning {
         id: format!("rs_{id}"),
         summary: vec![Part::SummaryText { text }],
         status,
     });
     let content: Vec<_> = [
-        says(said.content.text).map(|text| Part::output(text, logprobs)),
-        says(said.refusal).map(|refusal| Part::Refusal { refusal }),
+        non_empty(said.content.text).map(|text| Part::output(text, logprobs)),
+        non_empty(said.refusal).map(|refusal| Part::Refusal { refusal }),
     ]
     .into_iter()
     .flatten()
@@ -169,7 +169,7 @@ fn items(said: Said<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str)
         id: format!("fc_{}", call.id),
         call_id: call.id,
         name: call.function.name,
-        arguments: says(Some(call.function.arguments)).unwrap_or_else(|| NO_ARGUMENTS.to_owned()),
+        arguments: non_empty(Some(call.function.arguments)).unwrap_or_else(|| NO_ARGUMENTS.to_owned()),
         status,
     });
     thought.into_iter().chain(message).chain(calls).collect()

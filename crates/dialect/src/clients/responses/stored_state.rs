@@ -5,7 +5,7 @@ use serde_json::value::RawValue;
 
 /// What a request needs that stands nowhere in its words.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Kept {
+pub(crate) struct StoredState {
     /// The field that nobody understands but a provider that has this API itself.
     pub(crate) field: Option<&'static str>,
     /// Whether the provider adds to the prompt what it kept: earlier turns, or what it thought.
@@ -30,7 +30,7 @@ struct Item<'a> {
     encrypted_content: Option<&'a RawValue>,
 }
 
-impl Kept {
+impl StoredState {
     /// Reads a request. What cannot be read, as a field that is there twice, may name anything to a provider that reads it.
     pub(crate) fn of(body: &[u8]) -> Self {
         let Ok(said) = serde_json::from_slice::<Said<'_>>(body) else {
@@ -61,7 +61,8 @@ mod tests {
     #[test]
     fn earlier_turns_and_thoughts_that_are_only_named_are_recalled() {
         let kept = |fields: &str| {
-            let Kept { field, is_recalled } = Kept::of(format!(r#"{{"model":"m",{fields}}}"#).as_bytes());
+            let StoredState { field, is_recalled } =
+                StoredState::of(format!(r#"{{"model":"m",{fields}}}"#).as_bytes());
             (field, is_recalled)
         };
         assert_eq!(kept(r#""input":"Hi","previous_response_id":null,"background":false"#), (None, false));

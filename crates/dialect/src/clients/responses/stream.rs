@@ -2,13 +2,13 @@
 //!
 //! A response consists of items, one of which grows at a time. At its end all of it is told once more, so that it is kept until then.
 
-use super::error::Failure;
+use super::error::ResponseError;
 use super::logprobs::Logprob;
-use super::response::{Item, NO_ARGUMENTS, Part, Response, Standing};
-use super::usage::Spent;
-use crate::chat::response::delta_sequencer::{Piece, Sequence};
-use crate::chat::response::message_content::{says, thought};
-use crate::chat::response::parsed::{Chunk, Grown};
+use super::response::{Item, NO_ARGUMENTS, Part, Response, Status};
+use super::usage::Usage;
+use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::message_content::{first_reasoning, non_empty};
+use crate::chat::response::parsed::{Chunk, ParsedDelta};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::native_response;
 use crate::wire::sse::{self, Event};
@@ -21,16 +21,16 @@ const LOGPROBS_BYTES_MAX: usize = 16 << 20;
 
 /// How far a response is told.
 #[derive(Debug)]
-pub(crate) struct Voice {
+pub(crate) struct Encoder {
     stage: Stage,
     id: String,
     model: String,
     created_at: u64,
-    standing: Standing,
-    usage: Option<Spent>,
+    standing: Status,
+    usage: Option<Usage>,
     output: Vec<Item>,
     open: Option<Open>,
-    sequence: Sequence,
+    sequence: DeltaSequencer,
     /// Those that go with the next piece of text.
     logprobs: Vec<Logprob>,
     logprobs_bytes: usize,
@@ -100,21 +100,21 @@ struct Told<'a> {
     message: Option<&'a str>,
     /// The same where SDKs look for what they have to raise.
     #[serde(skip_serializing_if = "Option::is_none")]
-    error: Option<&'a Failure>,
+    error: Option<&'a ResponseError>,
 }
 
-impl Default for Voice {
+impl Default for Encoder {
     fn default() -> Self {
         Self {
             stage: Stage::Unsaid,
             id: String::new(),
             model: String::new(),
             created_at: 0,
-            standing: Standing::Growing,
+            standing: Status::InProgress,
             usage: None,
             output: Vec::new(),
             open: None,
-            sequence: Sequence::default(),
+            sequence: DeltaSequencer::default(),
             logprobs: Vec::new(),
             logprobs_bytes: 0,
             n_events: 0,
@@ -143,8 +143,8 @@ impl Kind {
 }
 
 impl Open {
-    fn item(&self, parts: Vec<Part>, standing: Standing) -> Item {
-        let (id, status) = (self.id.clone(), standing.status());
+    fn item(&self, parts: Vec<Part>, standing: Status) -> Item {
+        let (id, status) = (self.id.clone(), standing.name());
         match &self.kind {
             Kind::Thought => Item::Reasoning { id, summary: parts, status },
             Kind::Text | Kind::Refusal => Item::Message { id, role: "assistant", content: parts, status },
@@ -181,10 +181,10 @@ impl Open {
     }
 }
 
-impl Voice {
+impl Encoder {
     /// Tells what one event of the stream says.
-    pub(crate) fn tell(&mut self, event: &[u8], into: &mut Vec<u8>) {
-        if let Some(original) = native_response::of_event(event) {
+    pub(crate) fn encode(&mut self, event: &[u8], into: &mut Vec<u8>) {
+        if let Some(original) = native_response::extract_event(event) {
             self.follow(&original);
             into.extend_from_slice(&original);
             return;
@@ -228,7 +228,7 @@ impl Voice {
 
     fn tell_chunk(&mut self, data: &[u8], into: &mut Vec<u8>) -> Result<(), ProviderError> {
         let chunk = Chunk::read(data)?;
-        self.usage = Spent::of(chunk.usage).or(self.usage);
+        self.usage = Usage::of(chunk.usage).or(self.usage);
         if self.stage == Stage::Unsaid {
             self.id = chunk.id.unwrap_or_default();
             self.model = chunk.model.unwrap_or_default();
@@ -236,7 +236,7 @@ impl Voice {
             self.begin(into);
         }
         for choice in chunk.choices {
-            if choice.delta.is_of_text() {
+            if choice.delta.is_text() {
                 self.keep(choice.logprobs.as_deref())?;
             } else if self.open.as_ref().is_some_and(|open| open.kind == Kind::Thought) {
                 // What said nothing by itself was half a character of this thought.
@@ -245,7 +245,7 @@ impl Voice {
             for piece in self.sequence.feed(choice.delta)? {
                 self.tell_piece(piece, into);
             }
-            self.standing = choice.finish_reason.as_deref().map_or(self.standing, Standing::of);
+            self.standing = choice.finish_reason.as_deref().map_or(self.standing, Status::of);
         }
         Ok(())
     }
@@ -261,16 +261,16 @@ impl Voice {
 
     fn begin(&mut self, into: &mut Vec<u8>) {
         self.stage = Stage::Begun;
-        self.say_response("response.created", Standing::Growing, into);
-        self.say_response("response.in_progress", Standing::Growing, into);
+        self.say_response("response.created", Status::InProgress, into);
+        self.say_response("response.in_progress", Status::InProgress, into);
     }
 
-    fn grow(&mut self, grown: Grown, into: &mut Vec<u8>) {
-        let Grown { content, refusal, reasoning_content, reasoning, .. } = grown;
+    fn grow(&mut self, grown: ParsedDelta, into: &mut Vec<u8>) {
+        let ParsedDelta { content, refusal, reasoning_content, reasoning, .. } = grown;
         let texts = [
-            (Kind::Thought, thought([reasoning_content, reasoning, content.thought])),
-            (Kind::Text, says(content.text)),
-            (Kind::Refusal, says(refusal)),
+            (Kind::Thought, first_reasoning([reasoning_content, reasoning, content.thought])),
+            (Kind::Text, non_empty(content.text)),
+            (Kind::Refusal, non_empty(refusal)),
         ];
         for (kind, text) in texts {
             if let Some(text) = text {
@@ -282,14 +282,14 @@ impl Voice {
         }
     }
 
-    fn tell_piece(&mut self, piece: Piece, into: &mut Vec<u8>) {
+    fn tell_piece(&mut self, piece: Fragment, into: &mut Vec<u8>) {
         match piece {
-            Piece::Words(grown) => self.grow(grown, into),
-            Piece::Call { id, name, arguments } => {
+            Fragment::Content(grown) => self.grow(grown, into),
+            Fragment::Call { id, name, arguments } => {
                 self.open(Kind::Call { call_id: id, name }, into);
                 self.say_more(&arguments, into);
             }
-            Piece::Arguments(more) => self.say_more(&more, into),
+            Fragment::Arguments(more) => self.say_more(&more, into),
         }
     }
 
@@ -311,7 +311,7 @@ impl Voice {
         let index = self.output.len();
         let id = format!("{}_{}_{index}", kind.prefix(), self.id);
         let open = Open { id, kind, text: String::new(), logprobs: Vec::new() };
-        self.say_item("response.output_item.added", &open.item(Vec::new(), Standing::Growing), into);
+        self.say_item("response.output_item.added", &open.item(Vec::new(), Status::InProgress), into);
         if let Some(part) = open.kind.events().0 {
             self.say(Told { part: open.part(), ..open.event(index, part, "added") }, into);
         }
@@ -342,7 +342,7 @@ impl Voice {
         if let Some(part) = part {
             self.say(Told { part: open.part(), ..open.event(index, part, "done") }, into);
         }
-        let item = open.item(open.part().into_iter().collect(), Standing::Complete);
+        let item = open.item(open.part().into_iter().collect(), Status::Complete);
         self.say_item("response.output_item.done", &item, into);
         self.output.push(item);
     }
@@ -357,10 +357,10 @@ impl Voice {
         self.close(into);
         self.stage = Stage::Over;
         match self.standing {
-            Standing::Growing | Standing::Complete => {
-                self.say_response("response.completed", Standing::Complete, into);
+            Status::InProgress | Status::Complete => {
+                self.say_response("response.completed", Status::Complete, into);
             }
-            Standing::Cut | Standing::Filtered => {
+            Status::Truncated | Status::Filtered => {
                 self.say_response("response.incomplete", self.standing, into);
             }
         }
@@ -369,7 +369,7 @@ impl Voice {
 
     fn fail(&mut self, error: ProviderError, into: &mut Vec<u8>) {
         self.stage = Stage::Over;
-        let failure = Failure::of(error);
+        let failure = ResponseError::of(error);
         let told = Told {
             kind: "error".to_owned(),
             code: Some(&failure.code),
@@ -385,10 +385,10 @@ impl Voice {
         self.say(Told { kind: kind.to_owned(), output_index, item: Some(item), ..Told::default() }, into);
     }
 
-    fn say_response(&mut self, kind: &str, standing: Standing, into: &mut Vec<u8>) {
+    fn say_response(&mut self, kind: &str, standing: Status, into: &mut Vec<u8>) {
         let response = Response {
             output: &self.output,
-            usage: self.usage.filter(|_| standing != Standing::Growing),
+            usage: self.usage.filter(|_| standing != Status::InProgress),
             ..Response::new(&self.id, &self.model, self.created_at, standing)
         };
         let told = Told { kind: kind.to_owned(), response: Some(response), ..Told::default() };
@@ -416,7 +416,7 @@ mod tests {
     fn the_log_probabilities_that_are_kept_are_bounded() {
         let logprobs = serde_json::json!({"content": [{"token": "a".repeat(LOGPROBS_BYTES_MAX / 2)}]});
         let chunk = serde_json::json!({"choices": [{"logprobs": logprobs}]}).to_string();
-        let mut voice = Voice::default();
+        let mut voice = Encoder::default();
         voice.tell_chunk(chunk.as_bytes(), &mut Vec::new()).unwrap();
         voice.tell_chunk(chunk.as_bytes(), &mut Vec::new()).unwrap_err();
     }

@@ -1,13 +1,13 @@
 //! Decodes the tool definitions and the tool choice of a Responses API request.
 
-use crate::chat::request::builder::{Choice, Function, Tool};
-use crate::clients::decode_target::Reader;
+use crate::chat::request::builder::{Function, Tool, ToolChoice};
+use crate::clients::decode_target::DecodeTarget;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-pub(super) fn tool(written: &RawValue, reader: Reader) -> Result<Tool<'_>, Untranslatable> {
+pub(super) fn decode_tool(written: &RawValue, reader: DecodeTarget) -> Result<Tool<'_>, Untranslatable> {
     #[derive(Deserialize)]
     struct Said<'a> {
         #[serde(rename = "type")]
@@ -29,23 +29,23 @@ pub(super) fn tool(written: &RawValue, reader: Reader) -> Result<Tool<'_>, Untra
             let parameters = parameters.map(Cow::Borrowed);
             Ok(Tool::function(Function { name, description, parameters, strict }, None))
         }
-        (_, Reader::Gateway) => Ok(Tool::Foreign(written)),
-        (_, Reader::OpenAi(_)) => Err(Untranslatable::Unsupported { field: "tools" }),
+        (_, DecodeTarget::Gateway) => Ok(Tool::Native(written)),
+        (_, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: "tools" }),
     }
 }
 
-pub(super) fn choice(written: &RawValue) -> Result<Choice<'_>, Untranslatable> {
+pub(super) fn decode_tool_choice(written: &RawValue) -> Result<ToolChoice<'_>, Untranslatable> {
     #[derive(Deserialize)]
     struct Only<'a> {
         #[serde(borrow)]
         name: Cow<'a, str>,
     }
     match written.get() {
-        r#""auto""# => Ok(Choice::Word("auto")),
-        r#""none""# => Ok(Choice::Word("none")),
-        r#""required""# => Ok(Choice::Word("required")),
+        r#""auto""# => Ok(ToolChoice::Mode("auto")),
+        r#""none""# => Ok(ToolChoice::Mode("none")),
+        r#""required""# => Ok(ToolChoice::Mode("required")),
         other => serde_json::from_str::<Only<'_>>(other)
-            .map(|only| Choice::only(only.name))
+            .map(|only| ToolChoice::only(only.name))
             .map_err(|_| Untranslatable::Unsupported { field: "tool_choice" }),
     }
 }

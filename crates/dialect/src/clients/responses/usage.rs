@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(super) struct Spent {
+pub(super) struct Usage {
     input_tokens: u64,
     input_tokens_details: Cached,
     output_tokens: u64,
@@ -23,7 +23,7 @@ struct Thought {
     reasoning_tokens: u64,
 }
 
-impl Spent {
+impl Usage {
     pub(super) fn of(usage: Option<&RawValue>) -> Option<Self> {
         let usage = ReportedUsage::read(usage?.get()).found()?;
         Some(Self {

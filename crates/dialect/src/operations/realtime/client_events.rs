@@ -1,8 +1,8 @@
 //! What a client says in a session: which of it costs something, and what of it is changed on the way.
 
-use super::Head;
-use super::conversation::{Conversation, Extras, Wish};
-use super::session_settings::{hush, input_of};
+use super::EventHeader;
+use super::conversation::{Conversation, ResponseRequest, UnboundedPolicy};
+use super::session_settings::{audio_input, disable_auto_response};
 use crate::chat::request::unbounded::Unbounded;
 use crate::wire::json::nests_too_deep;
 use crate::wire::request_error::InvalidRequest;
@@ -12,16 +12,16 @@ use std::borrow::Cow;
 
 /// What a client's event is.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Said<'e> {
+pub enum ClientEvent<'e> {
     /// Something for the provider, in these words.
     Plain(Cow<'e, str>),
     /// It wants an answer, which costs something.
-    Answer(Wish),
+    Answer(ResponseRequest),
 }
 
 /// An event that the provider does not get.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum ClientEventError {
     /// It is no event of this API.
     #[error(transparent)]
     Invalid(#[from] InvalidRequest),
@@ -41,13 +41,13 @@ impl Conversation {
     ///
     /// # Errors
     /// The provider must not get it. The session goes on.
-    pub fn hear<'e>(&mut self, event: &'e str) -> Result<Said<'e>, Refused> {
-        let head: Head<'_> = serde_json::from_str(event).map_err(not_json)?;
+    pub fn on_client_event<'e>(&mut self, event: &'e str) -> Result<ClientEvent<'e>, ClientEventError> {
+        let head: EventHeader<'_> = serde_json::from_str(event).map_err(not_json)?;
         // Serde reads a list as the fields of a struct, in their order.
         if !event.trim_start().starts_with('{') {
             return Err(InvalidRequest::Missing { field: "type" }.into());
         }
-        if head.event_id.is_some_and(|id| id.starts_with(Self::OURS)) {
+        if head.event_id.is_some_and(|id| id.starts_with(Self::EVENT_ID_PREFIX)) {
             return Err(
                 InvalidRequest::WrongType { field: "event_id", expected: "a name of your own" }.into()
             );
@@ -65,18 +65,18 @@ impl Conversation {
             "conversation.item.create" => {
                 let event = read(event)?;
                 self.weigh(&event[ITEM])?;
-                return Ok(Said::Plain(self.grown_by(&event).into()));
+                return Ok(ClientEvent::Plain(self.grown_by(&event).into()));
             }
             "session.update" => {
                 let mut event = read(event)?;
                 self.settle_on(&mut event)?;
-                return Ok(Said::Plain(self.grown_by(&event).into()));
+                return Ok(ClientEvent::Plain(self.grown_by(&event).into()));
             }
             "response.create" => {
                 let event = read(event)?;
                 let limit = self.weigh_answer(&event[RESPONSE])?;
                 let _ = self.grown_by(&event);
-                return Ok(Said::Answer(Wish::new(event, limit.or(self.limit))));
+                return Ok(ClientEvent::Answer(ResponseRequest::new(event, limit.or(self.limit))));
             }
             // What it costs nobody knows.
             _ => {
@@ -84,17 +84,17 @@ impl Conversation {
                 return Err(InvalidRequest::WrongType { field: "type", expected }.into());
             }
         }
-        Ok(Said::Plain(event.into()))
+        Ok(ClientEvent::Plain(event.into()))
     }
 
     fn grown_by(&mut self, event: &Value) -> String {
         let text = event.to_string();
-        self.grow(text.len());
+        self.add_item(text.len());
         text
     }
 
     /// Looks at an item for what is no text: it may cost more than its bytes.
-    fn weigh(&mut self, item: &Value) -> Result<(), Refused> {
+    fn weigh(&mut self, item: &Value) -> Result<(), ClientEventError> {
         let kind = item["type"].as_str().unwrap_or_default();
         let parts = item["content"].as_array().map(Vec::as_slice).unwrap_or_default();
         let has = |what: &str| parts.iter().any(|part| part["type"] == what);
@@ -111,7 +111,7 @@ impl Conversation {
     }
 
     /// Looks at what an answer is wanted for. Says how long it may be.
-    fn weigh_answer(&mut self, response: &Value) -> Result<Option<Tokens>, Refused> {
+    fn weigh_answer(&mut self, response: &Value) -> Result<Option<Tokens>, ClientEventError> {
         self.weigh_tools(response)?;
         for item in response["input"].as_array().into_iter().flatten() {
             self.weigh(item)?;
@@ -119,7 +119,7 @@ impl Conversation {
         limit(response, "response.max_output_tokens")
     }
 
-    fn weigh_tools(&mut self, settings: &Value) -> Result<(), Refused> {
+    fn weigh_tools(&mut self, settings: &Value) -> Result<(), ClientEventError> {
         let mut tools = settings["tools"].as_array().into_iter().flatten();
         if tools.any(|tool| tool["type"] != "function") {
             self.refuse(Unbounded::UnknownPart)?;
@@ -130,16 +130,16 @@ impl Conversation {
         Ok(())
     }
 
-    fn refuse(&mut self, why: Unbounded) -> Result<(), Refused> {
+    fn refuse(&mut self, why: Unbounded) -> Result<(), ClientEventError> {
         self.is_full = true;
         match self.extras {
-            Extras::Allowed => Ok(()),
-            Extras::Refused => Err(why.into()),
+            UnboundedPolicy::Allowed => Ok(()),
+            UnboundedPolicy::Refused => Err(why.into()),
         }
     }
 
     /// Takes new settings of the session. The provider is never told to answer by itself.
-    fn settle_on(&mut self, event: &mut Value) -> Result<(), Refused> {
+    fn settle_on(&mut self, event: &mut Value) -> Result<(), ClientEventError> {
         let session = event[SESSION].as_object_mut().ok_or(InvalidRequest::Missing { field: SESSION })?;
         refuse_the_old(session)?;
         // It is the name of a route, and cannot change.
@@ -147,7 +147,7 @@ impl Conversation {
         self.weigh_tools(&event[SESSION])?;
         let limit = limit(&event[SESSION], "session.max_output_tokens")?;
         let says_limit = event[SESSION].get("max_output_tokens").is_some();
-        if let Some(input) = input_of(event) {
+        if let Some(input) = audio_input(event) {
             if input.get("transcription").is_some_and(|said| !said.is_null()) {
                 self.refuse(Unbounded::Transcription)?;
             }
@@ -159,7 +159,7 @@ impl Conversation {
         Ok(())
     }
 
-    fn listen(&mut self, input: &mut Map<String, Value>) -> Result<(), Refused> {
+    fn listen(&mut self, input: &mut Map<String, Value>) -> Result<(), ClientEventError> {
         match input.get_mut("turn_detection") {
             None => {}
             Some(Value::Object(detection)) => {
@@ -168,7 +168,7 @@ impl Conversation {
                     return Err(InvalidRequest::WrongType { field: "idle_timeout_ms", expected }.into());
                 }
                 self.answers_speech = detection.get("create_response") != Some(&false.into());
-                hush(detection);
+                disable_auto_response(detection);
             }
             Some(_) => self.answers_speech = false,
         }
@@ -177,7 +177,7 @@ impl Conversation {
 }
 
 /// The settings of the API's first version stood elsewhere. A provider that still heeds them would answer by itself.
-fn refuse_the_old(session: &Map<String, Value>) -> Result<(), Refused> {
+fn refuse_the_old(session: &Map<String, Value>) -> Result<(), ClientEventError> {
     for field in ["turn_detection", "input_audio_transcription", "max_response_output_tokens"] {
         if session.contains_key(field) {
             return Err(InvalidRequest::WrongType {
@@ -193,7 +193,7 @@ fn refuse_the_old(session: &Map<String, Value>) -> Result<(), Refused> {
     }
 }
 
-fn limit(settings: &Value, field: &'static str) -> Result<Option<Tokens>, Refused> {
+fn limit(settings: &Value, field: &'static str) -> Result<Option<Tokens>, ClientEventError> {
     let said = &settings["max_output_tokens"];
     if said.is_null() || said == "inf" {
         return Ok(None);
@@ -203,7 +203,7 @@ fn limit(settings: &Value, field: &'static str) -> Result<Option<Tokens>, Refuse
     limit.map(|limit| Some(Tokens::new(limit))).ok_or_else(|| refused.into())
 }
 
-fn read(event: &str) -> Result<Value, Refused> {
+fn read(event: &str) -> Result<Value, ClientEventError> {
     if nests_too_deep(event) {
         return Err(InvalidRequest::TooDeep.into());
     }
@@ -211,6 +211,6 @@ fn read(event: &str) -> Result<Value, Refused> {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "as map_err gives it")]
-fn not_json(error: serde_json::Error) -> Refused {
+fn not_json(error: serde_json::Error) -> ClientEventError {
     InvalidRequest::NotJson { reason: error.to_string() }.into()
 }

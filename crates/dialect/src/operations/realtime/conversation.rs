@@ -1,6 +1,6 @@
 //! What is known of a conversation: the most that its next answer can cost, and how the client wants it to go on.
 
-use super::session_settings::{detection, hush, is_of_this_api};
+use super::session_settings::{disable_auto_response, is_supported_session, turn_detection};
 use quorate_domain::Tokens;
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ const CHARACTERS_PER_TOKEN: u64 = 256;
 
 /// Whether a session may have what costs something beside its answers, or begins answers that nobody asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Extras {
+pub enum UnboundedPolicy {
     /// No budget counts what it costs.
     Allowed,
     /// They have no bound.
@@ -24,7 +24,7 @@ pub enum Extras {
 
 /// The most tokens that the next prompt can have, whatever the model's context is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Bound {
+pub struct PromptBound {
     /// Those that are no sound.
     pub text: Tokens,
     /// Those that may be sound.
@@ -36,7 +36,7 @@ pub struct Bound {
 pub struct Conversation {
     /// What the client calls its model.
     pub(super) model: String,
-    pub(super) extras: Extras,
+    pub(super) extras: UnboundedPolicy,
     /// Whatever its bytes are, it may fill the model's context.
     pub(super) is_full: bool,
     pub(super) text: u64,
@@ -52,13 +52,13 @@ pub struct Conversation {
     /// Whether the answer that is under way has brought anything.
     pub(super) has_content: bool,
     /// The answer that was asked for last, if it has not begun.
-    pub(super) asked: Option<Asked>,
+    pub(super) asked: Option<PendingResponse>,
     n_asked: u64,
 }
 
 /// An answer that was asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Asked {
+pub(super) struct PendingResponse {
     /// What we call the event.
     pub(super) ours: String,
     /// What the client calls it.
@@ -67,18 +67,18 @@ pub(super) struct Asked {
 
 impl Conversation {
     /// What names our events. No client may use it: a provider's complaint about another event would pass for one about an answer.
-    pub(super) const OURS: &'static str = "quorate_";
+    pub(super) const EVENT_ID_PREFIX: &'static str = "quorate_";
 
     /// A session that has just begun, by the provider's first event; `None` if that is not how a session of this API begins. `model` is what the client calls
     /// its model.
     #[must_use]
-    pub fn open(created: &str, model: &str, extras: Extras) -> Option<Self> {
+    pub fn open(created: &str, model: &str, extras: UnboundedPolicy) -> Option<Self> {
         let mut event: Value = serde_json::from_str(created).ok()?;
-        if event["type"] != "session.created" || !is_of_this_api(&event["session"]) {
+        if event["type"] != "session.created" || !is_supported_session(&event["session"]) {
             return None;
         }
-        let answers_speech =
-            detection(&mut event).is_some_and(|found| found.get("create_response") != Some(&false.into()));
+        let answers_speech = turn_detection(&mut event)
+            .is_some_and(|found| found.get("create_response") != Some(&false.into()));
         Some(Self {
             model: model.to_owned(),
             extras,
@@ -98,21 +98,21 @@ impl Conversation {
 
     /// What the provider is told first, before anything of the client's: not to answer by itself.
     #[must_use]
-    pub fn opening(&self, created: &str) -> Option<String> {
+    pub fn initial_update(&self, created: &str) -> Option<String> {
         let mut event: Value = serde_json::from_str(created).ok()?;
-        let detection = detection(&mut event)?;
-        hush(detection);
+        let detection = turn_detection(&mut event)?;
+        disable_auto_response(detection);
         let input = json!({ "turn_detection": detection });
         Some(json!({ "type": "session.update", "session": { "type": "realtime", "audio": { "input": input } } }).to_string())
     }
 
     /// Whether the provider says that it will not answer by itself.
     #[must_use]
-    pub fn is_agreed(&self, updated: &str) -> bool {
+    pub fn confirms_update(&self, updated: &str) -> bool {
         let Ok(mut event) = serde_json::from_str::<Value>(updated) else { return false };
-        let is_updated = event["type"] == "session.updated" && is_of_this_api(&event["session"]);
+        let is_updated = event["type"] == "session.updated" && is_supported_session(&event["session"]);
         is_updated
-            && detection(&mut event).is_none_or(|found| {
+            && turn_detection(&mut event).is_none_or(|found| {
                 found.get("create_response") == Some(&false.into())
                     && found.get("idle_timeout_ms").is_none_or(Value::is_null)
             })
@@ -120,11 +120,11 @@ impl Conversation {
 
     /// The most tokens that the next prompt can have.
     #[must_use]
-    pub fn bound(&self) -> Bound {
+    pub fn bound(&self) -> PromptBound {
         if self.is_full {
-            return Bound { text: Tokens::ZERO, sound: Tokens::new(u64::MAX) };
+            return PromptBound { text: Tokens::ZERO, sound: Tokens::new(u64::MAX) };
         }
-        Bound {
+        PromptBound {
             text: Tokens::new(self.text.saturating_add(AROUND_PROMPT)),
             sound: Tokens::new(self.heard.div_ceil(CHARACTERS_PER_TOKEN).saturating_add(self.spoken)),
         }
@@ -132,22 +132,22 @@ impl Conversation {
 
     /// Whether it may have what no budget can count.
     #[must_use]
-    pub const fn extras(&self) -> Extras {
+    pub const fn unbounded_policy(&self) -> UnboundedPolicy {
         self.extras
     }
 
     /// The wish for an answer to what was just spoken.
     #[must_use]
-    pub fn answer_to_speech(&self) -> Wish {
-        Wish::new(json!({ "type": "response.create" }), self.limit)
+    pub fn response_to_speech(&self) -> ResponseRequest {
+        ResponseRequest::new(json!({ "type": "response.create" }), self.limit)
     }
 
     /// The event that asks for an answer, for the provider. One that has a limit is told it, whoever said it.
     #[must_use]
-    pub fn ask(&mut self, wish: Wish, cut_to: Option<Tokens>) -> String {
-        let Wish { mut event, limit } = wish;
+    pub fn request_response(&mut self, wish: ResponseRequest, cut_to: Option<Tokens>) -> String {
+        let ResponseRequest { mut event, limit } = wish;
         self.n_asked += 1;
-        let ours = format!("{}{}", Self::OURS, self.n_asked);
+        let ours = format!("{}{}", Self::EVENT_ID_PREFIX, self.n_asked);
         let clients = event["event_id"].as_str().map(str::to_owned);
         event["event_id"] = ours.clone().into();
         if let Some(limit) = cut_to.or(limit) {
@@ -156,25 +156,25 @@ impl Conversation {
             }
             event["response"]["max_output_tokens"] = limit.get().into();
         }
-        self.asked = Some(Asked { ours, clients });
+        self.asked = Some(PendingResponse { ours, clients });
         event.to_string()
     }
 
     /// An item is part of the conversation.
-    pub(super) fn grow(&mut self, bytes: usize) {
+    pub(super) fn add_item(&mut self, bytes: usize) {
         self.text = self.text.saturating_add(bytes as u64).saturating_add(AROUND_ITEM);
     }
 }
 
 /// A wish for an answer.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Wish {
+pub struct ResponseRequest {
     pub(super) event: Value,
     /// The longest answer it wants.
     pub limit: Option<Tokens>,
 }
 
-impl Wish {
+impl ResponseRequest {
     pub(super) const fn new(event: Value, limit: Option<Tokens>) -> Self {
         Self { event, limit }
     }

@@ -5,19 +5,19 @@ use super::*;
 #[derive(Debug)]
 struct Mine;
 
-impl Seal for Mine {
+impl IdSealer for Mine {
     fn seal(&self, _: &str, id: &str) -> Option<String> {
         Some(format!("mine:{id}"))
     }
 }
 
-fn open(body: &'static str) -> Result<String, Unopened> {
-    open_for(Surface::OpenAi, body)
+fn open(body: &'static str) -> Result<String, UnsealError> {
+    open_for(ClientApi::OpenAi, body)
 }
 
-fn open_for(surface: Surface, body: &'static str) -> Result<String, Unopened> {
+fn open_for(surface: ClientApi, body: &'static str) -> Result<String, UnsealError> {
     let open = |id: &str| id.strip_prefix("mine:").map(str::to_owned);
-    let opened = opened(surface, &Bytes::from_static(body.as_bytes()), open);
+    let opened = unseal_ids(surface, &Bytes::from_static(body.as_bytes()), open);
     opened.map(|body| String::from_utf8(body.to_vec()).unwrap())
 }
 
@@ -47,10 +47,10 @@ fn whoever_names_what_is_not_his_or_hides_it_is_refused() {
         r#"{"input":[{"type":"item_reference","id":"msg_1"}]}"#,
         r#"{"fil\u0065_id":"file-1"}"#,
     ] {
-        assert!(matches!(open(body), Err(Unopened::Unknown(_))), "{body}");
+        assert!(matches!(open(body), Err(UnsealError::Unknown(_))), "{body}");
     }
-    assert!(matches!(open(r#"{"a":"#), Err(Unopened::Invalid(_))));
-    let may_name = |body: &str| may_name_deposits(Surface::OpenAi, body.as_bytes());
+    assert!(matches!(open(r#"{"a":"#), Err(UnsealError::Invalid(_))));
+    let may_name = |body: &str| may_reference_stored_objects(ClientApi::OpenAi, body.as_bytes());
     assert!(may_name(r#"{"fil\u0065_id":"file-1"}"#) && may_name(r#"{"file_id":"a"}"#));
     assert!(!may_name(r#"{"content":"na\u00efve \u001f"}"#));
 }
@@ -59,29 +59,29 @@ fn whoever_names_what_is_not_his_or_hides_it_is_refused() {
 fn clients_of_other_apis_name_nothing_that_is_kept_either() {
     for (surface, body) in [
         (
-            Surface::Anthropic,
+            ClientApi::Anthropic,
             r#"{"messages":[{"content":[{"type":"document","source":{"type":"file","file_id":"file_1"}}]}]}"#,
         ),
-        (Surface::Anthropic, r#"{"container":"container_1"}"#),
-        (Surface::Anthropic, r#"{"container":{"id":"container_1"}}"#),
-        (Surface::Anthropic, r#"{"container":{"skills":[{"type":"custom","skill_id":"skill_1"}]}}"#),
-        (Surface::Gemini, r#"{"cachedContent":"cachedContents/1"}"#),
-        (Surface::Gemini, r#"{"cached_content":"cachedContents/1"}"#),
-        (Surface::Gemini, r#"{"contents":[{"parts":[{"fileData":{"fileUri":"files/1"}}]}]}"#),
+        (ClientApi::Anthropic, r#"{"container":"container_1"}"#),
+        (ClientApi::Anthropic, r#"{"container":{"id":"container_1"}}"#),
+        (ClientApi::Anthropic, r#"{"container":{"skills":[{"type":"custom","skill_id":"skill_1"}]}}"#),
+        (ClientApi::Gemini, r#"{"cachedContent":"cachedContents/1"}"#),
+        (ClientApi::Gemini, r#"{"cached_content":"cachedContents/1"}"#),
+        (ClientApi::Gemini, r#"{"contents":[{"parts":[{"fileData":{"fileUri":"files/1"}}]}]}"#),
         (
-            Surface::Gemini,
+            ClientApi::Gemini,
             r#"{"contents":[{"parts":[{"file_data":{"file_uri":"https://GenerativeLanguage.googleapis.com/v1beta/files/1"}}]}]}"#,
         ),
-        (Surface::Gemini, r#"{"tools":[{"fileSearch":{"fileSearchStoreNames":["fileSearchStores/1"]}}]}"#),
+        (ClientApi::Gemini, r#"{"tools":[{"fileSearch":{"fileSearchStoreNames":["fileSearchStores/1"]}}]}"#),
     ] {
-        assert!(may_name_deposits(surface, body.as_bytes()), "{body}");
-        assert!(matches!(open_for(surface, body), Err(Unopened::Unknown(_))), "{body}");
+        assert!(may_reference_stored_objects(surface, body.as_bytes()), "{body}");
+        assert!(matches!(open_for(surface, body), Err(UnsealError::Unknown(_))), "{body}");
     }
     for (surface, body) in [
-        (Surface::Anthropic, r#"{"messages":[{"content":[{"type":"tool_use","input":{"file_id":"1"}}]}]}"#),
-        (Surface::Anthropic, r#"{"container":{"skills":[{"type":"anthropic","skill_id":"pptx"}]}}"#),
-        (Surface::Gemini, r#"{"contents":[{"parts":[{"functionCall":{"args":{"engine":"V8"}}}]}]}"#),
-        (Surface::Gemini, r#"{"contents":[{"parts":[{"fileData":{"fileUri":"https://a/b.png"}}]}]}"#),
+        (ClientApi::Anthropic, r#"{"messages":[{"content":[{"type":"tool_use","input":{"file_id":"1"}}]}]}"#),
+        (ClientApi::Anthropic, r#"{"container":{"skills":[{"type":"anthropic","skill_id":"pptx"}]}}"#),
+        (ClientApi::Gemini, r#"{"contents":[{"parts":[{"functionCall":{"args":{"engine":"V8"}}}]}]}"#),
+        (ClientApi::Gemini, r#"{"contents":[{"parts":[{"fileData":{"fileUri":"https://a/b.png"}}]}]}"#),
     ] {
         assert_eq!(open_for(surface, body).as_deref(), Ok(body));
     }
@@ -99,10 +99,10 @@ fn no_provider_is_sent_to_what_only_our_account_can_read() {
         r#"{"file":{"file_data":"gs://bucket/a.pdf"}}"#,
         r#"{"source":{"type":"url","url":"gs://bucket/a.pdf"}}"#,
     ] {
-        for surface in [Surface::OpenAi, Surface::Responses, Surface::Anthropic] {
-            assert!(may_name_deposits(surface, body.as_bytes()), "{body}");
+        for surface in [ClientApi::OpenAi, ClientApi::Responses, ClientApi::Anthropic] {
+            assert!(may_reference_stored_objects(surface, body.as_bytes()), "{body}");
             let refused = open_for(surface, body);
-            assert!(matches!(refused, Err(Unopened::Invalid(InvalidRequest::WrongType { .. }))), "{body}");
+            assert!(matches!(refused, Err(UnsealError::Invalid(InvalidRequest::WrongType { .. }))), "{body}");
         }
     }
     for body in [
@@ -119,15 +119,15 @@ fn no_provider_is_sent_to_what_only_our_account_can_read() {
 fn what_clients_choose_themselves_never_becomes_an_id_of_theirs() {
     // Else whoever calls a tool by the id of somebody's file would be given that file.
     let answer = r#"{"data":[{"id":"fc_1","call_id":"file-1"}],"output":[{"id":"file-1","item_id":"resp_1"}],"first_id":"file-1"}"#;
-    assert_eq!(sealed(&Bytes::from_static(answer.as_bytes()), &Mine), answer);
+    assert_eq!(seal_ids(&Bytes::from_static(answer.as_bytes()), &Mine), answer);
 }
 
 #[test]
 fn answers_have_the_clients_ids() {
     let answer = r#"{"id":"resp_1","previous_response_id":"resp_0","output":[{"id":"msg_1","text":"resp_1"}],"metadata":{"id":"resp_1"}}"#;
     let told = r#"{"id":"mine:resp_1","previous_response_id":"mine:resp_0","output":[{"id":"msg_1","text":"resp_1"}],"metadata":{"id":"resp_1"}}"#;
-    assert_eq!(sealed(&Bytes::from(answer), &Mine), told);
+    assert_eq!(seal_ids(&Bytes::from(answer), &Mine), told);
     let event = format!("event: x\ndata: {answer}\n\n");
-    assert_eq!(sealed_event(event.as_bytes(), &Mine), format!("event: x\ndata: {told}\n\n").as_bytes());
-    assert_eq!(sealed(&Bytes::from_static(b"hello"), &Mine), "hello");
+    assert_eq!(seal_event_ids(event.as_bytes(), &Mine), format!("event: x\ndata: {told}\n\n").as_bytes());
+    assert_eq!(seal_ids(&Bytes::from_static(b"hello"), &Mine), "hello");
 }

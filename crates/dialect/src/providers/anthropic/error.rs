@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// An error as Anthropic says it, whole or within a stream.
 #[derive(Debug, Deserialize)]
-pub(super) struct Failure {
+pub(super) struct ErrorResponse {
     error: Cause,
 }
 
@@ -31,9 +31,9 @@ struct Told {
     code: String,
 }
 
-impl Failure {
+impl ErrorResponse {
     /// The same as OpenAI's SDKs read it.
-    pub(super) fn told(self) -> impl Serialize + use<> {
+    pub(super) fn into_openai(self) -> impl Serialize + use<> {
         let Cause { kind: code, message } = self.error;
         let kind = match code.as_str() {
             "rate_limit_error" => "rate_limit_exceeded",
@@ -47,7 +47,7 @@ impl Failure {
 }
 
 /// The body of a refusal; `None` if it is none.
-pub(crate) fn refusal(body: &[u8]) -> Option<Bytes> {
-    let failure: Failure = serde_json::from_slice(body).ok()?;
-    serde_json::to_vec(&failure.told()).ok().map(Bytes::from)
+pub(crate) fn decode(body: &[u8]) -> Option<Bytes> {
+    let failure: ErrorResponse = serde_json::from_slice(body).ok()?;
+    serde_json::to_vec(&failure.into_openai()).ok().map(Bytes::from)
 }

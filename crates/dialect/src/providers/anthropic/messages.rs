@@ -17,10 +17,10 @@ pub(super) enum Block<'a> {
         cache_control: Option<&'a RawValue>,
     },
     Image {
-        source: From<'a>,
+        source: BlockSource<'a>,
     },
     Document {
-        source: From<'a>,
+        source: BlockSource<'a>,
         #[serde(skip_serializing_if = "Option::is_none")]
         title: Option<Cow<'a, str>>,
     },
@@ -31,7 +31,7 @@ pub(super) enum Block<'a> {
     },
     ToolResult {
         tool_use_id: Cow<'a, str>,
-        content: Vec<Said<'a>>,
+        content: Vec<Content<'a>>,
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         is_error: bool,
     },
@@ -40,20 +40,20 @@ pub(super) enum Block<'a> {
 /// A block, or one that Anthropic gave and wants back as it was.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-pub(super) enum Said<'a> {
+pub(super) enum Content<'a> {
     New(Block<'a>),
-    Again(&'a RawValue),
+    Native(&'a RawValue),
 }
 
 /// Where the bytes of a block are.
 #[derive(Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(super) enum From<'a> {
+pub(super) enum BlockSource<'a> {
     Base64 { media_type: Cow<'a, str>, data: Cow<'a, str> },
     Url { url: Cow<'a, str> },
 }
 
-impl<'a> std::convert::From<Source<'a>> for From<'a> {
+impl<'a> From<Source<'a>> for BlockSource<'a> {
     fn from(source: Source<'a>) -> Self {
         match source {
             Source::Inline { media_type, bytes } => Self::Base64 { media_type, data: bytes },
@@ -63,9 +63,9 @@ impl<'a> std::convert::From<Source<'a>> for From<'a> {
 }
 
 /// The blocks of a message. Texts that say nothing, or white space alone, are left out: Anthropic refuses them.
-fn said(parts: Vec<Part<'_>>) -> Result<Vec<Said<'_>>, Untranslatable> {
+fn said(parts: Vec<Part<'_>>) -> Result<Vec<Content<'_>>, Untranslatable> {
     let says = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.trim().is_empty());
-    parts.into_iter().filter(says).map(|part| Ok(Said::New(block(part)?))).collect()
+    parts.into_iter().filter(says).map(|part| Ok(Content::New(block(part)?))).collect()
 }
 
 fn block(part: Part<'_>) -> Result<Block<'_>, Untranslatable> {
@@ -73,14 +73,14 @@ fn block(part: Part<'_>) -> Result<Block<'_>, Untranslatable> {
         Part::Text { text, cache } => Block::Text { text, cache_control: cache },
         Part::Image(source) => Block::Image { source: source.into() },
         Part::File { source, name } => Block::Document { source: source.into(), title: name },
-        Part::Sound(_) => {
+        Part::Audio(_) => {
             return Err(Untranslatable::Unsupported { field: "messages.content.input_audio" });
         }
     })
 }
 
-fn used(call: Call<'_>) -> Said<'_> {
-    Said::New(Block::ToolUse { id: id(call.id), name: call.name, input: call.arguments })
+fn used(call: Call<'_>) -> Content<'_> {
+    Content::New(Block::ToolUse { id: id(call.id), name: call.name, input: call.arguments })
 }
 
 /// The id of a call as Anthropic takes it. Other providers' have points and colons in them.
@@ -99,13 +99,13 @@ enum Role {
 #[derive(Debug, Serialize)]
 pub(super) struct Message<'a> {
     role: Role,
-    content: Vec<Said<'a>>,
+    content: Vec<Content<'a>>,
 }
 
 /// What the system says, wherever it stands, and the turns of the two sides, of which none speaks twice in a row.
-pub(super) fn conversation(
+pub(super) fn encode_messages(
     turns: Vec<Turn<'_>>,
-) -> Result<(Vec<Said<'_>>, Vec<Message<'_>>), Untranslatable> {
+) -> Result<(Vec<Content<'_>>, Vec<Message<'_>>), Untranslatable> {
     let (mut system, mut messages) = (Vec::new(), Vec::<Message<'_>>::new());
     for turn in turns {
         let (role, content) = match turn {
@@ -115,13 +115,13 @@ pub(super) fn conversation(
             }
             Turn::User(parts) => (Role::User, said(parts)?),
             Turn::Assistant { thoughts, parts, calls, extra: _ } => {
-                let thoughts = thoughts.into_iter().map(Said::Again);
+                let thoughts = thoughts.into_iter().map(Content::Native);
                 let calls = calls.into_iter().map(used);
                 (Role::Assistant, thoughts.chain(said(parts)?).chain(calls).collect())
             }
             Turn::Tool { call, parts, is_error } => {
                 let result = Block::ToolResult { tool_use_id: id(call), content: said(parts)?, is_error };
-                (Role::User, vec![Said::New(result)])
+                (Role::User, vec![Content::New(result)])
             }
         };
         match messages.last_mut().filter(|last| last.role == role) {

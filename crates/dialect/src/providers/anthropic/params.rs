@@ -1,6 +1,6 @@
 //! How much a model of Anthropic's is to think, also where it stands behind another API.
 
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -13,7 +13,7 @@ const TEMPERATURE_MAX: f64 = 1.0;
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Thinking<'a> {
-    Own(&'a RawValue),
+    Native(&'a RawValue),
     Of {
         #[serde(rename = "type")]
         kind: &'static str,
@@ -24,7 +24,7 @@ impl Thinking<'_> {
     /// Whether it thinks. Then it refuses to be told among which words to choose.
     pub(crate) fn is_on(&self) -> bool {
         match self {
-            Self::Own(own) => !own.get().contains(r#""disabled""#),
+            Self::Native(own) => !own.get().contains(r#""disabled""#),
             Self::Of { kind } => *kind != "disabled",
         }
     }
@@ -32,13 +32,13 @@ impl Thinking<'_> {
 
 /// Models of today think as much as they are told to care; budgets in tokens are for those who write Anthropic's `thinking` themselves. A model that must
 /// call a tool cannot be told to think.
-pub(crate) fn thinking<'a>(
+pub(crate) fn encode_thinking<'a>(
     own: Option<&'a RawValue>,
     effort: Option<Cow<'a, str>>,
     is_forced: bool,
 ) -> (Option<Thinking<'a>>, Option<Cow<'a, str>>) {
     let thinking = match (own, effort.as_deref()) {
-        (Some(own), _) => Some(Thinking::Own(own)),
+        (Some(own), _) => Some(Thinking::Native(own)),
         (None, None) => None,
         (None, Some("none")) => Some(Thinking::Of { kind: "disabled" }),
         (None, Some(_)) => Some(Thinking::Of { kind: "adaptive" }).filter(|_| !is_forced),
@@ -61,7 +61,7 @@ pub(super) struct Sampling<'a> {
 impl<'a> Sampling<'a> {
     /// Takes it out of a request. A model that thinks refuses to be told any of it, but for a temperature of 1.
     pub(super) fn take(
-        rest: &mut Taken<'a>,
+        rest: &mut ObjectReader<'a>,
         thinking: Option<&Thinking<'_>>,
         ignored: &mut Vec<String>,
     ) -> Result<Self, Untranslatable> {

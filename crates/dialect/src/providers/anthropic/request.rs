@@ -1,12 +1,12 @@
 //! A chat request as Anthropic has it: what the system says apart, turns that alternate, results of tools told by the person.
 
-use super::messages::{Message, Said, conversation};
-use super::params::{Sampling, Thinking, thinking};
-use super::tools::{Choice, Offered, choice, offered};
-use crate::chat::request::parsed::{Dialogue, Format, ToolChoice};
-use crate::wire::object_reader::Taken;
+use super::messages::{Content, Message, encode_messages};
+use super::params::{Sampling, Thinking, encode_thinking};
+use super::tools::{Choice, ToolDefinition, encode_tool, encode_tool_choice};
+use crate::chat::request::parsed::{ParsedRequest, ResponseFormat, ToolChoice};
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -17,10 +17,10 @@ struct Request<'a> {
     model: Cow<'a, str>,
     max_tokens: u64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    system: Vec<Said<'a>>,
+    system: Vec<Content<'a>>,
     messages: Vec<Message<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    tools: Vec<Offered<'a>>,
+    tools: Vec<ToolDefinition<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tool_choice: Option<Choice<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -66,8 +66,8 @@ impl Output<'_> {
 ///
 /// # Errors
 /// It asks for something that Anthropic does not have, or names no limit of its answer.
-pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
-    let Dialogue {
+pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+    let ParsedRequest {
         model,
         is_stream,
         output_limit,
@@ -80,25 +80,25 @@ pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
         end_user,
         unheard,
         mut rest,
-    } = Dialogue::read(body)?;
-    let (system, messages) = conversation(turns)?;
+    } = ParsedRequest::read(body)?;
+    let (system, messages) = encode_messages(turns)?;
     let parallel = rest.take::<bool>("parallel_tool_calls")?;
     let is_forced = !tools.is_empty() && matches!(tool_choice, Some(ToolChoice::Any | ToolChoice::Only(_)));
-    let (thinking, effort) = thinking(rest.take("thinking")?, effort, is_forced);
+    let (thinking, effort) = encode_thinking(rest.take("thinking")?, effort, is_forced);
     let mut ignored = Vec::from_iter(unheard);
     let sampling = Sampling::take(&mut rest, thinking.as_ref(), &mut ignored)?;
     let (schema, is_json) = match format {
-        Format::Text => (None, false),
-        Format::Json => (None, true),
-        Format::Schema(schema) => (Some(Schema { kind: "json_schema", schema }), false),
+        ResponseFormat::Text => (None, false),
+        ResponseFormat::Json => (None, true),
+        ResponseFormat::Schema(schema) => (Some(Schema { kind: "json_schema", schema }), false),
     };
     let request = Request {
         model,
         max_tokens: output_limit.ok_or(Untranslatable::Unreadable { field: "max_tokens" })?,
         system,
         messages,
-        tool_choice: choice(tool_choice, parallel, !tools.is_empty()),
-        tools: tools.into_iter().map(offered).collect(),
+        tool_choice: encode_tool_choice(tool_choice, parallel, !tools.is_empty()),
+        tools: tools.into_iter().map(encode_tool).collect(),
         stop_sequences: stops,
         sampling,
         thinking,
@@ -108,11 +108,11 @@ pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
     };
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
     ignored.extend(ignored_of(&rest, is_json));
-    Ok(Translated { path: "messages".into(), body: body.into(), ignored })
+    Ok(TranslatedRequest { path: "messages".into(), body: body.into(), ignored })
 }
 
-fn ignored_of(rest: &Taken<'_>, is_json: bool) -> impl Iterator<Item = String> {
+fn ignored_of(rest: &ObjectReader<'_>, is_json: bool) -> impl Iterator<Item = String> {
     // Anthropic's own tiers differ; the gateway lets through only those that mean the ordinary price.
-    let fields = rest.left().filter(|field| *field != "service_tier").map(str::to_owned);
+    let fields = rest.remaining().filter(|field| *field != "service_tier").map(str::to_owned);
     fields.chain(is_json.then(|| "response_format".to_owned()))
 }

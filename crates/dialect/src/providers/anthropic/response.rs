@@ -1,8 +1,8 @@
 //! A whole answer of Anthropic's, and a refusal, in OpenAI's words.
 
 use super::usage::Usage;
-use crate::chat::response::builder::{self, Ending};
-use crate::chat::response::metadata::Heading;
+use crate::chat::response::builder::{self, FinishReason};
+use crate::chat::response::metadata::ResponseMetadata;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -38,36 +38,40 @@ struct Block<'a> {
 }
 
 /// The answer; `None` if it is none.
-pub(crate) fn answer(body: &[u8], created: u64) -> Option<Bytes> {
+pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
     let message: Message<'_> = serde_json::from_slice(body).ok()?;
-    let mut said = builder::Message::default();
+    let mut said = builder::ResponseBuilder::default();
     for raw in message.content {
         let block: Block<'_> = serde_json::from_str(raw.get()).ok()?;
         match &*block.kind {
-            "text" => said.say(&block.text),
+            "text" => said.push_text(&block.text),
             "thinking" | "redacted_thinking" => {
                 said.reasoning_content.push_str(&block.thinking);
                 said.thinking_blocks.push(Cow::Borrowed(raw));
             }
             "tool_use" => {
-                said.call(block.id.into(), block.name.into(), block.input.map_or("{}", RawValue::get).into());
+                said.push_tool_call(
+                    block.id.into(),
+                    block.name.into(),
+                    block.input.map_or("{}", RawValue::get).into(),
+                );
             }
             // Of tools that Anthropic runs itself, which no request of ours asks for.
             _ => {}
         }
     }
     let finish_reason = finish_reason(message.stop_reason.as_deref().unwrap_or_default());
-    let heading = Heading { id: message.id, model: message.model, created };
-    Some(said.told(finish_reason, &heading, message.usage.counted()))
+    let heading = ResponseMetadata { id: message.id, model: message.model, created };
+    Some(said.build(finish_reason, &heading, message.usage.to_openai()))
 }
 
 /// Why an answer ended, in OpenAI's words.
-pub(super) fn finish_reason(stop_reason: &str) -> Ending {
+pub(super) fn finish_reason(stop_reason: &str) -> FinishReason {
     match stop_reason {
         "max_tokens" | "model_context_window_exceeded" => "length".into(),
         "tool_use" => "tool_calls".into(),
         "refusal" => "content_filter".into(),
-        "stop_sequence" => Ending::AT_STOP,
+        "stop_sequence" => FinishReason::STOP_SEQUENCE,
         // `end_turn`, `pause_turn`, and what may come after them.
         _ => "stop".into(),
     }

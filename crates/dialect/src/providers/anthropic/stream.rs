@@ -1,17 +1,17 @@
 //! The events of Anthropic's stream, told as chunks of OpenAI's.
 
-use super::error::Failure;
+use super::error::ErrorResponse;
 use super::response::finish_reason;
 use super::usage::Usage;
-use crate::chat::response::chunk_writer::{Chunks, Grown, unreadable_event};
-use crate::chat::response::metadata::Heading;
-use crate::wire::sse::{Event, wait, write};
+use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event};
+use crate::chat::response::metadata::ResponseMetadata;
+use crate::wire::sse::{Event, write_event, write_keep_alive};
 use serde::Deserialize;
 
 /// What is known of a stream so far.
 #[derive(Debug)]
-pub(crate) struct Events {
-    chunks: Chunks,
+pub(crate) struct Decoder {
+    chunks: ChunkWriter,
     usage: Usage,
 }
 
@@ -81,19 +81,19 @@ struct End {
     stop_reason: Option<String>,
 }
 
-impl Events {
-    pub(crate) const fn new(heading: Heading) -> Self {
-        Self { chunks: Chunks::new(heading), usage: Usage::NOTHING }
+impl Decoder {
+    pub(crate) const fn new(heading: ResponseMetadata) -> Self {
+        Self { chunks: ChunkWriter::new(heading), usage: Usage::EMPTY }
     }
 
     /// Says an event in OpenAI's words. One that has no counterpart keeps the connection alive.
-    pub(crate) fn say(&mut self, event: &Event<'_>, into: &mut Vec<u8>) {
+    pub(crate) fn decode(&mut self, event: &Event<'_>, into: &mut Vec<u8>) {
         let Some(data) = &event.data else { return };
         if event.is_error {
-            return match serde_json::from_slice::<Failure>(data) {
-                Ok(failure) => write(&failure.told(), into),
+            return match serde_json::from_slice::<ErrorResponse>(data) {
+                Ok(failure) => write_event(&failure.into_openai(), into),
                 // Whoever reads it sees that it is an error, whatever it says.
-                Err(_) => write(&serde_json::json!({"error": String::from_utf8_lossy(data)}), into),
+                Err(_) => write_event(&serde_json::json!({"error": String::from_utf8_lossy(data)}), into),
             };
         }
         match serde_json::from_slice(data) {
@@ -111,10 +111,10 @@ impl Events {
                 self.chunks.begin(into);
             }
             Said::ContentBlockStart { content_block: Block::ToolUse { id, name } } => {
-                self.chunks.call(&id, &name, into);
+                self.chunks.begin_tool_call(&id, &name, into);
             }
             Said::ContentBlockStart { content_block: Block::RedactedThinking { data } } => {
-                self.chunks.grow(Grown::redacted(&data), into);
+                self.chunks.write_delta(ChunkDelta::redacted(&data), into);
             }
             Said::ContentBlockDelta { delta } => self.tell_delta(&delta, into),
             Said::ContentBlockStop => self.chunks.end_part(into),
@@ -124,19 +124,19 @@ impl Events {
                     self.chunks.end(finish_reason(&reason), into);
                 }
             }
-            Said::MessageStop => self.chunks.close(self.usage.counted(), into),
-            Said::ContentBlockStart { content_block: Block::Other } | Said::Other => wait(into),
+            Said::MessageStop => self.chunks.close(self.usage.to_openai(), into),
+            Said::ContentBlockStart { content_block: Block::Other } | Said::Other => write_keep_alive(into),
         }
     }
 
     fn tell_delta(&mut self, delta: &Delta, into: &mut Vec<u8>) {
         let grown = match delta {
-            Delta::Text { text } => Grown::text(text),
-            Delta::Thinking { thinking } => Grown::thought(thinking),
-            Delta::Signature { signature } => Grown::signature(signature),
-            Delta::Input { partial_json } => return self.chunks.argue(partial_json, into),
+            Delta::Text { text } => ChunkDelta::text(text),
+            Delta::Thinking { thinking } => ChunkDelta::thinking(thinking),
+            Delta::Signature { signature } => ChunkDelta::signature(signature),
+            Delta::Input { partial_json } => return self.chunks.write_arguments(partial_json, into),
             Delta::Other => return,
         };
-        self.chunks.grow(grown, into);
+        self.chunks.write_delta(grown, into);
     }
 }

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 #[derive(Debug, Serialize)]
-pub(super) struct Offered<'a> {
+pub(super) struct ToolDefinition<'a> {
     name: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     description: Option<&'a RawValue>,
@@ -27,8 +27,8 @@ pub(super) struct Choice<'a> {
     disable_parallel_tool_use: Option<bool>,
 }
 
-pub(super) fn offered(tool: Tool<'_>) -> Offered<'_> {
-    Offered {
+pub(super) fn encode_tool(tool: Tool<'_>) -> ToolDefinition<'_> {
+    ToolDefinition {
         input_schema: tool.schema(),
         name: tool.name,
         description: tool.description,
@@ -37,7 +37,7 @@ pub(super) fn offered(tool: Tool<'_>) -> Offered<'_> {
     }
 }
 
-pub(super) fn choice(
+pub(super) fn encode_tool_choice(
     choice: Option<ToolChoice<'_>>,
     parallel: Option<bool>,
     has_tools: bool,

@@ -1,6 +1,6 @@
 //! Anthropic's usage and stop reasons. Its cache reads and writes are not part of `input_tokens`.
 
-use crate::chat::response::usage_builder::Counted;
+use crate::chat::response::usage_builder::UsageBuilder;
 use crate::chat::response::usage_extensions::{CacheCreation, ModelName, OtherModelUsage, ServerToolUse};
 use quorate_domain::{InferenceRegion, ServiceTier, Tokens};
 use serde::{Deserialize, Deserializer};
@@ -24,7 +24,7 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    pub(super) const NOTHING: Self = Self {
+    pub(super) const EMPTY: Self = Self {
         input_tokens: None,
         cache_creation_input_tokens: None,
         cache_read_input_tokens: None,
@@ -55,7 +55,7 @@ impl Usage {
     /// Converts to OpenAI's format. Returns `None` if the prompt was not reported.
     ///
     /// `service_tier` is not read: Anthropic's priority tier is capacity that was paid for in advance.
-    pub(super) fn counted(&self) -> Option<Counted> {
+    pub(super) fn to_openai(&self) -> Option<UsageBuilder> {
         let all = sum(&self.iterations.iter());
         let of = |tokens: Option<u64>, of_runs: Tokens| tokens.unwrap_or(0).max(of_runs.get());
         let cached = of(self.cache_read_input_tokens, all.cached_tokens);
@@ -63,12 +63,12 @@ impl Usage {
         let written_1h = CacheCreation::one_hour(self.cache_creation).max(all.cache_write_1h_tokens.get());
         let prompt =
             self.input_tokens?.max(all.input_tokens.get()).saturating_add(cached).saturating_add(written);
-        let counted = Counted::new(prompt, of(self.output_tokens, all.output_tokens), (cached, written))
-            .with_written_1h(written_1h)
+        let counted = UsageBuilder::new(prompt, of(self.output_tokens, all.output_tokens), (cached, written))
+            .with_cache_write_1h(written_1h)
             .with_tool_calls(ServerToolUse::calls(self.server_tool_use))
             .with_other_model(self.other_model())
-            .served_at(self.speed.as_deref().map(ServiceTier::named).unwrap_or_default())
-            .served_in(self.inference_geo.as_deref().map(InferenceRegion::named).unwrap_or_default());
+            .with_tier(self.speed.as_deref().map(ServiceTier::named).unwrap_or_default())
+            .with_region(self.inference_geo.as_deref().map(InferenceRegion::named).unwrap_or_default());
         Some(counted)
     }
 

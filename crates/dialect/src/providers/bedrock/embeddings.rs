@@ -2,13 +2,13 @@
 //!
 //! Source: <https://docs.aws.amazon.com/bedrock/latest/userguide/model-parameters.html>.
 
-use crate::chat::response::usage_builder::Counted;
+use crate::chat::response::usage_builder::UsageBuilder;
 use crate::operations::embeddings::{self, take_texts};
 use crate::providers::cohere;
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::percent_encoding;
 use crate::wire::request_error::Untranslatable;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use quorate_domain::Tokens;
 use serde::Serialize;
@@ -23,7 +23,7 @@ struct Titan<'a> {
 }
 
 impl<'a> Titan<'a> {
-    fn take(rest: &mut Taken<'a>) -> Result<Self, Untranslatable> {
+    fn take(rest: &mut ObjectReader<'a>) -> Result<Self, Untranslatable> {
         let input_text = take_texts(rest, 1)?.pop().ok_or(Untranslatable::Unreadable { field: "input" })?;
         Ok(Self { input_text, dimensions: rest.take("dimensions")? })
     }
@@ -33,8 +33,8 @@ impl<'a> Titan<'a> {
 ///
 /// # Errors
 /// The model's id names no family that is known, or the inputs are tokens or too many.
-pub(crate) fn embeddings(body: &Bytes) -> Result<Translated, Untranslatable> {
-    let mut rest = Taken::of(body)?;
+pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+    let mut rest = ObjectReader::of(body)?;
     let model: String = rest.take("model")?.unwrap_or_default();
     let body = if model.contains("amazon.titan-embed-text") {
         serde_json::to_vec(&Titan::take(&mut rest)?)
@@ -44,23 +44,23 @@ pub(crate) fn embeddings(body: &Bytes) -> Result<Translated, Untranslatable> {
         return Err(Untranslatable::Unsupported { field: "embeddings" });
     };
     let body = body.map_err(|_| Untranslatable::Unreadable { field: "input" })?.into();
-    let path = format!("model/{}/invoke", percent_encoding::escaped(&model)).into();
-    Ok(Translated { path, body, ignored: rest.left().map(str::to_owned).collect() })
+    let path = format!("model/{}/invoke", percent_encoding::encode_segment(&model)).into();
+    Ok(TranslatedRequest { path, body, ignored: rest.remaining().map(str::to_owned).collect() })
 }
 
 /// The vectors as the request wants them written; `None` if there are none. What Cohere's models read only a header says: `billed`.
-pub(crate) fn vectors(request: &[u8], body: &[u8], billed: Option<Tokens>) -> Option<Bytes> {
-    let mut answer = Taken::of(body).ok()?;
+pub(crate) fn decode_response(request: &[u8], body: &[u8], billed: Option<Tokens>) -> Option<Bytes> {
+    let mut answer = ObjectReader::of(body).ok()?;
     let values = match answer.get("embedding") {
         Some(only) => vec![only],
         None => floats(answer.get("embeddings")?)?,
     };
     let tokens = billed.map(Tokens::get).or_else(|| answer.take("inputTextTokenCount").ok()?);
-    embeddings::told(request, values, tokens.map(|tokens| Counted::new(tokens, 0, (0, 0))))
+    embeddings::build_response(request, values, tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0))))
 }
 
 /// Cohere's vectors come by their type, or as a plain list.
 fn floats(embeddings: &RawValue) -> Option<Vec<&RawValue>> {
-    let by_type = Taken::of(embeddings.get().as_bytes()).ok().and_then(|types| types.get("float"));
+    let by_type = ObjectReader::of(embeddings.get().as_bytes()).ok().and_then(|types| types.get("float"));
     serde_json::from_str(by_type.unwrap_or(embeddings).get()).ok()
 }

@@ -11,13 +11,13 @@ struct Refusal {
 }
 
 /// The body of a refusal of this status; `None` if it is none. What kind it is stands nowhere in it.
-pub(crate) fn refusal(status: u16, body: &[u8]) -> Option<Bytes> {
+pub(crate) fn decode(status: u16, body: &[u8]) -> Option<Bytes> {
     let Refusal { message } = serde_json::from_slice(body).ok()?;
     Some(ErrorBody::new(ErrorKind::of_status(status), message).to_bytes())
 }
 
 /// What ends a stream.
-pub(super) fn inside(exception: &str, said: &[u8]) -> ErrorBody {
+pub(super) fn decode_exception(exception: &str, said: &[u8]) -> ErrorBody {
     let kind = match exception {
         "throttlingException" => ErrorKind::RateLimitExceeded,
         "validationException" => ErrorKind::InvalidRequestError,
@@ -26,5 +26,5 @@ pub(super) fn inside(exception: &str, said: &[u8]) -> ErrorBody {
     };
     let message = serde_json::from_slice(said)
         .map_or_else(|_| "the provider broke its answer off".to_owned(), |Refusal { message }| message);
-    ErrorBody::new(kind, message).coded(exception.to_owned())
+    ErrorBody::new(kind, message).with_code(exception.to_owned())
 }

@@ -47,7 +47,7 @@ impl Message<'_> {
 
 /// All that was said.
 #[derive(Debug, Default)]
-pub(super) struct Conversation<'a> {
+pub(super) struct Messages<'a> {
     pub(super) system: Vec<Block<'a>>,
     pub(super) messages: Vec<Message<'a>>,
     /// Fields that Bedrock has no word for.
@@ -73,7 +73,7 @@ struct Thinking<'a> {
     data: Cow<'a, str>,
 }
 
-impl<'a> Conversation<'a> {
+impl<'a> Messages<'a> {
     pub(super) fn of(model: &str, turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
         let hears_of_errors = HEAR_OF_ERRORS.iter().any(|maker| model.contains(maker));
         let mut conversation = Self { hears_of_errors, ..Self::default() };
@@ -101,7 +101,7 @@ impl<'a> Conversation<'a> {
                 self.has_calls |= !calls.is_empty();
                 said.extend(calls.into_iter().map(|call| {
                     let (tool_use_id, name, input) = (id(call.id), call.name, call.arguments);
-                    Block::ToolUse(Used { tool_use_id, name, input })
+                    Block::ToolUse(ToolUse { tool_use_id, name, input })
                 }));
                 (Role::Assistant, said)
             }
@@ -125,9 +125,9 @@ impl<'a> Conversation<'a> {
     fn thought(&mut self, raw: &'a RawValue) -> Option<Block<'a>> {
         let thought = match serde_json::from_str(raw.get()) {
             Ok(Thinking { thinking: text, signature, .. }) if !signature.is_empty() => {
-                Thought::ReasoningText { text, signature }
+                Reasoning::ReasoningText { text, signature }
             }
-            Ok(Thinking { data, .. }) if !data.is_empty() => Thought::RedactedContent(data),
+            Ok(Thinking { data, .. }) if !data.is_empty() => Reasoning::RedactedContent(data),
             Ok(_) | Err(_) => {
                 self.ignored.insert("messages.thinking_blocks");
                 return None;
@@ -145,7 +145,7 @@ impl<'a> Conversation<'a> {
     ) -> Result<Vec<Block<'a>>, Untranslatable> {
         let is_mark = |block: &Block<'_>| matches!(block, Block::CachePoint(_));
         let (marks, content): (Vec<_>, Vec<_>) = self.blocks(parts)?.into_iter().partition(is_mark);
-        let result = Block::ToolResult(Returned { tool_use_id: id(call), content, status });
+        let result = Block::ToolResult(ToolResult { tool_use_id: id(call), content, status });
         Ok([result].into_iter().chain(marks.into_iter().take(1)).collect())
     }
 
@@ -162,7 +162,7 @@ impl<'a> Conversation<'a> {
                 Part::Image(source) => {
                     blocks.push(Block::Image(Media::of(source, "messages.content.image_url")?));
                 }
-                Part::Sound(source) => {
+                Part::Audio(source) => {
                     blocks.push(Block::Audio(Media::of(source, "messages.content.input_audio")?));
                 }
                 Part::File { source, name } => {
@@ -194,9 +194,9 @@ pub(super) enum Block<'a> {
     Image(Media<'a>),
     Audio(Media<'a>),
     Document(Media<'a>),
-    ToolUse(Used<'a>),
-    ToolResult(Returned<'a>),
-    ReasoningContent(Thought<'a>),
+    ToolUse(ToolUse<'a>),
+    ToolResult(ToolResult<'a>),
+    ReasoningContent(Reasoning<'a>),
     CachePoint(CachePoint),
 }
 
@@ -219,7 +219,7 @@ enum Place<'a> {
 /// A tool that the model called.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Used<'a> {
+pub(super) struct ToolUse<'a> {
     pub(super) tool_use_id: Cow<'a, str>,
     pub(super) name: Cow<'a, str>,
     pub(super) input: Box<RawValue>,
@@ -228,7 +228,7 @@ pub(super) struct Used<'a> {
 /// What a tool gave back.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Returned<'a> {
+pub(super) struct ToolResult<'a> {
     pub(super) tool_use_id: Cow<'a, str>,
     pub(super) content: Vec<Block<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -245,7 +245,7 @@ pub(super) enum Status {
 /// What the model thought, as it signed it.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Thought<'a> {
+pub(super) enum Reasoning<'a> {
     ReasoningText { text: Cow<'a, str>, signature: Cow<'a, str> },
     RedactedContent(Cow<'a, str>),
 }

@@ -1,7 +1,7 @@
 //! How Bedrock is to answer: what it has fields for, and what only some of its models understand.
 
-use crate::chat::request::parsed::{Dialogue, Format, ToolChoice};
-use crate::providers::anthropic::params::{Thinking, thinking};
+use crate::chat::request::parsed::{ParsedRequest, ResponseFormat, ToolChoice};
+use crate::providers::anthropic::params::{Thinking, encode_thinking};
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -15,7 +15,7 @@ const TEMPERATURE_MAX: f64 = 1.0;
 /// What stands under `inferenceConfig`.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Manner<'a> {
+pub(super) struct InferenceConfig<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     max_tokens: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -28,7 +28,7 @@ pub(super) struct Manner<'a> {
 
 /// What stands under `additionalModelRequestFields`, for Anthropic's models in their own words. Other models have others, or none.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct OfClaude<'a> {
+pub(super) struct ClaudeFields<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     thinking: Option<Thinking<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -45,7 +45,7 @@ struct Effort<'a> {
 /// What stands under `outputConfig`: the form that the answer must have.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Output<'a> {
+pub(super) struct OutputConfig<'a> {
     text_format: TextFormat<'a>,
 }
 
@@ -63,10 +63,10 @@ enum Structure<'a> {
     JsonSchema { schema: &'a str },
 }
 
-impl<'a> Manner<'a> {
+impl<'a> InferenceConfig<'a> {
     /// Takes it out of a request, whose model may think: one of Anthropic's then refuses to be told any of it, but for a temperature of 1.
     pub(super) fn take(
-        dialogue: &mut Dialogue<'a>,
+        dialogue: &mut ParsedRequest<'a>,
         thinks: bool,
         ignored: &mut BTreeSet<&'static str>,
     ) -> Result<Self, Untranslatable> {
@@ -87,10 +87,10 @@ impl<'a> Manner<'a> {
     }
 }
 
-impl<'a> OfClaude<'a> {
+impl<'a> ClaudeFields<'a> {
     /// Takes it out of a request for a model of Anthropic's; nothing if the model is another one.
     pub(super) fn take(
-        dialogue: &mut Dialogue<'a>,
+        dialogue: &mut ParsedRequest<'a>,
         ignored: &mut BTreeSet<&'static str>,
     ) -> Result<Self, Untranslatable> {
         if !dialogue.model.contains("anthropic.") {
@@ -98,17 +98,18 @@ impl<'a> OfClaude<'a> {
         }
         let is_forced = !dialogue.tools.is_empty()
             && matches!(dialogue.tool_choice, Some(ToolChoice::Any | ToolChoice::Only(_)));
-        let (thinking, effort) = thinking(dialogue.rest.take("thinking")?, dialogue.effort.take(), is_forced);
+        let (thinking, effort) =
+            encode_thinking(dialogue.rest.take("thinking")?, dialogue.effort.take(), is_forced);
         let top_k: Option<&RawValue> = dialogue.rest.take("top_k")?;
         let told = Self { thinking, output_config: effort.map(|effort| Effort { effort }), top_k };
-        if !told.thinks() {
+        if !told.is_thinking() {
             return Ok(told);
         }
         ignored.extend(top_k.map(|_| "top_k"));
         Ok(Self { top_k: None, ..told })
     }
 
-    pub(super) fn thinks(&self) -> bool {
+    pub(super) fn is_thinking(&self) -> bool {
         self.thinking.as_ref().is_some_and(Thinking::is_on)
     }
 
@@ -117,11 +118,11 @@ impl<'a> OfClaude<'a> {
     }
 }
 
-impl<'a> Output<'a> {
-    pub(super) fn of(format: &Format<'a>) -> Option<Self> {
+impl<'a> OutputConfig<'a> {
+    pub(super) fn of(format: &ResponseFormat<'a>) -> Option<Self> {
         match format {
-            Format::Text | Format::Json => None,
-            Format::Schema(schema) => {
+            ResponseFormat::Text | ResponseFormat::Json => None,
+            ResponseFormat::Schema(schema) => {
                 let structure = Structure::JsonSchema { schema: schema.get() };
                 Some(Self { text_format: TextFormat { kind: "json_schema", structure } })
             }

@@ -1,8 +1,8 @@
 //! A whole answer of Bedrock's in OpenAI's words.
 
 use super::usage::{ServiceTier, Usage};
-use crate::chat::response::builder::{self, Ending};
-use crate::chat::response::metadata::Heading;
+use crate::chat::response::builder::{self, FinishReason};
+use crate::chat::response::metadata::ResponseMetadata;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -69,41 +69,44 @@ struct ReasoningText {
 }
 
 /// The answer; `None` if it is none.
-pub(crate) fn answer(body: &[u8], heading: &Heading) -> Option<Bytes> {
+pub(crate) fn decode(body: &[u8], heading: &ResponseMetadata) -> Option<Bytes> {
     let answer: Answer<'_> = serde_json::from_slice(body).ok()?;
-    let mut said = builder::Message::default();
+    let mut said = builder::ResponseBuilder::default();
     // What is none of these is of tools that Bedrock runs itself, which no request of ours asks for.
     for block in answer.output.message.content {
         if let Some(text) = block.text {
-            said.say(&text);
+            said.push_text(&text);
         }
         if let Some(Used { tool_use_id, name, input }) = block.tool_use {
-            said.call(tool_use_id.into(), name.into(), input.get().into());
+            said.push_tool_call(tool_use_id.into(), name.into(), input.get().into());
         }
         if let Some(thought) = block.reasoning_content {
             think(&thought, &mut said);
         }
     }
     let finish_reason = finish_reason(&answer.stop_reason, !said.tool_calls.is_empty());
-    let usage = answer.usage.map(|usage| usage.counted(answer.service_tier.as_ref()));
-    Some(said.told(finish_reason, heading, usage))
+    let usage = answer.usage.map(|usage| usage.into_openai(answer.service_tier.as_ref()));
+    Some(said.build(finish_reason, heading, usage))
 }
 
-fn think(thought: &Thought, said: &mut builder::Message<'_>) {
+fn think(thought: &Thought, said: &mut builder::ResponseBuilder<'_>) {
     if let Some(ReasoningText { text, signature }) = &thought.reasoning_text {
         said.reasoning_content.push_str(text);
         // One that is not signed nobody wants back.
         if let Some(signature) = signature.as_deref() {
-            said.think(&builder::Thought::Thinking { thinking: text, signature: Some(signature) });
+            said.push_thinking(&builder::ThinkingBlock::Thinking {
+                thinking: text,
+                signature: Some(signature),
+            });
         }
     }
     if let Some(data) = &thought.redacted_content {
-        said.think(&builder::Thought::RedactedThinking { data });
+        said.push_thinking(&builder::ThinkingBlock::RedactedThinking { data });
     }
 }
 
 /// Why an answer ended, in OpenAI's words.
-pub(super) fn finish_reason(stop_reason: &str, has_called: bool) -> Ending {
+pub(super) fn finish_reason(stop_reason: &str, has_called: bool) -> FinishReason {
     match stop_reason {
         "max_tokens" | "model_context_window_exceeded" => "length".into(),
         "tool_use" => "tool_calls".into(),
@@ -113,7 +116,7 @@ pub(super) fn finish_reason(stop_reason: &str, has_called: bool) -> Ending {
         }
         // Some models call it an ordinary end.
         _ if has_called => "tool_calls".into(),
-        "stop_sequence" => Ending::AT_STOP,
+        "stop_sequence" => FinishReason::STOP_SEQUENCE,
         // `end_turn`, and what may come after it.
         _ => "stop".into(),
     }

@@ -3,17 +3,17 @@
 use super::error;
 use super::response::finish_reason;
 use super::usage::{ServiceTier, Usage};
-use crate::chat::response::chunk_writer::{Chunks, Grown, unreadable};
-use crate::chat::response::metadata::Heading;
+use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event_error};
+use crate::chat::response::metadata::ResponseMetadata;
 use crate::wire::aws_event_stream::Message;
 use crate::wire::error_body::{ErrorBody, ErrorKind};
-use crate::wire::sse::{wait, write_json};
+use crate::wire::sse::{write_json_event, write_keep_alive};
 use serde::Deserialize;
 
 /// What is known of a stream so far.
 #[derive(Debug)]
-pub(crate) struct Events {
-    chunks: Chunks,
+pub(crate) struct Decoder {
+    chunks: ChunkWriter,
     /// After an error nothing is part of the answer.
     has_failed: bool,
 }
@@ -83,27 +83,29 @@ struct Metadata {
     service_tier: Option<ServiceTier>,
 }
 
-impl Events {
-    pub(crate) const fn new(heading: Heading) -> Self {
-        Self { chunks: Chunks::new(heading), has_failed: false }
+impl Decoder {
+    pub(crate) const fn new(heading: ResponseMetadata) -> Self {
+        Self { chunks: ChunkWriter::new(heading), has_failed: false }
     }
 
     /// Says a message in OpenAI's words. One that has no counterpart keeps the connection alive.
-    pub(crate) fn say(&mut self, message: &[u8], into: &mut Vec<u8>) {
+    pub(crate) fn decode(&mut self, message: &[u8], into: &mut Vec<u8>) {
         if self.has_failed {
             return;
         }
         let told = match Message::read(message) {
-            Some(Message::Event { name, said }) => self.tell(name, said, into).ok_or_else(unreadable),
-            Some(Message::Exception { name, said }) => Err(error::inside(name, said)),
-            Some(Message::Error { code, message }) => {
-                Err(ErrorBody::new(ErrorKind::ServerError, message.to_owned()).coded(code.to_owned()))
+            Some(Message::Event { name, said }) => {
+                self.tell(name, said, into).ok_or_else(unreadable_event_error)
             }
-            None => Err(unreadable()),
+            Some(Message::Exception { name, said }) => Err(error::decode_exception(name, said)),
+            Some(Message::Error { code, message }) => {
+                Err(ErrorBody::new(ErrorKind::ServerError, message.to_owned()).with_code(code.to_owned()))
+            }
+            None => Err(unreadable_event_error()),
         };
         if let Err(error) = told {
             self.has_failed = true;
-            write_json(&error.to_bytes(), into);
+            write_json_event(&error.to_bytes(), into);
         }
     }
 
@@ -112,8 +114,8 @@ impl Events {
         match name {
             "messageStart" => self.chunks.begin(into),
             "contentBlockStart" => match read::<Begun>(said)?.start.tool_use {
-                Some(Called { tool_use_id, name }) => self.chunks.call(&tool_use_id, &name, into),
-                None => wait(into),
+                Some(Called { tool_use_id, name }) => self.chunks.begin_tool_call(&tool_use_id, &name, into),
+                None => write_keep_alive(into),
             },
             "contentBlockDelta" => self.grow(&read::<Gone>(said)?.delta, into),
             "messageStop" => {
@@ -122,11 +124,11 @@ impl Events {
             }
             "metadata" => {
                 let Metadata { usage, service_tier } = read(said)?;
-                self.chunks.close(Some(usage.counted(service_tier.as_ref())), into);
+                self.chunks.close(Some(usage.into_openai(service_tier.as_ref())), into);
             }
             "contentBlockStop" => self.chunks.end_part(into),
             // What may be added some day.
-            _ => wait(into),
+            _ => write_keep_alive(into),
         }
         Some(())
     }
@@ -134,18 +136,18 @@ impl Events {
     fn grow(&mut self, delta: &Delta, into: &mut Vec<u8>) {
         let thought = delta.reasoning_content.as_ref();
         let said = [
-            delta.text.as_deref().map(Grown::text),
-            thought.and_then(|thought| thought.text.as_deref()).map(Grown::thought),
-            thought.and_then(|thought| thought.signature.as_deref()).map(Grown::signature),
-            thought.and_then(|thought| thought.redacted_content.as_deref()).map(Grown::redacted),
+            delta.text.as_deref().map(ChunkDelta::text),
+            thought.and_then(|thought| thought.text.as_deref()).map(ChunkDelta::thinking),
+            thought.and_then(|thought| thought.signature.as_deref()).map(ChunkDelta::signature),
+            thought.and_then(|thought| thought.redacted_content.as_deref()).map(ChunkDelta::redacted),
         ];
         let before = into.len();
-        said.into_iter().flatten().for_each(|grown| self.chunks.grow(grown, into));
+        said.into_iter().flatten().for_each(|grown| self.chunks.write_delta(grown, into));
         if let Some(Input { input }) = &delta.tool_use {
-            self.chunks.argue(input, into);
+            self.chunks.write_arguments(input, into);
         }
         if into.len() == before {
-            wait(into);
+            write_keep_alive(into);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! What an answer cost and why it ended, as Bedrock says it. What was read from or written into its cache stands beside the rest of the prompt, not in it.
 
-use crate::chat::response::usage_builder::Counted;
+use crate::chat::response::usage_builder::UsageBuilder;
 use quorate_domain::ServiceTier as Tier;
 use serde::Deserialize;
 
@@ -35,13 +35,13 @@ pub(super) struct ServiceTier {
 
 impl Usage {
     /// The same in OpenAI's words.
-    pub(super) fn counted(self, tier: Option<&ServiceTier>) -> Counted {
+    pub(super) fn into_openai(self, tier: Option<&ServiceTier>) -> UsageBuilder {
         let cached = self.cache_read_input_tokens.unwrap_or(0);
         let written = self.cache_write_input_tokens.unwrap_or(0);
         let prompt = self.input_tokens.saturating_add(cached).saturating_add(written);
         let for_an_hour = self.cache_details.iter().flatten().filter(|detail| detail.ttl == "1h");
-        Counted::new(prompt, self.output_tokens, (cached, written))
-            .with_written_1h(for_an_hour.map(|detail| detail.input_tokens).fold(0, u64::saturating_add))
-            .served_at(tier.map(|tier| Tier::named(&tier.kind)).unwrap_or_default())
+        UsageBuilder::new(prompt, self.output_tokens, (cached, written))
+            .with_cache_write_1h(for_an_hour.map(|detail| detail.input_tokens).fold(0, u64::saturating_add))
+            .with_tier(tier.map(|tier| Tier::named(&tier.kind)).unwrap_or_default())
     }
 }

@@ -2,9 +2,9 @@
 
 use super::usage::Usage;
 use crate::operations::embeddings::{self, take_texts};
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -31,8 +31,8 @@ impl<'a> EmbedRequest<'a> {
     /// Takes all but the model, which Bedrock has in the address.
     ///
     /// # Errors
-    /// As [`embeddings`].
-    pub(crate) fn take(rest: &mut Taken<'a>) -> Result<Self, Untranslatable> {
+    /// As [`encode_request`].
+    pub(crate) fn take(rest: &mut ObjectReader<'a>) -> Result<Self, Untranslatable> {
         Ok(Self {
             model: None,
             texts: take_texts(rest, TEXTS_MAX)?,
@@ -48,13 +48,13 @@ impl<'a> EmbedRequest<'a> {
 ///
 /// # Errors
 /// Its inputs are tokens, which are OpenAI's, or too many.
-pub(crate) fn embeddings(body: &Bytes) -> Result<Translated, Untranslatable> {
-    let mut rest = Taken::of(body)?;
+pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+    let mut rest = ObjectReader::of(body)?;
     let model = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
     let request = EmbedRequest { model: Some(model), ..EmbedRequest::take(&mut rest)? };
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "input" })?;
-    let ignored = rest.left().map(str::to_owned).collect();
-    Ok(Translated { path: "embed".into(), body: body.into(), ignored })
+    let ignored = rest.remaining().map(str::to_owned).collect();
+    Ok(TranslatedRequest { path: "embed".into(), body: body.into(), ignored })
 }
 
 #[derive(Deserialize)]
@@ -72,7 +72,7 @@ struct Vectors<'a> {
 }
 
 /// The vectors as the request wants them written; `None` if there are none.
-pub(crate) fn vectors(request: &[u8], body: &[u8]) -> Option<Bytes> {
+pub(crate) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
     let Embedded { embeddings, meta } = serde_json::from_slice(body).ok()?;
-    embeddings::told(request, embeddings.float, meta.as_ref().and_then(Usage::counted))
+    embeddings::build_response(request, embeddings.float, meta.as_ref().and_then(Usage::to_openai))
 }

@@ -12,18 +12,18 @@ use std::collections::BTreeSet;
 #[serde(tag = "role", rename_all = "snake_case")]
 pub(super) enum Message<'a> {
     System {
-        content: Vec<Said<'a>>,
+        content: Vec<Content<'a>>,
     },
     User {
-        content: Vec<Said<'a>>,
+        content: Vec<Content<'a>>,
     },
     Assistant {
         #[serde(skip_serializing_if = "Vec::is_empty")]
-        content: Vec<Said<'a>>,
+        content: Vec<Content<'a>>,
         #[serde(skip_serializing_if = "String::is_empty")]
         tool_plan: String,
         #[serde(skip_serializing_if = "Vec::is_empty")]
-        tool_calls: Vec<Called<'a>>,
+        tool_calls: Vec<ToolCall<'a>>,
     },
     Tool {
         tool_call_id: Cow<'a, str>,
@@ -34,19 +34,19 @@ pub(super) enum Message<'a> {
 /// A part of a message.
 #[derive(Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(super) enum Said<'a> {
+pub(super) enum Content<'a> {
     Text { text: Cow<'a, str> },
-    ImageUrl { image_url: Address<'a> },
+    ImageUrl { image_url: ImageUrl<'a> },
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Address<'a> {
+pub(super) struct ImageUrl<'a> {
     url: Cow<'a, str>,
 }
 
 /// A tool that the model called.
 #[derive(Debug, Serialize)]
-pub(super) struct Called<'a> {
+pub(super) struct ToolCall<'a> {
     id: Cow<'a, str>,
     #[serde(rename = "type")]
     kind: &'static str,
@@ -106,7 +106,7 @@ impl<'a> Messages<'a> {
         Ok((!says_nothing).then_some(message))
     }
 
-    fn said(&mut self, parts: Vec<Part<'a>>) -> Result<Vec<Said<'a>>, Untranslatable> {
+    fn said(&mut self, parts: Vec<Part<'a>>) -> Result<Vec<Content<'a>>, Untranslatable> {
         let says = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.is_empty());
         parts.into_iter().filter(says).map(|part| self.part(part)).collect()
     }
@@ -114,20 +114,22 @@ impl<'a> Messages<'a> {
     /// Where there is room for one text alone.
     fn text(&mut self, parts: Vec<Part<'a>>) -> Result<String, Untranslatable> {
         let texts = parts.into_iter().map(|part| match self.part(part)? {
-            Said::Text { text } => Ok(text),
-            Said::ImageUrl { .. } => Err(Untranslatable::Unsupported { field: "messages.content.image_url" }),
+            Content::Text { text } => Ok(text),
+            Content::ImageUrl { .. } => {
+                Err(Untranslatable::Unsupported { field: "messages.content.image_url" })
+            }
         });
         texts.collect()
     }
 
-    fn part(&mut self, part: Part<'a>) -> Result<Said<'a>, Untranslatable> {
+    fn part(&mut self, part: Part<'a>) -> Result<Content<'a>, Untranslatable> {
         match part {
             Part::Text { text, cache } => {
                 self.ignore_if(cache.is_some(), "messages.content.cache_control");
-                Ok(Said::Text { text })
+                Ok(Content::Text { text })
             }
-            Part::Image(source) => Ok(Said::ImageUrl { image_url: Address { url: url_of(source) } }),
-            Part::Sound(_) => Err(Untranslatable::Unsupported { field: "messages.content.input_audio" }),
+            Part::Image(source) => Ok(Content::ImageUrl { image_url: ImageUrl { url: url_of(source) } }),
+            Part::Audio(_) => Err(Untranslatable::Unsupported { field: "messages.content.input_audio" }),
             Part::File { .. } => Err(Untranslatable::Unsupported { field: "messages.content.file" }),
         }
     }
@@ -147,7 +149,7 @@ fn url_of(source: Source<'_>) -> Cow<'_, str> {
     }
 }
 
-fn called(call: Call<'_>) -> Called<'_> {
+fn called(call: Call<'_>) -> ToolCall<'_> {
     let function = Function { name: call.name, arguments: call.arguments.get().to_owned() };
-    Called { id: call.id, kind: "function", function }
+    ToolCall { id: call.id, kind: "function", function }
 }

@@ -1,6 +1,6 @@
 //! Cohere's generation parameters: their ranges, the response format and the thinking switch.
 
-use crate::chat::request::parsed::Format;
+use crate::chat::request::parsed::ResponseFormat;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -28,17 +28,17 @@ pub(super) struct Thinking {
 }
 
 /// The form of an answer. Beside tools Cohere takes none.
-pub(super) fn form<'a>(
-    format: &Format<'a>,
+pub(super) fn response_format<'a>(
+    format: &ResponseFormat<'a>,
     has_tools: bool,
 ) -> Result<Option<JsonObject<'a>>, Untranslatable> {
     let json_schema = match format {
-        Format::Schema(_) if has_tools => {
+        ResponseFormat::Schema(_) if has_tools => {
             return Err(Untranslatable::Unsupported { field: "response_format" });
         }
-        Format::Schema(schema) => Some(*schema),
-        Format::Json if !has_tools => None,
-        Format::Json | Format::Text => return Ok(None),
+        ResponseFormat::Schema(schema) => Some(*schema),
+        ResponseFormat::Json if !has_tools => None,
+        ResponseFormat::Json | ResponseFormat::Text => return Ok(None),
     };
     Ok(Some(JsonObject { kind: "json_object", json_schema }))
 }

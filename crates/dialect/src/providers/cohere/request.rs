@@ -1,11 +1,11 @@
 //! A chat request as Cohere has it.
 
 use super::messages::{Message, Messages};
-use super::params::{JsonObject, TEMPERATURE_MAX, TOP_P, Thinking, form, penalty};
+use super::params::{JsonObject, TEMPERATURE_MAX, TOP_P, Thinking, penalty, response_format};
 use super::tools::Tools;
-use crate::chat::request::parsed::{Dialogue, Format};
+use crate::chat::request::parsed::{ParsedRequest, ResponseFormat};
 use crate::wire::request_error::Untranslatable;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -45,8 +45,8 @@ struct Request<'a> {
 ///
 /// # Errors
 /// It asks for something that Cohere does not have.
-pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
-    let mut dialogue = Dialogue::read(body)?;
+pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+    let mut dialogue = ParsedRequest::read(body)?;
     let Messages { messages, ignored } = Messages::of(mem::take(&mut dialogue.turns))?;
     let has_marks = dialogue.tools.iter().any(|tool| tool.cache.is_some());
     let (tools, is_lax) = Tools::of(dialogue.tools, dialogue.tool_choice.as_ref());
@@ -70,12 +70,12 @@ pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
         // All others that the gateway lets through mean the ordinary price.
         ("service_tier", tier.as_deref() == Some("flex")),
         ("user", dialogue.end_user.is_some()),
-        ("response_format", matches!(dialogue.format, Format::Json) && !tools.is_empty()),
+        ("response_format", matches!(dialogue.format, ResponseFormat::Json) && !tools.is_empty()),
     ];
     let request = Request {
         model: dialogue.model,
         messages,
-        response_format: form(&dialogue.format, !tools.is_empty())?,
+        response_format: response_format(&dialogue.format, !tools.is_empty())?,
         tools,
         thinking: (is_off || effort == Some("none")).then_some(Thinking { kind: "disabled" }),
         max_tokens: dialogue.output_limit,
@@ -91,7 +91,7 @@ pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
     let hints = hints.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(field, _)| field);
     let unheard = dialogue.unheard.iter().map(String::as_str);
     let ignored =
-        ignored.into_iter().chain(hints).chain(unheard).chain(rest.left()).map(str::to_owned).collect();
+        ignored.into_iter().chain(hints).chain(unheard).chain(rest.remaining()).map(str::to_owned).collect();
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-    Ok(Translated { path: "chat".into(), body: body.into(), ignored })
+    Ok(TranslatedRequest { path: "chat".into(), body: body.into(), ignored })
 }

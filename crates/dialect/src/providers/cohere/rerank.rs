@@ -1,8 +1,8 @@
 //! Rankings of texts. Requests and answers are those that this gateway's clients know from Cohere's API before the second version, and from others after it.
 
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
@@ -44,11 +44,11 @@ impl<'a> Document<'a> {
 ///
 /// # Errors
 /// There are things to be ranked that are no texts.
-pub(crate) fn rerank(body: &Bytes) -> Result<Translated, Untranslatable> {
-    let mut rest = Taken::of(body)?;
+pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+    let mut rest = ObjectReader::of(body)?;
     let documents: Option<Vec<Document<'_>>> =
         rest.take("documents").map_err(|_| Untranslatable::Unsupported { field: "documents" })?;
-    // Which `ranking` adds.
+    // Which `decode_response` adds.
     rest.take::<&RawValue>("return_documents")?;
     let request = Request {
         model: rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?,
@@ -58,8 +58,8 @@ pub(crate) fn rerank(body: &Bytes) -> Result<Translated, Untranslatable> {
         max_tokens_per_doc: rest.take("max_tokens_per_doc")?,
     };
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "documents" })?;
-    let ignored = rest.left().map(str::to_owned).collect();
-    Ok(Translated { path: "rerank".into(), body: body.into(), ignored })
+    let ignored = rest.remaining().map(str::to_owned).collect();
+    Ok(TranslatedRequest { path: "rerank".into(), body: body.into(), ignored })
 }
 
 #[derive(Deserialize)]
@@ -79,7 +79,7 @@ struct Shown<'a> {
 }
 
 /// The answer with its texts, if they were asked for; `None` if they were not, or it is none.
-pub(crate) fn ranking(request: &[u8], body: &[u8]) -> Option<Bytes> {
+pub(crate) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
     let asked: Asked<'_> = serde_json::from_slice(request).ok()?;
     asked.return_documents.filter(|wanted| *wanted)?;
     let mut answer: Fields<'_> = serde_json::from_slice(body).ok()?;

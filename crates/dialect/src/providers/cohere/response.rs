@@ -2,8 +2,8 @@
 
 use super::error;
 use super::usage::Usage;
-use crate::chat::response::builder::{Ending, Message};
-use crate::chat::response::metadata::Heading;
+use crate::chat::response::builder::{FinishReason, ResponseBuilder};
+use crate::chat::response::metadata::ResponseMetadata;
 use bytes::Bytes;
 use serde::Deserialize;
 
@@ -50,34 +50,34 @@ pub(super) struct Function {
 }
 
 /// The answer; `None` if it is none.
-pub(crate) fn answer(body: &[u8], heading: Heading) -> Option<Bytes> {
+pub(crate) fn decode(body: &[u8], heading: ResponseMetadata) -> Option<Bytes> {
     let Answer { id, finish_reason: reason, message, usage } = serde_json::from_slice(body).ok()?;
-    let (heading, usage) = (Heading { id, ..heading }, usage.as_ref().and_then(Usage::counted));
+    let (heading, usage) = (ResponseMetadata { id, ..heading }, usage.as_ref().and_then(Usage::to_openai));
     let Some(reason) = finish_reason(&reason) else {
-        return Some(error::failed(&reason, None, usage));
+        return Some(error::failed_generation(&reason, None, usage));
     };
-    let mut said = Message::default();
+    let mut said = ResponseBuilder::default();
     for Content { text, thinking } in message.content.into_iter().flatten() {
         if let Some(text) = text {
-            said.say(&text);
+            said.push_text(&text);
         }
         said.reasoning_content.push_str(&thinking.unwrap_or_default());
     }
     if let Some(plan) = message.tool_plan.filter(|plan| !plan.is_empty()) {
-        said.say(&plan);
+        said.push_text(&plan);
     }
     for Call { id, function } in message.tool_calls.into_iter().flatten() {
-        said.call(id.into(), function.name.into(), function.arguments.into());
+        said.push_tool_call(id.into(), function.name.into(), function.arguments.into());
     }
-    Some(said.told(reason, &heading, usage))
+    Some(said.build(reason, &heading, usage))
 }
 
 /// Why an answer ended, in OpenAI's words; `None` if it broke off.
-pub(super) fn finish_reason(reason: &str) -> Option<Ending> {
+pub(super) fn finish_reason(reason: &str) -> Option<FinishReason> {
     match reason {
         "MAX_TOKENS" => Some("length".into()),
         "TOOL_CALL" => Some("tool_calls".into()),
-        "STOP_SEQUENCE" => Some(Ending::AT_STOP),
+        "STOP_SEQUENCE" => Some(FinishReason::STOP_SEQUENCE),
         "TIMEOUT" => None,
         reason if reason.starts_with("ERROR") => None,
         // `COMPLETE`, and what may come after it.

@@ -1,7 +1,7 @@
 //! What an answer cost, as Cohere says it: it bills neither what it writes around a prompt by itself, nor the marks that a model makes.
 
-use crate::chat::response::usage_builder::Counted;
-use crate::wire::json::whole;
+use crate::chat::response::usage_builder::UsageBuilder;
+use crate::wire::json::token_count;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -28,13 +28,14 @@ struct Units<'a> {
 
 impl Usage<'_> {
     /// `None` if it does not say what is billed.
-    pub(super) fn counted(&self) -> Option<Counted> {
+    pub(super) fn to_openai(&self) -> Option<UsageBuilder> {
         let units = self.billed_units.as_ref()?;
-        let (billed, output) = (whole(units.input_tokens?)?, units.output_tokens.map_or(Some(0), whole)?);
-        let read = self.tokens.as_ref().and_then(|tokens| whole(tokens.input_tokens?));
-        let cached = self.cached_tokens.and_then(whole);
+        let (billed, output) =
+            (token_count(units.input_tokens?)?, units.output_tokens.map_or(Some(0), token_count)?);
+        let read = self.tokens.as_ref().and_then(|tokens| token_count(tokens.input_tokens?));
+        let cached = self.cached_tokens.and_then(token_count);
         // What is not billed may have come from the cache, too: what is billed may be all that has not.
         let anew = read.unwrap_or(u64::MAX).saturating_sub(cached.unwrap_or(0));
-        Some(Counted::new(billed, output, (billed.saturating_sub(anew), 0)))
+        Some(UsageBuilder::new(billed, output, (billed.saturating_sub(anew), 0)))
     }
 }

@@ -2,12 +2,12 @@
 
 pub(crate) mod vertex;
 
-use super::url_path::path_of;
-use super::usage::Counted;
+use super::url_path::method_path;
+use super::usage::Usage;
 use crate::operations::embeddings::{self, take_texts};
-use crate::wire::object_reader::Taken;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -46,8 +46,8 @@ pub(super) struct Text {
 ///
 /// # Errors
 /// Its inputs are tokens, which are OpenAI's.
-pub(crate) fn embeddings(body: &Bytes) -> Result<Translated, Untranslatable> {
-    let mut rest = Taken::of(body)?;
+pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+    let mut rest = ObjectReader::of(body)?;
     let model: Cow<'_, str> = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
     let texts = take_texts(&mut rest, usize::MAX)?;
     let output_dimensionality = rest.take("dimensions")?;
@@ -61,8 +61,8 @@ pub(crate) fn embeddings(body: &Bytes) -> Result<Translated, Untranslatable> {
     };
     let batch = Batch { requests: texts.into_iter().map(request).collect() };
     let body = serde_json::to_vec(&batch).map_err(|_| Untranslatable::Unreadable { field: "input" })?;
-    let path = path_of(&model, "batchEmbedContents").into();
-    Ok(Translated { path, body: body.into(), ignored: rest.left().map(str::to_owned).collect() })
+    let path = method_path(&model, "batchEmbedContents").into();
+    Ok(TranslatedRequest { path, body: body.into(), ignored: rest.remaining().map(str::to_owned).collect() })
 }
 
 #[derive(Deserialize)]
@@ -81,10 +81,10 @@ struct Values<'a> {
 }
 
 /// The vectors as the request wants them written; `None` if there are none.
-pub(crate) fn vectors(request: &[u8], body: &[u8]) -> Option<Bytes> {
+pub(crate) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
     let Ok(embedded) = serde_json::from_slice::<Embedded<'_>>(body) else {
-        return vertex::vectors(request, body);
+        return vertex::decode_response(request, body);
     };
-    let usage = embedded.usage_metadata.and_then(Counted::read);
-    embeddings::told(request, embedded.embeddings.into_iter().map(|vector| vector.values), usage)
+    let usage = embedded.usage_metadata.and_then(Usage::read);
+    embeddings::build_response(request, embedded.embeddings.into_iter().map(|vector| vector.values), usage)
 }

@@ -1,6 +1,6 @@
 //! Refusals of Google's, whole or within a stream, in OpenAI's words.
 
-use crate::chat::response::error_classification::Hints;
+use crate::chat::response::error_classification::ErrorHints;
 use crate::wire::error_body::{ErrorBody, ErrorKind};
 use bytes::Bytes;
 use serde::Deserialize;
@@ -47,21 +47,21 @@ impl Cause {
             "UNAVAILABLE" | "INTERNAL" | "UNKNOWN" | "ABORTED" | "DATA_LOSS" => ErrorKind::ServerError,
             _ => ErrorKind::InvalidRequestError,
         };
-        ErrorBody::new(kind, self.message).coded(self.status).to_bytes()
+        ErrorBody::new(kind, self.message).with_code(self.status).to_bytes()
     }
 }
 
 /// The body of a refusal; `None` if it is none.
-pub(crate) fn refusal(body: &[u8]) -> Option<Bytes> {
+pub(crate) fn decode(body: &[u8]) -> Option<Bytes> {
     Cause::read(body).map(Cause::told)
 }
 
 /// What a refusal says in its body alone. Google answers 400 to a key that it does not know, and to an account that has to be paid for.
-pub(crate) fn hints(body: &[u8]) -> Hints {
-    let Some(cause) = Cause::read(body) else { return Hints::default() };
+pub(crate) fn hints(body: &[u8]) -> ErrorHints {
+    let Some(cause) = Cause::read(body) else { return ErrorHints::default() };
     let is_of_key = cause.details.iter().any(|detail| detail.reason.starts_with("API_KEY_"));
     let seconds = cause.details.iter().find_map(|detail| detail.retry_delay.strip_suffix('s')?.parse().ok());
-    Hints {
+    ErrorHints {
         retry_after: seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
         refuses_us: is_of_key || cause.status == "FAILED_PRECONDITION",
     }

@@ -1,6 +1,6 @@
 //! What was said so far, as Gemini has it: what the system says apart, turns that alternate, results of tools in turns of their own.
 
-use super::thought_signature::{Extra, UNSIGNED};
+use super::thought_signature::{ExtraContent, UNSIGNED};
 use crate::chat::request::content_parts::{self, Source};
 use crate::chat::request::parsed::{self, Turn};
 use crate::wire::request_error::Untranslatable;
@@ -29,7 +29,7 @@ pub(super) struct Content<'a> {
 
 /// All that was said.
 #[derive(Debug, Default)]
-pub(super) struct Conversation<'a> {
+pub(super) struct Messages<'a> {
     pub(super) system: Vec<Part<'a>>,
     pub(super) contents: Vec<Content<'a>>,
     /// Fields that Gemini has no word for.
@@ -38,7 +38,7 @@ pub(super) struct Conversation<'a> {
     called: BTreeMap<Cow<'a, str>, Cow<'a, str>>,
 }
 
-impl<'a> Conversation<'a> {
+impl<'a> Messages<'a> {
     pub(super) fn of(turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
         let mut conversation = Self::default();
         turns.into_iter().try_for_each(|turn| conversation.hear(turn))?;
@@ -63,7 +63,7 @@ impl<'a> Conversation<'a> {
                 self.ignore_if(!thoughts.is_empty(), "messages.thinking_blocks");
                 let mut said = self.parts(parts);
                 if let Some(Part::Text { thought_signature, .. }) = said.last_mut() {
-                    *thought_signature = extra.and_then(Extra::signature);
+                    *thought_signature = extra.and_then(ExtraContent::signature);
                 }
                 said.extend(self.calls(calls));
                 (Speaker::Model, said)
@@ -86,7 +86,7 @@ impl<'a> Conversation<'a> {
         let mut unsigned = Some(UNSIGNED.into());
         let signed = |call: parsed::Call<'a>| {
             self.called.insert(call.id.clone(), call.name.clone());
-            let thought_signature = call.extra.and_then(Extra::signature).or(unsigned.take());
+            let thought_signature = call.extra.and_then(ExtraContent::signature).or(unsigned.take());
             let function_call = Call { id: call.id, name: call.name, args: call.arguments };
             Part::Call { function_call, thought_signature }
         };
@@ -110,7 +110,7 @@ impl<'a> Conversation<'a> {
                 }
             }
         }
-        let function_response = Returned { id, name, response: response(output), parts: others };
+        let function_response = FunctionResponse { id, name, response: response(output), parts: others };
         Ok(Part::Result { function_response })
     }
 
@@ -126,8 +126,8 @@ impl<'a> Conversation<'a> {
                 self.ignore_if(cache.is_some(), "messages.content.cache_control");
                 Part::Text { text, thought_signature: None }
             }
-            content_parts::Part::Image(source) => Part::picture(source),
-            content_parts::Part::Sound(source) => source.into(),
+            content_parts::Part::Image(source) => Part::image(source),
+            content_parts::Part::Audio(source) => source.into(),
             content_parts::Part::File { source, name } => {
                 self.ignore_if(name.is_some(), "messages.content.file.filename");
                 source.into()
@@ -175,7 +175,7 @@ pub(super) enum Part<'a> {
         thought_signature: Option<Cow<'a, str>>,
     },
     Result {
-        function_response: Returned<'a>,
+        function_response: FunctionResponse<'a>,
     },
 }
 
@@ -206,7 +206,7 @@ pub(super) struct Call<'a> {
 
 /// What a tool gave back.
 #[derive(Debug, Serialize)]
-pub(super) struct Returned<'a> {
+pub(super) struct FunctionResponse<'a> {
     pub(super) id: Cow<'a, str>,
     pub(super) name: Cow<'a, str>,
     pub(super) response: Response,
@@ -225,7 +225,7 @@ pub(super) enum Response {
 
 impl<'a> Part<'a> {
     /// What is bounded as a picture is said to be one, also where its address does not tell which kind: Gemini would take a document or a film there.
-    pub(super) fn picture(source: Source<'a>) -> Self {
+    pub(super) fn image(source: Source<'a>) -> Self {
         let mut part = Self::from(source);
         if let Self::File { file_data } = &mut part {
             file_data.mime_type.get_or_insert("image/jpeg");

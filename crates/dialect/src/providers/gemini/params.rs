@@ -1,7 +1,7 @@
 //! How Gemini is to answer: its `generationConfig`.
 
-use crate::chat::request::parsed::{Dialogue, Format};
-use crate::wire::object_reader::Taken;
+use crate::chat::request::parsed::{ParsedRequest, ResponseFormat};
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -15,7 +15,7 @@ const SEEDS: i64 = 1 << 31;
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Manner<'a> {
+pub(super) struct GenerationConfig<'a> {
     /// Thoughts included.
     #[serde(skip_serializing_if = "Option::is_none")]
     max_output_tokens: Option<u64>,
@@ -42,21 +42,21 @@ pub(super) struct Manner<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     thinking_config: Option<Thinking<'a>>,
     #[serde(flatten)]
-    logprobs: Option<WantedLogprobs>,
+    logprobs: Option<LogprobsConfig>,
 }
 
 /// The wish for log probabilities.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct WantedLogprobs {
+pub(super) struct LogprobsConfig {
     response_logprobs: bool,
     /// Of how many alternatives to each token.
     #[serde(skip_serializing_if = "Option::is_none")]
     logprobs: Option<u64>,
 }
 
-impl WantedLogprobs {
-    pub(super) fn take(fields: &mut Taken<'_>) -> Result<Option<Self>, Untranslatable> {
+impl LogprobsConfig {
+    pub(super) fn take(fields: &mut ObjectReader<'_>) -> Result<Option<Self>, Untranslatable> {
         if fields.take("logprobs")? != Some(true) {
             return Ok(None);
         }
@@ -73,17 +73,17 @@ enum Thinking<'a> {
     Of { include_thoughts: bool, thinking_level: &'static str },
 }
 
-impl<'a> Manner<'a> {
+impl<'a> GenerationConfig<'a> {
     /// Takes it out of a request, in which a client may also say in Google's words how much to think.
     pub(super) fn take(
-        dialogue: &mut Dialogue<'a>,
+        dialogue: &mut ParsedRequest<'a>,
         thinking: Option<&'a RawValue>,
-        logprobs: Option<WantedLogprobs>,
+        logprobs: Option<LogprobsConfig>,
     ) -> Result<Self, Untranslatable> {
         let (response_mime_type, response_json_schema) = match dialogue.format {
-            Format::Text => (None, None),
-            Format::Json => (Some(JSON), None),
-            Format::Schema(schema) => (Some(JSON), Some(schema)),
+            ResponseFormat::Text => (None, None),
+            ResponseFormat::Json => (Some(JSON), None),
+            ResponseFormat::Schema(schema) => (Some(JSON), Some(schema)),
         };
         let level = dialogue.effort.as_deref().and_then(thinking_level);
         let of_level = |thinking_level| Thinking::Of { include_thoughts: true, thinking_level };

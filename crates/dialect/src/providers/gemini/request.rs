@@ -1,13 +1,13 @@
 //! A chat request as Gemini has it.
 
-use super::messages::{Content, Conversation, Part};
-use super::params::{Manner, WantedLogprobs, thinking_level};
-use super::tools::{ToolConfig, Tools, calling, offered};
-use super::url_path::path_of;
-use crate::chat::request::parsed::Dialogue;
-use crate::wire::object_reader::Taken;
+use super::messages::{Content, Messages, Part};
+use super::params::{GenerationConfig, LogprobsConfig, thinking_level};
+use super::tools::{ToolConfig, Tools, encode_tool_choice, encode_tools};
+use super::url_path::method_path;
+use crate::chat::request::parsed::ParsedRequest;
+use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -26,7 +26,7 @@ struct Request<'a> {
     tool_config: Option<ToolConfig<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     safety_settings: Option<&'a RawValue>,
-    generation_config: Manner<'a>,
+    generation_config: GenerationConfig<'a>,
 }
 
 #[derive(Debug, Serialize)]
@@ -56,36 +56,37 @@ struct OwnWords<'a> {
 ///
 /// # Errors
 /// It asks for something that Gemini does not have.
-pub(crate) fn request(body: &Bytes) -> Result<Translated, Untranslatable> {
-    let mut fields = Taken::of(body)?;
-    let logprobs = WantedLogprobs::take(&mut fields)?;
-    let mut dialogue = Dialogue::of(fields)?;
+pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
+    let mut fields = ObjectReader::of(body)?;
+    let logprobs = LogprobsConfig::take(&mut fields)?;
+    let mut dialogue = ParsedRequest::of(fields)?;
     let own = own_words(&mut dialogue.rest)?;
-    let generation_config = Manner::take(&mut dialogue, own.thinking_config, logprobs)?;
-    let Conversation { system, contents, ignored, .. } = Conversation::of(mem::take(&mut dialogue.turns))?;
+    let generation_config = GenerationConfig::take(&mut dialogue, own.thinking_config, logprobs)?;
+    let Messages { system, contents, ignored, .. } = Messages::of(mem::take(&mut dialogue.turns))?;
     let hints = hints_ignored(&mut dialogue)?;
-    let ignored = ignored.into_iter().chain(hints).chain(dialogue.left()).map(str::to_owned).collect();
+    let ignored =
+        ignored.into_iter().chain(hints).chain(dialogue.ignored_fields()).map(str::to_owned).collect();
     let request = Request {
         system_instruction: (!system.is_empty()).then_some(System { parts: system }),
         contents,
-        tool_config: calling(dialogue.tool_choice, &dialogue.tools),
-        tools: offered(dialogue.tools),
+        tool_config: encode_tool_choice(dialogue.tool_choice, &dialogue.tools),
+        tools: encode_tools(dialogue.tools),
         safety_settings: own.safety_settings,
         generation_config,
     };
     let method = if dialogue.is_stream { "streamGenerateContent?alt=sse" } else { "generateContent" };
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-    Ok(Translated { path: path_of(&dialogue.model, method).into(), body: body.into(), ignored })
+    Ok(TranslatedRequest { path: method_path(&dialogue.model, method).into(), body: body.into(), ignored })
 }
 
-fn own_words<'a>(rest: &mut Taken<'a>) -> Result<OwnWords<'a>, Untranslatable> {
+fn own_words<'a>(rest: &mut ObjectReader<'a>) -> Result<OwnWords<'a>, Untranslatable> {
     let Some(extra) = rest.take::<&RawValue>("extra_body")? else { return Ok(OwnWords::default()) };
     let extra = serde_json::from_str::<ExtraBody<'_>>(extra.get());
     extra.map(|extra| extra.google).map_err(|_| Untranslatable::Unsupported { field: "extra_body" })
 }
 
 /// Wishes that have a field, but cannot be granted as they are said.
-fn hints_ignored(dialogue: &mut Dialogue<'_>) -> Result<Vec<&'static str>, Untranslatable> {
+fn hints_ignored(dialogue: &mut ParsedRequest<'_>) -> Result<Vec<&'static str>, Untranslatable> {
     let effort = dialogue.effort.as_deref();
     let one_at_a_time = dialogue.rest.take("parallel_tool_calls")? == Some(false);
     let tier = dialogue.rest.take::<Cow<'_, str>>("service_tier")?;

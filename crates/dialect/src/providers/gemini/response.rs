@@ -1,10 +1,10 @@
 //! What Gemini generates, in OpenAI's words. A whole answer and each event of a stream have the same form.
 
-use super::error::refusal;
+use super::error;
 use super::grounding_usage;
 use super::logprobs::{Logprobs, LogprobsResult};
-use super::thought_signature::Extra;
-use super::usage::Counted;
+use super::thought_signature::ExtraContent;
+use super::usage::Usage;
 use bytes::Bytes;
 use quorate_domain::ToolCalls;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 /// An answer, or as much of it as an event brings.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Generated<'a> {
+pub(super) struct Response<'a> {
     #[serde(default)]
     response_id: String,
     #[serde(default)]
@@ -93,14 +93,14 @@ struct Feedback {
 
 /// A completion, or a chunk of one.
 #[derive(Serialize)]
-pub(super) struct Told<'a, C> {
+pub(super) struct Completion<'a, C> {
     id: &'a str,
     object: &'static str,
     created: u64,
     model: &'a str,
     choices: C,
     #[serde(skip_serializing_if = "Option::is_none")]
-    usage: Option<Counted>,
+    usage: Option<Usage>,
     #[serde(skip_serializing_if = "Option::is_none")]
     service_tier: Option<&'static str>,
 }
@@ -108,7 +108,7 @@ pub(super) struct Told<'a, C> {
 #[derive(Serialize)]
 struct Choice<'a> {
     index: u64,
-    message: Said<'a>,
+    message: Message<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     logprobs: Option<Logprobs>,
     finish_reason: &'static str,
@@ -116,7 +116,7 @@ struct Choice<'a> {
 
 /// What a model says, or a part of it.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct Said<'a> {
+pub(super) struct Message<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) role: Option<&'static str>,
     content: Option<String>,
@@ -130,7 +130,7 @@ pub(super) struct Said<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tool_calls: Vec<Call<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    extra_content: Option<Extra<'a>>,
+    extra_content: Option<ExtraContent<'a>>,
 }
 
 #[derive(Debug, Serialize)]
@@ -155,7 +155,7 @@ struct Call<'a> {
     kind: &'static str,
     function: Function<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    extra_content: Option<Extra<'a>>,
+    extra_content: Option<ExtraContent<'a>>,
 }
 
 #[derive(Debug, Serialize)]
@@ -165,10 +165,10 @@ struct Function<'a> {
 }
 
 /// What a model says, and why it ends if it does.
-pub(super) struct Turn<'a> {
+pub(super) struct DecodedCandidate<'a> {
     /// Of which of the answers that were asked for.
     pub(super) index: u64,
-    pub(super) said: Said<'a>,
+    pub(super) said: Message<'a>,
     pub(super) logprobs: Option<Logprobs>,
     pub(super) finish_reason: Option<&'static str>,
 }
@@ -176,19 +176,19 @@ pub(super) struct Turn<'a> {
 /// Of an answer that is not whole, neither by the model's own will nor by its limit.
 const WITHHELD: &str = "content_filter";
 
-impl<'a> Generated<'a> {
+impl<'a> Response<'a> {
     /// What the next candidate says here, after so many calls; `None` if nothing more is said.
-    pub(super) fn turn(&mut self, n_calls: &mut u64) -> Option<Turn<'a>> {
+    pub(super) fn next_candidate(&mut self, n_calls: &mut u64) -> Option<DecodedCandidate<'a>> {
         let Some(candidate) = self.candidates.pop_front() else {
             return self.prompt_feedback.take()?.turn();
         };
-        let mut said = Said::default();
+        let mut said = Message::default();
         for part in candidate.content.parts {
             said.add(part, &self.response_id, n_calls);
         }
         let finish_reason = candidate.finish_reason.map(|reason| finish_reason(&reason, *n_calls > 0));
         said.refusal = candidate.finish_message.filter(|_| finish_reason == Some(WITHHELD));
-        Some(Turn {
+        Some(DecodedCandidate {
             index: candidate.index,
             said,
             logprobs: candidate.logprobs_result.map(Logprobs::from),
@@ -202,47 +202,52 @@ impl<'a> Generated<'a> {
             && self.prompt_feedback.as_ref().is_some_and(|said| said.block_reason.is_some())
     }
 
-    /// Counts the searches of the candidates that [`Self::turn`] has not taken yet.
+    /// Counts the searches of the candidates that [`Self::next_candidate`] has not taken yet.
     pub(super) fn tool_calls(&self) -> ToolCalls {
         let grounded = self.candidates.iter().filter_map(|candidate| candidate.grounding_metadata);
         grounded.fold(ToolCalls::NONE, grounding_usage::add_calls)
     }
 
     /// Returns the usage so far, with these calls of hosted tools.
-    pub(super) fn usage(&self, calls: ToolCalls) -> Option<Counted> {
-        Some(Counted::read(self.usage_metadata?)?.with_tool_calls(calls))
+    pub(super) fn usage(&self, calls: ToolCalls) -> Option<Usage> {
+        Some(Usage::read(self.usage_metadata?)?.with_tool_calls(calls))
     }
 
     /// It, with these choices.
-    pub(super) fn told<C>(&self, object: &'static str, created: u64, choices: C) -> Told<'_, C> {
+    pub(super) fn to_completion<C>(
+        &self,
+        object: &'static str,
+        created: u64,
+        choices: C,
+    ) -> Completion<'_, C> {
         let (id, model) = (&self.response_id, &self.model_version);
-        Told { id, object, created, model, choices, usage: None, service_tier: None }
+        Completion { id, object, created, model, choices, usage: None, service_tier: None }
     }
 }
 
-impl<C> Told<'_, C> {
-    pub(super) fn with_usage(self, usage: Option<Counted>) -> Self {
-        Self { service_tier: usage.as_ref().and_then(Counted::tier), usage, ..self }
+impl<C> Completion<'_, C> {
+    pub(super) fn with_usage(self, usage: Option<Usage>) -> Self {
+        Self { service_tier: usage.as_ref().and_then(Usage::tier), usage, ..self }
     }
 }
 
 impl Feedback {
-    fn turn<'a>(self) -> Option<Turn<'a>> {
+    fn turn<'a>(self) -> Option<DecodedCandidate<'a>> {
         let reason = self.block_reason?;
         let refusal = Some(self.block_reason_message.unwrap_or(reason));
-        Some(Turn {
+        Some(DecodedCandidate {
             index: 0,
-            said: Said { refusal, ..Said::default() },
+            said: Message { refusal, ..Message::default() },
             logprobs: None,
             finish_reason: Some(WITHHELD),
         })
     }
 }
 
-impl<'a> Said<'a> {
+impl<'a> Message<'a> {
     /// Adds a part. What is none of these is of tools that Google runs itself, which no request of ours asks for.
     fn add(&mut self, part: Part<'a>, answer: &str, n_calls: &mut u64) {
-        let signature = part.thought_signature.map(|signature| Extra::of(signature.into()));
+        let signature = part.thought_signature.map(|signature| ExtraContent::of(signature.into()));
         if let Some(Called { id, name, args }) = part.function_call {
             let id = id.filter(|id| !id.is_empty()).unwrap_or_else(|| format!("call_{answer}_{n_calls}"));
             let function = Function { name, arguments: args.map_or("{}", RawValue::get) };
@@ -276,18 +281,21 @@ fn finish_reason(reason: &str, has_calls: bool) -> &'static str {
 }
 
 /// The answer; `None` if it is none.
-pub(crate) fn answer(body: &[u8], created: u64) -> Option<Bytes> {
-    let mut generated: Generated<'_> = serde_json::from_slice(body).ok()?;
-    let (usage, turn) = (generated.usage(generated.tool_calls()), generated.turn(&mut 0));
+pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
+    let mut generated: Response<'_> = serde_json::from_slice(body).ok()?;
+    let (usage, turn) = (generated.usage(generated.tool_calls()), generated.next_candidate(&mut 0));
     let turn = match (turn, &usage) {
         (Some(turn), _) => turn,
         // It has cost something, and there is nothing.
-        (None, Some(_)) => {
-            Turn { index: 0, said: Said::default(), logprobs: None, finish_reason: Some(WITHHELD) }
-        }
-        (None, None) => return refusal(body),
+        (None, Some(_)) => DecodedCandidate {
+            index: 0,
+            said: Message::default(),
+            logprobs: None,
+            finish_reason: Some(WITHHELD),
+        },
+        (None, None) => return error::decode(body),
     };
-    let mut message = Said { role: Some("assistant"), ..turn.said };
+    let mut message = Message { role: Some("assistant"), ..turn.said };
     message.tool_calls.iter_mut().for_each(|call| call.index = None);
     let choice = Choice {
         index: 0,
@@ -295,6 +303,6 @@ pub(crate) fn answer(body: &[u8], created: u64) -> Option<Bytes> {
         logprobs: turn.logprobs,
         finish_reason: turn.finish_reason.unwrap_or("stop"),
     };
-    let told = generated.told("chat.completion", created, [choice]).with_usage(usage);
+    let told = generated.to_completion("chat.completion", created, [choice]).with_usage(usage);
     serde_json::to_vec(&told).ok().map(Bytes::from)
 }

@@ -10,7 +10,7 @@ pub(super) const UNSIGNED: &str = "skip_thought_signature_validator";
 
 /// What stands under `extra_content`.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Extra<'a> {
+pub(super) struct ExtraContent<'a> {
     #[serde(borrow)]
     google: Signed<'a>,
 }
@@ -21,7 +21,7 @@ struct Signed<'a> {
     thought_signature: Cow<'a, str>,
 }
 
-impl<'a> Extra<'a> {
+impl<'a> ExtraContent<'a> {
     /// With a signature for the client to keep.
     pub(super) const fn of(thought_signature: Cow<'a, str>) -> Self {
         Self { google: Signed { thought_signature } }

@@ -35,7 +35,7 @@ struct Calling<'a> {
     allowed_function_names: Option<[Cow<'a, str>; 1]>,
 }
 
-pub(super) fn offered(tools: Vec<Tool<'_>>) -> Option<[Tools<'_>; 1]> {
+pub(super) fn encode_tools(tools: Vec<Tool<'_>>) -> Option<[Tools<'_>; 1]> {
     let function_declarations: Vec<_> = tools.into_iter().map(Offered::from).collect();
     (!function_declarations.is_empty()).then_some([Tools { function_declarations }])
 }
@@ -46,7 +46,10 @@ impl<'a> From<Tool<'a>> for Offered<'a> {
     }
 }
 
-pub(super) fn calling<'a>(choice: Option<ToolChoice<'a>>, tools: &[Tool<'_>]) -> Option<ToolConfig<'a>> {
+pub(super) fn encode_tool_choice<'a>(
+    choice: Option<ToolChoice<'a>>,
+    tools: &[Tool<'_>],
+) -> Option<ToolConfig<'a>> {
     let is_strict = tools.iter().any(|tool| tool.strict.is_some_and(|strict| strict.get() == "true"));
     let (mode, allowed_function_names) = match choice {
         _ if tools.is_empty() => return None,

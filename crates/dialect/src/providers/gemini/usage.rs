@@ -38,7 +38,7 @@ struct OfModality {
 
 /// The same in OpenAI's words.
 #[derive(Debug, Serialize)]
-pub(super) struct Counted {
+pub(super) struct Usage {
     prompt_tokens: u64,
     completion_tokens: u64,
     total_tokens: u64,
@@ -74,7 +74,7 @@ struct OfCompletion {
     image_tokens: u64,
 }
 
-impl Counted {
+impl Usage {
     /// `None` if it cannot be read, or says nothing of the prompt.
     pub(super) fn read(metadata: &RawValue) -> Option<Self> {
         let said: Metadata = serde_json::from_str(metadata.get()).ok()?;

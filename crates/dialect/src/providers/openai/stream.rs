@@ -3,7 +3,7 @@
 
 use crate::chat::response::hosted_tool_calls;
 use crate::chat::response::usage_extensions::ServerToolUse;
-use crate::wire::sse::{DONE, Event, write};
+use crate::wire::sse::{DONE, Event, write_event};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -69,10 +69,10 @@ impl Stage {
 
 /// What is known of a stream so far: nothing has to be.
 #[derive(Debug)]
-pub(crate) struct Events;
+pub(crate) struct Decoder;
 
-impl Events {
-    pub(crate) fn say(&self, event: &Event<'_>, into: &mut Vec<u8>) {
+impl Decoder {
+    pub(crate) fn decode(&self, event: &Event<'_>, into: &mut Vec<u8>) {
         let Some(data) = &event.data else { return };
         let Ok(said) = serde_json::from_slice::<Said<'_>>(data) else { return };
         let stage = if event.is_error { Stage::Fails } else { Stage::of(&said.kind) };
@@ -85,16 +85,16 @@ impl Events {
         match stage {
             Stage::Begins => {}
             Stage::Grows => into.extend_from_slice(GROWN),
-            Stage::MayEnd => write(&End { error: None, choices, ..end() }, into),
+            Stage::MayEnd => write_event(&End { error: None, choices, ..end() }, into),
             Stage::Ends => {
-                write(&End { error: None, choices, ..end() }, into);
+                write_event(&End { error: None, choices, ..end() }, into);
                 into.extend_from_slice(DONE);
             }
             Stage::Fails => {
                 let mut end = end();
                 let itself = serde_json::from_slice(data).ok();
                 end.error = end.error.or(itself);
-                write(&end, into);
+                write_event(&end, into);
             }
         }
     }
@@ -107,7 +107,7 @@ mod tests {
 
     fn said(data: &str) -> String {
         let mut said = Vec::new();
-        Events.say(&Event::read(format!("data: {data}\n\n").as_bytes()), &mut said);
+        Decoder.decode(&Event::read(format!("data: {data}\n\n").as_bytes()), &mut said);
         String::from_utf8(said).unwrap()
     }
 

@@ -1,8 +1,8 @@
 //! Classifies the content of a conversation: text, images, audio, files, or content of unknown size.
 
 use super::Scan;
-use crate::api::client_api::Surface;
-use crate::chat::request::image_url::names_a_picture;
+use crate::api::client_api::ClientApi;
+use crate::chat::request::image_url::is_image_url;
 use crate::wire::google_fields::{google_values, is_google_name};
 use crate::wire::json::node::Node;
 
@@ -71,7 +71,7 @@ impl Scan<'_> {
     pub(super) fn messages(&mut self, messages: Node<'_>) {
         for message in messages.items() {
             self.found.messages = self.found.messages.saturating_add(1);
-            if self.api == Surface::Responses && message.is_object() && message.get("role").is_none() {
+            if self.api == ClientApi::Responses && message.is_object() && message.get("role").is_none() {
                 self.part(message);
             } else {
                 self.contents_of(message);
@@ -103,7 +103,7 @@ impl Scan<'_> {
             "additional_tools" | "tool_search_output" => self.contents_of(part),
             "image" | "image_url" | "input_image" | "computer_screenshot" => {
                 // Some providers fetch whatever is at the address and bill it as what it is.
-                let is_image = part.all("image_url").all(|url| names_a_picture(url.raw()));
+                let is_image = part.all("image_url").all(|url| is_image_url(url.raw()));
                 self.media(if is_image { Media::Image } else { Media::File }, part);
             }
             "input_audio" => self.media(Media::Audio, part),
@@ -166,7 +166,7 @@ impl Scan<'_> {
 
 fn gemini_media(blob: Node<'_>) -> Media {
     let types: Vec<_> = google_values(blob, "mimeType").map(Node::text).collect();
-    let is_image_address = google_values(blob, "fileUri").all(|uri| names_a_picture(uri.raw()));
+    let is_image_address = google_values(blob, "fileUri").all(|uri| is_image_url(uri.raw()));
     match types.as_slice() {
         [Some(mime)] if mime.starts_with("image/") && is_image_address => Media::Image,
         [Some(mime)] if mime.starts_with("audio/") && is_image_address => Media::Audio,

@@ -4,7 +4,7 @@
 
 use super::tools::HostedTool;
 use super::{Scan, shortened};
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::chat::request::unbounded::Unbounded;
 use crate::wire::google_fields::{google_values, is_google_name};
 use crate::wire::json::node::Node;
@@ -48,12 +48,12 @@ const GEMINI_FIELDS: &str = "cachedContent contents generationConfig labels mode
     safetySettings serviceTier store systemInstruction toolConfig tools";
 
 /// Checks whether a top-level field is part of a client API as this release knows it.
-pub(super) fn is_documented(api: Surface, name: &str) -> bool {
+pub(super) fn is_documented(api: ClientApi, name: &str) -> bool {
     let fields = match api {
-        Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions => CHAT_FIELDS,
-        Surface::Responses => RESPONSES_FIELDS,
-        Surface::Anthropic => MESSAGES_FIELDS,
-        Surface::Gemini => return GEMINI_FIELDS.split(' ').any(|known| is_google_name(name, known)),
+        ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => CHAT_FIELDS,
+        ClientApi::Responses => RESPONSES_FIELDS,
+        ClientApi::Anthropic => MESSAGES_FIELDS,
+        ClientApi::Gemini => return GEMINI_FIELDS.split(' ').any(|known| is_google_name(name, known)),
     };
     fields.split(' ').any(|known| known == name)
 }
@@ -61,9 +61,9 @@ pub(super) fn is_documented(api: Surface, name: &str) -> bool {
 impl Scan<'_> {
     pub(super) fn top_level_field(&mut self, name: &str, value: Node<'_>) {
         match (self.api, name) {
-            (Surface::Gemini, _) => self.gemini_field(name, value),
-            (Surface::Responses, "input")
-            | (Surface::OpenAi | Surface::Completions | Surface::Anthropic, "messages") => {
+            (ClientApi::Gemini, _) => self.gemini_field(name, value),
+            (ClientApi::Responses, "input")
+            | (ClientApi::OpenAi | ClientApi::Completions | ClientApi::Anthropic, "messages") => {
                 self.messages(value);
             }
             (_, "tools" | "functions") => self.tools(value, "tools"),
@@ -84,8 +84,8 @@ impl Scan<'_> {
                 Some(choices) => self.found.choices_override = self.found.choices_override.max(choices),
                 None => self.no_bound(Unbounded::PaidExtras, name),
             },
-            (Surface::Responses, _) => self.responses_field(name, value),
-            (Surface::Anthropic, _) => self.messages_field(name, value),
+            (ClientApi::Responses, _) => self.responses_field(name, value),
+            (ClientApi::Anthropic, _) => self.messages_field(name, value),
             // Google's OpenAI-compatible API takes its own options here.
             (_, "extra_body")
                 if value.all("google").any(|google| google_values(google, "cachedContent").count() > 0) =>

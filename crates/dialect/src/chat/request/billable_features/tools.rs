@@ -1,7 +1,7 @@
 //! Classifies tools by who runs them, and finds how often a provider may call its own.
 
 use super::{Scan, shortened};
-use crate::api::client_api::Surface;
+use crate::api::client_api::ClientApi;
 use crate::chat::request::unbounded::Unbounded;
 use crate::wire::google_fields::is_google_name;
 use crate::wire::json::node::Node;
@@ -64,8 +64,8 @@ impl Scan<'_> {
             let name = types.first().cloned().flatten().unwrap_or_default();
             let kind = match (types.len(), self.api) {
                 (0, _) => Kind::Function,
-                (1, Surface::Anthropic) => anthropic_kind(&name),
-                (1, Surface::Responses) => responses_kind(&name, tool),
+                (1, ClientApi::Anthropic) => anthropic_kind(&name),
+                (1, ClientApi::Responses) => responses_kind(&name, tool),
                 (1, _) if matches!(&*name, "function" | "custom") => Kind::Function,
                 _ => Kind::Unbounded,
             };
@@ -85,14 +85,14 @@ impl Scan<'_> {
         let has_max_uses = matches!(tool, HostedTool::WebSearch | HostedTool::WebFetch);
         let calls = match (self.api, has_max_uses) {
             // A limit is only ever written into the top-level `tools`.
-            (Surface::Anthropic, true) if !field.starts_with("tools") => {
+            (ClientApi::Anthropic, true) if !field.starts_with("tools") => {
                 match stated_calls(definition, "max_uses") {
                     Some(calls) => Calls::Fixed(calls),
                     None => return self.no_bound(Unbounded::UnlimitedCalls, &field),
                 }
             }
-            (Surface::Anthropic, true) => Calls::Adjustable(stated_calls(definition, "max_uses")),
-            (Surface::Anthropic, false) => Calls::Fixed(ANTHROPIC_ROUNDS_MAX),
+            (ClientApi::Anthropic, true) => Calls::Adjustable(stated_calls(definition, "max_uses")),
+            (ClientApi::Anthropic, false) => Calls::Fixed(ANTHROPIC_ROUNDS_MAX),
             _ => Calls::Adjustable(None),
         };
         // A count leaves out the deferred tools that a search loads.
@@ -102,7 +102,7 @@ impl Scan<'_> {
 
     /// Applies `max_tool_calls`, which the hosted tools of a Responses request share.
     pub(super) fn apply_shared_call_limit(&mut self, request: Node<'_>) {
-        if self.api == Surface::Responses && !self.found.hosted.is_empty() {
+        if self.api == ClientApi::Responses && !self.found.hosted.is_empty() {
             let calls = Calls::Adjustable(stated_calls(request, "max_tool_calls"));
             self.found.hosted.iter_mut().for_each(|hosted| hosted.calls = calls);
         }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::api::operation::Operation;
 use crate::chat::request::prompt_bound::{MediaBounds, Overhead};
-use crate::operations::non_chat_request::PlainRequest;
+use crate::operations::non_chat_request::NonChatRequest;
 use bytes::Bytes;
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ fn chat(body: &Value) -> ChatRequest {
 fn tokens(body: &Value) -> u64 {
     let request = chat(body);
     let around = 3 + 4 * u64::from(request.n_messages) + 32 * u64::from(request.n_tools);
-    request.prompt_counted(&BOUNDS, &quarter).unwrap().get() - around
+    request.tokenized_prompt_bound(&BOUNDS, &quarter).unwrap().get() - around
 }
 
 fn said(content: &Value) -> Value {
@@ -66,14 +66,14 @@ fn parts_are_counted_one_by_one_and_everything_else_as_its_json() {
 fn a_field_that_is_there_twice_counts_twice_however_it_is_written() {
     let body = r#"{"model":"m","messages":[{"role":"user","content":"1234","cont\u0065nt":"12345678"}]}"#;
     let request = ChatRequest::parse(&Bytes::from_static(body.as_bytes())).unwrap();
-    assert_eq!(request.prompt_counted(&BOUNDS, &quarter).unwrap().get(), 3 + 4 + 3);
+    assert_eq!(request.tokenized_prompt_bound(&BOUNDS, &quarter).unwrap().get(), 3 + 4 + 3);
 }
 
 #[test]
 fn half_a_character_costs_its_bytes() {
     let body = r#"{"model":"m","messages":[{"role":"user","content":"\ud83c"}]}"#;
     let request = ChatRequest::parse(&Bytes::from_static(body.as_bytes())).unwrap();
-    assert_eq!(request.prompt_counted(&BOUNDS, &quarter).unwrap().get(), 3 + 4 + 8);
+    assert_eq!(request.tokenized_prompt_bound(&BOUNDS, &quarter).unwrap().get(), 3 + 4 + 8);
 }
 
 #[test]
@@ -81,16 +81,16 @@ fn an_image_keeps_its_own_bound_beside_counted_text_and_what_has_none_has_none()
     let picture = json!({"type": "image_url", "image_url": {"url": "data:image/png,"}});
     assert_eq!(tokens(&said(&json!([picture, "12345678"]))), 1_000 + BETWEEN_PARTS + 2);
     let unbounded = chat(&said(&json!([{"type": "hologram"}])));
-    assert_eq!(unbounded.prompt_counted(&BOUNDS, &quarter), Err(Unbounded::UnknownPart));
+    assert_eq!(unbounded.tokenized_prompt_bound(&BOUNDS, &quarter), Err(Unbounded::UnknownPart));
 }
 
 #[test]
 fn inputs_of_embeddings_cost_their_tokens_and_two_each() {
     let counted = |input: Value| {
         let body = Bytes::from(json!({"model": "e", "input": input, "dimensions": 3}).to_string());
-        PlainRequest::parse(Operation::Embeddings, &body)
+        NonChatRequest::parse(Operation::Embeddings, &body)
             .unwrap()
-            .prompt_counted(&BOUNDS, &quarter)
+            .tokenized_prompt_bound(&BOUNDS, &quarter)
             .unwrap()
             .get()
             - 3
@@ -133,15 +133,15 @@ proptest! {
     ) {
         let request = chat(&json!({"model": "m", "messages": messages, "tools": tools, "temperature": temperature}));
         // The worst tokenizer there is: as many tokens as bytes.
-        let counted = request.prompt_counted(&BOUNDS, &|text| Tokens::new(text.len() as u64)).unwrap();
+        let counted = request.tokenized_prompt_bound(&BOUNDS, &|text| Tokens::new(text.len() as u64)).unwrap();
         prop_assert!(counted <= request.prompt_bound(&BOUNDS).unwrap());
     }
 
     #[test]
     fn counted_inputs_are_never_more_than_by_bytes(inputs in prop::collection::vec(text(), 1..5)) {
         let body = Bytes::from(json!({"model": "e", "input": inputs}).to_string());
-        let request = PlainRequest::parse(Operation::Embeddings, &body).unwrap();
-        let counted = request.prompt_counted(&BOUNDS, &|text| Tokens::new(text.len() as u64)).unwrap();
+        let request = NonChatRequest::parse(Operation::Embeddings, &body).unwrap();
+        let counted = request.tokenized_prompt_bound(&BOUNDS, &|text| Tokens::new(text.len() as u64)).unwrap();
         prop_assert!(counted <= request.prompt_bound(&BOUNDS).unwrap());
     }
 }

@@ -3,10 +3,10 @@
 //! Source: <https://cloud.google.com/vertex-ai/generative-ai/docs/model-reference/text-embeddings-api>.
 
 use super::Batch;
-use crate::chat::response::usage_builder::Counted;
+use crate::chat::response::usage_builder::UsageBuilder;
 use crate::operations::embeddings;
 use crate::wire::json;
-use crate::wire::translated_request::Translated;
+use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -36,7 +36,7 @@ struct Parameters<'a> {
 }
 
 /// A request for Gemini's embeddings as Vertex AI takes it; `None` for any other request.
-pub(crate) fn as_prediction(told: &Translated) -> Option<Translated> {
+pub(crate) fn encode_request(told: &TranslatedRequest) -> Option<TranslatedRequest> {
     let model = told.path.strip_suffix(":batchEmbedContents")?;
     let Batch { requests } = serde_json::from_slice(&told.body).ok()?;
     let output_dimensionality = requests.first().and_then(|request| request.output_dimensionality);
@@ -52,7 +52,7 @@ pub(crate) fn as_prediction(told: &Translated) -> Option<Translated> {
         parameters: Parameters { auto_truncate: false, output_dimensionality },
     };
     let body = serde_json::to_vec(&request).ok()?.into();
-    Some(Translated { path: format!("{model}:predict").into(), body, ignored: told.ignored.clone() })
+    Some(TranslatedRequest { path: format!("{model}:predict").into(), body, ignored: told.ignored.clone() })
 }
 
 #[derive(Deserialize)]
@@ -82,11 +82,11 @@ struct Statistics<'a> {
 }
 
 /// The vectors as the request wants them written; `None` if there are none. There is a usage only if each of them says its tokens.
-pub(super) fn vectors(request: &[u8], body: &[u8]) -> Option<Bytes> {
+pub(super) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
     let Predicted { predictions } = serde_json::from_slice(body).ok()?;
     let embeddings = || predictions.iter().map(|prediction| &prediction.embeddings);
-    let tokens =
-        embeddings().try_fold(0_u64, |sum, each| sum.checked_add(json::whole(each.statistics.token_count?)?));
-    let usage = tokens.map(|tokens| Counted::new(tokens, 0, (0, 0)));
-    embeddings::told(request, embeddings().map(|each| each.values), usage)
+    let tokens = embeddings()
+        .try_fold(0_u64, |sum, each| sum.checked_add(json::token_count(each.statistics.token_count?)?));
+    let usage = tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0)));
+    embeddings::build_response(request, embeddings().map(|each| each.values), usage)
 }
