@@ -1,7 +1,7 @@
 //! The files of cases. A theme has scenes: a client says something, which providers of every dialect are told; or a provider answers, which clients of every API get.
 
-use crate::played::{DIALECTS, Heard, MODEL, SURFACES, Streamed, answered, refused, streamed};
-use crate::shown::{Frame, events, laid_out};
+use crate::round_trip::{DIALECTS, Heard, MODEL, SURFACES, Streamed, answered, refused, streamed};
+use crate::text_format::{Frame, events, laid_out};
 use bytes::Bytes;
 use quorate_dialect::chat::{BoundOptions, ModelBounds, StreamEnd, Usage, read_response};
 use quorate_dialect::{ClientApi, Dialect, ErrorHints, Vendor};
@@ -14,7 +14,7 @@ const BETWEEN_CUTS: usize = 47;
 /// How every response ends in the words of that API. It is not shown.
 const OF_EVERY_RESPONSE: &str =
     r#","tools":[],"tool_choice":"auto","parallel_tool_calls":true,"metadata":null,"store":false}"#;
-/// What that API says of an item besides what grows, and again when it is whole. All of it is shown by `surface_responses`.
+/// What that API says of an item besides what grows, and again when it is whole. All of it is shown by `client_responses`.
 const SAID_AGAIN: [&str; 8] = [
     "content_part.added",
     "content_part.done",

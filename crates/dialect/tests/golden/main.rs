@@ -3,13 +3,13 @@
 //! `cases/*.txt` has a theme each. What stands under `==` was written by hand, from what the providers document; what stands under `--` was written
 //! by `make golden`, and has to be read before it is committed. Streams are played cut at every byte.
 
+#[path = "../aws_event_stream/mod.rs"]
+mod aws_event_stream;
 mod cases;
 mod embeddings;
-#[path = "../frames/mod.rs"]
-mod frames;
 mod mutated;
-mod played;
-mod shown;
+mod round_trip;
+mod text_format;
 
 use cases::{Scene, Theme};
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ fn every_case_is_as_it_was_read() {
         if told != text && is_rewriting() {
             fs::write(&path, &told).expect("the file can be written");
         } else if told != text {
-            differences += &format!("\n{}\n{}", path.display(), shown::difference(&text, &told));
+            differences += &format!("\n{}\n{}", path.display(), text_format::difference(&text, &told));
         }
     }
     assert!(
@@ -59,7 +59,7 @@ fn how_a_stream_is_cut_into_pieces_does_not_matter() {
     for (path, text) in cases::files() {
         for scene in Theme::read(&text).scenes {
             let Scene::Answered(answer) = &scene else { continue };
-            for (name, surface) in played::SURFACES {
+            for (name, surface) in round_trip::SURFACES {
                 if let Some(at) = answer.depends_on_cuts(surface) {
                     panic!(
                         "{}: {}: a {name} client gets another stream, {at}",

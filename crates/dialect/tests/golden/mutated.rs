@@ -3,11 +3,11 @@
 //! Values and names are exchanged for those of other cases, so that what comes out is still read to its depths. A few seconds of that are part of
 //! the tests, always the same; `make fuzz SECONDS=600` goes on with ever new ones. What it finds is printed as a scene for a file of cases.
 
+use crate::aws_event_stream;
 use crate::cases::{self, Answered, Form, Said, Scene, Theme, frame_of};
 use crate::embeddings::{ASKED, EMBEDDERS};
-use crate::frames;
-use crate::played::{DIALECTS, Heard, SURFACES, answered, refused, streamed};
-use crate::shown::minified;
+use crate::round_trip::{DIALECTS, Heard, SURFACES, answered, refused, streamed};
+use crate::text_format::minified;
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -187,7 +187,7 @@ fn broken(answer: &Answered, mistakes: &[Mistake]) -> (Bytes, String) {
     }
     let (of_json, of_bytes): (Vec<_>, Vec<_>) = mistakes.iter().cloned().partition(Mistake::is_of_json);
     let written = String::from_utf8_lossy(&with(&of_json, &answer.text())).into_owned();
-    let stream = with(&of_bytes, &frames::stream(&written).into());
+    let stream = with(&of_bytes, &aws_event_stream::stream(&written).into());
     (stream, format!("{written}\n(its bytes with {of_bytes:?})"))
 }
 
@@ -383,9 +383,9 @@ fn whatever_a_message_of_bytes_holds_behind_sound_checksums_cuts_do_not_matter()
         let written = String::from_utf8(answer.text().to_vec()).expect("cases are text");
         let lines: Vec<_> = written.lines().filter_map(|line| line.split_once(' ')).collect();
         let (name, said) = place.get(&lines);
-        let headers = with(&in_headers, &frames::headers(name).into());
+        let headers = with(&in_headers, &aws_event_stream::headers(name).into());
         let said = with(&in_words, &Bytes::copy_from_slice(said.as_bytes()));
-        let stream = [frames::message(&headers, &said), answer.bytes.to_vec()].concat();
+        let stream = [aws_event_stream::message(&headers, &said), answer.bytes.to_vec()].concat();
         let [whole, cut] = [stream.len(), 1].map(|length| {
             let (_, surface) = SURFACES[0];
             streamed(surface, answer.dialect, stream.chunks(length))

@@ -3,7 +3,7 @@
 //! An event of the usual form is only its JSON. `…` stands for what the event before has up to the same field. A line that begins with `|` is the bytes
 //! themselves, with `␍` and `␊` for the ends of lines.
 
-use crate::frames;
+use crate::aws_event_stream;
 use std::fmt::Write;
 
 const WIDTH: usize = 140;
@@ -110,7 +110,7 @@ impl Frame {
     /// The bytes of a stream that was written down.
     pub(crate) fn stream(self, written: &str) -> Vec<u8> {
         if self == Self::Message {
-            return frames::stream(written);
+            return aws_event_stream::stream(written);
         }
         let (mut stream, mut before) = (String::new(), String::new());
         for line in written.lines().filter(|line| !line.is_empty()) {

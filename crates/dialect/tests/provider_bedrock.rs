@@ -1,6 +1,6 @@
 //! The dialect of Amazon Bedrock's Converse API, both ways: what it is told, and what is understood of its answers, however a stream is cut into pieces.
 
-mod frames;
+mod aws_event_stream;
 
 use bytes::Bytes;
 use expect_test::{Expect, expect};
@@ -184,7 +184,7 @@ fn what_would_make_another_answer_is_refused_by_name() {
 
 fn stream(events: &[(&str, &str)]) -> Vec<u8> {
     let lines: Vec<_> = events.iter().map(|(name, said)| format!("{name} {said}\n")).collect();
-    frames::stream(&lines.concat())
+    aws_event_stream::stream(&lines.concat())
 }
 
 const TEXT: &[(&str, &str)] = &[
