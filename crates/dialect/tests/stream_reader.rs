@@ -1,4 +1,4 @@
-//! Recorded streams: what is seen in them, what the client gets, and that no way of cutting them into pieces matters.
+//! Tests with recorded streams: what the reader finds and forwards, however the stream is split.
 
 use bytes::Bytes;
 use expect_test::{ExpectFile, expect_file};
@@ -52,10 +52,11 @@ fn check(stream: &[u8], expected: &ExpectFile) {
     let played = play(std::iter::once(stream), UsageChunk::Hide);
     let text =
         |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("whole events are UTF-8").replace('\r', "␍");
+    // The golden files label this struct `Seen`.
+    let progress = format!("{:#?}", played.seen).replacen("StreamProgress", "Seen", 1);
     expected.assert_eq(&format!(
-        "end: {:?}\nseen: {:#?}\n--- forward ---\n{}--- last ---\n{}",
+        "end: {:?}\nseen: {progress}\n--- forward ---\n{}--- last ---\n{}",
         played.end,
-        played.seen,
         text(&played.forward),
         text(&played.last)
     ));
