@@ -1,8 +1,31 @@
-//! Provider wire formats, as bytes in and events out. Pure.
+//! Translates between the APIs of clients and providers. Pure: it takes bytes and returns bytes.
 //!
-//! A request is looked at, never rebuilt: what a client sent reaches the provider byte for byte, but for the few
-//! values the gateway has to change. An answer is read for what it cost and passed on as it came. Start with
-//! [`openai::ChatRequest`], then [`openai::StreamReader`].
+//! The gateway routes and bills in one internal format, OpenAI's chat completions. If the client and the
+//! provider use the same API, the request reaches the provider byte for byte, except for the few values that
+//! the gateway must change. The response is then read for its usage and forwarded unchanged.
+//!
+//! | Direction | Entry points |
+//! |---|---|
+//! | From the client | [`ClientApi::decode_request`] |
+//! | To the provider | [`NativeRequest::upstream_body`], [`Dialect::encode_request`] |
+//! | From the provider | [`Dialect::decode_response`], [`Dialect::decode_error`], [`StreamDecoder`] |
+//! | To the client | [`ClientApi::encode_response`], [`StreamEncoder`] |
+//!
+//! # Folders
+//!
+//! A folder imports only from those below it in this table.
+//!
+//! | Folder | Job |
+//! |---|---|
+//! | `compat` | Old public names |
+//! | `translate` | The entry points above, which select a client API or a dialect |
+//! | `clients` | One folder per client API: decodes requests, encodes responses |
+//! | `providers` | One folder per dialect: encodes requests, decodes responses |
+//! | [`operations`] | Non-chat requests, batches, realtime sessions and the ids of stored objects |
+//! | [`chat`] | The internal format: cost bounds of requests, usage and errors of responses |
+//! | `vendors` | The table of [`Vendor`]s and their billing rules |
+//! | `api` | The enums [`ClientApi`], [`Dialect`] and [`Operation`] |
+//! | [`wire`] | JSON, server-sent events, multipart forms and error bodies |
 
 mod api;
 pub mod chat;

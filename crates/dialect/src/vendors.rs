@@ -1,6 +1,7 @@
-//! Vendors: where each is reached, and where it differs from the dialect it speaks. Data, a row each.
+//! The table of vendors: each one's address, its dialect and where it differs from that dialect.
 //!
-//! A row says what its vendor's own page says. What could not be looked up is left out, and is as in the dialect.
+//! A row states what the vendor's own documentation says. Anything that could not be looked up follows the
+//! dialect.
 
 pub(crate) mod billing_rules;
 pub(crate) mod differences;

@@ -1,4 +1,4 @@
-//! Clients that speak Google's Gemini API: what is understood of them, and what they are told, whoever is behind the gateway.
+//! Tests of Gemini API clients: decoded requests and encoded responses, for any provider.
 
 use bytes::Bytes;
 use expect_test::{Expect, expect, expect_file};

@@ -1,4 +1,4 @@
-//! Clients that speak OpenAI's Responses API: what is understood of them, and what they are told.
+//! Tests of Responses API clients: decoded requests and encoded responses.
 
 #![expect(clippy::unwrap_used, reason = "a test that finds something else has failed")]
 

@@ -1,4 +1,4 @@
-//! Anthropic's dialect, both ways: what it is told, and what is understood of its answers, however a stream is cut into pieces.
+//! Tests of Anthropic as a provider: encoded requests, decoded responses, and streams split at any byte.
 
 use bytes::Bytes;
 use expect_test::{Expect, expect, expect_file};

@@ -1,4 +1,4 @@
-//! The dialect of Amazon Bedrock's Converse API, both ways: what it is told, and what is understood of its answers, however a stream is cut into pieces.
+//! Tests of Bedrock as a provider: encoded requests, decoded responses, and streams split at any byte.
 
 mod aws_event_stream;
 

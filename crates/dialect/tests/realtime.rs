@@ -1,4 +1,4 @@
-//! Conversations in real time: what is charged of them has a bound before it begins, whatever client and provider say.
+//! Tests that each realtime response has a bound before it begins, whatever the client and provider send.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that finds something else has failed")]
 

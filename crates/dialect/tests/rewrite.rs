@@ -1,4 +1,4 @@
-//! Random request bodies: what the gateway does not change stays, byte for byte.
+//! Tests with random request bodies that a rewrite leaves every other byte unchanged.
 
 use bytes::Bytes;
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! The table of vendors: what each is told, and that `docs/providers.md` shows it as it is.
+//! Tests of the vendor table: the request that each vendor receives, and that `docs/providers.md` is current.
 //!
 //! `UPDATE_EXPECT=1 cargo test -p quorate-dialect --test vendors` writes both anew.
 

@@ -1,4 +1,7 @@
-//! A chat completion request, read without being taken apart.
+//! A chat completion request: its unchanged body and the few fields that decide route and cost.
+//!
+//! The submodules compute its cost bounds and edit its body. `parsed` decodes it fully for translation to a
+//! provider, and `builder` writes it for clients of other APIs.
 
 mod billable_features;
 pub(crate) mod builder;

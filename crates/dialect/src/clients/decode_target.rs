@@ -1,4 +1,6 @@
-//! Who reads what a client said in the words of another API, and what becomes of that which the reader does not know.
+//! The target for which a client's request is decoded, and the handling of fields that the target lacks.
+//!
+//! The target is either the gateway itself or a provider of OpenAI's dialect.
 
 use crate::chat::request::rewrite::OutputLimitField;
 use crate::wire::object_reader::ObjectReader;

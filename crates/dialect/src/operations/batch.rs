@@ -1,4 +1,5 @@
-//! Batches of OpenAI's API: a file with a request on each line, and the call that has them all answered by and by.
+//! Validates and rewrites OpenAI batches: the input file, with one request a line, and the call that starts
+//! one.
 
 use super::stored_ids::{UnsealError, unseal_ids};
 use crate::api::client_api::ClientApi;

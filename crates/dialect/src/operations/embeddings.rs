@@ -1,4 +1,4 @@
-//! Embeddings as they are written here, for providers that say them in other words.
+//! Reads the inputs of an OpenAI embeddings request and writes its response, for providers of other dialects.
 
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;

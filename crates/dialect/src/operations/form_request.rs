@@ -1,4 +1,6 @@
-//! A request that comes with files: sound to write down, pictures to change. Of its body, which may be large, only the model's name is replaced.
+//! Parses and bounds multipart requests: transcriptions, translations, image edits and image variations.
+//!
+//! The body may be large, so only the model name is replaced and nothing is copied.
 
 use super::non_chat_request::MULTIPLE_IMAGES_IN_STREAM;
 use super::workload::Workload;

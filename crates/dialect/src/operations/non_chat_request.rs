@@ -1,4 +1,4 @@
-//! A request that is no conversation: its model, what it has for input, and that it costs something else than tokens if it does.
+//! Parses and bounds JSON requests for embeddings, moderation, rerank, images and speech.
 
 use super::workload::Workload;
 use crate::api::operation::Operation;

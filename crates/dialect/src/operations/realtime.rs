@@ -1,8 +1,9 @@
-//! OpenAI's Realtime API: a conversation over a WebSocket, event by event. Pure.
+//! OpenAI's Realtime API: a conversation over a WebSocket, event by event.
 //!
-//! Every answer in it is asked for by the gateway, also those that providers begin by themselves when somebody has
-//! stopped speaking: only so each has a bound before it begins. Start with [`Conversation::open`]; what a client says goes through
-//! [`Conversation::on_client_event`], what a provider says through [`Conversation::on_provider_event`].
+//! The gateway requests every response itself, including those that a provider would start when the user
+//! stops speaking. Only then does each response have a bound before it begins. Start with
+//! [`Conversation::open`]. Client events go through [`Conversation::on_client_event`] and provider events
+//! through [`Conversation::on_provider_event`].
 
 mod client_events;
 mod conversation;

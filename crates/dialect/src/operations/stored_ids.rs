@@ -1,7 +1,8 @@
-//! The ids of what providers keep for clients (responses, files, batches), found in JSON by the names of their fields and replaced in place.
+//! Finds and replaces the ids of objects that providers store: responses, files and batches.
 //!
-//! Providers know one account, the gateway's, and show everybody in it everything. So clients never have a provider's own ids, and none that
-//! they send reaches a provider.
+//! A provider sees a single account, the gateway's, and lets it read every stored object. Clients therefore
+//! get sealed ids in place of the provider's, and no id that a client sends reaches the provider as it is.
+//! Ids are found by the names of their JSON fields and replaced in place.
 
 use super::encrypted_content::ENCRYPTED_CONTENT;
 use crate::api::client_api::ClientApi;

@@ -1,4 +1,4 @@
-//! The size of a request that is not a conversation, in the units that providers bill for it.
+//! Measures a non-chat request in the units that providers bill for it.
 
 use crate::api::operation::Operation;
 use crate::wire::multipart::Form;

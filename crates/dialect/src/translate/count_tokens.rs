@@ -1,4 +1,4 @@
-//! Builds the request that asks a provider's free counting endpoint for the size of a prompt.
+//! Converts a chat request into the request for a provider's free token counting endpoint.
 
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;

@@ -1,7 +1,7 @@
-//! What clients speak: OpenAI's API, or that of another provider. Whoever speaks another one is heard and answered in it at the door; behind it
-//! there is one dialect.
+//! Keeps a client's original request, and chooses between it and the translation for each provider.
 //!
-//! Where the provider speaks as the client does, each gets the other's own words (`original`), and the translation is only read.
+//! A provider that uses the client's API receives the original bytes. The translation then serves only for
+//! routing and billing.
 
 use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;

@@ -1,6 +1,4 @@
-//! Providers that do not speak OpenAI's dialect: what they are told and what they answer, in its words on our side.
-//!
-//! Everything behind this reads one dialect. Nothing is dropped in silence: what a provider has no word for is refused, or named as ignored.
+//! Decodes a provider's stream into chat chunks, event by event.
 
 use crate::api::dialect::Dialect;
 use crate::chat::response::chunk_writer::unreadable_event;

@@ -1,4 +1,5 @@
-//! A request without its conversation and tools, for bodies whose shape the decoders do not know.
+//! Removes the conversation and tools from a request whose shape the decoders do not know, so that the rest
+//! can be decoded.
 
 use crate::api::client_api::ClientApi;
 use crate::wire::google_fields::is_google_name;

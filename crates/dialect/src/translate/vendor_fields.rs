@@ -1,6 +1,7 @@
-//! Where a vendor's requests are not those of the dialect it speaks, and how a body is changed for it.
+//! Renames or removes the request fields in which a vendor differs from its dialect.
 //!
-//! The bytes stay the client's own but for the fields at issue. Nothing is dropped in silence that would have said something.
+//! All other bytes stay as the client sent them. A field that would have had an effect is never dropped
+//! silently.
 
 use crate::vendors::differences::FieldDifference;
 use crate::wire::json::{self, Field};

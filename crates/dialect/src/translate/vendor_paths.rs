@@ -1,4 +1,4 @@
-//! Vendors that have a dialect, but not at its paths: the model is part of the address there.
+//! Adapts a request for vendors that serve a dialect at other URL paths, with the model in the path.
 
 use crate::providers::gemini::embeddings::vertex::encode_request;
 use crate::providers::gemini::url_path::method_path;

@@ -1,7 +1,7 @@
-//! Services that others run, by their names.
+//! The vendor rows of hosted services, sorted by name.
 //!
-//! Who stops when a stream is left is as OpenRouter tells it of its providers, on
-//! <https://openrouter.ai/docs/api_reference/streaming>: most vendors do not say it themselves.
+//! Most vendors do not document whether they stop generating when a client disconnects. Those values come
+//! from OpenRouter: <https://openrouter.ai/docs/api_reference/streaming>.
 
 use super::differences::FieldDifference::{Calls, Lacks, LacksWord};
 use super::differences::PathStyle;

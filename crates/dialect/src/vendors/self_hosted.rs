@@ -1,4 +1,5 @@
-//! Programs that serve models on machines of one's own, by their names. Their addresses have the port that they listen on by themselves.
+//! The vendor rows of self-hosted inference servers, sorted by name. Each address has the server's default
+//! port.
 
 use super::differences::FieldDifference::Lacks;
 use super::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};

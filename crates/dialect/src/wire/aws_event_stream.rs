@@ -1,7 +1,7 @@
-//! Amazon's event streams (`application/vnd.amazon.eventstream`): messages with their length before them and checksums, of which each tells an event
-//! or what went wrong.
+//! Splits and decodes AWS event streams (`application/vnd.amazon.eventstream`), which Bedrock uses.
 //!
-//! A message is its length, the length of its headers and a checksum of both, four bytes each; the headers; what it says; a checksum of all that.
+//! Each message holds an event or an error. It consists of its total length, the length of its headers and a
+//! checksum of both (four bytes each), then the headers, the payload and a checksum of everything before.
 
 /// What stands before the headers.
 const PRELUDE: usize = 12;

@@ -1,4 +1,4 @@
-//! Single fields of a request's body, for whoever goes by what they say and not by what they mean.
+//! Looks up single fields of a request body by path, without interpreting them.
 
 use super::json::string_value;
 use super::object_reader::ObjectReader;

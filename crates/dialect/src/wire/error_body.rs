@@ -1,4 +1,4 @@
-//! The error body of OpenAI's API, which its SDKs take apart: `{"error":{"message","type","param","code"}}`.
+//! The error body of OpenAI's API, which its SDKs parse: `{"error":{"message","type","param","code"}}`.
 
 use bytes::Bytes;
 use serde::Serialize;

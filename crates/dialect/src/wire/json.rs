@@ -1,4 +1,4 @@
-//! The little about JSON that `serde_json` does not tell: how deep a text nests and where a value stands in it.
+//! Scans JSON text for what `serde_json` does not report: nesting depth and the byte ranges of values.
 
 pub(crate) mod node;
 

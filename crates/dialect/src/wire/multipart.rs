@@ -1,6 +1,7 @@
-//! A form, which is what OpenAI's API takes where files are sent along. It is read where it stands: nothing of it is copied.
+//! Parses `multipart/form-data` bodies in place, without copying them.
 //!
-//! What another reader could take for something else is refused: it might find another model in it than we did.
+//! The parser rejects any form that another parser could read differently, because the provider might then
+//! find a different model in it than the gateway did.
 
 use super::request_error::InvalidRequest;
 use bytes::Bytes;

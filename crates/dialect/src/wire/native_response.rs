@@ -1,9 +1,12 @@
-//! A provider's own words beside their translation, for a client that speaks its dialect: it gets what the provider said, byte for byte, while
-//! everything between the two reads the translation.
+//! Carries a provider's native response alongside its translation.
 //!
-//! An event carries them in lines named `original`, which whoever knows nothing of them passes over, as the standard of server-sent events
-//! wants it. Of several events that one was translated into the last carries it, and the others an empty line of that name. A whole answer has them in
-//! a field of that name.
+//! A client that uses the provider's own format receives the native bytes unchanged, while the gateway reads
+//! the translation.
+//!
+//! In a stream, the native event travels in lines named `original`, which other readers skip as the standard
+//! for server-sent events requires. If one native event becomes several translated events, the last one
+//! carries it and the others have an empty `original` line. A buffered response carries it in a JSON field of
+//! the same name.
 
 use bytes::Bytes;
 use serde::Deserialize;

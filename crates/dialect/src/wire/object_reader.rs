@@ -1,4 +1,4 @@
-//! The fields of a JSON object, taken one by one. What is left nobody has read, and can be named.
+//! Reads the fields of a JSON object one by one, and lists those that remain unread.
 
 use super::request_error::Untranslatable;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! Models in addresses, where some APIs have them.
+//! Percent-encodes a model name for use in a URL path.
 
 use std::fmt::Write;
 

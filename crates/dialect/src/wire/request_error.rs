@@ -1,4 +1,4 @@
-//! Why a request body is refused before any provider sees it.
+//! The errors for a request that is malformed, or that cannot be translated for a provider.
 
 use super::error_body::{ErrorBody, ErrorKind};
 

@@ -1,4 +1,4 @@
-//! Server-sent events as bytes: where one ends, and which line of it is the payload.
+//! Splits, reads and writes server-sent events.
 
 use serde::Serialize;
 use std::borrow::Cow;

@@ -1,4 +1,4 @@
-//! The values of fields, read one by one: texts, flags, counts. A value of the wrong kind is named by its field.
+//! Reads JSON field values as strings, flags and counts. A type error names the field.
 
 use super::json;
 use super::request_error::InvalidRequest;

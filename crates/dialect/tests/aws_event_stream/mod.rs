@@ -1,6 +1,6 @@
-//! Streams of Bedrock, whose events are messages of bytes, from how they are written down: a line has the name of an event and its JSON.
+//! Builds binary Bedrock streams from text, in which each line has an event's name and its JSON.
 //!
-//! What is named an exception is framed as one. A line that begins with `|` is the bytes themselves.
+//! An event that is named as an exception is framed as one. A line that begins with `|` holds raw bytes.
 
 /// All headers of a message: whether it is an event or an exception, and which.
 pub(crate) fn headers(name: &str) -> Vec<u8> {

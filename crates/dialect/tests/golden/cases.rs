@@ -1,4 +1,5 @@
-//! The files of cases. A theme has scenes: a client says something, which providers of every dialect are told; or a provider answers, which clients of every API get.
+//! Reads and writes the case files. Each has a theme and several scenes: a client request that is sent to
+//! every dialect, or a provider response that is returned in every client API.
 
 use crate::round_trip::{DIALECTS, Heard, MODEL, SURFACES, Streamed, answered, refused, streamed};
 use crate::text_format::{Frame, events, laid_out};

@@ -1,4 +1,4 @@
-//! Embeddings at each vendor that has other words for them than OpenAI. What comes of them is in `embeddings.expected`.
+//! Golden cases for embeddings at vendors whose API is not OpenAI's. Results are in `embeddings.expected`.
 
 use bytes::Bytes;
 use expect_test::expect_file;

@@ -1,7 +1,8 @@
-//! Golden cases: what clients say, what providers are told, what those answer and what the clients get, in files that people read.
+//! Golden cases: client requests, provider responses and their translations, in readable files.
 //!
-//! `cases/*.txt` has a theme each. What stands under `==` was written by hand, from what the providers document; what stands under `--` was written
-//! by `make golden`, and has to be read before it is committed. Streams are played cut at every byte.
+//! `cases/*.txt` has one theme a file. The inputs under `==` follow the providers' documentation. `make
+//! golden` writes the outputs under `--`, which must be read before they are committed. Streams are replayed
+//! split at every byte.
 
 #[path = "../aws_event_stream/mod.rs"]
 mod aws_event_stream;

@@ -1,7 +1,9 @@
-//! Cases with mistakes in them: nothing panics, nothing that is JSON ceases to be, no cut of a stream matters, and what is told is what was bounded.
+//! Fuzzes the golden cases: nothing panics, JSON stays valid, the split of a stream does not matter, and the
+//! request that is sent is the one that was bounded.
 //!
-//! Values and names are exchanged for those of other cases, so that what comes out is still read to its depths. A few seconds of that are part of
-//! the tests, always the same; `make fuzz SECONDS=600` goes on with ever new ones. What it finds is printed as a scene for a file of cases.
+//! Mutations swap in values and names from other cases, so that the result is still parsed in depth. The
+//! tests run a few seconds of fixed mutations; `make fuzz SECONDS=600` tries new ones. A failure is printed
+//! as a scene for a case file.
 
 use crate::aws_event_stream;
 use crate::cases::{self, Answered, Form, Said, Scene, Theme, frame_of};

@@ -1,4 +1,4 @@
-//! The way of a request and of its answer through this crate, as the gateway goes it.
+//! Passes a request and its response through this crate as the gateway does.
 
 use bytes::Bytes;
 use quorate_dialect::chat::{

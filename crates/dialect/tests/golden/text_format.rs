@@ -1,7 +1,7 @@
-//! Bytes as people read them, and back: JSON in lines of a bearable length, streams with an event a line.
+//! Converts between bytes and the text of the case files: wrapped JSON, and streams with one event a line.
 //!
-//! An event of the usual form is only its JSON. `…` stands for what the event before has up to the same field. A line that begins with `|` is the bytes
-//! themselves, with `␍` and `␊` for the ends of lines.
+//! An ordinary event is written as its JSON alone. `…` repeats the previous event up to the same field. A
+//! line that begins with `|` holds raw bytes, with `␍` and `␊` for line endings.
 
 use crate::aws_event_stream;
 use std::fmt::Write;

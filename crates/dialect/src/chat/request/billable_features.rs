@@ -1,8 +1,8 @@
 //! Finds what a request can be billed for besides its text and its output limit.
 //!
 //! The scan reads the body as the client sent it, so errors can name the client's own fields. It accepts
-//! every shape: content it does not know is bounded by the context window, and a tool it does not know has
-//! no bound. `openai::bound` turns the result into tokens.
+//! every shape: content it does not know is bounded by the context window, and a tool it does not know has no
+//! bound. `prompt_bound` and `usage_bound` turn the result into tokens.
 
 mod messages;
 pub(crate) mod options;

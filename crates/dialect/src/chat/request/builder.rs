@@ -1,4 +1,4 @@
-//! A chat request as it is written here, for clients that said it in the words of another API.
+//! Builds a chat request in the internal format, for clients that use another API.
 
 use super::rewrite::OutputLimitField;
 use crate::wire::request_error::Untranslatable;

@@ -1,4 +1,4 @@
-//! What a request has besides text. Not every model takes all of it.
+//! Reports the model capabilities that a request needs: tools, images, audio, files or a JSON schema.
 
 use super::ChatRequest;
 use serde::Deserialize;

@@ -1,4 +1,4 @@
-//! What a message says, part by part: texts, images, sound, files.
+//! Decodes a message's content into parts: text, images, audio and files.
 
 use crate::wire::json::string_value;
 use crate::wire::request_error::Untranslatable;

@@ -1,6 +1,7 @@
-//! Edits that keep a request within its reservation, applied to the body that a provider receives.
+//! Edits the upstream body so that thinking budgets and hosted tool calls stay within the reservation.
 //!
-//! They run only for requests that are cut or that use hosted tools, and change nothing but the fields at issue.
+//! The edits run only for requests whose output limit was lowered or that use hosted tools. They change no
+//! other field.
 
 use super::billable_features::options::LIMIT_OVERRIDES;
 use super::billable_features::tools::{stated_calls, takes_max_uses};

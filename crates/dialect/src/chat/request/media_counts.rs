@@ -1,4 +1,4 @@
-//! The lists of a request (messages, tools, parts of a message): how many entries, and what they hold besides text.
+//! Counts a request's messages and tools, and the images, audio clips and files in them.
 
 use super::image_url::is_image_url;
 use serde::Deserialize;

@@ -1,4 +1,4 @@
-//! A request in the words of another API, of which the model's name and the limit of the answer are changed, and nothing else.
+//! A request body in the client's own API, in which only the model name and output limit are replaced.
 
 use super::top_level_fields;
 use crate::api::client_api::ClientApi;

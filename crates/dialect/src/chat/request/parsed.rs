@@ -1,6 +1,7 @@
-//! A chat request taken apart, for providers that speak another dialect.
+//! Decodes a chat request fully, for translation to a provider of another dialect.
 //!
-//! Schemas and arguments stay as they are written: their order means something to a model. What nobody takes is left, and can be named.
+//! Schemas and arguments keep their original bytes, because the order of their fields affects the model.
+//! Fields that no translator reads remain, so they can be reported as ignored.
 
 use super::content_parts::{Part, parts_of};
 use crate::wire::json::string_value;

@@ -1,8 +1,8 @@
-//! The most tokens that a request's prompt can have, known before it is sent.
+//! Computes an upper bound on a prompt's tokens from its bytes, before the request is sent.
 //!
-//! A byte-level tokenizer never makes more tokens than there are bytes, so the length of the body bounds its
-//! text. What providers add around messages and tools is the overhead. Content whose size the body does not
-//! show is bounded by the model's context window.
+//! A byte-level tokenizer never produces more tokens than there are bytes, so the length of the body bounds
+//! its text. The overhead covers what providers add around messages and tools. Content whose size the body
+//! does not show is bounded by the model's context window.
 
 use super::ChatRequest;
 use super::unbounded::Unbounded;

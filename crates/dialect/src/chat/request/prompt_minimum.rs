@@ -1,7 +1,7 @@
-//! The fewest tokens that a prompt surely has, whichever model reads it.
+//! Computes a lower bound on a prompt's tokens that holds for every model.
 //!
-//! Every tokenizer of today first cuts a text where there is white space, so that each word is a token at least. What has no such words, as base64 or
-//! Chinese, counts as next to nothing: this is no estimate.
+//! Current tokenizers split text at white space first, so each word is at least one token. Text without such
+//! words, like base64 or Chinese, counts as almost nothing: the result is not an estimate.
 
 use super::ChatRequest;
 use super::prompt_text::sum_over_texts;

@@ -1,4 +1,4 @@
-//! What a request asks: what its user said last.
+//! Extracts plain text from a request: the last user message, or the text of every message.
 
 use super::ChatRequest;
 use crate::wire::json::string_value;

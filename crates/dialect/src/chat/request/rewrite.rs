@@ -1,4 +1,4 @@
-//! The few values of a request that the gateway changes, spliced into the client's own bytes.
+//! Splices the model name, output limit and usage option into the client's request body.
 
 use super::{ChatRequest, StatedLimit, UsageOption};
 use crate::api::operation::Operation;

@@ -1,5 +1,7 @@
-//! What a request says to the gateway and not to a provider: `models` and `provider`, in the form that OpenRouter gave them.
-//! They are cut out before anything else is read, so that no provider is sent them.
+//! Extracts the routing fields `models` and `provider`, in OpenRouter's format, from a request.
+//!
+//! They are meant for the gateway. They are removed before anything else is read, so no provider receives
+//! them.
 
 use super::top_level_fields::Fields;
 use crate::wire::json;

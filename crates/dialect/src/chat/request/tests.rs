@@ -1,4 +1,4 @@
-//! What a chat request's body says, what it can cost, and what changes in it.
+//! Tests of parsing, bounding and rewriting chat requests.
 
 use super::prompt_bound::{MediaBounds, ModelBounds};
 use super::rewrite::{OutputLimitField, Rewrite};

@@ -1,4 +1,4 @@
-//! A prompt's bound by a tokenizer: closer than the bound by bytes, at the cost of a second pass over the body.
+//! Bounds a prompt with a tokenizer: tighter than the bound by bytes, but a second pass over the body.
 //!
 //! Message text is counted as the model reads it. Tools, tool calls, schemas and unknown fields are counted
 //! as the JSON they are written in, which has more tokens than the forms that OpenAI renders them into.

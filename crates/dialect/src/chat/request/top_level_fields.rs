@@ -1,6 +1,7 @@
-//! The one pass over a request body: which of its fields matter, where they stand, and what is in the conversation.
+//! Finds the top-level fields that decide route and cost, in one pass over a request body.
 //!
-//! Everything else is only checked to be JSON. Values are borrowed, so their place in the body is known.
+//! All other fields are only checked to be JSON. Values are borrowed, so their positions in the body are
+//! known.
 
 use super::media_counts::{EntryKind, ListCounter, ListLength, MediaCounts};
 use crate::wire::json;

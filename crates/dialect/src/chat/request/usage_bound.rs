@@ -1,7 +1,7 @@
-//! The most that a chat request can use at one target: every run of the model, hosted tools and hidden reasoning.
+//! Bounds a chat request's total usage at one target: every model run, hosted tools and hidden reasoning.
 //!
 //! A provider that calls a hosted tool runs the model again on the prompt and the tool's result, and bills
-//! each run. `bound` covers the first prompt; this module covers the rest.
+//! each run. `prompt_bound` covers the first prompt; this module covers the rest.
 
 use super::ChatRequest;
 use super::billable_features::Features;

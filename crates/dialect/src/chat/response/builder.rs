@@ -1,4 +1,4 @@
-//! Whole answers as they are written here, for providers that said them in other words, and what they cost.
+//! Builds a buffered chat response in the internal format, for providers of other dialects.
 
 use super::metadata::ResponseMetadata;
 use super::usage_builder::UsageBuilder;

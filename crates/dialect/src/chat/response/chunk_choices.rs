@@ -1,4 +1,4 @@
-//! What one chunk says of its choices: which of them end, and whether any of them grows.
+//! Reads a chunk's choices to find which of them finish, and whether any adds content.
 
 use serde::Deserialize;
 use serde_json::value::RawValue;

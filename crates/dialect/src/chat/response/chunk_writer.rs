@@ -1,4 +1,4 @@
-//! Streams as they are written here, chunk by chunk, for providers that say them in other words.
+//! Writes stream chunks in the internal format, for providers of other dialects.
 
 use super::builder::{Call, FinishReason, Function, ThinkingBlock};
 use super::metadata::ResponseMetadata;

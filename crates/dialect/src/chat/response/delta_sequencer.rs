@@ -1,7 +1,8 @@
-//! Puts what a stream says in sequence, for APIs in which one thing grows at a time.
+//! Reorders stream deltas for client APIs that allow only one open block at a time.
 //!
-//! OpenAI's chunks may interleave the pieces of several calls, and text. Whatever arrives while the arguments of a call are unfinished is held
-//! until they are finished or the stream ends. Everything else passes at once.
+//! OpenAI's chunks may interleave text and the fragments of several tool calls. Deltas that arrive while a
+//! call's arguments are incomplete are held until the arguments are complete or the stream ends. All others
+//! pass at once.
 
 use super::message_content::non_empty;
 use super::parsed::{CallDelta, ParsedDelta};

@@ -1,4 +1,6 @@
-//! What a provider has against a request that another model may answer. Few have a code for it; most say it in words.
+//! Classifies provider errors: context window exceeded, content policy violated, or account rejected.
+//!
+//! Few providers have codes for these, so most are recognised by their message.
 
 use super::provider_error::ProviderError;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Events that the gateway writes itself, where a stream ends otherwise than the provider meant it to.
+//! Writes the last events of a stream that the gateway ends itself, after an error or at the output limit.
 
 use crate::wire::error_body::ErrorBody;
 use crate::wire::sse::DONE;

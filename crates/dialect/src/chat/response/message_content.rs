@@ -1,4 +1,5 @@
-//! What a model says in one text, or in a list of texts and thoughts: so answer those of Mistral's that think.
+//! Decodes a response message's `content`: a string, or a list of text and thinking parts as Mistral sends
+//! it.
 
 use serde::{Deserialize, Deserializer};
 

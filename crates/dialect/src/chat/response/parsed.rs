@@ -1,4 +1,4 @@
-//! What chat completions answer, whole and chunk by chunk, for whoever tells it in the words of another API.
+//! Decodes chat responses and chunks fully, for translation to a client of another API.
 
 use super::message_content::MessageContent;
 use super::provider_error::ProviderError;

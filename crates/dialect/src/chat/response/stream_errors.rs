@@ -1,4 +1,4 @@
-//! Errors that change their form on the way: one inside a stream that is told as a refusal, and a refusal that is told inside a stream.
+//! Converts an error event of a stream to an error response body, and the reverse.
 
 use super::summary::Envelope;
 use crate::wire::error_body::{ErrorBody, ErrorKind};

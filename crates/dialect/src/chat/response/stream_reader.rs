@@ -1,8 +1,8 @@
-//! A streaming answer on its way to the client: passed through as it came, watched for usage, errors and its end.
+//! Relays a response stream unchanged while reading its usage, errors and end.
 //!
-//! Only whole events are passed on, so that a stream that breaks never leaves half an event at the client. Left out
-//! are the chunk that carries nothing but usage, when the client did not ask for it, and `[DONE]` after half an answer.
-//! `"usage":null` in other chunks stays: SDKs read it as they read a missing field.
+//! Only complete events are forwarded, so a broken stream never leaves the client with half an event. Two
+//! events are withheld: the usage-only chunk if the client did not ask for it, and `[DONE]` after an
+//! incomplete response. `"usage":null` in other chunks stays, because SDKs treat it as a missing field.
 
 use super::chunk_choices::{Choices, NewContent};
 use super::final_events::ChunkHead;

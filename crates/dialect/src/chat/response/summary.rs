@@ -1,4 +1,4 @@
-//! An answer that comes in one piece: what it cost, or the error it really is.
+//! Reads the usage and the error of a buffered response or a chunk, and skips its content.
 
 use super::hosted_tool_calls;
 use super::provider_error::ProviderError;

@@ -1,4 +1,4 @@
-//! The usage that a provider reports for a response, under the names of every vendor of OpenAI's dialect.
+//! Reads the usage that a provider reports, under the field names of every vendor of OpenAI's dialect.
 
 use super::usage_extensions::{CacheCreation, OtherModelUsage, ServerToolUse, StatedCost};
 use quorate_domain::{BilledUnits, HostedTool, InferenceRegion, NanoUsd, ServiceTier, Tokens, ToolCalls};

@@ -1,4 +1,4 @@
-//! The messages of a client that speaks Anthropic's Messages API, in OpenAI's words, block by block.
+//! Decodes the messages and content blocks of a Messages API request.
 
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
 use crate::clients::decode_target::{DecodeTarget, IgnoredFields};

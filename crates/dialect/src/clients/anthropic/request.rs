@@ -1,7 +1,8 @@
-//! A request of a client that speaks Anthropic's Messages API, in OpenAI's words.
+//! Decodes a Messages API request into the internal format.
 //!
-//! This gateway reads it with what OpenAI's dialect lacks: what was thought, marks for caches, kinds of blocks and tools that only Anthropic has.
-//! So its cost is bounded, or known to have no bound, and another dialect may be told of it. A provider of OpenAI's dialect gets none of that.
+//! The gateway's own copy keeps what OpenAI's dialect lacks: thinking blocks, cache markers, and blocks and
+//! tools that only Anthropic has. The gateway can then bound the cost, or know that it has no bound, and
+//! translate the request to another dialect. A provider of OpenAI's dialect receives none of these.
 
 use super::{messages, tools};
 use crate::chat::request::builder::{RequestBuilder, ResponseFormat, Schema};

@@ -1,4 +1,4 @@
-//! What a client that speaks Anthropic's Messages API is told: messages, the blocks in them, why they ended, what they cost, what went wrong.
+//! Encodes a buffered response for a Messages API client. The stream encoder reuses its wire types.
 
 use super::usage::Usage;
 use crate::chat::response::message_content::{first_reasoning, non_empty};

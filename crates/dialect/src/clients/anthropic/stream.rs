@@ -1,7 +1,8 @@
-//! A stream in OpenAI's dialect, told to a client that speaks Anthropic's Messages API.
+//! Encodes chat chunks as Messages API events.
 //!
-//! A message is a sequence of blocks, one open at a time; OpenAI's chunks say what grows, and blocks are opened and closed as that changes. What
-//! the provider said in Anthropic's own words is passed on as it is: of that only the place is kept, for endings that the gateway writes itself.
+//! A message is a sequence of blocks, of which one is open at a time. The encoder opens and closes blocks as
+//! the kind of delta changes. Native Anthropic events pass through unchanged; the encoder only tracks their
+//! position, so that the gateway can end the stream itself.
 
 use super::error::ErrorResponse;
 use super::response::{Block, Message, empty_object, stop_reason};

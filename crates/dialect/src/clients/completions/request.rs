@@ -1,6 +1,4 @@
-//! OpenAI's legacy completions by way of chat, for providers that have nothing else: the prompt becomes the only message of a user.
-//!
-//! Source: <https://platform.openai.com/docs/api-reference/completions>.
+//! Converts a legacy completions request to a chat request. The prompt becomes its only user message.
 
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;

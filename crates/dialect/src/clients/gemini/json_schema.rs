@@ -1,4 +1,6 @@
-//! Schemas as Gemini's older field has them, an excerpt of OpenAPI's, made JSON Schema: its types are written large, and what may be `null` says so apart.
+//! Converts Gemini's older schema format, a subset of OpenAPI's, to JSON Schema.
+//!
+//! That format writes types in upper case and marks nullable values with a separate field.
 
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;

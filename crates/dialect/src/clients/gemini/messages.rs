@@ -1,4 +1,7 @@
-//! What a client of Google's Gemini API has said so far, in OpenAI's words. Calls need not have ids there: what a tool gives back belongs to the first call of its name that has no result yet.
+//! Decodes the `contents` and the system instruction of a Gemini API request.
+//!
+//! Tool calls need no id in this API. A result without one belongs to the first call of its name that has no
+//! result yet.
 
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
 use crate::clients::decode_target::DecodeTarget;

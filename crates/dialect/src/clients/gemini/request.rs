@@ -1,4 +1,4 @@
-//! A request of a client that speaks Google's Gemini API, in OpenAI's words. The model, and whether it wants a stream, it says in the address.
+//! Decodes a Gemini API request into the internal format. The model and the streaming flag come from the URL.
 
 use super::messages::{MessageDecoder, decode_system};
 use super::params::GenerationConfig;

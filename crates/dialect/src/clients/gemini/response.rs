@@ -1,5 +1,4 @@
-//! Answers in OpenAI's dialect, told to a client that speaks Google's Gemini API. A stream has the form of whole answers, piece by piece; calls are told whole, as that API has
-//! no word for the beginning of one.
+//! Encodes a buffered response for a Gemini API client. The stream encoder reuses its wire types.
 
 use super::usage::Usage;
 use crate::chat::response::message_content::{first_reasoning, non_empty};

@@ -1,4 +1,4 @@
-//! The tools that a client of Google's Gemini API offers, in OpenAI's words.
+//! Decodes the tool definitions and the tool choice of a Gemini API request.
 
 use super::json_schema::json_schema;
 use crate::chat::request::builder::{Function, Tool, ToolChoice};

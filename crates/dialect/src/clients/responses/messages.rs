@@ -1,4 +1,6 @@
-//! The items of a conversation in OpenAI's Responses API, as messages of chat completions. What the model said before, and the tools that it called then, are one message.
+//! Decodes the input items of a Responses API request into chat messages.
+//!
+//! The model's earlier text and the tool calls that follow it become one message.
 
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
 use crate::clients::decode_target::DecodeTarget;

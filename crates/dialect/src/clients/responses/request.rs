@@ -1,4 +1,4 @@
-//! A request of a client that speaks OpenAI's Responses API, in the words of chat completions.
+//! Decodes a Responses API request into the internal format.
 
 use super::{messages, tools};
 use crate::chat::request::builder::{Content, Message, RequestBuilder, ResponseFormat, Schema};

@@ -1,4 +1,4 @@
-//! What a client that speaks OpenAI's Responses API is told: responses and the items in them.
+//! Encodes a buffered response for a Responses API client. The stream encoder reuses its wire types.
 
 use super::error::ResponseError;
 use super::logprobs::Logprob;

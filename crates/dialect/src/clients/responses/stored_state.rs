@@ -1,4 +1,6 @@
-//! What a request of the Responses API needs of a provider that keeps things: none of it can be told to others.
+//! Detects whether a Responses API request depends on state that its provider stores.
+//!
+//! Such state cannot be translated for another provider.
 
 use serde::Deserialize;
 use serde_json::value::RawValue;

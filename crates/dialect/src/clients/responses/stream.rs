@@ -1,6 +1,7 @@
-//! A stream of chat completions, told to a client that speaks OpenAI's Responses API.
+//! Encodes chat chunks as Responses API events.
 //!
-//! A response consists of items, one of which grows at a time. At its end all of it is told once more, so that it is kept until then.
+//! A response consists of items, of which one is open at a time. The last event repeats the whole response,
+//! so the encoder keeps every item until then.
 
 use super::error::ResponseError;
 use super::logprobs::Logprob;

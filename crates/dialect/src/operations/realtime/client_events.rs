@@ -1,4 +1,4 @@
-//! What a client says in a session: which of it costs something, and what of it is changed on the way.
+//! Checks and rewrites the events that a client sends, and records how they grow the prompt.
 
 use super::EventHeader;
 use super::conversation::{Conversation, ResponseRequest, UnboundedPolicy};

@@ -1,4 +1,4 @@
-//! What is known of a conversation: the most that its next answer can cost, and how the client wants it to go on.
+//! The state of a realtime session: its settings and the bound of its next prompt.
 
 use super::session_settings::{disable_auto_response, is_supported_session, turn_detection};
 use quorate_domain::Tokens;

@@ -1,4 +1,4 @@
-//! What a provider says in a session: what the gateway learns of it, and what of it the client is to see.
+//! Reads the events that a provider sends, and decides what the client receives of each.
 
 use super::conversation::Conversation;
 use super::session_settings::{object_at, turn_detection};

@@ -1,4 +1,4 @@
-//! What an answer in a session cost, which is written differently there.
+//! Reads the usage in a `response.done` event, whose field names differ from chat's.
 
 use crate::chat::response::usage::{ReportedUsage, Usage};
 use quorate_domain::Tokens;

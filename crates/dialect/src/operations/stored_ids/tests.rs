@@ -1,4 +1,4 @@
-//! Whose ids are opened and sealed, and which addresses nobody is sent to.
+//! Tests of sealing and unsealing ids, and of the URLs that are rejected.
 
 use super::*;
 

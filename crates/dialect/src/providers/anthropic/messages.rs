@@ -1,4 +1,5 @@
-//! The blocks of which messages are made, on their way to Anthropic.
+//! Encodes messages for Anthropic: a separate system prompt, alternating roles, and tool results in user
+//! messages.
 
 use crate::chat::request::content_parts::{Part, Source};
 use crate::chat::request::parsed::{Call, Turn};

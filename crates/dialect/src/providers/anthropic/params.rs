@@ -1,4 +1,4 @@
-//! How much a model of Anthropic's is to think, also where it stands behind another API.
+//! Encodes sampling and thinking parameters for Anthropic's models. Bedrock reuses the thinking parameters.
 
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;

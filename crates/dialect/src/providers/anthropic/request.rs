@@ -1,4 +1,4 @@
-//! A chat request as Anthropic has it: what the system says apart, turns that alternate, results of tools told by the person.
+//! Encodes a chat request for Anthropic's Messages API.
 
 use super::messages::{Content, Message, encode_messages};
 use super::params::{Sampling, Thinking, encode_thinking};

@@ -1,4 +1,4 @@
-//! A whole answer of Anthropic's, and a refusal, in OpenAI's words.
+//! Decodes Anthropic's buffered responses and stop reasons into the internal format.
 
 use super::usage::Usage;
 use crate::chat::response::builder::{self, FinishReason};

@@ -1,4 +1,4 @@
-//! The events of Anthropic's stream, told as chunks of OpenAI's.
+//! Decodes Anthropic's stream events into chat chunks.
 
 use super::error::ErrorResponse;
 use super::response::finish_reason;

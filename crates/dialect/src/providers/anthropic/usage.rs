@@ -1,4 +1,4 @@
-//! Anthropic's usage and stop reasons. Its cache reads and writes are not part of `input_tokens`.
+//! Decodes Anthropic's usage. Its cache reads and writes are not part of `input_tokens`.
 
 use crate::chat::response::usage_builder::UsageBuilder;
 use crate::chat::response::usage_extensions::{CacheCreation, ModelName, OtherModelUsage, ServerToolUse};

@@ -1,4 +1,5 @@
-//! Embeddings by `InvokeModel`, where each family of models has bodies of its own: Amazon's Titan, and Cohere's.
+//! Translates embeddings for Bedrock's `InvokeModel`, where Amazon's Titan and Cohere's models each have
+//! their own bodies.
 //!
 //! Source: <https://docs.aws.amazon.com/bedrock/latest/userguide/model-parameters.html>.
 

@@ -1,4 +1,4 @@
-//! Refusals of Bedrock's, whole or within a stream, in OpenAI's words.
+//! Decodes Bedrock's errors, in a response body or a stream, into OpenAI's error format.
 
 use crate::wire::error_body::{ErrorBody, ErrorKind};
 use bytes::Bytes;

@@ -1,4 +1,5 @@
-//! What was said so far, as Bedrock has it: what the system says apart, turns that alternate and begin with the person, results of tools told by the person.
+//! Encodes messages for Bedrock: a separate system prompt, alternating roles, and tool results in user
+//! messages.
 
 use crate::chat::request::content_parts::{Part, Source};
 use crate::chat::request::parsed::Turn;

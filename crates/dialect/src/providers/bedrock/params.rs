@@ -1,4 +1,4 @@
-//! How Bedrock is to answer: what it has fields for, and what only some of its models understand.
+//! Encodes generation parameters for Bedrock: the common ones, and those that only Anthropic's models accept.
 
 use crate::chat::request::parsed::{ParsedRequest, ResponseFormat, ToolChoice};
 use crate::providers::anthropic::params::{Thinking, encode_thinking};

@@ -1,4 +1,4 @@
-//! A chat request as Bedrock has it. The model stands in the address.
+//! Encodes a chat request for Bedrock's Converse API. The model is part of the URL path.
 
 use super::messages::{Block, Message, Messages};
 use super::params::{ClaudeFields, InferenceConfig, OutputConfig};

@@ -1,4 +1,4 @@
-//! A whole answer of Bedrock's in OpenAI's words.
+//! Decodes Bedrock's buffered responses and stop reasons into the internal format.
 
 use super::usage::{ServiceTier, Usage};
 use crate::chat::response::builder::{self, FinishReason};

@@ -1,4 +1,4 @@
-//! The messages of Bedrock's stream, told as chunks of OpenAI's.
+//! Decodes Bedrock's stream events into chat chunks.
 
 use super::error;
 use super::response::finish_reason;

@@ -1,4 +1,4 @@
-//! The tools that a model may call, as Bedrock has them.
+//! Encodes tool definitions and the tool choice for Bedrock.
 
 use super::messages::CachePoint;
 use crate::chat::request::parsed::{Tool, ToolChoice};

@@ -1,4 +1,4 @@
-//! What an answer cost and why it ended, as Bedrock says it. What was read from or written into its cache stands beside the rest of the prompt, not in it.
+//! Decodes Bedrock's usage. Its cache reads and writes are not part of `inputTokens`.
 
 use crate::chat::response::usage_builder::UsageBuilder;
 use quorate_domain::ServiceTier as Tier;

@@ -1,4 +1,4 @@
-//! Embeddings, as Cohere has them: for a purpose, of which OpenAI's API knows nothing.
+//! Translates embeddings for Cohere, which requires an `input_type` that OpenAI's API does not have.
 
 use super::usage::Usage;
 use crate::operations::embeddings::{self, take_texts};

@@ -1,4 +1,4 @@
-//! Refusals of Cohere's, and answers that broke off, in OpenAI's words.
+//! Decodes Cohere's errors and failed generations into OpenAI's error format.
 
 use crate::chat::response::usage_builder::UsageBuilder;
 use crate::wire::error_body::{ErrorBody, ErrorKind};

@@ -1,4 +1,4 @@
-//! What was said so far, as Cohere has it: much like OpenAI, but for what a model plans before it calls tools.
+//! Encodes messages for Cohere. They resemble OpenAI's, but text before tool calls becomes the `tool_plan`.
 
 use crate::chat::request::content_parts::{Part, Source};
 use crate::chat::request::parsed::{Call, Turn};

@@ -1,4 +1,4 @@
-//! A chat request as Cohere has it.
+//! Encodes a chat request for Cohere.
 
 use super::messages::{Message, Messages};
 use super::params::{JsonObject, TEMPERATURE_MAX, TOP_P, Thinking, penalty, response_format};

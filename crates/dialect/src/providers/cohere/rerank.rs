@@ -1,4 +1,5 @@
-//! Rankings of texts. Requests and answers are those that this gateway's clients know from Cohere's API before the second version, and from others after it.
+//! Translates rerank requests and responses for Cohere's `v2` API. Clients use the `v1` format, which other
+//! vendors have adopted.
 
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;

@@ -1,4 +1,4 @@
-//! A whole answer of Cohere's in OpenAI's words.
+//! Decodes Cohere's buffered responses and finish reasons into the internal format.
 
 use super::error;
 use super::usage::Usage;

@@ -1,4 +1,4 @@
-//! The events of Cohere's stream, told as chunks of OpenAI's.
+//! Decodes Cohere's stream events into chat chunks.
 
 use super::error::{self, failed_generation};
 use super::response::{Call, Content, finish_reason};
@@ -95,7 +95,7 @@ impl Decoder {
                 }
             }
             "tool-plan-delta" => {
-                self.chunks.write_delta(ChunkDelta::text(&read::<OfPlan>(delta)?.tool_plan), into)
+                self.chunks.write_delta(ChunkDelta::text(&read::<OfPlan>(delta)?.tool_plan), into);
             }
             "tool-call-start" => {
                 let Call { id, function } = read::<OfCall>(delta)?.tool_calls;

@@ -1,4 +1,4 @@
-//! The tools that a model may call, as Cohere has them.
+//! Encodes tool definitions and the tool choice for Cohere.
 
 use crate::chat::request::parsed::{Tool, ToolChoice};
 use serde::{Deserialize, Serialize};

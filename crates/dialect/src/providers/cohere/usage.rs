@@ -1,4 +1,4 @@
-//! What an answer cost, as Cohere says it: it bills neither what it writes around a prompt by itself, nor the marks that a model makes.
+//! Decodes Cohere's usage. Cohere bills neither its own prompt template nor the model's special tokens.
 
 use crate::chat::response::usage_builder::UsageBuilder;
 use crate::wire::json::token_count;

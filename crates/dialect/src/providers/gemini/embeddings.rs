@@ -1,4 +1,4 @@
-//! Embeddings: many texts in one request, each with a vector of its own.
+//! Translates embeddings for Gemini's `batchEmbedContents`.
 
 pub(crate) mod vertex;
 

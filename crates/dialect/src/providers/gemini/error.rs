@@ -1,4 +1,4 @@
-//! Refusals of Google's, whole or within a stream, in OpenAI's words.
+//! Decodes Google's errors, in a response body or a stream, into OpenAI's error format.
 
 use crate::chat::response::error_classification::ErrorHints;
 use crate::wire::error_body::{ErrorBody, ErrorKind};

@@ -1,4 +1,4 @@
-//! The log probabilities of an answer's tokens, as Gemini and OpenAI write them, and each as the other.
+//! Converts token log probabilities between Gemini's and OpenAI's formats, in both directions.
 //!
 //! Source: <https://ai.google.dev/api/generate-content#LogprobsResult>.
 

@@ -1,4 +1,5 @@
-//! What was said so far, as Gemini has it: what the system says apart, turns that alternate, results of tools in turns of their own.
+//! Encodes messages for Gemini: a separate system prompt, alternating roles, and tool results in turns of
+//! their own.
 
 use super::thought_signature::{ExtraContent, UNSIGNED};
 use crate::chat::request::content_parts::{self, Source};

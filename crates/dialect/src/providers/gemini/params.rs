@@ -1,4 +1,4 @@
-//! How Gemini is to answer: its `generationConfig`.
+//! Encodes generation parameters as Gemini's `generationConfig`.
 
 use crate::chat::request::parsed::{ParsedRequest, ResponseFormat};
 use crate::wire::object_reader::ObjectReader;

@@ -1,4 +1,4 @@
-//! A chat request as Gemini has it.
+//! Encodes a chat request for Gemini.
 
 use super::messages::{Content, Messages, Part};
 use super::params::{GenerationConfig, LogprobsConfig, thinking_level};

@@ -1,4 +1,5 @@
-//! What Gemini generates, in OpenAI's words. A whole answer and each event of a stream have the same form.
+//! Decodes Gemini's responses into the internal format. Each stream event has the shape of a buffered
+//! response.
 
 use super::error;
 use super::grounding_usage;

@@ -1,4 +1,6 @@
-//! The events of Gemini's stream, told as chunks of OpenAI's. It has no last word: the stream is over when it is closed, which those who read chunks know.
+//! Decodes Gemini's stream events into chat chunks.
+//!
+//! The stream has no final event. It ends when the connection closes, which the stream reader handles.
 
 use super::error;
 use super::logprobs::Logprobs;

@@ -1,5 +1,7 @@
-//! What a model signs its thoughts with, and wants back to go on thinking. It travels where Google's own layer for clients of OpenAI's API puts it:
-//! `extra_content.google.thought_signature`, of a call or of a message.
+//! Carries Gemini's thought signatures, which a model needs back to continue its reasoning.
+//!
+//! They travel where Google's OpenAI-compatible API puts them: in `extra_content.google.thought_signature` of
+//! a tool call or a message.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

@@ -1,4 +1,5 @@
-//! What an answer cost, as Gemini says it. Thoughts stand beside what was said; what Google's tools read stands beside the prompt.
+//! Decodes Gemini's usage. It reports thinking tokens apart from the output, and the input of Google's tools
+//! apart from the prompt.
 
 use crate::chat::response::usage_extensions::ServerToolUse;
 use quorate_domain::{ServiceTier, ToolCalls};

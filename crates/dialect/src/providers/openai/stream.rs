@@ -1,5 +1,6 @@
-//! The events of OpenAI's newer APIs (responses, transcripts, pictures), told as chunks of chat completions. No client sees the chunks: beside the
-//! provider's own events they say how far the answer has come, and what it cost.
+//! Decodes the event streams of OpenAI's Responses, audio and image APIs into chat chunks.
+//!
+//! No client sees these chunks. They travel alongside the native events and report progress and usage.
 
 use crate::chat::response::hosted_tool_calls;
 use crate::chat::response::usage_extensions::ServerToolUse;

@@ -1,4 +1,4 @@
-//! Prompts that are counted, with a tokenizer that makes a token of every four bytes.
+//! Tests of the tokenized bound, with a tokenizer that makes one token of every four bytes.
 
 use super::*;
 use crate::api::operation::Operation;

@@ -1,4 +1,4 @@
-//! Embeddings at Vertex AI, which has `predict` in place of `batchEmbedContents`.
+//! Translates embeddings for Vertex AI, which has `predict` in place of `batchEmbedContents`.
 //!
 //! Source: <https://cloud.google.com/vertex-ai/generative-ai/docs/model-reference/text-embeddings-api>.
 
