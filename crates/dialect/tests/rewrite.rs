@@ -1,8 +1,8 @@
-//! Random request bodies: what the gateway does not change stays, byte for byte.
+//! Tests with random request bodies that a rewrite leaves every other byte unchanged.
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use quorate_dialect::openai::{ChatRequest, OutputLimitField, Rewrite};
+use quorate_dialect::chat::{ChatRequest, OutputLimitField, Rewrite};
 use quorate_domain::Tokens;
 use serde_json::Value;
 

@@ -1,20 +1,22 @@
-//! Cases with mistakes in them: nothing panics, nothing that is JSON ceases to be, no cut of a stream matters, and what is told is what was bounded.
+//! Fuzzes the golden cases: nothing panics, JSON stays valid, the split of a stream does not matter, and the
+//! request that is sent is the one that was bounded.
 //!
-//! Values and names are exchanged for those of other cases, so that what comes out is still read to its depths. A few seconds of that are part of
-//! the tests, always the same; `make fuzz SECONDS=600` goes on with ever new ones. What it finds is printed as a scene for a file of cases.
+//! Mutations swap in values and names from other cases, so that the result is still parsed in depth. The
+//! tests run a few seconds of fixed mutations; `make fuzz SECONDS=600` tries new ones. A failure is printed
+//! as a scene for a case file.
 
+use crate::aws_event_stream;
 use crate::cases::{self, Answered, Form, Said, Scene, Theme, frame_of};
 use crate::embeddings::{ASKED, EMBEDDERS};
-use crate::frames;
-use crate::played::{DIALECTS, Heard, SURFACES, answered, refused, streamed};
-use crate::shown::minified;
+use crate::round_trip::{DIALECTS, Heard, SURFACES, answered, refused, streamed};
+use crate::text_format::minified;
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, RngAlgorithm, RngSeed, TestCaseError, TestRng, TestRunner};
-use quorate_dialect::openai::{ChatRequest, ModelBounds};
-use quorate_dialect::{Dialect, Surface};
+use quorate_dialect::chat::{ChatRequest, ModelBounds};
+use quorate_dialect::{ClientApi, Dialect};
 use quorate_domain::Tokens;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -187,7 +189,7 @@ fn broken(answer: &Answered, mistakes: &[Mistake]) -> (Bytes, String) {
     }
     let (of_json, of_bytes): (Vec<_>, Vec<_>) = mistakes.iter().cloned().partition(Mistake::is_of_json);
     let written = String::from_utf8_lossy(&with(&of_json, &answer.text())).into_owned();
-    let stream = with(&of_bytes, &frames::stream(&written).into());
+    let stream = with(&of_bytes, &aws_event_stream::stream(&written).into());
     (stream, format!("{written}\n(its bytes with {of_bytes:?})"))
 }
 
@@ -252,7 +254,7 @@ fn check_told(said: &Said, body: &Bytes, dialect: Dialect, heard: &Heard) -> Res
     let Ok(told) = serde_json::from_slice::<Value>(&told.body) else { return Ok(()) };
     let (limits, choices) = limits(&told, dialect);
     // Only Anthropic reads a limit of 0 as no output. Its clients send that to fill the prompt cache.
-    let may_be_zero = (said.surface, dialect) == (Surface::Anthropic, Dialect::Anthropic);
+    let may_be_zero = (said.surface, dialect) == (ClientApi::Anthropic, Dialect::Anthropic);
     let is_reserved = |limit: &&Value| **limit == LIMIT || (may_be_zero && **limit == 0);
     if limits.is_empty() || !limits.iter().all(is_reserved) {
         return Err(fail("a provider is told another limit than was reserved"));
@@ -280,7 +282,8 @@ fn whatever_a_client_says_its_providers_are_told_json_with_the_limit_that_was_re
 /// Bounds by bytes and by a count of tokens.
 fn bounds(request: &ChatRequest) -> Option<[Tokens; 2]> {
     let model = ModelBounds::default();
-    let counted = request.prompt_counted(&model, &|text: &str| Tokens::new(text.len().div_ceil(3) as u64));
+    let counted =
+        request.tokenized_prompt_bound(&model, &|text: &str| Tokens::new(text.len().div_ceil(3) as u64));
     Some([request.prompt_bound(&model).ok()?, counted.ok()?])
 }
 
@@ -382,9 +385,9 @@ fn whatever_a_message_of_bytes_holds_behind_sound_checksums_cuts_do_not_matter()
         let written = String::from_utf8(answer.text().to_vec()).expect("cases are text");
         let lines: Vec<_> = written.lines().filter_map(|line| line.split_once(' ')).collect();
         let (name, said) = place.get(&lines);
-        let headers = with(&in_headers, &frames::headers(name).into());
+        let headers = with(&in_headers, &aws_event_stream::headers(name).into());
         let said = with(&in_words, &Bytes::copy_from_slice(said.as_bytes()));
-        let stream = [frames::message(&headers, &said), answer.bytes.to_vec()].concat();
+        let stream = [aws_event_stream::message(&headers, &said), answer.bytes.to_vec()].concat();
         let [whole, cut] = [stream.len(), 1].map(|length| {
             let (_, surface) = SURFACES[0];
             streamed(surface, answer.dialect, stream.chunks(length))

@@ -1,0 +1,26 @@
+//! The internal chat format: OpenAI's chat completions, into which every other API is translated.
+//!
+//! The gateway routes, bounds and bills in this format alone. Start with [`ChatRequest`], then
+//! [`StreamReader`].
+
+pub(crate) mod request;
+pub(crate) mod response;
+
+pub use request::prompt_bound::{MediaBounds, ModelBounds, Overhead};
+pub use request::rewrite::{OutputLimitField, Rewrite};
+pub use request::routing_preferences::RoutingPreferences;
+pub use request::tokenized_bound::TokenCounter;
+pub use request::unbounded::Unbounded;
+pub use request::usage_bound::{BoundOptions, PromptKind, RateOptions, UsageBound};
+pub use request::{ChatRequest, OutputLimit};
+pub use response::error_classification::RejectionReason;
+pub use response::final_events::{ChunkHead, error_event, length_event};
+pub use response::provider_error::ProviderError;
+pub use response::stream_errors::{error_body_to_event, error_event_to_body};
+pub use response::stream_reader::{
+    RelayedBytes, StreamEnd, StreamError, StreamProgress, StreamReader, UsageChunk, UsageCoverage,
+    without_comments,
+};
+pub use response::summary::{ResponseSummary, read_response};
+pub use response::usage::{ReportedUsage, Usage};
+pub use response::usage_extensions::{ModelName, OtherModelUsage};

@@ -1,0 +1,41 @@
+//! Decodes Cohere's usage. Cohere bills neither its own prompt template nor the model's special tokens.
+
+use crate::chat::response::usage_builder::UsageBuilder;
+use crate::wire::json::token_count;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+/// What stands under `usage`, and for vectors under `meta`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Usage<'a> {
+    #[serde(borrow)]
+    billed_units: Option<Units<'a>>,
+    #[serde(borrow)]
+    tokens: Option<Units<'a>>,
+    #[serde(borrow)]
+    cached_tokens: Option<&'a RawValue>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Units<'a> {
+    #[serde(borrow)]
+    input_tokens: Option<&'a RawValue>,
+    #[serde(borrow)]
+    output_tokens: Option<&'a RawValue>,
+}
+
+impl Usage<'_> {
+    /// `None` if it does not say what is billed.
+    pub(super) fn to_openai(&self) -> Option<UsageBuilder> {
+        let units = self.billed_units.as_ref()?;
+        let (billed, output) =
+            (token_count(units.input_tokens?)?, units.output_tokens.map_or(Some(0), token_count)?);
+        let read = self.tokens.as_ref().and_then(|tokens| token_count(tokens.input_tokens?));
+        let cached = self.cached_tokens.and_then(token_count);
+        // What is not billed may have come from the cache, too: what is billed may be all that has not.
+        let anew = read.unwrap_or(u64::MAX).saturating_sub(cached.unwrap_or(0));
+        Some(UsageBuilder::new(billed, output, (billed.saturating_sub(anew), 0)))
+    }
+}

@@ -1,0 +1,204 @@
+//! Tests of Responses API clients: decoded requests and encoded responses.
+
+#![expect(clippy::unwrap_used, reason = "a test that finds something else has failed")]
+
+use bytes::Bytes;
+use expect_test::{Expect, expect, expect_file};
+use quorate_dialect::chat::{
+    ModelBounds, OutputLimitField, Rewrite, StreamReader, Unbounded, UsageChunk, UsageCoverage,
+};
+use quorate_dialect::{
+    BodyFormat, ClientApi, Dialect, StreamDecoder, StreamEncoder, Untranslatable, UpstreamBody, UrlParams,
+};
+use quorate_domain::Tokens;
+
+const STREAMS: &[(&str, &[u8])] = &[
+    ("thoughts_text_tools", include_bytes!("golden/surface/thoughts_text_tools.sse")),
+    ("calls_without_numbers", include_bytes!("golden/surface/calls_without_numbers.sse")),
+    ("plain", include_bytes!("golden/openai/plain.sse")),
+    ("error_inside", include_bytes!("golden/openai/error_inside.sse")),
+    ("keep_alive_comments", include_bytes!("golden/openai/keep_alive_comments.sse")),
+];
+
+fn wording(fields: &str) -> Result<UpstreamBody, Untranslatable> {
+    let body = Bytes::from(format!(r#"{{"model":"m",{fields}}}"#));
+    let (ours, foreign) =
+        ClientApi::Responses.decode_request(&body, &UrlParams::default()).expect("it is a request");
+    let changes = Rewrite { model: Some("big"), ..Rewrite::default() };
+    let field = OutputLimitField::MaxCompletionTokens;
+    foreign.expect("it is none of chat completions").upstream_body(Dialect::OpenAi, &ours, &changes, field)
+}
+
+fn check(fields: &str, expected: &Expect) {
+    let told = match wording(fields) {
+        Ok(wording) => format!("{}\nignored: {:?}", String::from_utf8_lossy(&wording.body), wording.ignored),
+        Err(refused) => refused.to_string(),
+    };
+    expected.assert_eq(&format!("{told}\n"));
+}
+
+#[test]
+fn an_input_may_be_one_text() {
+    check(
+        r#""input":"Hi","instructions":"Be brief.","max_output_tokens":9,"stream":true,"store":true,"reasoning":{"effort":"low","summary":"auto"},
+           "text":{"format":{"type":"text"},"verbosity":"low"},"temperature":0.2,"include":["reasoning.encrypted_content"]"#,
+        &expect![[r#"
+            {"model":"big","max_completion_tokens":9,"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"Hi"}],"reasoning_effort":"low","temperature":0.2,"verbosity":"low","stream":true,"stream_options":{"include_usage":true}}
+            ignored: ["include", "store"]
+        "#]],
+    );
+}
+
+#[test]
+fn items_are_messages_and_calls_belong_to_what_was_said_before_them() {
+    check(
+        r#""input":[{"role":"developer","content":"Be brief."},{"role":"user","content":[{"type":"input_text","text":"Weather?"},
+            {"type":"input_image","image_url":"https://a/b.png","detail":"low"},{"type":"input_file","filename":"a.pdf","file_data":"data:application/pdf;base64,aGk="}]},
+            {"type":"reasoning","id":"rs_1","summary":[],"encrypted_content":"x"},
+            {"type":"message","id":"msg_1","role":"assistant","status":"completed","content":[{"type":"output_text","text":"Let me see.","annotations":[]}]},
+            {"type":"function_call","id":"fc_1","call_id":"a","name":"w","arguments":"{\"city\":\"Rome\"}","status":"completed"},
+            {"type":"function_call","call_id":"b","name":"now","arguments":"{}"},
+            {"type":"function_call_output","call_id":"a","output":"rain"},{"type":"function_call_output","call_id":"b","output":[{"type":"input_text","text":"noon"}]}],
+           "tools":[{"type":"function","name":"w","description":"d","parameters":{"z":1,"a":2},"strict":true}],
+           "tool_choice":{"type":"function","name":"w"},"parallel_tool_calls":false"#,
+        &expect![[r#"
+            {"model":"big","messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":"Weather?"},{"type":"image_url","image_url":{"url":"https://a/b.png","detail":"low"}},{"type":"file","file":{"filename":"a.pdf","file_data":"data:application/pdf;base64,aGk="}}]},{"role":"assistant","content":"Let me see.","tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"city\":\"Rome\"}"}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},{"role":"tool","content":"rain","tool_call_id":"a"},{"role":"tool","content":"noon","tool_call_id":"b"}],"tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2},"strict":true}}],"tool_choice":{"type":"function","function":{"name":"w"}},"parallel_tool_calls":false,"stream":false}
+            ignored: []
+        "#]],
+    );
+}
+
+#[test]
+fn a_schema_is_one_in_both() {
+    check(
+        r#""input":"Hi","text":{"format":{"type":"json_schema","name":"n","strict":true,"schema":{"type":"object"}}}"#,
+        &expect![[r#"
+            {"model":"big","messages":[{"role":"user","content":"Hi"}],"response_format":{"type":"json_schema","json_schema":{"name":"n","strict":true,"schema":{"type":"object"}}},"stream":false}
+            ignored: []
+        "#]],
+    );
+    check(
+        r#""input":"Hi","text":{"format":{"type":"json_object"}}"#,
+        &expect![[r#"
+        {"model":"big","messages":[{"role":"user","content":"Hi"}],"response_format":{"type":"json_object"},"stream":false}
+        ignored: []
+    "#]],
+    );
+}
+
+#[test]
+fn what_only_this_api_has_is_refused_elsewhere_and_is_not_bounded_by_its_bytes() {
+    for fields in [
+        r#""input":"Hi","conversation":"conv_1""#,
+        r#""input":"Hi","tools":[{"type":"web_search"}]"#,
+        r#""input":[{"type":"item_reference","id":"msg_1"}]"#,
+    ] {
+        assert!(matches!(wording(fields), Err(Untranslatable::Unsupported { .. })), "{fields}");
+        let (ours, _) = ClientApi::Responses
+            .decode_request(&Bytes::from(format!(r#"{{"model":"m",{fields}}}"#)), &UrlParams::default())
+            .unwrap();
+        let bound = ours.prompt_bound(&ModelBounds::default());
+        assert!(
+            matches!(bound, Err(Unbounded::UnlimitedCalls | Unbounded::UnknownPart)),
+            "{fields}: {bound:?}"
+        );
+    }
+    let refused = ClientApi::Responses
+        .decode_request(&Bytes::from_static(br#"{"model":"m"}"#), &UrlParams::default())
+        .unwrap_err();
+    assert_eq!(refused.param(), Some("input"));
+}
+
+/// The request for a provider that has this API itself.
+fn natively(fields: &str, limit: Option<u64>) -> (String, Result<u64, Unbounded>) {
+    let body = Bytes::from(format!(r#"{{"model":"m",{fields}}}"#));
+    let (mut ours, foreign) = ClientApi::Responses.decode_request(&body, &UrlParams::default()).unwrap();
+    let mut foreign = foreign.unwrap();
+    foreign.set_has_responses_api(true);
+    ours.set_target_dialect(Dialect::OpenAi, foreign.native_len(Dialect::OpenAi));
+    let field = OutputLimitField::MaxTokens;
+    let output_limit = limit.map(|limit| (field, Tokens::new(limit)));
+    let changes = Rewrite { model: Some("big"), output_limit, ..Rewrite::default() };
+    let wording = foreign.upstream_body(Dialect::OpenAi, &ours, &changes, field).unwrap();
+    assert_eq!(wording.own_path.as_deref(), Some("responses"));
+    let bounds = ModelBounds { context: Tokens::new(100_000), ..ModelBounds::default() };
+    let bound = ours.prompt_bound(&bounds).map(Tokens::get);
+    (String::from_utf8(wording.body.to_vec()).unwrap(), bound)
+}
+
+#[test]
+fn a_provider_that_has_this_api_gets_the_clients_own_words() {
+    let said = r#""input":"Hi","store" : true,"x":1e0"#;
+    let (told, bound) = natively(said, None);
+    assert_eq!(told, format!(r#"{{"model":"big",{said}}}"#));
+    assert!(bound.unwrap() < 200, "an unknown field costs its bytes");
+    assert!(natively(r#""input":"Hi","store":true"#, None).1.unwrap() < 200);
+    assert_eq!(natively(said, Some(9)).0, format!(r#"{{"max_output_tokens":9,"model":"big",{said}}}"#));
+    let limited = natively(r#""input":"Hi","max_output_tokens":99"#, Some(9)).0;
+    assert_eq!(limited, r#"{"model":"big","input":"Hi","max_output_tokens":9}"#);
+}
+
+#[test]
+fn what_a_provider_adds_from_before_is_bounded_by_what_its_model_takes() {
+    for fields in [
+        r#""input":"Hi","previous_response_id":"resp_1""#,
+        r#""input":[{"role":"user","content":"Hi"},{"type":"reasoning","id":"rs_1","summary":[]}]"#,
+    ] {
+        assert!((100_000..100_100).contains(&natively(fields, None).1.unwrap()), "{fields}");
+    }
+    let refused = wording(r#""input":"Hi","previous_response_id":"resp_1""#).unwrap_err();
+    assert_eq!(refused, Untranslatable::Unsupported { field: "previous_response_id" });
+    assert_eq!(wording(r#""input":"Hi","background":true"#).unwrap_err().field(), "background");
+}
+
+#[test]
+fn a_native_stream_passes_as_it_is_and_is_read_for_its_cost() {
+    let stream = "event: response.created\ndata: {\"type\":\"response.created\",\"response\":{\"id\":\"resp_1\"}}\n\n\
+        event: response.output_text.delta\ndata: {\"type\":\"response.output_text.delta\",\"delta\":\"Hi\"}\n\n\
+        event: response.completed\ndata: {\"type\":\"response.completed\",\"response\":{\"usage\":{\"input_tokens\":3,\"output_tokens\":1}}}\n\n";
+    let mut translator = StreamDecoder::new(Dialect::OpenAi, BodyFormat::Providers, 0).unwrap();
+    let ours = translator.feed(stream.as_bytes()).unwrap();
+    let mut reader = StreamReader::new(UsageChunk::Hide, 1, 1 << 20);
+    let passed = reader.feed(&ours).unwrap();
+    let seen = reader.progress();
+    assert_eq!(
+        (seen.usage.found().unwrap().total(), seen.done, seen.usage_covers),
+        (Tokens::new(4), true, UsageCoverage::All)
+    );
+    for surface in [ClientApi::Responses, ClientApi::OpenAiEvents] {
+        let mut teller = StreamEncoder::new(surface).unwrap();
+        let told = [teller.feed(&passed.forward), teller.feed(&passed.last)].concat();
+        assert_eq!(String::from_utf8(told).unwrap(), stream, "{surface:?}");
+    }
+}
+
+#[test]
+fn streams_are_told_as_expected_however_they_are_cut() {
+    let told = |pieces: &[&[u8]]| {
+        let mut teller = StreamEncoder::new(ClientApi::Responses).expect("there is much to tell");
+        pieces.iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat()
+    };
+    for (name, stream) in STREAMS {
+        let whole = told(&[stream]);
+        expect_file![format!("golden/surface/{name}.responses")].assert_eq(&String::from_utf8_lossy(&whole));
+        for at in 0..stream.len() {
+            assert_eq!(told(&[&stream[..at], &stream[at..]]), whole, "{name} cut at {at}");
+        }
+    }
+}
+
+#[test]
+fn a_whole_answer_is_a_response_and_a_refusal_stays_as_it_is() {
+    let answer = |status, body: &'static str| {
+        let told = ClientApi::Responses.encode_response(status, Bytes::from_static(body.as_bytes()));
+        String::from_utf8(told.to_vec()).unwrap()
+    };
+    expect![[r#"{"id":"c","object":"response","created_at":7,"status":"incomplete","error":null,"incomplete_details":{"reason":"max_output_tokens"},"model":"m","output":[{"type":"reasoning","id":"rs_c","summary":[{"type":"summary_text","text":"Hm"}],"status":"incomplete"},{"type":"message","id":"msg_c","role":"assistant","content":[{"type":"output_text","text":"It rains.","annotations":[]}],"status":"incomplete"},{"type":"function_call","id":"fc_a","call_id":"a","name":"w","arguments":"{}","status":"incomplete"}],"usage":{"input_tokens":9,"input_tokens_details":{"cached_tokens":0},"output_tokens":4,"output_tokens_details":{"reasoning_tokens":1},"total_tokens":13},"tools":[],"tool_choice":"auto","parallel_tool_calls":true,"metadata":null,"store":false}"#]].assert_eq(&answer(
+        200,
+        r#"{"id":"c","created":7,"model":"m","choices":[{"message":{"role":"assistant","reasoning":"Hm","content":"It rains.","tool_calls":[
+            {"id":"a","type":"function","function":{"name":"w","arguments":"{}"}}]},"finish_reason":"length"}],
+            "usage":{"prompt_tokens":9,"completion_tokens":4,"completion_tokens_details":{"reasoning_tokens":1}}}"#,
+    ));
+    let refusal = r#"{"error":{"message":"No.","type":"server_error","param":null,"code":"why"}}"#;
+    assert_eq!(answer(503, refusal), refusal);
+}
