@@ -43,6 +43,11 @@ impl MachineClock {
         *self.ahead_ms.lock() += by_ms;
     }
 
+    /// Sets the time of day right.
+    pub(crate) fn correct(&self) {
+        *self.ahead_ms.lock() = 0;
+    }
+
     fn micros(&self, since: Instant) -> u64 {
         let true_micros = i128::try_from((now() - since).as_micros()).unwrap_or(i128::MAX);
         let shown = true_micros + true_micros * i128::from(self.ppm) / 1_000_000;

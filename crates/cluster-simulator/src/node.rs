@@ -13,7 +13,7 @@ use quorate_consensus::{
     CERTIFICATE_LIFETIME, Journal, JournalMetrics, MachineLimits, Metrics, Refusal, Replica, RunError,
     Runner, Settings, SnapshotPolicy, Start, StartError, Timings,
 };
-use quorate_domain::{Clock, NodeId, SessionId, Span};
+use quorate_domain::{BootId, Clock, NodeId, SessionId, Span};
 use quorate_gateway::simulation::{Admission, BudgetQueue, NodeContext};
 use quorate_gateway::{Funds, Treasurer};
 use quorate_lease::RevocationBound;
@@ -139,7 +139,11 @@ impl World {
             }
             let start = if life.node == 0 { Start::Found } else { Start::Join(self.token(life.node).await) };
             match self.start_as(life, clock, (disk, start)).await {
-                // Whose clock is hours off is let in once somebody has set it.
+                // A cluster whose own clocks are off rejects every new node until an operator corrects them.
+                Err(StartError::ClockOff { .. }) if self.is_healed.load(Ordering::Relaxed) => {
+                    self.seats.iter().for_each(|seat| seat.clock.correct());
+                    tokio::time::sleep(JOIN_PAUSE).await;
+                }
                 Err(StartError::NotJoined { .. } | StartError::ClockOff { .. }) => {
                     tokio::time::sleep(JOIN_PAUSE).await;
                 }
@@ -208,10 +212,31 @@ impl World {
     }
 
     /// As an operator does who is told that it was an old copy.
-    fn put_newer_back(self: &Arc<Self>, place: usize) {
+    fn put_newer_back(self: &Arc<Self>, place: usize, copy_boot: BootId) {
         let Some(newer) = self.seats[place].now.lock().newer_disk.take() else { return };
         self.end(place, Death::Killed);
-        self.seats[place].platter.exchange(newer);
+        let copy = self.seats[place].platter.exchange(newer);
+        self.seats[place].now.lock().refused_copy = Some((copy_boot, copy));
+        self.boot(place);
+    }
+
+    /// Returns whether the cluster registered the start of a copy that had already given up.
+    ///
+    /// The copy's request can be delayed at a paused leader. Once it commits, the copy is the node's directory.
+    fn has_registered_refused_copy(&self, alive: &Alive) -> bool {
+        let copy_boot = self.seats[alive.life.node].now.lock().refused_copy.as_ref().map(|(boot, _)| *boot);
+        let registered = |other: Arc<Alive>| {
+            other.replica.state().membership.read().get(alive.replica.node()).map(|it| it.boot)
+        };
+        copy_boot.is_some() && self.furthest().and_then(registered) == copy_boot
+    }
+
+    /// Starts the refused copy again, in place of the newer files.
+    fn put_copy_back(self: &Arc<Self>, place: usize) {
+        let Some((_, copy)) = self.seats[place].now.lock().refused_copy.take() else { return };
+        self.end(place, Death::Killed);
+        let newer = self.seats[place].platter.exchange(copy);
+        self.seats[place].now.lock().newer_disk = Some(newer);
         self.boot(place);
     }
 
@@ -246,8 +271,14 @@ impl World {
                 Mismatch::RolledBack(_) | Mismatch::LostEntries(_) | Mismatch::Cloned(_),
             ))) if self.is_copy(alive.life.node) => {
                 self.reach(Reached::OldCopyRefused);
+                let (world, place, boot) = (self.clone(), alive.life.node, alive.bridged.boot());
+                self.spawn(async move { world.put_newer_back(place, boot) });
+            }
+            Err(RunError::Expelled(Refusal::Card(Mismatch::RolledBack(_))))
+                if self.has_registered_refused_copy(&alive) =>
+            {
                 let (world, place) = (self.clone(), alive.life.node);
-                self.spawn(async move { world.put_newer_back(place) });
+                self.spawn(async move { world.put_copy_back(place) });
             }
             // openraft may end before anybody has told it.
             Err(RunError::Raft(_)) if self.seats[alive.life.node].now.lock().is_out => {}

@@ -13,7 +13,7 @@ use crate::story::Story;
 use crate::trip::Tripwire;
 use parking_lot::Mutex;
 use quorate_consensus::Role;
-use quorate_domain::{BudgetId, LogTime, NodeId, WindowId};
+use quorate_domain::{BootId, BudgetId, LogTime, NodeId, WindowId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -62,6 +62,8 @@ pub(crate) struct Sitting {
     pub(crate) is_out: bool,
     /// What was on its disk when an old copy was put there, until that takes part or is refused.
     pub(crate) newer_disk: Option<Image>,
+    /// The last old copy that was refused, and the boot id that it started with.
+    pub(crate) refused_copy: Option<(BootId, Image)>,
 }
 
 impl World {
