@@ -3,7 +3,7 @@
 use crate::error::{ErrorCode, RequestError, Retry, Source};
 use crate::proxy::Proxy;
 use http::StatusCode;
-use quorate_dialect::ErrorKind;
+use quorate_dialect::wire::ErrorKind;
 use std::sync::Arc;
 
 impl Proxy {

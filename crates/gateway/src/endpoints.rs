@@ -16,7 +16,7 @@ use crate::request::{BodyFormat, Endpoint};
 use axum::Router;
 use axum::extract::State;
 use axum::routing::{MethodRouter, any, get, post};
-use quorate_dialect::{Operation, Surface};
+use quorate_dialect::{ClientApi, Operation};
 use std::sync::Arc;
 
 /// Returns every route of the client port.
@@ -24,18 +24,18 @@ pub(crate) fn router() -> Router<Arc<Services>> {
     let openai = Operation::ALL.into_iter().fold(Router::new(), |router, operation| {
         router.route(
             &format!("/v1/{}", operation.path()),
-            inference(operation.surface(), operation, BodyFormat::Standard),
+            inference(operation.client_api(), operation, BodyFormat::Standard),
         )
     });
     openai
-        .route("/v1/responses", inference(Surface::Responses, Operation::Chat, BodyFormat::Standard))
+        .route("/v1/responses", inference(ClientApi::Responses, Operation::Chat, BodyFormat::Standard))
         .route(
             "/v1/responses/compact",
-            inference(Surface::Responses, Operation::Chat, BodyFormat::Compaction),
+            inference(ClientApi::Responses, Operation::Chat, BodyFormat::Compaction),
         )
-        .route("/v1/responses/input_tokens", count(Surface::Responses))
-        .route("/v1/messages", inference(Surface::Anthropic, Operation::Chat, BodyFormat::Standard))
-        .route("/v1/messages/count_tokens", count(Surface::Anthropic))
+        .route("/v1/responses/input_tokens", count(ClientApi::Responses))
+        .route("/v1/messages", inference(ClientApi::Anthropic, Operation::Chat, BodyFormat::Standard))
+        .route("/v1/messages/count_tokens", count(ClientApi::Anthropic))
         .route("/v1/models", get(models::list))
         .route("/v1/models/{*model}", get(models::show).post(gemini::call))
         .route("/v1beta/models", get(models::list))
@@ -44,20 +44,20 @@ pub(crate) fn router() -> Router<Arc<Services>> {
         .route("/passthrough/{provider}/{*path}", any(passthrough::forward))
         .nest("/v1", stored::routes())
         .fallback(async |State(services): State<Arc<Services>>, request| {
-            local::reject(&services, Surface::OpenAi, request, RequestError::UnknownUrl).await
+            local::reject(&services, ClientApi::OpenAi, request, RequestError::UnknownUrl).await
         })
         .method_not_allowed_fallback(async |State(services): State<Arc<Services>>, request| {
-            local::reject(&services, Surface::OpenAi, request, RequestError::MethodNotSupported).await
+            local::reject(&services, ClientApi::OpenAi, request, RequestError::MethodNotSupported).await
         })
 }
 
-fn inference(api: Surface, operation: Operation, format: BodyFormat) -> MethodRouter<Arc<Services>> {
+fn inference(api: ClientApi, operation: Operation, format: BodyFormat) -> MethodRouter<Arc<Services>> {
     post(move |State(services), request| {
         serve_inference(services, Endpoint { format, ..Endpoint::new(api, operation) }, request)
     })
 }
 
-fn count(api: Surface) -> MethodRouter<Arc<Services>> {
+fn count(api: ClientApi) -> MethodRouter<Arc<Services>> {
     post(move |State(services), request| {
         count_tokens::serve(services, Endpoint::new(api, Operation::Chat), request)
     })

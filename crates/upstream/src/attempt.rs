@@ -65,7 +65,7 @@ impl Provider {
     async fn send_as(&self, told: Translated, attempt: Attempt) -> Result<UpstreamResponse, AttemptError> {
         let Translated { path, body, ignored } = told;
         let Wording { body: asked, .. } = &attempt.wording;
-        let (operation, words) = (attempt.operation, attempt.wording.words());
+        let (operation, words) = (attempt.operation, attempt.wording.format());
         let id = attempt.headers.get(X_REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or_default();
         let (id, seal) = (id.to_owned(), attempt.seal.clone());
         let asked = Asked { operation, id, body: asked.clone(), words, ignored, seal };
@@ -106,9 +106,10 @@ impl Provider {
         let told = match own_path {
             Some(path) => Translated { path, body, ignored },
             None => {
-                let told = self.dialect.request(attempt.operation, &body);
-                let told =
-                    told.and_then(|told| told.but_for(self.vendor.map_or(&[], |vendor| vendor.differences)));
+                let told = self.dialect.encode_request(attempt.operation, &body);
+                let told = told.and_then(|told| {
+                    told.with_vendor_fields(self.vendor.map_or(&[], |vendor| vendor.differences))
+                });
                 let told = told.map_err(|source| self.untranslatable(source))?;
                 Translated { ignored: [ignored, told.ignored].concat(), ..told }
             }
@@ -116,7 +117,7 @@ impl Provider {
         Ok(match self.vendor {
             // Whoever asks what nobody here reads has said where it goes.
             Some(vendor) if is_unread => told.with_version(vendor),
-            Some(vendor) => told.at(vendor, form_model),
+            Some(vendor) => told.with_vendor_path(vendor, form_model),
             None => told,
         })
     }

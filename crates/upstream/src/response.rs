@@ -128,7 +128,7 @@ impl Rendering {
         let heading = Heading::of(&asked.body, format!("chatcmpl-{}", asked.id), created);
         let translator = if content_type.starts_with(dialect.stream_type().as_bytes()) {
             let translator = Translator::new(dialect, asked.words, heading.clone());
-            translator.map(|translator| translator.sealing(asked.seal.clone()))
+            translator.map(|translator| translator.with_sealer(asked.seal.clone()))
         } else {
             None
         };
@@ -194,9 +194,9 @@ impl UpstreamResponse {
         let reply = self.reply();
         let Self { status, headers, retry_after, mut body } = self;
         let said = body.joined(bytes_max).await.unwrap_or_default();
-        let hints = body.dialect.hints(&said);
+        let hints = body.dialect.error_hints(&said);
         let body = match body.rendering {
-            Rendering::Refusal(dialect, status, words) => dialect.refusal(status, said, words),
+            Rendering::Refusal(dialect, status, words) => dialect.decode_error(status, said, words),
             Rendering::AsItIs
             | Rendering::Events(_)
             | Rendering::Answer(..)
@@ -275,11 +275,13 @@ impl UpstreamBody {
         }
         Ok(match self.rendering {
             Rendering::AsItIs | Rendering::Events(_) => whole,
-            Rendering::Answer(dialect, words, heading) => dialect.answer(whole, words, heading),
-            Rendering::Vectors(dialect, request, billed) => dialect.vectors(&request, whole, billed),
+            Rendering::Answer(dialect, words, heading) => dialect.decode_response(whole, words, heading),
+            Rendering::Vectors(dialect, request, billed) => {
+                dialect.decode_embeddings(&request, whole, billed)
+            }
             Rendering::NativeVectors => EmbedContent::decode_response(&whole),
-            Rendering::Ranking(dialect, request) => dialect.ranking(&request, whole),
-            Rendering::Refusal(dialect, status, words) => dialect.refusal(status, whole, words),
+            Rendering::Ranking(dialect, request) => dialect.decode_rerank(&request, whole),
+            Rendering::Refusal(dialect, status, words) => dialect.decode_error(status, whole, words),
         })
     }
 

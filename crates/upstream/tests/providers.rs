@@ -91,7 +91,7 @@ fn attempt() -> Attempt {
         operation: Operation::Chat,
         credential: 0,
         headers,
-        wording: Wording::ours(Bytes::from_static(b"{ \"model\":\"m\" }")),
+        wording: Wording::internal(Bytes::from_static(b"{ \"model\":\"m\" }")),
         deadline: MonoTime::NEVER,
         permit: Arc::new(Unconditional),
         seal: None,

@@ -7,7 +7,7 @@ use crate::error::RequestError;
 use crate::request::{Inference, longest_output, model_bounds};
 use quorate_catalog::{Allowance, MissingRate, ModelSpec, UsageLimits};
 use quorate_dialect::Operation;
-use quorate_dialect::openai::{ChatRequest, Unbounded};
+use quorate_dialect::chat::{ChatRequest, Unbounded};
 use quorate_domain::{NanoUsd, PicoUsdPerToken, ServiceTier, Tokens, Unit};
 use quorate_tokenizer::Encoding;
 use quorate_wallet::{Cost, Need, Reservation};
@@ -62,8 +62,8 @@ impl Inference {
         self.check_bounded_by(model)?;
         let count = |text: &str| encoding.count(text);
         Ok(match self {
-            Self::Chat(request) => request.prompt_counted(&model_bounds(model), &count)?,
-            Self::NonChat(request) => request.prompt_counted(&model_bounds(model), &count)?,
+            Self::Chat(request) => request.tokenized_prompt_bound(&model_bounds(model), &count)?,
+            Self::NonChat(request) => request.tokenized_prompt_bound(&model_bounds(model), &count)?,
             Self::Form(request) => request.prompt_bound(&model_bounds(model))?,
             Self::Turn(turn) => turn.prompt(model)?,
         })
@@ -160,7 +160,7 @@ impl Inference {
                 let usage = request.usage_bound(&bounds, size.prompt, limit, longest_output(model));
                 UsageLimits {
                     prompt: usage.prompt,
-                    audio_prompt: request.sound_bound(&bounds),
+                    audio_prompt: request.audio_bound(&bounds),
                     output: usage.output,
                     audio_output: options.audio_output,
                     image_output: options.image_output,
@@ -175,7 +175,7 @@ impl Inference {
             }
             // A form has no field for an output limit, so its response cannot be limited.
             Self::Form(request) => UsageLimits {
-                audio_prompt: request.sound_bound(&model_bounds(model)),
+                audio_prompt: request.audio_bound(&model_bounds(model)),
                 output: model.output_tokens_max,
                 ..plain
             },

@@ -9,7 +9,7 @@ use super::prompt_overheads::{BoundedPrompt, PromptOverheads};
 use crate::request::{Inference, OutputExtent};
 use parking_lot::{Mutex, RwLock};
 use quorate_catalog::{Model, ModelSpec};
-use quorate_dialect::openai::Usage;
+use quorate_dialect::chat::Usage;
 use quorate_domain::{Name, Revision, Tokens};
 use quorate_ledger::Reserve;
 use quorate_wallet::Charge;
@@ -50,7 +50,7 @@ impl AttemptSize {
             inference.as_chat().filter(|request| !request.may_run_again()).map(|request| BoundedPrompt {
                 tokens: size.prompt,
                 kind: request.prompt_kind(),
-                learned: request.terms().learned_overhead,
+                learned: request.bound_options().learned_overhead,
             });
         let (prompt, extent) =
             (inference.prompt_visible(model), inference.output_extent(model, lowered_limit));

@@ -2,7 +2,8 @@
 
 use super::unit_bounds;
 use quorate_catalog::{BillableUsage, MissingRate, ModelSpec, Priced, Prices, TokenClass};
-use quorate_dialect::openai::{OtherModelUsage, Usage, Workload};
+use quorate_dialect::chat::{OtherModelUsage, Usage};
+use quorate_dialect::operations::Workload;
 use quorate_domain::{PicoUsdPerToken, Tokens};
 use quorate_wallet::Cost;
 
@@ -128,7 +129,7 @@ impl<'a> Pricing<'a> {
 /// Splits a usage into the classes that have rates.
 fn by_class(usage: &Usage) -> BillableUsage {
     let (uncached, cached, written, shown) =
-        (usage.uncached(), usage.cached_text(), usage.written_text(), usage.shown());
+        (usage.uncached(), usage.cached_text(), usage.cache_write_text(), usage.visible_output());
     let cached_image = usage.cached_image.min(cached);
     let image = usage.image_prompt.saturating_sub(cached_image).min(uncached);
     let (written_1h, image_output) = (usage.written_1h.min(written), usage.image_completion.min(shown));

@@ -7,7 +7,7 @@ use crate::node::NodeContext;
 use crate::targets::Target;
 use parking_lot::RwLock;
 use quorate_catalog::Model;
-use quorate_dialect::openai::PromptKind;
+use quorate_dialect::chat::PromptKind;
 use quorate_domain::{Name, Revision, Tokens};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;

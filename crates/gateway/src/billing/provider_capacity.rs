@@ -15,7 +15,7 @@ use crate::node::NodeContext;
 use crate::request::{Admitted, Charged, Client, FailedAttempt};
 use crate::targets::Target;
 use quorate_catalog::Model;
-use quorate_dialect::openai::Unbounded;
+use quorate_dialect::chat::Unbounded;
 use quorate_domain::{Tokens, Unit};
 use quorate_gateway_funds::{Cause as Shortage, Refusal};
 use quorate_routing::{Cause, CoolDown};

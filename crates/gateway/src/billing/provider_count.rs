@@ -7,7 +7,8 @@ use crate::node::NodeContext;
 use crate::request::Admitted;
 use crate::targets::Target;
 use http::Method;
-use quorate_dialect::{CountRequest, Operation, counted_tokens};
+use quorate_dialect::Operation;
+use quorate_dialect::operations::{CountRequest, counted_tokens};
 use quorate_domain::{Span, Tokens};
 use quorate_upstream::{Attempt, Reply};
 use std::time::Duration;
@@ -53,5 +54,5 @@ pub(super) async fn count(
     let counted = counted?;
     let margin = Tokens::new(counted.get().div_ceil(MARGIN_ONE_IN) + omitted_bytes)
         .saturating_add(model.prompt_overhead.per_request);
-    Some(counted.saturating_add(margin).saturating_add(chat.terms().learned_overhead))
+    Some(counted.saturating_add(margin).saturating_add(chat.bound_options().learned_overhead))
 }

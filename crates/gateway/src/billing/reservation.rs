@@ -2,7 +2,7 @@
 
 use super::estimates::AttemptSize;
 use crate::request::Permits;
-use quorate_dialect::openai::Workload;
+use quorate_dialect::operations::Workload;
 use quorate_domain::Tokens;
 use quorate_wallet::{Cost, Reservation};
 

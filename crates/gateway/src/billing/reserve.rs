@@ -198,7 +198,9 @@ impl Reserver {
             permits: request.payer.permits.clone(),
             request_slot: None,
             workload: inference.workload(),
-            always_searches: inference.as_chat().is_some_and(|chat| chat.terms().rules.unasked_searches > 0),
+            always_searches: inference
+                .as_chat()
+                .is_some_and(|chat| chat.bound_options().rules.unasked_searches > 0),
             size: size.and_then(|size| AttemptSize::of(inference, &model.spec, &size, lowered_limit)),
         }
     }

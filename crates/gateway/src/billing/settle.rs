@@ -11,7 +11,8 @@ use crate::targets::Target;
 use quorate_catalog::{
     Completion, MissingRate, MissingRates, ModelSpec, Priced, Prices, RequiredField, Text,
 };
-use quorate_dialect::openai::{ReportedUsage, Usage, Workload};
+use quorate_dialect::chat::{ReportedUsage, Usage};
+use quorate_dialect::operations::Workload;
 use quorate_domain::{BilledUnits, HostedTool, Name, ServiceTier, ToolCalls};
 use quorate_wallet::Cost;
 use std::sync::Arc;
@@ -219,8 +220,7 @@ fn billable(
 mod tests {
     use super::*;
     use crate::billing::chat_cost;
-    use quorate_dialect::openai::ServedTier;
-    use quorate_domain::{NanoUsd, PicoUsdPerToken, Tokens};
+    use quorate_domain::{NanoUsd, PicoUsdPerToken, ServiceTier, Tokens};
 
     fn model(input: &str, output: &str) -> ModelSpec {
         serde_json::from_value(serde_json::json!({
@@ -230,7 +230,7 @@ mod tests {
         .unwrap()
     }
 
-    fn usage(prompt: u64, completion: u64, tier: ServedTier) -> Usage {
+    fn usage(prompt: u64, completion: u64, tier: ServiceTier) -> Usage {
         let (prompt, completion) = (Tokens::new(prompt), Tokens::new(completion));
         Usage { prompt, completion, tier, ..Usage::default() }
     }
@@ -238,8 +238,8 @@ mod tests {
     #[test]
     fn an_unpriced_tier_triples_the_money_but_not_the_tokens() {
         let model = model("1", "2");
-        let ordinary = chat_cost(&usage(100, 10, ServedTier::Ordinary), &model);
-        let other = chat_cost(&usage(100, 10, ServedTier::Other), &model);
+        let ordinary = chat_cost(&usage(100, 10, ServiceTier::Ordinary), &model);
+        let other = chat_cost(&usage(100, 10, ServiceTier::Other), &model);
         assert_eq!((ordinary.tokens, ordinary.money), (Tokens::new(110), NanoUsd::new(120_000)));
         assert_eq!((other.tokens, other.money), (Tokens::new(110), NanoUsd::new(360_000)));
     }
@@ -251,7 +251,7 @@ mod tests {
         let audio = Usage {
             audio_prompt: tokens(40),
             audio_completion: tokens(4),
-            ..usage(100, 10, ServedTier::Ordinary)
+            ..usage(100, 10, ServiceTier::Ordinary)
         };
         assert_eq!(chat_cost(&audio, &model).money, NanoUsd::new(120_000), "as text, where no price is set");
         let rate = |dollars| Some(PicoUsdPerToken::parse_usd_per_million(dollars).unwrap());
@@ -270,7 +270,7 @@ mod tests {
         let mut model = model("1", "2");
         let tokens = Tokens::new;
         let written =
-            Usage { cached: tokens(20), written: tokens(50), ..usage(100, 10, ServedTier::Ordinary) };
+            Usage { cached: tokens(20), written: tokens(50), ..usage(100, 10, ServiceTier::Ordinary) };
         assert_eq!(
             chat_cost(&written, &model).money,
             NanoUsd::new(120_000),
@@ -285,7 +285,7 @@ mod tests {
 
     #[test]
     fn the_largest_credible_usage_does_not_saturate_at_any_published_price() {
-        let highest = chat_cost(&usage(1 << 32, 1 << 32, ServedTier::Other), &model("1000", "1000"));
+        let highest = chat_cost(&usage(1 << 32, 1 << 32, ServiceTier::Other), &model("1000", "1000"));
         assert!(highest.money < NanoUsd::new(u64::MAX / 100), "{}", highest.money);
     }
 }

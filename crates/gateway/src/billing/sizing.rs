@@ -15,7 +15,7 @@ use crate::targets::Target;
 use http::HeaderMap;
 use quorate_catalog::{Allowance, ModelSpec, UnknownFields};
 use quorate_dialect::BillingRules;
-use quorate_dialect::openai::{ChatRequest, Terms, Unbounded};
+use quorate_dialect::chat::{BoundOptions, ChatRequest, Unbounded};
 use quorate_domain::{ServiceTier, Tokens, Unit};
 use quorate_ledger::Reserve;
 use quorate_wallet::{Charge, Cost};
@@ -52,7 +52,7 @@ impl Sizer {
         let limits_calls = chat.has_hosted_tools()
             && (is_limited || needs_a_bound(&provider_budgets::of_target(&self.node, target)));
         let rules = BillingRules::of(target.vendor_name(), target.model.spec.upstream_model.as_str());
-        chat.set_terms(Terms {
+        chat.set_bound_options(BoundOptions {
             rules,
             adds_output_limit: rules.lacks_output_max
                 && (is_limited || needs_a_bound(&provider_budgets::of_target(&self.node, target))),
@@ -224,10 +224,10 @@ fn field_of(request: &Admitted, reason: Unbounded) -> String {
 /// Sets one call limit to the highest value, at least 1, with which the request fits.
 fn lower_calls(
     inference: &mut Inference,
-    limit: impl Fn(&mut Terms) -> &mut Option<u32>,
+    limit: impl Fn(&mut BoundOptions) -> &mut Option<u32>,
     fits: impl Fn(&Inference) -> bool,
 ) {
-    let Some(mut terms) = inference.as_chat().map(|chat| *chat.terms()) else { return };
+    let Some(mut terms) = inference.as_chat().map(|chat| *chat.bound_options()) else { return };
     let most = limit(&mut terms).unwrap_or(u32::MAX);
     let mut fits_with = |calls: u64| {
         *limit(&mut terms) = u32::try_from(calls).ok();

@@ -138,7 +138,7 @@ mod tests {
     use bytes::Bytes;
     use http::HeaderMap;
     use prometheus_client::registry::Registry;
-    use quorate_dialect::{Address, Operation, Surface};
+    use quorate_dialect::{ClientApi, Operation, UrlParams};
     use quorate_domain::{LogTime, Revision};
     use serde_json::json;
 
@@ -157,8 +157,8 @@ mod tests {
     fn chat_request(text: &str) -> Inference {
         let body = json!({"model": "m", "messages": [{"role": "user", "content": text}]});
         {
-            let parts = (&HeaderMap::new(), &Bytes::from(body.to_string()), &Address::default());
-            Inference::decode(Surface::OpenAi, Operation::Chat, parts).unwrap().0
+            let parts = (&HeaderMap::new(), &Bytes::from(body.to_string()), &UrlParams::default());
+            Inference::decode(ClientApi::OpenAi, Operation::Chat, parts).unwrap().0
         }
     }
 

@@ -5,7 +5,8 @@
 
 use crate::request::Inference;
 use quorate_catalog::{ModelSpec, UsageLimits};
-use quorate_dialect::openai::{Unbounded, Workload};
+use quorate_dialect::chat::Unbounded;
+use quorate_dialect::operations::Workload;
 use quorate_domain::{BilledUnits, ServiceTier, Tokens};
 use quorate_wallet::Cost;
 

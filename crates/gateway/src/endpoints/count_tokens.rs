@@ -15,7 +15,7 @@ use axum::Json;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, Method};
-use quorate_dialect::{Operation, Surface};
+use quorate_dialect::{ClientApi, Operation};
 use quorate_routing::Step;
 use quorate_upstream::{Attempt, Reply};
 use serde_json::json;
@@ -56,7 +56,7 @@ async fn count(
         || no_target::unsuitable(&targets.models, request).unwrap_or(RequestError::NoUsableProvider);
     let mut target = first_target(services, exchange, request).ok_or_else(no_target)?;
     if let Some(native) = &mut request.native {
-        native.meet(target.provider.has_responses());
+        native.set_has_responses_api(target.provider.has_responses());
     }
     if targets.health.begin_attempt(request, &mut target, exchange).is_ok()
         && let Some(response) = count_at_provider(services, exchange, request, &target).await
@@ -69,9 +69,9 @@ async fn count(
     let tokens = counted
         .map_or_else(|| request.inference.body().len() as u64 / BYTES_PER_TOKEN, |tokens| tokens.get());
     let body = match exchange.api {
-        Surface::Gemini => json!({ "totalTokens": tokens }),
-        Surface::Responses => json!({ "input_tokens": tokens, "object": "response.input_tokens" }),
-        Surface::Anthropic | Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions => {
+        ClientApi::Gemini => json!({ "totalTokens": tokens }),
+        ClientApi::Responses => json!({ "input_tokens": tokens, "object": "response.input_tokens" }),
+        ClientApi::Anthropic | ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => {
             json!({ "input_tokens": tokens })
         }
     };
@@ -106,7 +106,11 @@ async fn count_at_provider(
         operation: Operation::Chat,
         credential: target.credential.index,
         headers: request.upstream_headers(&exchange.label),
-        wording: request.native.as_ref()?.count_wording(dialect, model)?.rewrapped(dialect, target.vendor()),
+        wording: request
+            .native
+            .as_ref()?
+            .count_tokens_body(dialect, model)?
+            .rewrap_count_request(dialect, target.vendor()),
         deadline: exchange.deadline,
         permit: SendGuard::new(&services.admission.keys, &request.payer),
         seal: None,

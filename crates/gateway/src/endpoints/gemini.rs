@@ -11,7 +11,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use http::header::ACCEPT;
-use quorate_dialect::{Address, EmbedMethod, Operation, Surface};
+use quorate_dialect::{ClientApi, EmbedMethod, Operation, UrlParams};
 use std::sync::Arc;
 
 pub(super) async fn call(
@@ -23,8 +23,8 @@ pub(super) async fn call(
     let path = path.map_or_else(|_| String::new(), |Path(path)| path);
     let (model, method) = path.rsplit_once(':').unwrap_or_default();
     let is_stream = method == "streamGenerateContent";
-    let address = Address { model: model.to_owned(), is_stream };
-    let endpoint = |operation, format| Endpoint { api: Surface::Gemini, operation, address, format };
+    let address = UrlParams { model: model.to_owned(), is_stream };
+    let endpoint = |operation, format| Endpoint { api: ClientApi::Gemini, operation, address, format };
     let embed_method = match method {
         "generateContent" | "streamGenerateContent" => {
             let wants_array = is_stream && !wants_events(&request);
@@ -42,7 +42,7 @@ pub(super) async fn call(
         }
         "embedContent" => EmbedMethod::Single,
         "batchEmbedContents" => EmbedMethod::Batch,
-        _ => return local::reject(&services, Surface::Gemini, request, RequestError::UnknownUrl).await,
+        _ => return local::reject(&services, ClientApi::Gemini, request, RequestError::UnknownUrl).await,
     };
     let endpoint = endpoint(Operation::Embeddings, BodyFormat::GeminiEmbed(embed_method));
     encode_embeddings(embed_method, serve_inference(services, endpoint, request).await).await

@@ -5,19 +5,19 @@ use crate::pipeline::{Accepted, Services, accept, finish};
 use crate::request::{Exchange, Kind};
 use axum::extract::Request;
 use axum::response::Response;
-use quorate_dialect::Surface;
+use quorate_dialect::ClientApi;
 
 /// Responds with the result of `handle`. An error is converted to the format of `api`, and a success is not.
 pub(super) async fn serve(
     services: &Services,
-    api: Surface,
+    api: ClientApi,
     request: Request,
     handle: impl FnOnce(&mut Exchange, Request) -> Result<Response, RequestError>,
 ) -> Response {
     let Accepted { mut exchange, mut responder, request } = accept(&services.node, Kind::Local, api, request);
     let result = request.and_then(|request| handle(&mut exchange, request));
     if result.is_ok() {
-        responder.api = Surface::OpenAi;
+        responder.api = ClientApi::OpenAi;
     }
     responder.respond(finish(exchange, result.into())).await
 }
@@ -25,7 +25,7 @@ pub(super) async fn serve(
 /// Responds with an error.
 pub(super) async fn reject(
     services: &Services,
-    api: Surface,
+    api: ClientApi,
     request: Request,
     error: RequestError,
 ) -> Response {

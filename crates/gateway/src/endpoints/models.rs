@@ -14,8 +14,8 @@ use axum::response::{IntoResponse, Response};
 use http::request::Parts;
 use http::{HeaderMap, Uri};
 use quorate_catalog::{ApiKey, Catalog, Route};
-use quorate_dialect::Surface;
-use quorate_dialect::openai::InvalidRequest;
+use quorate_dialect::ClientApi;
+use quorate_dialect::wire::InvalidRequest;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::num::NonZeroUsize;
@@ -72,13 +72,13 @@ async fn serve(
     local::serve(services, api, request, handle).await
 }
 
-fn client_api(uri: &Uri, headers: &HeaderMap) -> Surface {
+fn client_api(uri: &Uri, headers: &HeaderMap) -> ClientApi {
     if is_beta_path(uri) || headers.contains_key("x-goog-api-key") {
-        Surface::Gemini
+        ClientApi::Gemini
     } else if headers.contains_key("anthropic-version") {
-        Surface::Anthropic
+        ClientApi::Anthropic
     } else {
-        Surface::OpenAi
+        ClientApi::OpenAi
     }
 }
 
@@ -93,10 +93,12 @@ fn model_body(services: &Services, key: &ApiKey, head: &Parts, name: &str) -> Re
     let route = route.ok_or_else(|| RequestError::ModelNotFound(excerpt(name)))?;
     let model = Model { id: name.to_owned(), ..Model::of(&route, &catalog) };
     Ok(match client_api(&head.uri, &head.headers) {
-        Surface::Gemini if is_beta_path(&head.uri) => model.gemini(),
-        Surface::Gemini => merged(model.openai(), model.gemini()),
-        Surface::Anthropic => model.anthropic(),
-        Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions | Surface::Responses => model.openai(),
+        ClientApi::Gemini if is_beta_path(&head.uri) => model.gemini(),
+        ClientApi::Gemini => merged(model.openai(), model.gemini()),
+        ClientApi::Anthropic => model.anthropic(),
+        ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions | ClientApi::Responses => {
+            model.openai()
+        }
     })
 }
 
@@ -109,14 +111,14 @@ fn list_body(services: &Services, key: &ApiKey, head: &Parts) -> Result<Value, R
     let each = |models: &[Model], format: fn(&Model) -> Value| models.iter().map(format).collect::<Value>();
     let openai = || json!({ "object": "list", "data": each(&all, Model::openai) });
     let api = client_api(&head.uri, &head.headers);
-    if api == Surface::OpenAi {
+    if api == ClientApi::OpenAi {
         return Ok(openai());
     }
     let invalid = |_| InvalidRequest::WrongType { field: "limit or pageSize", expected: "one whole number" };
     let Query(paging) = Query::<Paging>::try_from_uri(&head.uri).map_err(invalid)?;
     let (page, has_more) = paging.page(&all);
     let (first, last) = (page.first().map(|model| &model.id), page.last().map(|model| &model.id));
-    if api == Surface::Anthropic {
+    if api == ClientApi::Anthropic {
         let data = each(page, Model::anthropic);
         return Ok(
             json!({ "object": "list", "data": data, "has_more": has_more, "first_id": first, "last_id": last }),

@@ -15,7 +15,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use http::Method;
 use quorate_catalog::Needs;
-use quorate_dialect::openai::Unbounded;
+use quorate_dialect::chat::Unbounded;
 use quorate_domain::Name;
 use std::sync::Arc;
 

@@ -15,14 +15,16 @@ use crate::pipeline::dispatch::DispatchState;
 use crate::pipeline::headers::details;
 use crate::pipeline::{Accepted, Authenticated, Parsed, Services, accept, authenticate, authorize, finish};
 use crate::request::{Admitted, Client, Exchange, Inference, Kind, Outcome, RequestOptions, Turn};
+use axum::body::Body;
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::{FromRequestParts, Query, Request, State};
 use axum::response::Response;
-use http::header::{AUTHORIZATION, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
+use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
 use http::{HeaderMap, HeaderValue, Uri};
-use quorate_dialect::Surface;
-use quorate_dialect::openai::InvalidRequest;
-use quorate_dialect::realtime::{self, Bound};
+use quorate_dialect::ClientApi;
+use quorate_dialect::operations::realtime;
+use quorate_dialect::operations::realtime::PromptBound;
+use quorate_dialect::wire::InvalidRequest;
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,9 +49,9 @@ pub(super) async fn open(State(services): State<Arc<Services>>, mut request: Req
     copy_key_from_protocol(request.headers_mut());
     let Services { node, limits, admission, targets, .. } = &*services;
     let Accepted { mut exchange, responder, request } =
-        accept(node, Kind::Realtime, Surface::OpenAi, request);
+        accept(node, Kind::Realtime, ClientApi::OpenAi, request);
     let admitted = async {
-        let request = authenticate(&admission.keys, limits, &mut exchange, request?).await?;
+        let request = authenticate(&admission.keys, limits, &mut exchange, without_body(request?)).await?;
         let (request, upgrade) = parse(&services, request).await?;
         let request = authorize(admission, &targets.reasoning_origins, &mut exchange, request).await?;
         Ok::<_, RequestError>((request, upgrade))
@@ -68,6 +70,13 @@ pub(super) async fn open(State(services): State<Arc<Services>>, mut request: Req
     responder.respond_when_ready(response).await
 }
 
+/// Removes the body, which a handshake does not need, whatever its headers declare.
+fn without_body(mut request: Request) -> Request {
+    request.headers_mut().remove(CONTENT_LENGTH);
+    request.headers_mut().remove(CONTENT_ENCODING);
+    request.map(|_| Body::empty())
+}
+
 /// Reads the upgrade, the options and the model. A session has no timeout of its own at this point.
 async fn parse(
     services: &Services,
@@ -77,7 +86,7 @@ async fn parse(
         |_| RequestError::InvalidHeader { name: UPGRADE, takes: "websocket, at this endpoint" };
     let upgrade = WebSocketUpgrade::from_request_parts(&mut head, &()).await.map_err(no_websocket)?;
     let options = RequestOptions::read(&head.headers, &services.limits)?;
-    let inference = Inference::Turn(Turn::new(model(&head.uri)?, Bound::default(), None));
+    let inference = Inference::Turn(Turn::new(model(&head.uri)?, PromptBound::default(), None));
     Ok((
         Parsed { key, head, body, options, inference, native: None, native_call: None, stored_at: None },
         upgrade,

@@ -2,7 +2,7 @@
 
 use super::code::ErrorCode;
 use http::StatusCode;
-use quorate_dialect::ErrorKind;
+use quorate_dialect::wire::ErrorKind;
 
 /// The party that must act on an error. Sent in `x-quorate-error-source`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use super::advice::{Classification, Retry, Source};
 use super::code::ErrorCode;
 use http::StatusCode;
-use quorate_dialect::ErrorKind;
+use quorate_dialect::wire::ErrorKind;
 use quorate_domain::{Span, Subject, Unit};
 use quorate_gateway_funds::Cause;
 

@@ -3,7 +3,7 @@
 use super::advice::{Classification, Retry, Source};
 use super::code::ErrorCode;
 use http::StatusCode;
-use quorate_dialect::ErrorKind;
+use quorate_dialect::wire::ErrorKind;
 
 /// The reason why a request with an `Idempotency-Key` is not executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -4,7 +4,8 @@ use super::denial::{Denial, denial_text};
 use super::not_executed::NotExecuted;
 use http::HeaderName;
 use quorate_dialect::Untranslatable;
-use quorate_dialect::openai::{InvalidRequest, Unbounded};
+use quorate_dialect::chat::Unbounded;
+use quorate_dialect::wire::InvalidRequest;
 use quorate_domain::Name;
 use std::time::Duration;
 

@@ -5,7 +5,7 @@ use super::code::ErrorCode;
 use super::request_error::RequestError;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
-use quorate_dialect::{ErrorBody, ErrorKind};
+use quorate_dialect::wire::{ErrorBody, ErrorKind};
 use quorate_domain::Span;
 use quorate_gateway_funds::Cause;
 use std::time::Duration;
@@ -93,19 +93,19 @@ impl RequestError {
         match self {
             Self::Invalid(invalid) => invalid.body(),
             Self::ModelNotFound(_) | Self::ModelNotPriced(_) | Self::ModelNotAllowed(_) => {
-                ErrorBody::new(kind, self.to_string()).about("model").coded(code.as_str())
+                ErrorBody::new(kind, self.to_string()).with_param("model").with_code(code.as_str())
             }
             Self::UnsupportedParameter { source, .. } => {
-                ErrorBody::new(kind, self.to_string()).coded(code.as_str()).about(source.field())
+                ErrorBody::new(kind, self.to_string()).with_code(code.as_str()).with_param(source.field())
             }
             Self::UnboundedField { field, .. } => {
-                ErrorBody::new(kind, self.to_string()).about(field.clone()).coded(code.as_str())
+                ErrorBody::new(kind, self.to_string()).with_param(field.clone()).with_code(code.as_str())
             }
             Self::ServiceTier(_) => {
-                ErrorBody::new(kind, self.to_string()).about("service_tier").coded(code.as_str())
+                ErrorBody::new(kind, self.to_string()).with_param("service_tier").with_code(code.as_str())
             }
             Self::NoMatchingProvider => {
-                ErrorBody::new(kind, self.to_string()).about("provider").coded(code.as_str())
+                ErrorBody::new(kind, self.to_string()).with_param("provider").with_code(code.as_str())
             }
             Self::MissingKey
             | Self::InvalidKey
@@ -136,7 +136,7 @@ impl RequestError {
             | Self::NotReady
             | Self::CutOff
             | Self::NotFresh
-            | Self::NotExecuted(_) => ErrorBody::new(kind, self.to_string()).coded(code.as_str()),
+            | Self::NotExecuted(_) => ErrorBody::new(kind, self.to_string()).with_code(code.as_str()),
         }
     }
 

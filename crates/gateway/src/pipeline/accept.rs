@@ -6,7 +6,7 @@ use crate::error::RequestError;
 use crate::node::NodeContext;
 use crate::request::{Exchange, Kind};
 use axum::extract::Request;
-use quorate_dialect::Surface;
+use quorate_dialect::ClientApi;
 use std::sync::Arc;
 
 /// A request that has arrived.
@@ -18,7 +18,7 @@ pub(crate) struct Accepted {
 }
 
 /// Starts the exchange of a request from a client of this API.
-pub(crate) fn accept(node: &Arc<NodeContext>, kind: Kind, api: Surface, request: Request) -> Accepted {
+pub(crate) fn accept(node: &Arc<NodeContext>, kind: Kind, api: ClientApi, request: Request) -> Accepted {
     // The guard counts the request before the check below. Otherwise a drain could close the node and count
     // zero requests while this one is being admitted.
     let exchange = ExchangeGuard::new(node, Exchange::start(node, kind, api, request.headers()));

@@ -8,7 +8,8 @@ use crate::request::{BodyFormat, Endpoint, Exchange, Inference, NativeCall, Requ
 use bytes::Bytes;
 use http::request::Parts;
 use quorate_catalog::ApiKey;
-use quorate_dialect::{Compaction, EmbedContent, Foreign, Operation, Surface};
+use quorate_dialect::operations::Compaction;
+use quorate_dialect::{ClientApi, EmbedContent, NativeRequest, Operation};
 use quorate_domain::{Name, Tokens};
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ pub(crate) struct Parsed {
     pub(crate) body: Bytes,
     pub(crate) options: RequestOptions,
     pub(crate) inference: Inference,
-    pub(crate) native: Option<Box<Foreign>>,
+    pub(crate) native: Option<Box<NativeRequest>>,
     pub(crate) native_call: Option<Box<NativeCall>>,
     /// The provider that stores the objects that the request names, if it names any.
     pub(crate) stored_at: Option<Name>,
@@ -40,10 +41,13 @@ pub(crate) fn parse(
     let Endpoint { api, operation, ref address, format } = *endpoint;
     let mut options = RequestOptions::read(&head.headers, limits)?;
     exchange.set_timeout(options.timeout);
-    let body =
-        if format == BodyFormat::GeminiCount { quorate_dialect::unwrap_count_request(body) } else { body };
+    let body = if format == BodyFormat::GeminiCount {
+        quorate_dialect::operations::unwrap_count_request(body)
+    } else {
+        body
+    };
     // Image generation has its own stream events, but its requests name files as chat requests do.
-    let id_api = if operation == Operation::Images { Surface::OpenAi } else { api };
+    let id_api = if operation == Operation::Images { ClientApi::OpenAi } else { api };
     let (body, stored_at) = stored_ids::open_in_body(node, id_api, &key, body)?;
     let decode = |api, body: &Bytes| Inference::decode(api, operation, (&head.headers, body, address));
     // A native call is bounded and routed through a view of it as the ordinary operation.
@@ -51,11 +55,11 @@ pub(crate) fn parse(
         BodyFormat::Standard | BodyFormat::GeminiCount => (decode(api, &body)?, None),
         BodyFormat::Compaction => {
             let (view, call) = Compaction::parse(&body)?;
-            (decode(Surface::Responses, &view)?, Some(NativeCall::Compaction(call)))
+            (decode(ClientApi::Responses, &view)?, Some(NativeCall::Compaction(call)))
         }
         BodyFormat::GeminiEmbed(method) => {
             let (view, call) = EmbedContent::parse(method, &address.model, &body)?;
-            (decode(Surface::OpenAi, &view)?, Some(NativeCall::GeminiEmbed(call)))
+            (decode(ClientApi::OpenAi, &view)?, Some(NativeCall::GeminiEmbed(call)))
         }
     };
     if native_call.is_some() {

@@ -12,7 +12,7 @@ use crate::request::{Admitted, Exchange, RequestId, X_REQUEST_ID};
 use axum::response::Response;
 use http::header::CONNECTION;
 use http::{HeaderValue, StatusCode, Version};
-use quorate_dialect::Surface;
+use quorate_dialect::ClientApi;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -20,7 +20,7 @@ use tokio::sync::oneshot;
 /// The connection's side of a request.
 pub(crate) struct Responder {
     /// The API whose format the response is converted to.
-    pub(crate) api: Surface,
+    pub(crate) api: ClientApi,
     node: Arc<NodeContext>,
     id: RequestId,
     is_http1: bool,

@@ -12,7 +12,7 @@ use super::preferences::{EncryptedInput, Preferences};
 use bytes::Bytes;
 use http::HeaderMap;
 use quorate_catalog::{Ability, EndUser, Needs, Route};
-use quorate_dialect::{Dialect, Foreign, Wording};
+use quorate_dialect::{Dialect, NativeRequest, UpstreamBody};
 use quorate_domain::Name;
 use quorate_routing::{Affinity, Wishes};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(crate) struct Admitted {
     pub(crate) route: Arc<Route>,
     pub(crate) inference: Inference,
     /// The client's original request, if that is not in OpenAI's chat format.
-    pub(crate) native: Option<Box<Foreign>>,
+    pub(crate) native: Option<Box<NativeRequest>>,
     /// The body to send instead, if the endpoint has a wire format of its own.
     pub(crate) native_call: Option<Box<NativeCall>>,
     pub(crate) options: RequestOptions,
@@ -96,7 +96,7 @@ impl Admitted {
     /// account.
     pub(crate) fn uses_stored_objects(&self) -> bool {
         self.provider_preferences().is_some_and(Wishes::names_kept)
-            || self.native.as_deref().is_some_and(Foreign::is_kept)
+            || self.native.as_deref().is_some_and(NativeRequest::is_stored_by_provider)
     }
 
     pub(crate) fn is_compaction(&self) -> bool {
@@ -142,7 +142,12 @@ impl Admitted {
 
     /// Returns the headers to send with `body`. A translated request drops those that are specific to the
     /// client's API.
-    pub(crate) fn upstream_headers_for(&self, label: &Label, body: &Wording, dialect: Dialect) -> HeaderMap {
+    pub(crate) fn upstream_headers_for(
+        &self,
+        label: &Label,
+        body: &UpstreamBody,
+        dialect: Dialect,
+    ) -> HeaderMap {
         let headers = self.upstream_headers(label);
         let is_same_api = body.own_path.is_some() || self.native.is_none() && dialect.is_openai();
         if is_same_api { headers } else { quorate_upstream::forwardable_to_others(&headers) }

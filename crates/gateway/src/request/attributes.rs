@@ -2,7 +2,7 @@
 
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Described, FieldPath, PublicHeader};
-use quorate_dialect::BodyFields;
+use quorate_dialect::wire::BodyFields;
 use quorate_domain::{Name, Tags};
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -39,7 +39,7 @@ impl Described for Attributes<'_> {
     }
 
     fn field(&self, path: &FieldPath) -> Option<Cow<'_, str>> {
-        self.fields.get_or_init(|| BodyFields::read(self.body)).said(path.names())
+        self.fields.get_or_init(|| BodyFields::read(self.body)).scalar_at(path.names())
     }
 }
 

@@ -1,13 +1,13 @@
 //! Describes the model endpoint that a client called, which decides how its body is decoded.
 
-use quorate_dialect::{Address, EmbedMethod, Operation, Surface};
+use quorate_dialect::{ClientApi, EmbedMethod, Operation, UrlParams};
 
 /// An endpoint that takes a request for a model.
 pub(crate) struct Endpoint {
-    pub(crate) api: Surface,
+    pub(crate) api: ClientApi,
     pub(crate) operation: Operation,
     /// The model and streaming mode, for APIs that put them in the URL.
-    pub(crate) address: Address,
+    pub(crate) address: UrlParams,
     pub(crate) format: BodyFormat,
 }
 
@@ -26,7 +26,7 @@ pub(crate) enum BodyFormat {
 
 impl Endpoint {
     /// Describes an endpoint with a standard body that names its model.
-    pub(crate) fn new(api: Surface, operation: Operation) -> Self {
-        Self { api, operation, address: Address::default(), format: BodyFormat::Standard }
+    pub(crate) fn new(api: ClientApi, operation: Operation) -> Self {
+        Self { api, operation, address: UrlParams::default(), format: BodyFormat::Standard }
     }
 }

@@ -6,8 +6,8 @@ use crate::node::NodeContext;
 use crate::telemetry::{Phase, Stopwatch};
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Claim, Model};
-use quorate_dialect::openai::Usage;
-use quorate_dialect::{Operation, Surface};
+use quorate_dialect::chat::Usage;
+use quorate_dialect::{ClientApi, Operation};
 use quorate_domain::{Clock, CredentialId, MonoTime, Span};
 use quorate_routing::Cause;
 use std::fmt;
@@ -45,7 +45,7 @@ pub(crate) struct Exchange {
     /// The request's number in this process. It also seeds the choice among targets.
     pub(crate) number: u64,
     pub(crate) kind: Kind,
-    pub(crate) api: Surface,
+    pub(crate) api: ClientApi,
     /// Whether this is a hedge or a shadow. Its cost is counted, but it is not counted as a request.
     pub(crate) is_child: bool,
     pub(crate) key: Option<Arc<ApiKey>>,
@@ -66,7 +66,7 @@ pub(crate) struct Exchange {
 
 impl Exchange {
     /// Starts the exchange of a request that has just arrived.
-    pub(crate) fn start(node: &NodeContext, kind: Kind, api: Surface, headers: &HeaderMap) -> Self {
+    pub(crate) fn start(node: &NodeContext, kind: Kind, api: ClientApi, headers: &HeaderMap) -> Self {
         let (number, started) = (node.next_request_number(), node.now());
         Self {
             label: Label { id: RequestId::new(headers, node.replica.boot(), number), key: None, route: None },

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use quorate_dialect::Operation;
-use quorate_dialect::openai::Form;
+use quorate_dialect::wire::Form;
 use quorate_domain::KeyId;
 use quorate_idempotency::{Digest, Name};
 

@@ -6,10 +6,11 @@ use bytes::Bytes;
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 use quorate_catalog::{Ability, MediaTokensMax, ModelSpec};
-use quorate_dialect::openai::{
-    ChatRequest, FormRequest, MediaBounds, ModelBounds, Overhead, PlainRequest, Preferences, Terms, Workload,
+use quorate_dialect::chat::{
+    BoundOptions, ChatRequest, MediaBounds, ModelBounds, Overhead, RoutingPreferences,
 };
-use quorate_dialect::{Address, Dialect, Foreign, Operation, Surface};
+use quorate_dialect::operations::{FormRequest, NonChatRequest, Workload};
+use quorate_dialect::{ClientApi, Dialect, NativeRequest, Operation, UrlParams};
 use quorate_domain::Tokens;
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -20,7 +21,7 @@ pub(crate) enum Inference {
     /// A chat request or a legacy completion.
     Chat(ChatRequest),
     /// Embeddings, moderation, rerank, image generation or speech.
-    NonChat(PlainRequest),
+    NonChat(NonChatRequest),
     /// A multipart upload: transcription or an image edit.
     Form(FormRequest),
     /// One response of a realtime session.
@@ -30,10 +31,10 @@ pub(crate) enum Inference {
 impl Inference {
     /// Decodes a request. Also returns the original, if the client does not use OpenAI's chat format.
     pub(crate) fn decode(
-        api: Surface,
+        api: ClientApi,
         operation: Operation,
-        (headers, body, address): (&HeaderMap, &Bytes, &Address),
-    ) -> Result<(Self, Option<Foreign>), RequestError> {
+        (headers, body, address): (&HeaderMap, &Bytes, &UrlParams),
+    ) -> Result<(Self, Option<NativeRequest>), RequestError> {
         match operation {
             Operation::Transcriptions
             | Operation::Translations
@@ -44,14 +45,14 @@ impl Inference {
                 Ok((Self::Form(request), None))
             }
             Operation::Chat | Operation::Completions => {
-                let (request, native) = api.hear(body, address)?;
+                let (request, native) = api.decode_request(body, address)?;
                 Ok((Self::Chat(request), native))
             }
             Operation::Embeddings
             | Operation::Moderations
             | Operation::Rerank
             | Operation::Images
-            | Operation::Speech => Ok((Self::NonChat(PlainRequest::parse(operation, body)?), None)),
+            | Operation::Speech => Ok((Self::NonChat(NonChatRequest::parse(operation, body)?), None)),
         }
     }
 
@@ -63,17 +64,17 @@ impl Inference {
     }
 
     /// Sets the terms of the next attempt. Only chat requests have any.
-    pub(crate) const fn set_terms(&mut self, terms: Terms) {
+    pub(crate) const fn set_terms(&mut self, terms: BoundOptions) {
         if let Self::Chat(request) = self {
-            request.set_terms(terms);
+            request.set_bound_options(terms);
         }
     }
 
     /// Makes later bounds apply to providers of this dialect, which may receive the native request.
-    pub(crate) fn bound_for(&mut self, dialect: Dialect, native: Option<&Foreign>) {
+    pub(crate) fn bound_for(&mut self, dialect: Dialect, native: Option<&NativeRequest>) {
         match self {
             Self::Chat(request) => {
-                request.bound_for(dialect, native.and_then(|native| native.own_bytes(dialect)));
+                request.set_target_dialect(dialect, native.and_then(|native| native.native_len(dialect)));
             }
             Self::NonChat(_) | Self::Form(_) | Self::Turn(_) => {}
         }
@@ -98,7 +99,7 @@ impl Inference {
     }
 
     /// Returns the routing preferences in the body, still unparsed.
-    pub(crate) fn preferences(&self) -> Option<&Preferences> {
+    pub(crate) fn preferences(&self) -> Option<&RoutingPreferences> {
         match self {
             Self::Chat(request) => request.preferences(),
             Self::NonChat(request) => request.preferences(),
@@ -119,7 +120,7 @@ impl Inference {
     /// Returns the last user message of a chat request.
     pub(crate) fn last_user_message(&self) -> Cow<'_, str> {
         match self {
-            Self::Chat(request) => request.question(),
+            Self::Chat(request) => request.last_user_text(),
             Self::NonChat(_) | Self::Form(_) | Self::Turn(_) => Cow::default(),
         }
     }
@@ -136,7 +137,7 @@ impl Inference {
         let Self::Chat(request) = self else { return false };
         let context = model.context_tokens;
         request.may_be_longer_than(context)
-            && *least.get_or_init(|| request.prompt_least(client_body)) > context
+            && *least.get_or_init(|| request.prompt_minimum(client_body)) > context
     }
 
     pub(crate) const fn is_stream(&self) -> bool {

@@ -1,7 +1,8 @@
 //! Requests that are routed and billed as an ordinary operation but have a wire format of their own:
 //! Responses compaction as a chat request, and Gemini's embeddings as an embeddings request.
 
-use quorate_dialect::{Compaction, EmbedContent, Untranslatable, Wording};
+use quorate_dialect::operations::Compaction;
+use quorate_dialect::{EmbedContent, Untranslatable, UpstreamBody};
 use quorate_domain::Tokens;
 use quorate_upstream::Provider;
 
@@ -22,7 +23,7 @@ impl NativeCall {
         provider: &Provider,
         upstream_model: &str,
         lowered_limit: Option<Tokens>,
-    ) -> Result<Wording, Untranslatable> {
+    ) -> Result<UpstreamBody, Untranslatable> {
         match self {
             Self::Compaction(_) if lowered_limit.is_some() => {
                 Err(Untranslatable::Unsupported { field: "max_output_tokens" })

@@ -3,7 +3,7 @@
 use super::inference::{Inference, model_bounds};
 use quorate_catalog::ModelSpec;
 use quorate_dialect::Operation;
-use quorate_dialect::openai::ChatRequest;
+use quorate_dialect::chat::ChatRequest;
 use quorate_domain::Tokens;
 
 /// The chunks that a stream may have beyond its limit, or a quarter of the limit if that is more. Annotations
@@ -69,7 +69,9 @@ pub(super) fn stated_limit(request: &ChatRequest, model: &ModelSpec) -> Tokens {
     match request.output_limit() {
         Some(limit) => limit.0.min(model.context_tokens),
         // A self-hosted server that is sent no limit generates until the context window is full.
-        None if request.terms().adds_output_limit && !adds_limit(request, model) => model.context_tokens,
+        None if request.bound_options().adds_output_limit && !adds_limit(request, model) => {
+            model.context_tokens
+        }
         None => model.output_tokens_max.min(model.context_tokens),
     }
 }
@@ -79,7 +81,7 @@ pub(super) fn stated_limit(request: &ChatRequest, model: &ModelSpec) -> Tokens {
 /// It is not sent where the context window may have no room for it, which some servers reject. Nor is it sent
 /// with a legacy completion, where it would replace the API's default of 16 tokens.
 pub(super) fn adds_limit(request: &ChatRequest, model: &ModelSpec) -> bool {
-    request.terms().adds_output_limit
+    request.bound_options().adds_output_limit
         && request.operation() == Operation::Chat
         && request.output_limit().is_none()
         && model.output_tokens_max != Tokens::ZERO

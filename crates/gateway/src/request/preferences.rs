@@ -3,8 +3,8 @@
 //! Preferences only choose among the routes and providers that the key may use anyway.
 
 use super::inference::Inference;
-use quorate_dialect::Fingerprint;
-use quorate_dialect::openai::InvalidRequest;
+use quorate_dialect::operations::Fingerprint;
+use quorate_dialect::wire::InvalidRequest;
 use quorate_domain::Name;
 use quorate_routing::Wishes;
 use std::collections::VecDeque;
@@ -62,14 +62,14 @@ mod tests {
     use super::*;
     use bytes::Bytes;
     use http::HeaderMap;
-    use quorate_dialect::{Address, Operation, Surface};
+    use quorate_dialect::{ClientApi, Operation, UrlParams};
 
     fn read(fields: &str) -> Result<Option<Vec<String>>, String> {
         let body = format!(r#"{{"model":"m","messages":[]{fields}}}"#);
         let body = Bytes::from(body);
-        let address = Address::default();
+        let address = UrlParams::default();
         let decoded =
-            Inference::decode(Surface::OpenAi, Operation::Chat, (&HeaderMap::new(), &body, &address));
+            Inference::decode(ClientApi::OpenAi, Operation::Chat, (&HeaderMap::new(), &body, &address));
         let (inference, _) = decoded.unwrap();
         let names =
             |preferences: Preferences| preferences.fallback_routes.iter().map(ToString::to_string).collect();

@@ -3,8 +3,8 @@
 use crate::error::RequestError;
 use bytes::Bytes;
 use quorate_catalog::ModelSpec;
-use quorate_dialect::openai::Unbounded;
-use quorate_dialect::realtime::Bound;
+use quorate_dialect::chat::Unbounded;
+use quorate_dialect::operations::realtime::PromptBound;
 use quorate_domain::Tokens;
 
 /// A response that the client of a realtime session asks for.
@@ -13,7 +13,7 @@ pub(crate) struct Turn {
     /// The client's name for the model.
     pub(crate) model: String,
     /// The bound of the prompt, which is the whole conversation.
-    pub(crate) bound: Bound,
+    pub(crate) bound: PromptBound,
     /// The client's output limit, if it set one.
     pub(crate) limit: Option<Tokens>,
     /// Always empty.
@@ -21,7 +21,7 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    pub(crate) const fn new(model: String, bound: Bound, limit: Option<Tokens>) -> Self {
+    pub(crate) const fn new(model: String, bound: PromptBound, limit: Option<Tokens>) -> Self {
         Self { model, bound, limit, body: Bytes::new() }
     }
 

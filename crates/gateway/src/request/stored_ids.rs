@@ -9,7 +9,8 @@ use crate::error::{RequestError, excerpt};
 use crate::node::NodeContext;
 use bytes::Bytes;
 use quorate_catalog::{ApiKey, Deposit, DepositKind};
-use quorate_dialect::{Seal, Surface, Unopened, may_name_deposits, opened};
+use quorate_dialect::ClientApi;
+use quorate_dialect::operations::{IdSealer, UnsealError, may_reference_stored_objects, unseal_ids};
 use quorate_domain::Name;
 use std::fmt;
 use std::sync::Arc;
@@ -21,22 +22,22 @@ use std::sync::Arc;
 /// An id is unknown, belongs to another owner, or is stored at another provider than the rest.
 pub(crate) fn open_in_body(
     node: &NodeContext,
-    api: Surface,
+    api: ClientApi,
     key: &ApiKey,
     body: Bytes,
 ) -> Result<(Bytes, Option<Name>), RequestError> {
-    if !may_name_deposits(api, &body) {
+    if !may_reference_stored_objects(api, &body) {
         return Ok((body, None));
     }
     let mut provider = None;
     let open_id = |id: &str| match api {
-        Surface::OpenAi | Surface::OpenAiEvents | Surface::Completions | Surface::Responses => {
+        ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions | ClientApi::Responses => {
             open(node, id, key, &mut provider)
         }
         // The gateway issues no ids in these APIs.
-        Surface::Anthropic | Surface::Gemini => None,
+        ClientApi::Anthropic | ClientApi::Gemini => None,
     };
-    let body = opened(api, &body, open_id).map_err(open_error)?;
+    let body = unseal_ids(api, &body, open_id).map_err(open_error)?;
     Ok((body, provider))
 }
 
@@ -51,15 +52,15 @@ pub(crate) fn open(
     (*provider.get_or_insert_with(|| object.provider.clone()) == object.provider).then_some(object.id)
 }
 
-pub(crate) fn open_error(error: Unopened) -> RequestError {
+pub(crate) fn open_error(error: UnsealError) -> RequestError {
     match error {
-        Unopened::Unknown(id) => RequestError::UnknownId(excerpt(&id)),
-        Unopened::Invalid(invalid) => invalid.into(),
+        UnsealError::Unknown(id) => RequestError::UnknownId(excerpt(&id)),
+        UnsealError::Invalid(invalid) => invalid.into(),
     }
 }
 
 /// Seals the ids in one provider's response for the owner of a key.
-pub(crate) struct IdSealer {
+pub(crate) struct OwnerIdSealer {
     node: Arc<NodeContext>,
     key: Arc<ApiKey>,
     provider: Name,
@@ -73,7 +74,7 @@ pub(crate) struct IdSealer {
 
 type EncryptedItemHook = Box<dyn Fn(&str) + Send + Sync>;
 
-impl IdSealer {
+impl OwnerIdSealer {
     pub(crate) fn new(node: &Arc<NodeContext>, key: &Arc<ApiKey>, provider: &Name) -> Self {
         Self {
             node: Arc::clone(node),
@@ -86,7 +87,7 @@ impl IdSealer {
     }
 }
 
-impl Seal for IdSealer {
+impl IdSealer for OwnerIdSealer {
     fn seal(&self, field: &str, id: &str) -> Option<String> {
         let kind = match id.split_once(['_', '-'])?.0 {
             "resp" if self.is_response_stored => DepositKind::Response,
@@ -106,8 +107,8 @@ impl Seal for IdSealer {
     }
 }
 
-impl fmt::Debug for IdSealer {
+impl fmt::Debug for OwnerIdSealer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("IdSealer").field("provider", &self.provider).finish_non_exhaustive()
+        f.debug_struct("OwnerIdSealer").field("provider", &self.provider).finish_non_exhaustive()
     }
 }

@@ -3,8 +3,8 @@
 use super::inference::Inference;
 use super::output_limit::{adds_limit, stated_limit};
 use quorate_catalog::{ModelSpec, OutputLimitParameter};
-use quorate_dialect::openai::{OutputLimitField, Rewrite};
-use quorate_dialect::{Dialect, Foreign, Untranslatable, Wording};
+use quorate_dialect::chat::{OutputLimitField, Rewrite};
+use quorate_dialect::{Dialect, NativeRequest, Untranslatable, UpstreamBody};
 use quorate_domain::Tokens;
 
 /// The most that Gemini models generate without a limit. Vertex AI rejects a limit above a model's own
@@ -19,24 +19,24 @@ impl Inference {
     /// The provider's dialect cannot express something in the request.
     pub(crate) fn upstream_body(
         &self,
-        native: Option<&Foreign>,
+        native: Option<&NativeRequest>,
         model: &ModelSpec,
         lowered_limit: Option<Tokens>,
         dialect: Dialect,
-    ) -> Result<Wording, Untranslatable> {
+    ) -> Result<UpstreamBody, Untranslatable> {
         let upstream_model = model.upstream_model.as_str();
         let request = match self {
             Self::Chat(request) => request,
             Self::NonChat(request) if request.stream() && dialect.is_openai() => {
                 let path = request.operation().path();
-                return Ok(Wording::own(request.with_model(upstream_model), path.into()));
+                return Ok(UpstreamBody::native(request.with_model(upstream_model), path.into()));
             }
-            Self::NonChat(request) => return Ok(Wording::ours(request.with_model(upstream_model))),
-            Self::Turn(turn) => return Ok(Wording::ours(turn.body.clone())),
+            Self::NonChat(request) => return Ok(UpstreamBody::internal(request.with_model(upstream_model))),
+            Self::Turn(turn) => return Ok(UpstreamBody::internal(turn.body.clone())),
             Self::Form(request) if dialect.is_openai() => {
                 let path = request.operation().path();
-                let form = Wording::in_pieces(request.with_model(upstream_model), path.into());
-                return Ok(Wording { form_model: Some(upstream_model.to_owned()), ..form });
+                let form = UpstreamBody::native_chunks(request.with_model(upstream_model), path.into());
+                return Ok(UpstreamBody { form_model: Some(upstream_model.to_owned()), ..form });
             }
             Self::Form(request) => {
                 return Err(Untranslatable::Unsupported { field: request.operation().path() });
@@ -45,12 +45,13 @@ impl Inference {
         // A lowered limit may be above the client's own limit, where a field such as `n_predict` overrides
         // that.
         let stated = stated_limit(request, model);
-        let is_native = native.is_some_and(|native| native.own_bytes(dialect).is_some());
+        let is_native = native.is_some_and(|native| native.native_len(dialect).is_some());
         let google_stops_first = is_native
             && dialect == Dialect::Gemini
             && request.output_limit().is_none()
             && stated >= GEMINI_OUTPUT_MAX;
-        let needs_limit = (dialect.wants_limit() && !google_stops_first) || adds_limit(request, model);
+        let needs_limit =
+            (dialect.requires_output_limit() && !google_stops_first) || adds_limit(request, model);
         let limit = lowered_limit.map(|lowered| lowered.min(stated)).or(needs_limit.then_some(stated));
         if limit == Some(Tokens::ZERO) && request.output_limit().is_none() {
             return Err(Untranslatable::Missing { field: "max_tokens" });
@@ -62,8 +63,8 @@ impl Inference {
             include_usage: true,
         };
         let body = match native {
-            None => Wording::ours(request.rewrite(&changes)),
-            Some(native) => native.wording_for(dialect, request, &changes, field)?,
+            None => UpstreamBody::internal(request.rewrite(&changes)),
+            Some(native) => native.upstream_body(dialect, request, &changes, field)?,
         };
         Ok(match lowered_limit {
             Some(limit) => body.within_output_limit(limit),

@@ -7,7 +7,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use http::{HeaderMap, Method, StatusCode};
 use quorate_catalog::{HealthCheck, Provider};
-use quorate_dialect::{Operation, Wording};
+use quorate_dialect::{Operation, UpstreamBody};
 use quorate_domain::{MonoTime, Name};
 use quorate_upstream::{Attempt, AttemptError, ProviderUnusable, Unconditional};
 use std::collections::BTreeSet;
@@ -86,7 +86,8 @@ impl HealthChecker<'_> {
             operation: Operation::Chat,
             credential: 0,
             headers: HeaderMap::new(),
-            wording: Wording::in_pieces(Vec::new(), String::from(check.path.clone()).into()).unread(),
+            wording: UpstreamBody::native_chunks(Vec::new(), String::from(check.path.clone()).into())
+                .opaque(),
             deadline: self.node.now().plus(check.timeout),
             permit: Arc::new(Unconditional),
             seal: None,

@@ -9,7 +9,8 @@ use crate::node::NodeContext;
 use crate::request::{Admitted, EncryptedInput, Preferences};
 use parking_lot::Mutex;
 use quorate_catalog::Route;
-use quorate_dialect::{Fingerprint, Surface};
+use quorate_dialect::ClientApi;
+use quorate_dialect::operations::Fingerprint;
 use quorate_domain::Name;
 use quorate_routing::Cause;
 use quorate_upstream::Provider;
@@ -65,12 +66,12 @@ impl ReasoningOrigins {
     /// Makes a request with encrypted items prefer the provider that produced them.
     pub(crate) fn prefer_origin(
         &self,
-        api: Surface,
+        api: ClientApi,
         body: &[u8],
         route: &Route,
         preferences: &mut Option<Box<Preferences>>,
     ) {
-        if api != Surface::Responses || !has_choice(route) {
+        if api != ClientApi::Responses || !has_choice(route) {
             return;
         }
         let items = Fingerprint::all_in_request(body);

@@ -18,7 +18,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_catalog::{AuthenticationFailure, MissingRate};
-use quorate_dialect::openai::ReportedUsage;
+use quorate_dialect::chat::ReportedUsage;
 use quorate_domain::Amount;
 use quorate_gateway_funds::{Cause as BudgetCause, Refusal};
 use quorate_routing::Cause as AttemptCause;

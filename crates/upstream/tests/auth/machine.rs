@@ -140,7 +140,7 @@ impl Machine {
             operation: Operation::Chat,
             credential: 0,
             headers: HeaderMap::new(),
-            wording: Wording::ours(Bytes::from_static(b"{}")),
+            wording: Wording::internal(Bytes::from_static(b"{}")),
             deadline: MonoTime::NEVER,
             permit: Arc::new(Unconditional),
             seal: None,

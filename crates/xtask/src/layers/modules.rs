@@ -48,18 +48,8 @@ const GATEWAY: &[&str] = &[
 ];
 
 /// The top-level modules of `dialect`, highest first.
-const DIALECT: &[&str] = &[
-    "compat",
-    "openai",
-    "realtime",
-    "translate",
-    "clients",
-    "providers",
-    "vendors",
-    "operations",
-    "chat",
-    "wire",
-];
+const DIALECT: &[&str] =
+    &["compat", "translate", "clients", "providers", "operations", "chat", "vendors", "api", "wire"];
 
 /// The text of each source file, by path.
 pub(super) type Files = BTreeMap<String, String>;

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Where codes are declared, and before what: the arms of a block, or the statuses of a table.
 const DECLARED: &[(&str, Form)] = &[
     ("crates/gateway/src/error/code.rs", Form::Arms { of: "impl ErrorCode" }),
-    ("crates/dialect/src/openai/invalid.rs", Form::Arms { of: "fn code(" }),
+    ("crates/dialect/src/wire/request_error.rs", Form::Arms { of: "fn code(" }),
     ("crates/gateway-admin/src/error.rs", Form::AfterStatus),
 ];
 

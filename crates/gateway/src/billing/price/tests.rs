@@ -2,8 +2,9 @@
 
 use super::*;
 use bytes::Bytes;
-use quorate_dialect::openai::{PlainRequest, StreamReader, UsageChunk, read_answer};
-use quorate_dialect::{Dialect, Operation, Translator, Words};
+use quorate_dialect::chat::{StreamReader, UsageChunk, read_response};
+use quorate_dialect::operations::NonChatRequest;
+use quorate_dialect::{BodyFormat, Dialect, Operation, StreamDecoder};
 use quorate_domain::ServiceTier;
 use serde_json::{Value, json};
 
@@ -25,16 +26,19 @@ fn charge(price: Value, usage: &Usage) -> String {
 }
 
 fn buffered(dialect: Dialect, body: &Value) -> Usage {
-    read_answer(&dialect.answer(body.to_string().into(), Words::OpenAis, 0)).usage.found().unwrap()
+    read_response(&dialect.decode_response(body.to_string().into(), BodyFormat::OpenAis, 0))
+        .usage
+        .found()
+        .unwrap()
 }
 
 fn streamed(dialect: Dialect, events: &[Value]) -> Usage {
-    let mut translator = Translator::new(dialect, Words::Providers, 0).unwrap();
+    let mut translator = StreamDecoder::new(dialect, BodyFormat::Providers, 0).unwrap();
     let mut reader = StreamReader::new(UsageChunk::Hide, 1, 1 << 20);
     for event in events {
         reader.feed(&translator.feed(format!("data: {event}\n\n").as_bytes()).unwrap()).unwrap();
     }
-    reader.seen().usage.found().unwrap()
+    reader.progress().usage.found().unwrap()
 }
 
 /// Returns a usage of 1,000 input and 100 output tokens, USD 0.0012, with further fields.
@@ -204,7 +208,7 @@ fn a_stated_cost_is_charged_if_the_vendor_is_known_to_state_dollars() {
 fn other_operations_are_charged_by_their_units_and_within_their_bounds() {
     let workload_of = |operation, mut body: Value| {
         body["model"] = json!("m");
-        PlainRequest::parse(operation, &Bytes::from(body.to_string())).unwrap().workload()
+        NonChatRequest::parse(operation, &Bytes::from(body.to_string())).unwrap().workload()
     };
     let images = workload_of(Operation::Images, json!({"prompt": "a cat", "n": 2}));
     let speech = workload_of(Operation::Speech, json!({"input": "Grüß Gott"}));

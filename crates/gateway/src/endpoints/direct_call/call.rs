@@ -8,7 +8,8 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::Method;
 use http::header::CONTENT_TYPE;
-use quorate_dialect::{Operation, Seal, Wording};
+use quorate_dialect::operations::IdSealer;
+use quorate_dialect::{Operation, UpstreamBody};
 use quorate_domain::{MonoTime, Name};
 use quorate_upstream::Attempt;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ pub(crate) struct ProviderCall {
     pub(crate) is_client_body: bool,
     /// Whether the response is opaque, so that it is not inspected whatever its content type.
     pub(crate) is_opaque: bool,
-    pub(crate) seal: Option<Arc<dyn Seal>>,
+    pub(crate) seal: Option<Arc<dyn IdSealer>>,
 }
 
 impl ProviderCall {
@@ -68,13 +69,13 @@ impl ProviderCall {
         {
             headers.insert(CONTENT_TYPE, content_type.clone());
         }
-        let body = Wording::in_pieces(self.body, self.path.into());
+        let body = UpstreamBody::native_chunks(self.body, self.path.into());
         let attempt = Attempt {
             method: self.method,
             operation: Operation::Chat,
             credential: 0,
             headers,
-            wording: if self.is_opaque { body.unread() } else { body },
+            wording: if self.is_opaque { body.opaque() } else { body },
             deadline: MonoTime::NEVER,
             permit: guard.clone(),
             seal: self.seal,

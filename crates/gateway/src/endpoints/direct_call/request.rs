@@ -4,7 +4,7 @@ use crate::admission::{Coverage, SendGuard};
 use crate::error::{RequestError, excerpt};
 use crate::pipeline::{ExchangeGuard, Services};
 use crate::request::Attributes;
-use crate::request::stored_ids::IdSealer;
+use crate::request::stored_ids::OwnerIdSealer;
 use bytes::Bytes;
 use http::{HeaderMap, Uri};
 use parking_lot::Mutex;
@@ -38,8 +38,8 @@ impl DirectRequest {
         found.ok_or_else(|| RequestError::UnknownId(excerpt(id)))
     }
 
-    pub(crate) fn sealer(&self, provider: &Name) -> IdSealer {
-        IdSealer::new(&self.services.node, &self.key, provider)
+    pub(crate) fn sealer(&self, provider: &Name) -> OwnerIdSealer {
+        OwnerIdSealer::new(&self.services.node, &self.key, provider)
     }
 
     /// Returns the query with its leading `?`, or an empty string.

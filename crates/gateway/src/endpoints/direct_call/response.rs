@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures_util::stream::try_unfold;
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
-use quorate_dialect::Surface;
+use quorate_dialect::ClientApi;
 use quorate_domain::Name;
 use quorate_upstream::{Refusal, Reply, UpstreamResponse};
 
@@ -44,7 +44,7 @@ impl DirectResponse {
 
     /// Converts to a response for the client. An event stream keeps the provider's format.
     pub(crate) async fn into_client_response(self) -> Result<Response, RequestError> {
-        Ok(encode::for_client(Surface::OpenAiEvents, self.into_raw_response().await?).await)
+        Ok(encode::for_client(ClientApi::OpenAiEvents, self.into_raw_response().await?).await)
     }
 
     /// Converts to a response with the provider's body. JSON is buffered, and other content is streamed.

@@ -8,7 +8,7 @@ use crate::request::{Kind, X_REQUEST_ID};
 use axum::extract::Request;
 use axum::response::Response;
 use parking_lot::Mutex;
-use quorate_dialect::Surface;
+use quorate_dialect::ClientApi;
 use quorate_domain::Secret;
 use std::sync::Arc;
 
@@ -19,7 +19,8 @@ pub(crate) async fn serve(
     handle: impl AsyncFnOnce(&DirectRequest) -> Result<Response, RequestError>,
 ) -> Response {
     let Services { node, limits, admission, .. } = &*services;
-    let Accepted { mut exchange, responder, request } = accept(node, Kind::Direct, Surface::OpenAi, request);
+    let Accepted { mut exchange, responder, request } =
+        accept(node, Kind::Direct, ClientApi::OpenAi, request);
     let authenticated = async {
         let Authenticated { key, head, body } =
             authenticate(&admission.keys, limits, &mut exchange, request?).await?;

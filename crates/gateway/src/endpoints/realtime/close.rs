@@ -8,9 +8,9 @@ use crate::error::RequestError;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, close_code};
 use futures_util::stream::SplitStream;
 use futures_util::{SinkExt, StreamExt};
-use quorate_dialect::openai::ReportedUsage;
-use quorate_dialect::realtime::{News, cancel_event, error_event};
-use quorate_dialect::{ErrorBody, ErrorKind};
+use quorate_dialect::chat::ReportedUsage;
+use quorate_dialect::operations::realtime::{TurnEvent, cancel_event, error_event};
+use quorate_dialect::wire::{ErrorBody, ErrorKind};
 use quorate_upstream::{Hearing, Saying};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -36,13 +36,14 @@ impl CloseReason {
         match self {
             Self::ClientGone => None,
             Self::Expired(reason) => {
-                let error = ErrorBody::new(ErrorKind::InvalidRequestError, *reason).coded("session_expired");
+                let error =
+                    ErrorBody::new(ErrorKind::InvalidRequestError, *reason).with_code("session_expired");
                 Some((error, close_code::AWAY))
             }
             Self::Failed(error) => {
                 let code = if matches!(error, RequestError::NotReady | RequestError::CutOff) {
                     close_code::RESTART
-                } else if error.answer().0.is_client_error() {
+                } else if error.classify().0.is_client_error() {
                     close_code::POLICY
                 } else {
                     close_code::ERROR
@@ -168,12 +169,14 @@ async fn close_provider(session: &Session, sender: &mut Saying, receiver: &mut H
     let is_answering = session.active_response.lock().is_some();
     if is_answering && sender.say(cancel_event()).await.is_ok() {
         while let Ok(Some(event)) = receiver.hear().await {
-            let news = session.conversation.lock().told(&event).news;
+            let news = session.conversation.lock().on_provider_event(&event).news;
             match news {
-                News::Ended(usage) => return session.settle(usage, WithoutUsage::BOUND).await,
-                News::Failed(usage) => return session.settle(usage, WithoutUsage::Nothing).await,
-                News::NotBegun => return session.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await,
-                News::Nothing | News::Spoken | News::Begun => {}
+                TurnEvent::Ended(usage) => return session.settle(usage, WithoutUsage::BOUND).await,
+                TurnEvent::Failed(usage) => return session.settle(usage, WithoutUsage::Nothing).await,
+                TurnEvent::NotBegun => {
+                    return session.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await;
+                }
+                TurnEvent::Nothing | TurnEvent::Spoken | TurnEvent::Begun => {}
             }
         }
     }

@@ -14,8 +14,9 @@ use axum::response::IntoResponse;
 use bytes::Bytes;
 use http::HeaderMap;
 use quorate_dialect::Untranslatable;
-use quorate_dialect::openai::{ProviderError, read_answer};
-use quorate_dialect::realtime::{self, Conversation, Extras};
+use quorate_dialect::chat::{ProviderError, read_response};
+use quorate_dialect::operations::realtime;
+use quorate_dialect::operations::realtime::{Conversation, UnboundedPolicy};
 use quorate_routing::{Cause, Step};
 use quorate_upstream::{AttemptError, Connected, Hearing, Reply, Saying};
 use quorate_wallet::Cost;
@@ -136,7 +137,11 @@ async fn open_session(
     };
     reserved.permits.take_from(&mut reserved.reservation, &services.node.funds);
     services.node.funds.cancel(reserved.reservation);
-    let extras = if is_counted(services, request, &target) { Extras::Refused } else { Extras::Allowed };
+    let extras = if is_counted(services, request, &target) {
+        UnboundedPolicy::Refused
+    } else {
+        UnboundedPolicy::Allowed
+    };
     let (mut sender, mut receiver) = socket.split();
     let negotiation = negotiate(&mut sender, &mut receiver, request.inference.model(), extras);
     match tokio::time::timeout(target.config.spec.timeouts.first_byte.into(), negotiation).await {
@@ -174,21 +179,21 @@ async fn negotiate(
     sender: &mut Saying,
     receiver: &mut Hearing,
     model: &str,
-    extras: Extras,
+    extras: UnboundedPolicy,
 ) -> Result<Negotiation, AttemptError> {
     let Some(created) = receiver.hear().await? else { return Ok(Negotiation::Disconnected) };
     let Some(conversation) = Conversation::open(&created, model, extras) else {
         let event = Bytes::copy_from_slice(created.as_bytes());
         // The client has sent nothing yet, so the next target may accept what this one finds invalid.
-        let error = read_answer(&event)
+        let error = read_response(&event)
             .error
-            .filter(|error| !matches!(error.status(), Some(400 | 404 | 422)) || error.refuses_us());
+            .filter(|error| !matches!(error.status(), Some(400 | 404 | 422)) || error.is_account_error());
         return Ok(error.map_or(Negotiation::Unsupported, |error| Negotiation::Rejected(error, event)));
     };
-    if let Some(opening) = conversation.opening(&created) {
+    if let Some(opening) = conversation.initial_update(&created) {
         sender.say(opening).await?;
         let Some(updated) = receiver.hear().await? else { return Ok(Negotiation::Disconnected) };
-        if !conversation.is_agreed(&updated) {
+        if !conversation.confirms_update(&updated) {
             return Ok(Negotiation::Unsupported);
         }
     }

@@ -14,9 +14,11 @@ use axum::extract::ws::{Message, WebSocket};
 use futures_util::StreamExt;
 use futures_util::stream::SplitStream;
 use parking_lot::Mutex;
-use quorate_dialect::openai::{InvalidRequest, ReportedUsage, Unbounded};
-use quorate_dialect::realtime::{Extras, News, Refused, Said, Wish, error_event, event_id};
-use quorate_dialect::{ErrorBody, ErrorKind};
+use quorate_dialect::chat::{ReportedUsage, Unbounded};
+use quorate_dialect::operations::realtime::{
+    ClientEvent, ClientEventError, ResponseRequest, TurnEvent, UnboundedPolicy, error_event, event_id,
+};
+use quorate_dialect::wire::{ErrorBody, ErrorKind, InvalidRequest};
 use quorate_upstream::{Hearing, Saying};
 use std::sync::Arc;
 use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};
@@ -69,7 +71,7 @@ async fn relay_client(
 ) -> CloseReason {
     loop {
         let create = tokio::select! {
-            () = session.speech_ended.notified() => Ok(Some(session.conversation.lock().answer_to_speech())),
+            () = session.speech_ended.notified() => Ok(Some(session.conversation.lock().response_to_speech())),
             message = client.next() => match message {
                 Some(Ok(message)) => handle_message(session, message, outbound).await,
                 Some(Err(_)) | None => Err(CloseReason::ClientGone),
@@ -91,7 +93,7 @@ async fn handle_message(
     session: &Session,
     message: Message,
     outbound: &mut ClientToProvider,
-) -> Result<Option<Wish>, CloseReason> {
+) -> Result<Option<ResponseRequest>, CloseReason> {
     record_activity(session);
     let text = match message {
         Message::Text(text) => text,
@@ -102,17 +104,17 @@ async fn handle_message(
             return Ok(None);
         }
     };
-    let decoded = session.conversation.lock().hear(&text);
+    let decoded = session.conversation.lock().on_client_event(&text);
     match decoded {
-        Ok(Said::Answer(create)) => return Ok(Some(create)),
-        Ok(Said::Plain(event)) => {
+        Ok(ClientEvent::Answer(create)) => return Ok(Some(create)),
+        Ok(ClientEvent::Plain(event)) => {
             let sent = outbound.sender.say(event.into_owned()).await;
             sent.map_err(|_| provider_disconnected(session))?;
         }
         Err(rejection) => {
             let error = match rejection {
-                Refused::Invalid(invalid) => invalid.into(),
-                Refused::Unbounded(unbounded) => unbounded.into(),
+                ClientEventError::Invalid(invalid) => invalid.into(),
+                ClientEventError::Unbounded(unbounded) => unbounded.into(),
             };
             send_error(session, &error, event_id(&text).as_deref()).await;
         }
@@ -123,7 +125,7 @@ async fn handle_message(
 /// Requests a response from the provider, if the budgets cover it.
 async fn create_response(
     session: &Session,
-    create: Wish,
+    create: ResponseRequest,
     outbound: &mut ClientToProvider,
 ) -> Result<(), CloseReason> {
     if session.active_response.lock().is_some() {
@@ -131,7 +133,7 @@ async fn create_response(
             ErrorKind::InvalidRequestError,
             "a response is in progress: wait for response.done, or cancel it",
         );
-        let error = error.coded("conversation_already_has_active_response");
+        let error = error.with_code("conversation_already_has_active_response");
         session.send_to_client(error_event(&error, create.event_id())).await;
         return Ok(());
     }
@@ -141,9 +143,10 @@ async fn create_response(
                 let mut conversation = session.conversation.lock();
                 // If budgets count the session, always send an output limit instead of trusting the
                 // provider's default.
-                let is_bounded = conversation.extras() != Extras::Allowed && create.limit.is_none();
+                let is_bounded =
+                    conversation.unbounded_policy() != UnboundedPolicy::Allowed && create.limit.is_none();
                 let limit = is_bounded.then_some(session.target.model.spec.output_tokens_max);
-                conversation.ask(create, reserved.lowered_limit.or(limit))
+                conversation.request_response(create, reserved.lowered_limit.or(limit))
             };
             *session.active_response.lock() = Some(reserved);
             session.changed.notify_waiters();
@@ -160,13 +163,13 @@ async fn create_response(
 /// session ends meanwhile.
 async fn reserve_detached(
     session: &Session,
-    create: &Wish,
+    create: &ResponseRequest,
     outbound: &mut ClientToProvider,
 ) -> Result<AttemptReservation, RequestError> {
     let Some(mut request) = outbound.request.take() else { return Err(RequestError::NotReady) };
     let (bound, extras) = {
         let conversation = session.conversation.lock();
-        (conversation.bound(), conversation.extras())
+        (conversation.bound(), conversation.unbounded_policy())
     };
     let model = request.inference.model().to_owned();
     request.inference = Inference::Turn(Turn::new(model, bound, create.limit));
@@ -206,14 +209,14 @@ async fn relay_provider(session: &Session, created: &str, receiver: &mut Hearing
 
 /// Processes a provider's event and forwards it. The end of a response is forwarded only after it is settled.
 async fn forward_event(session: &Session, event: &str) -> Result<(), CloseReason> {
-    let decoded = session.conversation.lock().told(event);
+    let decoded = session.conversation.lock().on_provider_event(event);
     match decoded.news {
-        News::Nothing => {}
-        News::Spoken => session.speech_ended.notify_one(),
-        News::Begun => check_requested(session)?,
-        News::Ended(usage) => session.settle(usage, WithoutUsage::BOUND).await,
-        News::Failed(usage) => session.settle(usage, WithoutUsage::Nothing).await,
-        News::NotBegun => session.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await,
+        TurnEvent::Nothing => {}
+        TurnEvent::Spoken => session.speech_ended.notify_one(),
+        TurnEvent::Begun => check_requested(session)?,
+        TurnEvent::Ended(usage) => session.settle(usage, WithoutUsage::BOUND).await,
+        TurnEvent::Failed(usage) => session.settle(usage, WithoutUsage::Nothing).await,
+        TurnEvent::NotBegun => session.settle(ReportedUsage::Absent, WithoutUsage::Nothing).await,
     }
     if let Some(event) = decoded.forward {
         session.send_to_client(event.into_owned()).await;
@@ -223,7 +226,9 @@ async fn forward_event(session: &Session, event: &str) -> Result<(), CloseReason
 
 /// Ends a budgeted session if the provider starts a response by itself, because nothing is reserved for it.
 fn check_requested(session: &Session) -> Result<(), CloseReason> {
-    if session.active_response.lock().is_some() || session.conversation.lock().extras() == Extras::Allowed {
+    if session.active_response.lock().is_some()
+        || session.conversation.lock().unbounded_policy() == UnboundedPolicy::Allowed
+    {
         return Ok(());
     }
     let provider = session.target.provider.name().to_string();
@@ -254,12 +259,12 @@ fn provider_disconnected(session: &Session) -> CloseReason {
 async fn reserve_response(
     services: &Services,
     request: &mut Admitted,
-    (target, extras): (&Target, Extras),
+    (target, extras): (&Target, UnboundedPolicy),
     client: &mut Client,
 ) -> Result<AttemptReservation, RequestError> {
     let (payer, model) = request.payer_and_model();
     services.admission.readmit(payer, model).await?;
-    if extras == Extras::Allowed && is_counted(services, request, target) {
+    if extras == UnboundedPolicy::Allowed && is_counted(services, request, target) {
         return Err(Unbounded::BegunWithoutBudget.into());
     }
     // A session cannot move to a cheaper model.

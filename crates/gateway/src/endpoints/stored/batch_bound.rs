@@ -9,8 +9,10 @@ use crate::request::{Inference, add_costs, attribution, max_costs};
 use bytes::Bytes;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Model, UnknownFields};
-use quorate_dialect::openai::{InvalidRequest, Terms};
-use quorate_dialect::{Address, Batch, BillingRules, Dialect, Vendor};
+use quorate_dialect::chat::BoundOptions;
+use quorate_dialect::operations::Batch;
+use quorate_dialect::wire::InvalidRequest;
+use quorate_dialect::{BillingRules, Dialect, UrlParams, Vendor};
 use quorate_domain::{Amount, BudgetId, Name, ServiceTier, Subject, Unit};
 use quorate_wallet::Cost;
 use std::collections::BTreeMap;
@@ -69,10 +71,10 @@ impl BatchBound {
         for body in batch.bodies(file, vendor) {
             let mut line = decode_line(batch, &body?)?;
             // Lines are not rewritten, so no call limit can be added, and nothing would show an overrun.
-            line.set_terms(Terms {
+            line.set_terms(BoundOptions {
                 rules: BillingRules::of(vendor.map(|vendor| vendor.name), line.model()),
                 refuses_unknown_fields: request.key.spec.bounds.unknown_fields == UnknownFields::Refuse,
-                ..Terms::default()
+                ..BoundOptions::default()
             });
             bound.add(&request.services, &line, &candidates)?;
             // Yield, so that a file with tens of thousands of lines does not block other requests.
@@ -204,7 +206,7 @@ fn candidates(request: &DirectRequest, provider: &Name) -> Vec<Candidate> {
 
 /// Decodes a line, which the provider receives unchanged.
 fn decode_line(batch: &Batch, body: &Bytes) -> Result<Inference, RequestError> {
-    let input = (&HeaderMap::new(), body, &Address::default());
+    let input = (&HeaderMap::new(), body, &UrlParams::default());
     let (mut line, mut native) = Inference::decode(batch.surface, batch.operation, input)?;
     // These fields would stay in the line, and a provider that supports them would call other models.
     if line.preferences().is_some() {
@@ -216,7 +218,7 @@ fn decode_line(batch: &Batch, body: &Bytes) -> Result<Inference, RequestError> {
         return Err(RequestError::ServiceTier(tier.to_owned()));
     }
     if let Some(native) = &mut native {
-        native.meet(true);
+        native.set_has_responses_api(true);
     }
     line.bound_for(Dialect::OpenAi, native.as_ref());
     Ok(line)

@@ -13,7 +13,8 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use http::Method;
 use quorate_catalog::DepositKind;
-use quorate_dialect::{Batch, Surface, marked, opened};
+use quorate_dialect::ClientApi;
+use quorate_dialect::operations::{Batch, add_batch_metadata, unseal_ids};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -74,8 +75,8 @@ async fn create_batch(request: &DirectRequest) -> Result<Response, RequestError>
     // Only files uploaded for a batch had the stored-object ids in their lines checked and unsealed.
     let file = request.unseal(&batch.file, &[DepositKind::Requests])?;
     let open = |id: &str| (id == batch.file).then(|| file.id.clone());
-    let body = opened(Surface::OpenAi, &request.body, open).map_err(stored_ids::open_error)?;
-    let body = vec![marked(&body, OWNER_FIELD, &owner_tag(request)?)];
+    let body = unseal_ids(ClientApi::OpenAi, &request.body, open).map_err(stored_ids::open_error)?;
+    let body = vec![add_batch_metadata(&body, OWNER_FIELD, &owner_tag(request)?)];
     let content = ProviderCall {
         is_opaque: true,
         ..ProviderCall::get(format!("files/{}/content", encode_id(&file.id)))

@@ -15,8 +15,8 @@ use bytes::Bytes;
 use http::Method;
 use http::header::CONTENT_TYPE;
 use quorate_catalog::DepositKind;
-use quorate_dialect::openai::{Form, InvalidRequest, replaced};
-use quorate_dialect::{BadLine, requests};
+use quorate_dialect::operations::{BatchLineError, rewrite_batch_file};
+use quorate_dialect::wire::{Form, InvalidRequest, replace_ranges};
 use quorate_domain::Name;
 use std::sync::Arc;
 
@@ -95,26 +95,28 @@ async fn upload_file(request: &DirectRequest) -> Result<Response, RequestError> 
     let name_start = file.name.start..file.name.start;
     let mut changes = vec![(name_start, Bytes::from(format!("{tag}-")))];
     if form.text("purpose")?.ok_or(InvalidRequest::Missing { field: "purpose" })? == "batch" {
-        let requests = rewrite_batch_file(request, &provider, &request.body[file.content.clone()])?;
+        let requests = upstream_batch_file(request, &provider, &request.body[file.content.clone()])?;
         changes.push((file.content, requests.into()));
     }
-    let body = replaced(&request.body, changes);
+    let body = replace_ranges(&request.body, changes);
     let call =
         ProviderCall { body, is_client_body: true, ..ProviderCall::new(Method::POST, "files".to_owned()) };
     send_and_show(request, &provider, call).await
 }
 
 /// Rewrites the lines of a batch input file with this provider's model names and ids.
-fn rewrite_batch_file(
+fn upstream_batch_file(
     request: &DirectRequest,
     provider: &Name,
     file: &[u8],
 ) -> Result<Vec<u8>, RequestError> {
     let open =
         |id: &str| stored_ids::open(&request.services.node, id, &request.key, &mut Some(provider.clone()));
-    requests(file, |model| upstream_model(request, provider, model), open).map_err(|error| match error {
-        BadLine::Unreadable(error) => stored_ids::open_error(error),
-        BadLine::Model(error) => error,
+    rewrite_batch_file(file, |model| upstream_model(request, provider, model), open).map_err(|error| {
+        match error {
+            BatchLineError::Unreadable(error) => stored_ids::open_error(error),
+            BatchLineError::Model(error) => error,
+        }
     })
 }
 

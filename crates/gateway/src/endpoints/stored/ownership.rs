@@ -4,7 +4,7 @@ use crate::endpoints::direct_call::DirectRequest;
 use crate::error::RequestError;
 use bytes::Bytes;
 use quorate_catalog::DepositKind;
-use quorate_dialect::sealed;
+use quorate_dialect::operations::seal_ids;
 use quorate_domain::Name;
 use serde::Deserialize;
 
@@ -30,5 +30,5 @@ pub(super) fn client_view(request: &DirectRequest, object: &Bytes, provider: &Na
     }
     let prefix = format!("{tag}-");
     let text = String::from_utf8_lossy(object).replace(&prefix, "");
-    sealed(&text.into(), &seal)
+    seal_ids(&text.into(), &seal)
 }

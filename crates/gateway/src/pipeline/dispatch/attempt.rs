@@ -9,14 +9,14 @@ use crate::admission::SendGuard;
 use crate::error::RequestError;
 use crate::pipeline::headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, details};
 use crate::pipeline::provider_response::{ProviderResponse, SentAttempt};
-use crate::request::stored_ids::IdSealer;
+use crate::request::stored_ids::OwnerIdSealer;
 use crate::request::{Admitted, AttemptSummary, DisconnectPolicy, FailedAttempt};
 use crate::targets::{SentTo, Target};
 use crate::telemetry::Phase;
 use http::Method;
 use quorate_catalog::WhenClientLeaves;
-use quorate_dialect::Seal;
-use quorate_dialect::openai::ChatRequest;
+use quorate_dialect::chat::ChatRequest;
+use quorate_dialect::operations::IdSealer;
 use quorate_domain::Tokens;
 use quorate_routing::Cause;
 use quorate_upstream::{Attempt, AttemptError};
@@ -31,7 +31,7 @@ pub(super) async fn attempt(
     capacity_wait: Duration,
 ) -> Result<ProviderResponse, FailedAttempt> {
     let services = state.services;
-    let (mut target, _model_lock) = select_target(state, index).await?;
+    let (mut target, model_lock) = select_target(state, index).await?;
     let cut_off = services.node.drain.cut_off();
     if cut_off.is_cancelled() {
         return Err(RequestError::NotReady.into());
@@ -61,6 +61,7 @@ pub(super) async fn attempt(
     let sent = SentAttempt { target, sent_to: sent_to.clone(), guard, reserved, disconnect };
     let mut result = receive(state, sent, response).await;
     if let Ok(response) = &mut result {
+        model_lock.into_iter().for_each(ModelLock::keep);
         let headers = response.headers_mut();
         lowered_limit.inspect(|limit| _ = headers.insert(X_MAX_TOKENS, limit.get().into()));
         let calls = state.request.inference.as_chat().and_then(ChatRequest::imposed_calls);
@@ -100,7 +101,7 @@ async fn select_target(
         .map(|leg| leg.lock_model(&target.model.spec.name).ok_or(FailedAttempt::TakenByOtherLeg))
         .transpose()?;
     if let Some(native) = &mut request.native {
-        native.meet(target.provider.has_responses());
+        native.set_has_responses_api(target.provider.has_responses());
     }
     services.targets.health.begin_attempt(request, &mut target, exchange).map_err(FailedAttempt::HeldBack)?;
     request.inference.bound_for(target.provider.dialect(), request.native.as_deref());
@@ -143,12 +144,12 @@ fn upstream_call(
 
 /// Returns the sealer for the ids in the response, if the provider serves the Responses API and so stores
 /// responses.
-fn id_sealer(state: &DispatchState<'_>, target: &Target) -> Option<Arc<dyn Seal>> {
+fn id_sealer(state: &DispatchState<'_>, target: &Target) -> Option<Arc<dyn IdSealer>> {
     let (node, request, provider) = (&state.services.node, &*state.request, target.provider.name());
     if request.native.is_none() || !target.provider.has_responses() {
         return None;
     }
-    let mut sealer = IdSealer::new(node, &request.payer.key, provider);
+    let mut sealer = OwnerIdSealer::new(node, &request.payer.key, provider);
     sealer.is_response_stored = !request.is_compaction();
     if let Some(recorder) = state.services.targets.reasoning_origins.recorder(node, request, provider) {
         sealer.on_encrypted = Some(Box::new(recorder));

@@ -1,7 +1,7 @@
 //! Classifies a provider's failure into the cause that routing acts on. Pure.
 
 use http::StatusCode;
-use quorate_dialect::openai::{Objection, ProviderError};
+use quorate_dialect::chat::{ProviderError, RejectionReason};
 use quorate_routing::Cause;
 use quorate_upstream::AttemptError;
 
@@ -29,19 +29,19 @@ pub(crate) fn is_proxy_timeout(status: StatusCode) -> bool {
 
 /// Returns the cause that an error body gives for a rejected request, if another target may accept it.
 pub(crate) fn cause_in_body(error: &ProviderError) -> Option<Cause> {
-    if error.is_undecryptable() { Some(Cause::OtherAccount) } else { error.objection().map(cause_of) }
+    if error.is_undecryptable() { Some(Cause::OtherAccount) } else { error.rejection_reason().map(cause_of) }
 }
 
-const fn cause_of(objection: Objection) -> Cause {
+const fn cause_of(objection: RejectionReason) -> Cause {
     match objection {
-        Objection::ContextWindow => Cause::TooLong,
-        Objection::ContentPolicy => Cause::Forbidden,
+        RejectionReason::ContextWindow => Cause::TooLong,
+        RejectionReason::ContentPolicy => Cause::Forbidden,
     }
 }
 
 /// Returns the cause of an error inside a response with a success status.
 pub(crate) fn cause_of_embedded(error: &ProviderError) -> Cause {
-    if error.refuses_us() {
+    if error.is_account_error() {
         return Cause::CredentialsRefused;
     }
     match (cause_in_body(error), error.status()) {

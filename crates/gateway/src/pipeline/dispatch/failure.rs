@@ -9,7 +9,7 @@ use crate::targets::Target;
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
-use quorate_dialect::openai::{Answer, ProviderError, read_answer};
+use quorate_dialect::chat::{ProviderError, ResponseSummary, read_response};
 use quorate_routing::{AttemptFailure, Cause};
 use quorate_upstream::{AttemptError, Refusal, Reply, UpstreamResponse};
 
@@ -77,7 +77,7 @@ async fn provider_error(
         return credentials_rejected(services, target, reserved, status);
     }
     mark_as_providers(&mut headers, retry_after);
-    let Answer { usage, error, .. } = read_answer(&body);
+    let ResponseSummary { usage, error, .. } = read_response(&body);
     let in_body = error
         .as_ref()
         .and_then(classify::cause_in_body)

@@ -108,7 +108,10 @@ async fn decide(
             drop(leg_clients);
             decided.await
         }
-        decided = &mut decided => decided,
+        decided = &mut decided => {
+            drop(leg_clients);
+            decided
+        }
     };
     let loser = match loser {
         Either::Left(running) => running,

@@ -26,7 +26,8 @@ struct Shared {
 /// Keeps the other leg away from a model until it is dropped.
 pub(super) struct ModelLock {
     shared: Arc<Shared>,
-    model: Name,
+    /// `None` once the lock is permanent.
+    model: Option<Name>,
 }
 
 impl HedgeLeg {
@@ -43,7 +44,7 @@ impl HedgeLeg {
             return None;
         }
         locked.push(model.clone());
-        Some(ModelLock { shared: Arc::clone(&self.shared), model: model.clone() })
+        Some(ModelLock { shared: Arc::clone(&self.shared), model: Some(model.clone()) })
     }
 
     /// Reports that this leg has failed.
@@ -70,8 +71,30 @@ impl HedgeLeg {
     }
 }
 
+impl ModelLock {
+    /// Makes the lock permanent, because the model has responded and may still be streaming.
+    pub(super) fn keep(mut self) {
+        self.model = None;
+    }
+}
+
 impl Drop for ModelLock {
     fn drop(&mut self) {
-        self.shared.locked.lock().retain(|model| *model != self.model);
+        self.shared.locked.lock().retain(|model| Some(model) != self.model.as_ref());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_model_is_free_again_after_a_failure_but_not_after_a_response() {
+        let ((primary, hedge), model) = (HedgeLeg::pair(), Name::parse("m").unwrap());
+        let failing = primary.lock_model(&model).unwrap();
+        assert!(hedge.lock_model(&model).is_none());
+        drop(failing);
+        hedge.lock_model(&model).unwrap().keep();
+        assert!(primary.lock_model(&model).is_none());
     }
 }

@@ -12,7 +12,7 @@ use crate::request::{Charged, FailedAttempt, is_event_stream, response_from};
 use crate::telemetry::Phase;
 use http::HeaderValue;
 use http::header::CONTENT_TYPE;
-use quorate_dialect::openai::{read_answer, refusal_of};
+use quorate_dialect::chat::{error_event_to_body, read_response};
 use quorate_routing::Cause;
 use quorate_upstream::{AttemptError, Reply, UpstreamResponse};
 
@@ -96,7 +96,7 @@ async fn read_buffered(
         }
     };
     state.exchange.skip_wait();
-    let summary = read_answer(&body);
+    let summary = read_response(&body);
     let did_work = summary.error.is_none() || summary.is_broken_off;
     let without_usage = if did_work { WithoutUsage::BOUND } else { WithoutUsage::Nothing };
     let charged = services.settler.settle(reserved, summary.usage, &target, without_usage).await;
@@ -130,10 +130,10 @@ async fn begin_events(
 /// Settles a stream that brought no content. The client has seen none of it.
 async fn abandon_events(services: &Services, stream: Box<EventStream>, reason: NoContent) -> FailedAttempt {
     // A model that aborted had started, and may have reasoned for long without any output.
-    let (usage, without_usage) = if stream.reader.seen().is_broken_off {
+    let (usage, without_usage) = if stream.reader.progress().is_broken_off {
         (stream.final_usage(true), WithoutUsage::AtLeast(stream.assumed_cost()))
     } else {
-        (stream.reader.seen().usage, WithoutUsage::Nothing)
+        (stream.reader.progress().usage, WithoutUsage::Nothing)
     };
     let EventStream {
         body,
@@ -156,9 +156,15 @@ async fn abandon_events(services: &Services, stream: Box<EventStream>, reason: N
         NoContent::Abandoned => FailedAttempt::Abandoned { charged: settler.charge_in_full(reserved).await },
         NoContent::ErrorEvent => {
             let charged = settler.settle(reserved, usage, &target, without_usage).await;
-            let error = reader.seen().error.clone().unwrap_or_default();
+            let error = reader.progress().error.clone().unwrap_or_default();
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-            failure::embedded_error(services, &target, &error, (headers, refusal_of(&final_event)), charged)
+            failure::embedded_error(
+                services,
+                &target,
+                &error,
+                (headers, error_event_to_body(&final_event)),
+                charged,
+            )
         }
     }
 }

@@ -5,8 +5,8 @@ use crate::billing::chat_cost;
 use crate::request::{Client, OutputExtent, add_costs, max_costs};
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, StatusCode};
-use quorate_dialect::Translator;
-use quorate_dialect::openai::{Covers, ReportedUsage, StreamReader, UsageChunk, without_comments};
+use quorate_dialect::StreamDecoder;
+use quorate_dialect::chat::{ReportedUsage, StreamReader, UsageChunk, UsageCoverage, without_comments};
 use quorate_domain::{Clock, PicoUsdPerToken, Tokens};
 use quorate_upstream::{AttemptError, UpstreamBody, UpstreamResponse};
 use quorate_wallet::Cost;
@@ -57,7 +57,7 @@ impl EventStream {
             status: response.status,
             headers: response.headers,
             body: response.body,
-            reader: StreamReader::new(usage_chunk, extent.choices, Translator::EVENT_BYTES_MAX),
+            reader: StreamReader::new(usage_chunk, extent.choices, StreamDecoder::EVENT_BYTES_MAX),
             attempt,
             extent,
             buffered: BytesMut::new(),
@@ -85,7 +85,7 @@ impl EventStream {
             };
             self.buffered.extend_from_slice(&without_comments(&events.forward));
             self.final_event = events.last;
-            let seen = self.reader.seen();
+            let seen = self.reader.progress();
             match (seen.has_content(), &seen.error) {
                 (true, _) => return Ok(()),
                 (false, Some(_)) => return Err(NoContent::ErrorEvent),
@@ -102,11 +102,13 @@ impl EventStream {
     /// Returns the usage if it covers the whole response. A running total of a truncated stream is not the
     /// final bill.
     pub(in crate::pipeline) fn final_usage(&self, is_truncated: bool) -> ReportedUsage {
-        let seen = self.reader.seen();
+        let seen = self.reader.progress();
         let is_final = match seen.usage_covers {
-            Covers::All => true,
-            Covers::SoFar => (!is_truncated || seen.done) && !seen.is_broken_off && seen.error.is_none(),
-            Covers::Part => false,
+            UsageCoverage::All => true,
+            UsageCoverage::SoFar => {
+                (!is_truncated || seen.done) && !seen.is_broken_off && seen.error.is_none()
+            }
+            UsageCoverage::Part => false,
         };
         if is_final { seen.usage } else { ReportedUsage::Absent }
     }
@@ -114,8 +116,8 @@ impl EventStream {
     /// Returns the charge for a stream without final usage: its bound plus any output beyond its limit, and
     /// at least the provider's running total.
     pub(in crate::pipeline) fn assumed_cost(&self) -> Cost {
-        let (seen, model) = (self.reader.seen(), &self.attempt.target.model.spec);
-        let excess = self.extent.excess(seen.least_tokens());
+        let (seen, model) = (self.reader.progress(), &self.attempt.target.model.spec);
+        let excess = self.extent.excess(seen.min_tokens());
         let running_total = seen.usage.found().map_or(Cost::NOTHING, |usage| chat_cost(&usage, model));
         max_costs(
             with_excess(self.attempt.reserved.bound, excess, model.price.dearest_output()),

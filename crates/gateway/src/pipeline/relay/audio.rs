@@ -8,7 +8,7 @@ use crate::billing::WithoutUsage;
 use crate::pipeline::provider_response::AudioStream;
 use crate::request::{Client, Exchange, Outcome, StreamSender};
 use crate::telemetry::Phase;
-use quorate_dialect::openai::ReportedUsage;
+use quorate_dialect::chat::ReportedUsage;
 
 /// Relays the audio to its end, and settles it.
 pub(super) async fn relay(

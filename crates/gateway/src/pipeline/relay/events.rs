@@ -10,7 +10,7 @@ use crate::pipeline::deduplicate::IdempotencyRecord;
 use crate::pipeline::provider_response::EventStream;
 use crate::request::{Client, Exchange, Outcome, StreamSender};
 use bytes::Bytes;
-use quorate_dialect::openai::StreamEnd;
+use quorate_dialect::chat::StreamEnd;
 use quorate_domain::Clock;
 
 /// Relays the stream to its end, and settles it.
@@ -59,8 +59,8 @@ impl Forwarder<'_> {
         }
         let buffered = self.stream.buffered.split().freeze();
         self.send(buffered).await?;
-        while self.stream.final_event.is_empty() && !self.stream.reader.seen().done {
-            if self.stream.extent.is_ignored_by(self.stream.reader.seen().least_tokens()) {
+        while self.stream.final_event.is_empty() && !self.stream.reader.progress().done {
+            if self.stream.extent.is_ignored_by(self.stream.reader.progress().min_tokens()) {
                 return Ok(Stop::LimitIgnored);
             }
             let (events, is_end) = match self.read(clock).await? {

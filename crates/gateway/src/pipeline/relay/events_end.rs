@@ -10,7 +10,8 @@ use crate::pipeline::provider_response::EventStream;
 use crate::request::{Exchange, StreamSender};
 use crate::telemetry::Phase;
 use bytes::Bytes;
-use quorate_dialect::openai::{DONE, ProviderError, StreamEnd, error_event, length_event};
+use quorate_dialect::chat::{ProviderError, StreamEnd, error_event, length_event};
+use quorate_dialect::wire::DONE;
 use quorate_domain::Clock;
 use quorate_routing::{Cause, StreamPart};
 use std::time::Duration;
@@ -52,7 +53,7 @@ pub(super) async fn end(
 ) {
     // The client's last event depends on what it has received, so it is chosen before the backlog is read.
     let mut last = last_events(&mut stream, &stop);
-    let is_incomplete = matches!(stream.reader.end(), StreamEnd::Cut) && !stream.reader.seen().done;
+    let is_incomplete = matches!(stream.reader.end(), StreamEnd::Cut) && !stream.reader.progress().done;
     report(services, exchange, &stream, &stop, &sender);
     let is_stopped_by_us = match &stop {
         Stop::ByProvider(error) => {
@@ -105,7 +106,7 @@ fn last_events(stream: &mut EventStream, stop: &Stop) -> LastEvents {
         },
         Stop::Interrupted(reason) => LastEvents::Urgent(failure(Some(reason))),
         Stop::ClientGone => LastEvents::None,
-        Stop::LimitIgnored if stream.reader.seen().is_broken_off => only(failure(None)),
+        Stop::LimitIgnored if stream.reader.progress().is_broken_off => only(failure(None)),
         // End it as the provider should have: with the finish reason `length`.
         Stop::LimitIgnored => only(length_event(&head(), stream.extent.choices)),
     }
@@ -165,9 +166,10 @@ fn report(
 /// Returns whether the request's content or deadline ended the stream, which says nothing about the
 /// provider's health.
 fn is_caused_by_request(stream: &EventStream, error: Option<&RequestError>) -> bool {
-    let seen = stream.reader.seen();
-    let is_client_error =
-        |error: &ProviderError| error.objection().is_some() || matches!(error.status(), Some(400..500));
+    let seen = stream.reader.progress();
+    let is_client_error = |error: &ProviderError| {
+        error.rejection_reason().is_some() || matches!(error.status(), Some(400..500))
+    };
     error == Some(&RequestError::DeadlineExceeded)
         || seen.error.as_ref().map_or(seen.is_broken_off, is_client_error)
 }
@@ -180,7 +182,7 @@ async fn read_backlog(stream: &mut EventStream, clock: &dyn Clock) {
     // These chunks arrived in time, however late they are read.
     stream.body.lift_deadlines();
     let (mut time_left, mut bytes) = (BACKLOG_TIMEOUT, 0);
-    while bytes < BACKLOG_BYTES_MAX && !stream.reader.seen().done {
+    while bytes < BACKLOG_BYTES_MAX && !stream.reader.progress().done {
         // The backlog may be large, and must not starve other tasks.
         tokio::task::yield_now().await;
         let started = clock.mono();

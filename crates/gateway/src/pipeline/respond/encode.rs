@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue};
 use http_body::{Body as HttpBody, Frame};
-use quorate_dialect::{Surface, Teller};
+use quorate_dialect::{ClientApi, StreamEncoder};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -15,9 +15,9 @@ use std::task::{Context, Poll};
 const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
 
 /// Converts a response to the format of this API.
-pub(crate) async fn for_client(api: Surface, response: Response) -> Response {
-    let Some(encoder) = Teller::new(api) else { return response };
-    if api == Surface::OpenAiEvents && !is_event_stream(response.headers()) {
+pub(crate) async fn for_client(api: ClientApi, response: Response) -> Response {
+    let Some(encoder) = StreamEncoder::new(api) else { return response };
+    if api == ClientApi::OpenAiEvents && !is_event_stream(response.headers()) {
         return response;
     }
     let (mut head, body) = response.into_parts();
@@ -30,7 +30,7 @@ pub(crate) async fn for_client(api: Surface, response: Response) -> Response {
     }
     // Every body other than a stream is already in memory.
     let body = to_bytes(body, usize::MAX).await.unwrap_or_default();
-    let encoded = api.answer(head.status.as_u16(), body);
+    let encoded = api.encode_response(head.status.as_u16(), body);
     Response::from_parts(head, encoded.into())
 }
 
@@ -40,13 +40,13 @@ pub(crate) fn as_json_array(mut response: Response) -> Response {
         return response;
     }
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    response.map(|body| Body::new(EncodedStream { body, encoder: Teller::json_array() }))
+    response.map(|body| Body::new(EncodedStream { body, encoder: StreamEncoder::json_array() }))
 }
 
 /// A stream whose events are converted as they pass.
 struct EncodedStream {
     body: Body,
-    encoder: Teller,
+    encoder: StreamEncoder,
 }
 
 impl HttpBody for EncodedStream {

@@ -15,8 +15,8 @@ use futures_util::stream::once;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use http_body::{Body as HttpBody, Frame};
-use quorate_dialect::openai::refusal_event;
-use quorate_dialect::{Operation, Surface};
+use quorate_dialect::chat::error_body_to_event;
+use quorate_dialect::{ClientApi, Operation};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -56,29 +56,33 @@ pub(crate) fn received(result: Result<Response, RecvError>) -> Response {
 }
 
 /// Adds keep-alive comments to a stream. Any other response is returned unchanged.
-pub(crate) fn add_comments(response: Response, api: Surface, Schedule { first, then }: Schedule) -> Response {
+pub(crate) fn add_comments(
+    response: Response,
+    api: ClientApi,
+    Schedule { first, then }: Schedule,
+) -> Response {
     let Some(comment) = comment(api).filter(|_| is_event_stream(response.headers())) else { return response };
     response
         .map(|body| Body::new(KeepAliveBody { body, comment, timer: Box::pin(sleep(first)), interval: then }))
 }
 
 /// Returns the text that this API's clients ignore, if there is any.
-const fn comment(api: Surface) -> Option<&'static str> {
+const fn comment(api: ClientApi) -> Option<&'static str> {
     match api {
         // Google's Python SDK parses every non-blank line as data, and its .NET SDK finds no event after a
         // blank line.
-        Surface::Gemini => None,
-        Surface::OpenAi
-        | Surface::OpenAiEvents
-        | Surface::Completions
-        | Surface::Responses
-        | Surface::Anthropic => Some(": keep-alive\n\n"),
+        ClientApi::Gemini => None,
+        ClientApi::OpenAi
+        | ClientApi::OpenAiEvents
+        | ClientApi::Completions
+        | ClientApi::Responses
+        | ClientApi::Anthropic => Some(": keep-alive\n\n"),
     }
 }
 
 /// Returns whether a stream may start before the provider responds. Audio and transcripts may arrive buffered
 /// even if the client asked for a stream.
-pub(crate) const fn is_supported(api: Surface, operation: Operation) -> bool {
+pub(crate) const fn is_supported(api: ClientApi, operation: Operation) -> bool {
     comment(api).is_some() && matches!(operation, Operation::Chat | Operation::Completions)
 }
 
@@ -93,7 +97,7 @@ async fn delayed_body(pending: oneshot::Receiver<Response>) -> Body {
     // A buffered success is not what the client asked for.
     let status = if is_success { StatusCode::BAD_GATEWAY } else { response.status() };
     let body = to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default();
-    refusal_event(status.as_u16(), &body).into()
+    error_body_to_event(status.as_u16(), &body).into()
 }
 
 /// A stream of whole events, with a comment after each idle interval.
@@ -133,7 +137,7 @@ mod tests {
     const INTERVAL: Duration = Duration::from_secs(25);
 
     /// Returns what a client receives if its response is ready after this time.
-    async fn receive(api: Surface, after: Duration, response: Response) -> (StatusCode, String) {
+    async fn receive(api: ClientApi, after: Duration, response: Response) -> (StatusCode, String) {
         let (sender, receiver) = oneshot::channel();
         let send = async {
             sleep(after).await;
@@ -157,9 +161,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_timely_response_is_unchanged() {
         let seconds = Duration::from_secs;
-        assert_eq!(receive(Surface::OpenAi, seconds(24), stream("a")).await, (StatusCode::OK, "a".into()));
+        assert_eq!(receive(ClientApi::OpenAi, seconds(24), stream("a")).await, (StatusCode::OK, "a".into()));
         let error = RequestError::CredentialsExhausted.into_response();
-        let (status, text) = receive(Surface::OpenAi, seconds(24), error).await;
+        let (status, text) = receive(ClientApi::OpenAi, seconds(24), error).await;
         assert_eq!(status, StatusCode::BAD_GATEWAY);
         assert!(text.starts_with(r#"{"error""#), "{text}");
     }
@@ -167,16 +171,16 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_slow_response_is_preceded_by_comments() {
         let delay = Duration::from_secs(55);
-        let (status, text) = receive(Surface::OpenAi, delay, stream("data: a\n\n")).await;
+        let (status, text) = receive(ClientApi::OpenAi, delay, stream("data: a\n\n")).await;
         assert_eq!((status, &*text), (StatusCode::OK, ": keep-alive\n\n: keep-alive\n\ndata: a\n\n"));
-        let (_, text) = receive(Surface::Gemini, delay, stream("data: a\n\n")).await;
+        let (_, text) = receive(ClientApi::Gemini, delay, stream("data: a\n\n")).await;
         assert_eq!(text, "data: a\n\n", "no comment works with all of Google's SDKs");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_late_failure_becomes_an_event() {
         let error = RequestError::CredentialsExhausted.into_response();
-        let (status, text) = receive(Surface::OpenAi, Duration::from_secs(30), error).await;
+        let (status, text) = receive(ClientApi::OpenAi, Duration::from_secs(30), error).await;
         assert_eq!(status, StatusCode::OK);
         assert!(text.starts_with(": keep-alive\n\ndata: {\"error\":{"), "{text}");
         assert!(
