@@ -94,8 +94,8 @@ impl<'a> BodyFields<'a> {
 impl ChatRequest {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `set_target_dialect`")]
-    pub const fn bound_for(&mut self, dialect: Dialect, own_bytes: Option<usize>) {
-        self.set_target_dialect(dialect, own_bytes);
+    pub const fn bound_for(&mut self, dialect: Dialect, native_len: Option<usize>) {
+        self.set_target_dialect(dialect, native_len);
     }
 
     #[doc(hidden)]
@@ -108,8 +108,8 @@ impl ChatRequest {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `prompt_minimum`")]
     #[must_use]
-    pub fn prompt_least(&self, written: &[u8]) -> Tokens {
-        self.prompt_minimum(written)
+    pub fn prompt_least(&self, client_body: &[u8]) -> Tokens {
+        self.prompt_minimum(client_body)
     }
 
     #[doc(hidden)]
@@ -127,8 +127,8 @@ impl ChatRequest {
 
     #[doc(hidden)]
     #[deprecated(note = "renamed to `set_bound_options`")]
-    pub const fn set_terms(&mut self, terms: BoundOptions) {
-        self.set_bound_options(terms);
+    pub const fn set_terms(&mut self, options: BoundOptions) {
+        self.set_bound_options(options);
     }
 
     #[doc(hidden)]
@@ -145,9 +145,9 @@ impl ClientApi {
     pub fn hear(
         self,
         body: &Bytes,
-        address: &UrlParams,
+        params: &UrlParams,
     ) -> Result<(ChatRequest, Option<NativeRequest>), InvalidRequest> {
-        self.decode_request(body, address)
+        self.decode_request(body, params)
     }
 
     #[doc(hidden)]
@@ -190,8 +190,8 @@ impl Conversation {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `request_response`")]
     #[must_use]
-    pub fn ask(&mut self, wish: ResponseRequest, cut_to: Option<Tokens>) -> String {
-        self.request_response(wish, cut_to)
+    pub fn ask(&mut self, request: ResponseRequest, output_limit: Option<Tokens>) -> String {
+        self.request_response(request, output_limit)
     }
 
     #[doc(hidden)]
@@ -225,8 +225,8 @@ impl Dialect {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `decode_response`")]
     #[must_use]
-    pub fn answer(self, body: Bytes, words: BodyFormat, heading: impl Into<ResponseMetadata>) -> Bytes {
-        self.decode_response(body, words, heading)
+    pub fn answer(self, body: Bytes, format: BodyFormat, metadata: impl Into<ResponseMetadata>) -> Bytes {
+        self.decode_response(body, format, metadata)
     }
 
     #[doc(hidden)]
@@ -246,8 +246,8 @@ impl Dialect {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `decode_error`")]
     #[must_use]
-    pub fn refusal(self, status: u16, body: Bytes, words: BodyFormat) -> Bytes {
-        self.decode_error(status, body, words)
+    pub fn refusal(self, status: u16, body: Bytes, format: BodyFormat) -> Bytes {
+        self.decode_error(status, body, format)
     }
 
     #[doc(hidden)]
@@ -309,11 +309,11 @@ impl NativeRequest {
     pub fn wording_for(
         &self,
         dialect: Dialect,
-        ours: &ChatRequest,
+        internal: &ChatRequest,
         changes: &Rewrite<'_>,
         limit_field: OutputLimitField,
     ) -> Result<UpstreamBody, Untranslatable> {
-        self.upstream_body(dialect, ours, changes, limit_field)
+        self.upstream_body(dialect, internal, changes, limit_field)
     }
 
     #[doc(hidden)]
@@ -361,8 +361,8 @@ impl StreamDecoder {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `with_sealer`")]
     #[must_use]
-    pub fn sealing(self, seal: Option<Arc<dyn IdSealer>>) -> Self {
-        self.with_sealer(seal)
+    pub fn sealing(self, sealer: Option<Arc<dyn IdSealer>>) -> Self {
+        self.with_sealer(sealer)
     }
 }
 
@@ -424,8 +424,8 @@ impl UpstreamBody {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `native_chunks`")]
     #[must_use]
-    pub fn in_pieces(pieces: Vec<Bytes>, path: Cow<'static, str>) -> Self {
-        Self::native_chunks(pieces, path)
+    pub fn in_pieces(chunks: Vec<Bytes>, path: Cow<'static, str>) -> Self {
+        Self::native_chunks(chunks, path)
     }
 
     #[doc(hidden)]

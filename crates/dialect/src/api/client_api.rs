@@ -1,11 +1,11 @@
 //! The APIs in which clients can send requests.
 
-/// An API that clients speak.
+/// An API in which clients send requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientApi {
     /// OpenAI's chat completions and embeddings.
     OpenAi,
-    /// What else of OpenAI's APIs answers with events of its own: sound that is written down, pictures.
+    /// OpenAI's audio and image APIs, which stream their own event types.
     OpenAiEvents,
     /// OpenAI's legacy completions.
     Completions,

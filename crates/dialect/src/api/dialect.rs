@@ -2,13 +2,13 @@
 
 use quorate_domain::Tokens;
 
-/// The wire format a provider speaks.
+/// A provider's wire format.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Dialect {
-    /// OpenAI's, and that of everything compatible with it.
+    /// OpenAI's API, and every compatible one.
     #[default]
     OpenAi,
     /// Anthropic's Messages API.
@@ -22,7 +22,7 @@ pub enum Dialect {
 }
 
 impl Dialect {
-    /// The header that carries a credential, and what stands before it.
+    /// Returns the name of the credential header and the prefix of its value.
     #[must_use]
     pub const fn credential(self) -> (&'static str, &'static str) {
         match self {
@@ -32,7 +32,7 @@ impl Dialect {
         }
     }
 
-    /// Headers that a request has unless its client or the operator sets them.
+    /// Returns the default request headers. The client or the operator can override them.
     #[must_use]
     pub const fn headers(self) -> &'static [(&'static str, &'static str)] {
         match self {
@@ -41,7 +41,10 @@ impl Dialect {
         }
     }
 
-    /// Whether every request says how long its answer may be. Anthropic's must; models of others that are told no limit may go on as long as they can.
+    /// Checks whether every request must carry an output limit.
+    ///
+    /// Anthropic requires one. At the other providers that need one here, a model without a limit may
+    /// generate up to its maximum.
     #[must_use]
     pub const fn requires_output_limit(self) -> bool {
         match self {
@@ -50,7 +53,7 @@ impl Dialect {
         }
     }
 
-    /// The header in which an answer says how many tokens were read.
+    /// Returns the response header that reports the number of input tokens.
     #[must_use]
     pub const fn input_tokens_header(self) -> Option<&'static str> {
         match self {
@@ -59,7 +62,7 @@ impl Dialect {
         }
     }
 
-    /// The media type of its streams.
+    /// Returns the media type of the dialect's streams.
     #[must_use]
     pub const fn stream_type(self) -> &'static str {
         match self {
@@ -68,8 +71,10 @@ impl Dialect {
         }
     }
 
-    /// The most tokens that providers write around tools and schemas, once for a request that has any. Anthropic says 530 for some of its models: doubled.
-    /// Those are behind Bedrock, too. Cohere writes more, and does not bill it.
+    /// Returns the most tokens that a provider adds, once per request, if there are tools or schemas.
+    ///
+    /// Anthropic documents 530 for some models, which is doubled here. Bedrock serves the same models. Cohere
+    /// adds more, but does not bill them.
     pub(crate) const fn tool_overhead(self) -> Tokens {
         match self {
             Self::OpenAi | Self::Gemini | Self::Cohere => Tokens::ZERO,
@@ -79,7 +84,7 @@ impl Dialect {
 }
 
 impl Dialect {
-    /// Whether requests and answers need no translation.
+    /// Checks whether this is OpenAI's dialect, which needs no translation.
     #[must_use]
     pub const fn is_openai(self) -> bool {
         matches!(self, Self::OpenAi)

@@ -2,30 +2,30 @@
 
 use super::client_api::ClientApi;
 
-/// What a client asks a provider to do.
+/// An operation that a client requests from a provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Operation {
-    /// Continue a conversation.
+    /// Chat completion.
     Chat,
-    /// Continue a text.
+    /// Legacy text completion.
     Completions,
-    /// Turn text into vectors.
+    /// Text embeddings.
     Embeddings,
-    /// Judge whether something is harmful.
+    /// Content moderation.
     Moderations,
-    /// Order texts by how well they answer a question.
+    /// Ranking of documents by relevance to a query.
     Rerank,
-    /// Make pictures.
+    /// Image generation.
     Images,
-    /// Read a text aloud.
+    /// Text to speech.
     Speech,
-    /// Write down what is said.
+    /// Audio transcription.
     Transcriptions,
-    /// Write it down in English.
+    /// Translation of audio into English text.
     Translations,
-    /// Change pictures.
+    /// Image editing.
     ImageEdits,
-    /// Make pictures like another one.
+    /// Variations of an image.
     ImageVariations,
 }
 
@@ -45,7 +45,7 @@ impl Operation {
         Self::ImageVariations,
     ];
 
-    /// Where OpenAI's API has it, and what is compatible with that: below `/v1`.
+    /// Returns the path below `/v1` in OpenAI's API and compatible ones.
     #[must_use]
     pub const fn path(self) -> &'static str {
         match self {
@@ -63,7 +63,7 @@ impl Operation {
         }
     }
 
-    /// What clients speak at that path.
+    /// Returns the API that clients use at [`Operation::path`].
     #[must_use]
     pub const fn client_api(self) -> ClientApi {
         match self {
@@ -78,7 +78,7 @@ impl Operation {
         }
     }
 
-    /// Whether it comes with files, in a form, and not in JSON.
+    /// Checks whether the request body is a multipart form with files instead of JSON.
     #[must_use]
     pub const fn takes_form(self) -> bool {
         match self {

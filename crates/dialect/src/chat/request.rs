@@ -44,45 +44,45 @@ use std::sync::Arc;
 use top_level_fields::Fields;
 use usage_bound::BoundOptions;
 
-/// By how much a request grows at most when it becomes one for chat.
+/// The most bytes that a legacy completion request grows by when it is converted to a chat request.
 const FRAMING_BYTES: usize = r#""messages":[{"role":"user","content":}]"#.len() - r#""prompt":"#.len();
 
-/// More choices than any provider gives; a larger number is a mistake or an attack on the bound.
+/// The limit on choices. No provider allows more; a larger number is a mistake or an attack on the bound.
 const CHOICES_MAX: u64 = 128;
 
-/// A chat completion request: its body as it came, and the few things in it that decide route and cost.
+/// A chat completion request: its original body and the fields that decide route and cost.
 #[derive(Clone, Debug)]
 pub struct ChatRequest {
     operation: Operation,
     body: Bytes,
-    /// Just after the brace that opens the body: where fields can be added.
-    inside: usize,
+    /// The offset after the body's opening brace, where fields can be inserted.
+    insert_at: usize,
     model: StringField,
     usage_option: UsageOption,
-    /// Where `max_tokens` and `max_completion_tokens` stand.
+    /// The positions of `max_tokens` and `max_completion_tokens`.
     stated_limits: [StatedLimit; 2],
     stream: bool,
     output_limit: Option<OutputLimit>,
     n_choices: u64,
-    /// Apart, as most say nothing of it.
+    /// Boxed, because most requests do not set it.
     service_tier: Option<Box<StringField>>,
     end_user: Option<StringField>,
     n_messages: u32,
     n_tools: u32,
     format: OutputFormat,
-    /// What the provider writes around tools and schemas.
-    around_tools: Tokens,
-    /// The length of what the provider gets in place of this body.
-    own_bytes: Option<usize>,
-    /// Whether a provider that gets the client's own words adds to them what it kept.
-    is_recalled: bool,
-    /// Whether the provider gets its prompt as a message.
-    is_framed: bool,
+    /// The tokens that the target dialect adds for tools and schemas.
+    dialect_tool_overhead: Tokens,
+    /// The length of the native body, if the provider receives that instead of `body`.
+    native_len: Option<usize>,
+    /// Whether a provider that receives the native body adds stored context to it.
+    uses_stored_context: bool,
+    /// Whether a legacy completion's prompt is sent as a chat message.
+    wraps_prompt: bool,
     media: MediaCounts,
     prediction_bytes: u64,
     /// `None` for a chat request that is plain text, which is not scanned.
     scanned: Option<Arc<Scanned>>,
-    terms: BoundOptions,
+    bound_options: BoundOptions,
     preferences: Option<Box<RoutingPreferences>>,
 }
 
@@ -100,16 +100,16 @@ impl Scanned {
     }
 }
 
-/// How much output the client asked for at most, for each choice.
+/// The client's output limit for each choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OutputLimit(pub Tokens);
 
-/// What the body says in a field that limits the output.
+/// The state of an output limit field in the body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum StatedLimit {
-    /// The field is not there.
+    /// The field is missing.
     Absent,
-    /// The field is there and says nothing.
+    /// The field is `null`.
     Null(Range<usize>),
     /// The field holds a number.
     Number(Range<usize>),
@@ -125,15 +125,15 @@ impl StatedLimit {
     }
 }
 
-/// What the request says about `stream_options.include_usage`, and where it could be made to say yes.
+/// The state of `stream_options.include_usage`, with the position at which to enable it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum UsageOption {
     /// There is no `stream_options`.
     Absent,
     /// `stream_options` is `null`: the whole value may be replaced.
     Null(Range<usize>),
-    /// `stream_options` is an object without the field; fields can be added at `inside`.
-    Unset { inside: usize, empty: bool },
+    /// `stream_options` is an object without the field, which can be inserted at `insert_at`.
+    Unset { insert_at: usize, empty: bool },
     /// `include_usage` is false or null: its value may be replaced.
     No(Range<usize>),
     /// The client wants the usage chunk.
@@ -141,10 +141,11 @@ enum UsageOption {
 }
 
 impl ChatRequest {
-    /// Reads a request body. The body is kept, not copied.
+    /// Parses a chat request. The body is shared, not copied.
     ///
     /// # Errors
-    /// When the body is no JSON object, or a field that decides route or cost is missing, doubled or ill-typed.
+    /// The body is not a JSON object, or a field that decides route or cost is missing, duplicated or of the
+    /// wrong type.
     pub fn parse(body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
@@ -156,7 +157,7 @@ impl ChatRequest {
         Ok(request.scanned_unless_plain(&fields))
     }
 
-    /// Reads the internal form of a request of another API, and scans the body that the client sent.
+    /// Parses the internal form of a request in another API, and scans the body that the client sent.
     pub(crate) fn parse_translation(
         body: &Bytes,
         api: ClientApi,
@@ -169,24 +170,25 @@ impl ChatRequest {
         Ok(Self { scanned: Some(Scanned::of(api, native)), ..request })
     }
 
-    /// Reads a request to continue texts, each of which is answered for itself.
+    /// Parses a legacy completion request. Each prompt gets its own choices.
     ///
     /// # Errors
-    /// As [`ChatRequest::parse`], with `prompt` in place of messages. Also when `max_completion_tokens` is its only limit.
+    /// As [`ChatRequest::parse`], with `prompt` in place of `messages`. Also fails if `max_completion_tokens`
+    /// is the only limit.
     pub fn parse_completion(body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
         if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse_completion(&rest)? });
         }
-        // This API has no such field, and a limit that is not heeded is no bound.
+        // This API has no such field, so the provider would ignore the limit and the bound would not hold.
         if non_null(fields.max_completion_tokens).is_some() && non_null(fields.max_tokens).is_none() {
             return Err(InvalidRequest::WrongType { field: "max_completion_tokens", expected: "max_tokens" });
         }
         let n_prompts = n_prompts(fields.prompt)?;
-        // Whoever wants the best of several pays for all of them.
-        let each = n_choices(fields.n)?.max(n_choices(fields.best_of)?);
-        let n_choices = each.saturating_mul(n_prompts.into());
+        // All `best_of` candidates are billed.
+        let per_prompt = n_choices(fields.n)?.max(n_choices(fields.best_of)?);
+        let n_choices = per_prompt.saturating_mul(n_prompts.into());
         let request = Self::of(Operation::Completions, (body, text), &fields, (n_prompts, n_choices))?;
         Ok(request.scanned_unless_plain(&fields))
     }
@@ -211,7 +213,7 @@ impl ChatRequest {
         check_modalities(fields.modalities)?;
         Ok(Self {
             operation,
-            inside: text.len() - text.trim_ascii_start().len() + 1,
+            insert_at: text.len() - text.trim_ascii_start().len() + 1,
             model: required_string(fields.model, "model", text)?,
             usage_option: usage_option(fields.stream_options, text)?,
             stated_limits: [fields.max_tokens, fields.max_completion_tokens]
@@ -227,35 +229,37 @@ impl ChatRequest {
                 .into_iter()
                 .fold(0, u32::saturating_add),
             format: OutputFormat::of(non_null(fields.response_format)),
-            around_tools: Tokens::ZERO,
-            own_bytes: None,
-            is_recalled: false,
-            is_framed: false,
+            dialect_tool_overhead: Tokens::ZERO,
+            native_len: None,
+            uses_stored_context: false,
+            wraps_prompt: false,
             media: fields.media,
             prediction_bytes: non_null(fields.prediction).map_or(0, |value| value.get().len() as u64),
             scanned: None,
-            terms: BoundOptions::default(),
+            bound_options: BoundOptions::default(),
             preferences: None,
             body: body.clone(),
         })
     }
 
-    /// From now on its bounds are those at providers of this dialect, which get so many bytes if that is not this body: of what its client said in other words,
-    /// this one may lack some.
-    pub const fn set_target_dialect(&mut self, dialect: Dialect, own_bytes: Option<usize>) {
-        self.around_tools = dialect.tool_overhead();
-        self.own_bytes = own_bytes;
-        self.is_framed = matches!(self.operation, Operation::Completions) && !dialect.is_openai();
+    /// Sets the dialect of the provider for which bounds are computed.
+    ///
+    /// `native_len` is the length of the native body, if the provider receives that. The internal form may
+    /// lack some of its content.
+    pub const fn set_target_dialect(&mut self, dialect: Dialect, native_len: Option<usize>) {
+        self.dialect_tool_overhead = dialect.tool_overhead();
+        self.native_len = native_len;
+        self.wraps_prompt = matches!(self.operation, Operation::Completions) && !dialect.is_openai();
     }
 
-    /// Says whether a provider that gets the client's own words adds to them what it kept.
-    pub(crate) const fn set_uses_stored_context(&mut self, is_recalled: bool) {
-        self.is_recalled = is_recalled;
+    /// Records whether a provider that receives the native body adds stored context to it.
+    pub(crate) const fn set_uses_stored_context(&mut self, uses_stored_context: bool) {
+        self.uses_stored_context = uses_stored_context;
     }
 
-    /// Whether the prompt is longer than what is sent, and nobody here knows by how much.
+    /// Checks whether the provider adds stored context of unknown size to the prompt.
     const fn has_stored_context(&self) -> bool {
-        self.is_recalled && self.own_bytes.is_some()
+        self.uses_stored_context && self.native_len.is_some()
     }
 
     /// Returns the billable features of the request as its client sent it.
@@ -265,25 +269,29 @@ impl ChatRequest {
 
     /// Returns the client's API and the body as the client sent it.
     fn native(&self) -> (ClientApi, &Bytes) {
-        let own = (self.operation.client_api(), &self.body);
-        self.scanned.as_ref().map_or(own, |scanned| (scanned.api, &scanned.body))
+        let internal = (self.operation.client_api(), &self.body);
+        self.scanned.as_ref().map_or(internal, |scanned| (scanned.api, &scanned.body))
     }
 
     /// Checks whether the provider receives a translation instead of the client's body.
     fn is_translated(&self) -> bool {
-        self.own_bytes.is_none() && self.native().0 != self.operation.client_api()
+        self.native_len.is_none() && self.native().0 != self.operation.client_api()
     }
 
     /// Returns how many bytes of text the provider receives.
     fn text_bytes(&self) -> u64 {
-        let framing = if self.is_framed { FRAMING_BYTES } else { 0 };
+        let framing = if self.wraps_prompt { FRAMING_BYTES } else { 0 };
         let media = if self.is_translated() { self.media.bytes } else { self.features().media_bytes() };
-        (self.own_bytes.unwrap_or(self.body.len() + framing) as u64).saturating_sub(media)
+        (self.native_len.unwrap_or(self.body.len() + framing) as u64).saturating_sub(media)
     }
 
     /// Returns the tokens that the provider adds for tools and schemas.
     fn tool_overhead(&self) -> Tokens {
-        if self.has_template() { self.around_tools.max(self.terms.rules.tool_template) } else { Tokens::ZERO }
+        if self.has_template() {
+            self.dialect_tool_overhead.max(self.bound_options.rules.tool_template)
+        } else {
+            Tokens::ZERO
+        }
     }
 
     /// Checks whether the request has tools or an output schema, which providers wrap in a template.
@@ -291,61 +299,61 @@ impl ChatRequest {
         self.n_tools.max(self.features().tools) > 0 || !matches!(self.format, OutputFormat::Unset)
     }
 
-    /// Whether it continues a conversation or a text.
+    /// Returns [`Operation::Chat`] or [`Operation::Completions`].
     #[must_use]
     pub const fn operation(&self) -> Operation {
         self.operation
     }
 
-    /// The body as it came, without its preferences.
+    /// Returns the original body without its routing preferences.
     #[must_use]
     pub const fn body(&self) -> &Bytes {
         &self.body
     }
 
-    /// Where the client wants it to be sent.
+    /// Returns the client's routing preferences.
     #[must_use]
     pub fn preferences(&self) -> Option<&RoutingPreferences> {
         self.preferences.as_deref()
     }
 
-    /// The model the client named.
+    /// Returns the model name that the client sent.
     #[must_use]
     pub fn model(&self) -> &str {
         self.model.read(&self.body)
     }
 
-    /// Whether the client wants events as they come.
+    /// Checks whether the client requested a stream.
     #[must_use]
     pub const fn stream(&self) -> bool {
         self.stream
     }
 
-    /// Whether the client wants to see the chunk that carries the usage.
+    /// Checks whether the client requested the usage chunk.
     #[must_use]
     pub fn wants_usage_chunk(&self) -> bool {
         self.usage_option == UsageOption::Yes
     }
 
-    /// The output limit the client set; the larger, if it set both.
+    /// Returns the client's output limit, or the larger one if both fields are set.
     #[must_use]
     pub const fn output_limit(&self) -> Option<OutputLimit> {
         self.output_limit
     }
 
-    /// How many answers the client wants.
+    /// Returns the number of choices requested.
     #[must_use]
     pub const fn n_choices(&self) -> u64 {
         self.n_choices
     }
 
-    /// Whom it is for in the end, if it says so.
+    /// Returns the end user's id, if the request has one.
     #[must_use]
     pub fn end_user(&self) -> Option<&str> {
         self.end_user.as_ref().map(|text| text.read(&self.body))
     }
 
-    /// The service tier the client asks for, which providers price differently.
+    /// Returns the requested service tier, which affects the price.
     #[must_use]
     pub fn service_tier(&self) -> Option<&str> {
         self.service_tier.as_ref().map(|tier| tier.read(&self.body))
@@ -355,11 +363,11 @@ impl ChatRequest {
 fn output_limit(fields: &Fields<'_>) -> Result<Option<OutputLimit>, InvalidRequest> {
     let old = optional_count(fields.max_tokens, "max_tokens")?;
     let new = optional_count(fields.max_completion_tokens, "max_completion_tokens")?;
-    // Providers differ in which of the two they obey: the bound must hold for either.
+    // Providers differ in which field they obey, so the bound must hold for both.
     Ok(old.max(new).map(|limit| OutputLimit(Tokens::new(limit))))
 }
 
-/// How many messages there are. `null` in their place is the same as not there, as with every field.
+/// Returns the number of messages. As for every field, `null` counts as missing.
 fn n_messages(list: Option<ListLength>) -> Result<u32, InvalidRequest> {
     match list {
         Some(ListLength::Entries(count)) => Ok(count),
@@ -367,17 +375,17 @@ fn n_messages(list: Option<ListLength>) -> Result<u32, InvalidRequest> {
     }
 }
 
-/// How many texts there are to continue: one, or a list of texts, or of tokens.
+/// Counts the prompts in `prompt`: a string, a list of tokens, or a list of either.
 fn n_prompts(value: Option<&RawValue>) -> Result<u32, InvalidRequest> {
-    let refused = || InvalidRequest::WrongType { field: "prompt", expected: "a string or a list" };
+    let wrong_type = || InvalidRequest::WrongType { field: "prompt", expected: "a string or a list" };
     let prompt = non_null(value).ok_or(InvalidRequest::Missing { field: "prompt" })?;
     if prompt.get().starts_with('"') {
         return Ok(1);
     }
-    let prompts: Vec<&RawValue> = serde_json::from_str(prompt.get()).map_err(|_| refused())?;
+    let prompts: Vec<&RawValue> = serde_json::from_str(prompt.get()).map_err(|_| wrong_type())?;
     let is_tokens =
         prompts.first().is_none_or(|first| first.get().starts_with(|first: char| first.is_ascii_digit()));
-    if is_tokens { Ok(1) } else { u32::try_from(prompts.len()).map_err(|_| refused()) }
+    if is_tokens { Ok(1) } else { u32::try_from(prompts.len()).map_err(|_| wrong_type()) }
 }
 
 fn n_choices(value: Option<&RawValue>) -> Result<u64, InvalidRequest> {
@@ -415,10 +423,10 @@ fn usage_option(value: Option<&RawValue>, body: &str) -> Result<UsageOption, Inv
     match options.include_usage {
         None => {
             let empty = value.get()[1..].trim_ascii_start().starts_with('}');
-            Ok(UsageOption::Unset { inside: span.start + 1, empty })
+            Ok(UsageOption::Unset { insert_at: span.start + 1, empty })
         }
-        Some(said) if optional_bool(Some(said), FIELD)? => Ok(UsageOption::Yes),
-        Some(said) => Ok(UsageOption::No(json::span_of(said.get(), body))),
+        Some(include_usage) if optional_bool(Some(include_usage), FIELD)? => Ok(UsageOption::Yes),
+        Some(include_usage) => Ok(UsageOption::No(json::span_of(include_usage.get(), body))),
     }
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct Features {
     pub(crate) images: u32,
     pub(crate) audios: u32,
     pub(crate) files: u32,
-    /// Where the images, audio clips and files stand in the body, in order. Their bytes are not text.
+    /// The positions of the images, audio clips and files in the body, in order. Their bytes are not text.
     pub(crate) media_spans: Vec<Range<usize>>,
     /// Whether the prompt has content whose size the body does not show, such as an item of an unknown type.
     pub(crate) has_opaque_content: bool,
@@ -45,13 +45,13 @@ pub(crate) struct Features {
     pub(crate) wants_images: bool,
     /// The largest value of a field that some servers obey before the API's own output limit.
     pub(crate) limit_override: Option<u64>,
-    /// The same for the number of choices.
+    /// The largest value of a field that some servers obey before `n`.
     pub(crate) choices_override: u64,
     /// Whether the request sets a token budget for thinking, which must stay below the output limit.
     pub(crate) has_thinking_budget: bool,
-    /// The most reasoning tokens by DashScope's `enable_thinking` and `thinking_budget`, if the request sets them.
+    /// The reasoning limit from DashScope's `enable_thinking` and `thinking_budget`, if they are set.
     pub(crate) reasoning_max: Option<u64>,
-    /// The field that asks for a dearer service tier, and the tier's name.
+    /// The field that requests a more expensive service tier, and the tier's name.
     pub(crate) tier: Option<(String, String)>,
     /// The region that the request asks for.
     pub(crate) region: Option<InferenceRegion>,

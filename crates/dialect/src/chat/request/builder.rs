@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// A request. What says nothing is not written.
+/// A chat request under construction. Empty fields are not serialised.
 #[derive(Default, Serialize)]
 pub(crate) struct RequestBuilder<'a> {
     pub(crate) model: Cow<'a, str>,
@@ -29,12 +29,12 @@ pub(crate) struct RequestBuilder<'a> {
     pub(crate) user: Option<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) logprobs: bool,
-    /// What some providers call their paid extras: so is named here whatever has no bound.
+    /// OpenRouter's field for paid extras. Features without a bound are listed here.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) plugins: Vec<String>,
-    /// Fields whose values both APIs write alike.
+    /// Fields whose values are the same in both APIs.
     #[serde(flatten)]
-    pub(crate) alike: BTreeMap<&'static str, &'a RawValue>,
+    pub(crate) copied_fields: BTreeMap<&'static str, &'a RawValue>,
     stream: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     stream_options: Option<StreamOptions>,
@@ -50,27 +50,27 @@ struct StreamOptions {
 pub(crate) struct Message<'a> {
     pub(crate) role: &'static str,
     pub(crate) content: Content<'a>,
-    /// What the model thought, for providers that want it back.
+    /// The model's reasoning, for providers that need it back.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) thinking_blocks: Vec<&'a RawValue>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) tool_calls: Vec<Call<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) tool_call_id: Option<Cow<'a, str>>,
-    /// Whether a tool failed, for providers that want to know.
+    /// Whether the tool failed, for providers that accept this flag.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_error: bool,
 }
 
-/// What a message says.
+/// A message's content.
 #[derive(Default, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Content<'a> {
     #[default]
     Empty,
-    /// Which every provider takes, where some take no list.
+    /// A plain string. Every provider accepts this, while some reject a list.
     Text(&'a RawValue),
-    /// One that is written anew.
+    /// A decoded or generated string, which is escaped again on output.
     Owned(Cow<'a, str>),
     Parts(Vec<Part<'a>>),
 }
@@ -93,7 +93,7 @@ pub(crate) enum Part<'a> {
     File {
         file: File<'a>,
     },
-    /// One that only the client's own API has.
+    /// A type that only the client's API has, copied unchanged.
     #[serde(untagged)]
     Native(&'a RawValue),
 }
@@ -111,17 +111,17 @@ pub(crate) struct File<'a> {
     pub(crate) file_data: Cow<'a, str>,
 }
 
-/// A tool that the model called.
+/// A tool call by the model.
 #[derive(Serialize)]
 pub(crate) struct Call<'a> {
     id: Cow<'a, str>,
     #[serde(rename = "type")]
     kind: &'static str,
-    function: Called<'a>,
+    function: FunctionCall<'a>,
 }
 
 #[derive(Serialize)]
-struct Called<'a> {
+struct FunctionCall<'a> {
     name: Cow<'a, str>,
     arguments: Cow<'a, str>,
 }
@@ -137,7 +137,7 @@ pub(crate) enum Tool<'a> {
         #[serde(skip_serializing_if = "Option::is_none")]
         cache_control: Option<&'a RawValue>,
     },
-    /// One that only the client's own API has.
+    /// A type that only the client's API has, copied unchanged.
     Native(&'a RawValue),
 }
 
@@ -152,7 +152,7 @@ pub(crate) struct Function<'a> {
     pub(crate) strict: Option<&'a RawValue>,
 }
 
-/// Which tools the model may call.
+/// The constraint on which tools the model calls.
 #[derive(Serialize)]
 #[serde(untagged)]
 pub(crate) enum ToolChoice<'a> {
@@ -164,7 +164,7 @@ pub(crate) enum ToolChoice<'a> {
     },
 }
 
-/// What form the answer must have.
+/// The required format of the response.
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum ResponseFormat<'a> {
@@ -181,7 +181,7 @@ pub(crate) struct Schema<'a> {
 }
 
 impl<'a> RequestBuilder<'a> {
-    /// Limits the answer in the field that is known.
+    /// Sets the output limit in `field`.
     pub(crate) const fn limit(&mut self, field: OutputLimitField, limit: Option<u64>) {
         match field {
             OutputLimitField::MaxTokens => self.max_tokens = limit,
@@ -189,21 +189,23 @@ impl<'a> RequestBuilder<'a> {
         }
     }
 
-    /// Asks for a stream that ends with its usage.
+    /// Sets whether to stream. A stream always requests its usage.
     pub(crate) const fn stream(&mut self, is_stream: bool) {
         self.stream = is_stream;
         self.stream_options = if is_stream { Some(StreamOptions { include_usage: true }) } else { None };
     }
 
-    /// Says a field that both APIs write alike, if it says something.
+    /// Copies a field whose value is the same in both APIs, unless it is missing or `null`.
     pub(crate) fn copy_field(&mut self, field: &'static str, value: Option<&'a RawValue>) {
-        self.alike.extend(value.filter(|value| value.get() != "null").map(|value| (field, value)));
+        self.copied_fields.extend(value.filter(|value| value.get() != "null").map(|value| (field, value)));
     }
 
-    /// The body. A message without a word says an empty text: only one that calls tools may say nothing.
+    /// Serialises the request.
+    ///
+    /// A message without content gets an empty string, because only messages with tool calls may have `null`.
     ///
     /// # Errors
-    /// None is known: texts, numbers and JSON always serialise.
+    /// None in practice: strings, numbers and raw JSON always serialise.
     pub(crate) fn body(mut self) -> Result<Bytes, Untranslatable> {
         for message in &mut self.messages {
             if matches!(message.content, Content::Empty) && message.tool_calls.is_empty() {
@@ -216,7 +218,7 @@ impl<'a> RequestBuilder<'a> {
 }
 
 impl<'a> Content<'a> {
-    /// One text is said as such.
+    /// Builds the content from parts. A single text part without `cache_control` becomes a plain string.
     pub(crate) fn of(parts: Vec<Part<'a>>) -> Self {
         match parts.as_slice() {
             [] => Self::Empty,
@@ -234,7 +236,7 @@ impl<'a> Part<'a> {
 
 impl<'a> Call<'a> {
     pub(crate) const fn new(id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) -> Self {
-        Self { id, kind: "function", function: Called { name, arguments } }
+        Self { id, kind: "function", function: FunctionCall { name, arguments } }
     }
 }
 

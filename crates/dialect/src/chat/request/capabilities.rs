@@ -6,38 +6,38 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 impl ChatRequest {
-    /// Whether its model may ask for tools to be called.
+    /// Checks whether the request declares tools.
     #[must_use]
     pub const fn has_tools(&self) -> bool {
         self.n_tools > 0
     }
 
-    /// Whether there are pictures in its prompt.
+    /// Checks whether the prompt contains images.
     #[must_use]
     pub const fn has_images(&self) -> bool {
         self.media.images > 0
     }
 
-    /// Whether there is sound in its prompt.
+    /// Checks whether the prompt contains audio.
     #[must_use]
     pub const fn has_audio(&self) -> bool {
         self.media.audios > 0
     }
 
-    /// Whether there are files in its prompt.
+    /// Checks whether the prompt contains files.
     #[must_use]
     pub const fn has_files(&self) -> bool {
         self.media.files > 0
     }
 
-    /// Whether its answer has to follow a schema.
+    /// Checks whether the response must match a JSON schema.
     #[must_use]
     pub const fn has_schema(&self) -> bool {
         matches!(self.format, OutputFormat::Schema)
     }
 }
 
-/// What form of an answer is asked for.
+/// The requested response format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OutputFormat {
     Unset,
@@ -49,13 +49,13 @@ pub(super) enum OutputFormat {
 impl OutputFormat {
     pub(super) fn of(response_format: Option<&RawValue>) -> Self {
         #[derive(Deserialize)]
-        struct Said<'a> {
+        struct WireFormat<'a> {
             #[serde(borrow, rename = "type")]
             kind: Cow<'a, str>,
         }
-        let Some(said) = response_format else { return Self::Unset };
-        let said = serde_json::from_str::<Said<'_>>(said.get());
-        if said.is_ok_and(|said| said.kind == "json_schema") { Self::Schema } else { Self::Plain }
+        let Some(format) = response_format else { return Self::Unset };
+        let format = serde_json::from_str::<WireFormat<'_>>(format.get());
+        if format.is_ok_and(|format| format.kind == "json_schema") { Self::Schema } else { Self::Plain }
     }
 }
 
@@ -77,10 +77,10 @@ mod tests {
     }
 
     #[test]
-    fn each_thing_is_told_from_the_others() {
+    fn detects_each_capability_separately() {
         let text = r#"{"type":"text","text":"a"}"#;
         assert_eq!(contents(text, r#","tools":[],"response_format":{"type":"json_object"}"#), [false; 5]);
-        for (place, part, fields) in [
+        for (index, part, fields) in [
             (0, text, r#","tools":[{"type":"function","function":{"name":"f"}}]"#),
             (0, text, r#","functions":[{"name":"f"}]"#),
             (1, r#"{"type":"image_url","image_url":{"url":"data:image/png,"}}"#, ""),
@@ -97,7 +97,7 @@ mod tests {
             (3, r#"{"type":"file","file":{"file_id":"f"}}"#, ""),
             (4, text, r#","response_format":{"json_schema":{"name":"s"},"type":"json_\u0073chema"}"#),
         ] {
-            let expected: [bool; 5] = std::array::from_fn(|other| other == place);
+            let expected: [bool; 5] = std::array::from_fn(|other| other == index);
             assert_eq!(contents(part, fields), expected, "{part} {fields}");
         }
     }

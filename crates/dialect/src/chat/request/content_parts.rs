@@ -7,12 +7,12 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// One part.
+/// One part of a message's content.
 #[derive(Debug)]
 pub(crate) enum Part<'a> {
     Text {
         text: Cow<'a, str>,
-        /// Where the provider may keep what it has read up to here, in Anthropic's words.
+        /// Anthropic's `cache_control` breakpoint.
         cache: Option<&'a RawValue>,
     },
     Image(Source<'a>),
@@ -23,12 +23,12 @@ pub(crate) enum Part<'a> {
     },
 }
 
-/// Where the bytes of a part are.
+/// The location of a part's data.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Source<'a> {
-    /// Here, in base64.
+    /// In the request, encoded as base64.
     Inline { media_type: Cow<'a, str>, bytes: Cow<'a, str> },
-    /// At an address, which the provider looks up.
+    /// At a URL that the provider fetches.
     Url(Cow<'a, str>),
 }
 
@@ -39,7 +39,7 @@ impl<'a> Part<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// Reads an address, which may be the thing itself (RFC 2397).
+    /// Parses a URL. A data URL (RFC 2397) becomes inline data, and must be base64.
     fn of(url: Cow<'a, str>) -> Option<Self> {
         let Some(rest) = url.strip_prefix("data:") else { return Some(Self::Url(url)) };
         let at = url.len() - rest.len();
@@ -59,7 +59,7 @@ impl<'a> Source<'a> {
 }
 
 #[derive(Deserialize)]
-struct Written<'a> {
+struct WirePart<'a> {
     #[serde(borrow, rename = "type", default)]
     kind: Option<&'a RawValue>,
     #[serde(borrow, default)]
@@ -69,15 +69,15 @@ struct Written<'a> {
     #[serde(borrow, default)]
     image_url: Option<&'a RawValue>,
     #[serde(borrow, default)]
-    input_audio: Option<WrittenSound<'a>>,
+    input_audio: Option<WireAudio<'a>>,
     #[serde(borrow, default)]
-    file: Option<WrittenFile<'a>>,
+    file: Option<WireFile<'a>>,
     #[serde(borrow, default)]
     cache_control: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize)]
-struct WrittenImage<'a> {
+struct WireImage<'a> {
     #[serde(borrow)]
     url: Cow<'a, str>,
     #[serde(borrow, default)]
@@ -85,7 +85,7 @@ struct WrittenImage<'a> {
 }
 
 #[derive(Deserialize)]
-struct WrittenSound<'a> {
+struct WireAudio<'a> {
     #[serde(borrow)]
     data: Cow<'a, str>,
     #[serde(borrow)]
@@ -93,69 +93,72 @@ struct WrittenSound<'a> {
 }
 
 #[derive(Deserialize)]
-struct WrittenFile<'a> {
+struct WireFile<'a> {
     #[serde(borrow, default)]
     file_data: Option<&'a RawValue>,
     #[serde(borrow, default)]
     filename: Option<&'a RawValue>,
 }
 
-/// The parts of a content: one text, or a list. Adds what nobody here has a word for to `unheard`.
+/// Decodes `content`, a string or a list of parts. Adds untranslated fields to `unknown_fields`.
 pub(super) fn parts_of<'a>(
     content: &'a RawValue,
-    unheard: &mut BTreeSet<String>,
+    unknown_fields: &mut BTreeSet<String>,
 ) -> Result<Vec<Part<'a>>, Untranslatable> {
     if let Some(text) = string_value(content) {
         return Ok(vec![Part::text(text)]);
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "messages.content" };
     let parts: Option<Vec<&RawValue>> = serde_json::from_str(content.get()).map_err(unreadable)?;
-    parts.unwrap_or_default().into_iter().map(|part| part_of(part, unheard)).collect()
+    parts.unwrap_or_default().into_iter().map(|part| part_of(part, unknown_fields)).collect()
 }
 
-fn part_of<'a>(value: &'a RawValue, unheard: &mut BTreeSet<String>) -> Result<Part<'a>, Untranslatable> {
+fn part_of<'a>(
+    value: &'a RawValue,
+    unknown_fields: &mut BTreeSet<String>,
+) -> Result<Part<'a>, Untranslatable> {
     if let Some(text) = string_value(value) {
         return Ok(Part::text(text));
     }
     let unreadable = || Untranslatable::Unreadable { field: "messages.content" };
-    let part: Written<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
+    let part: WirePart<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
     let kind = part.kind.and_then(string_value).unwrap_or_default();
     if !kind.ends_with("text") && part.cache_control.is_some() {
-        unheard.insert("messages.content.cache_control".to_owned());
+        unknown_fields.insert("messages.content.cache_control".to_owned());
     }
-    let read = match &*kind {
+    let decoded = match &*kind {
         "text" | "input_text" | "output_text" => {
             part.text.and_then(string_value).map(|text| Part::Text { text, cache: part.cache_control })
         }
         "refusal" => part.refusal.and_then(string_value).map(Part::text),
         "image_url" | "input_image" => {
-            part.image_url.and_then(|image| image_of(image, unheard)).map(Part::Image)
+            part.image_url.and_then(|image| image_of(image, unknown_fields)).map(Part::Image)
         }
-        "input_audio" => part.input_audio.map(sound_of),
+        "input_audio" => part.input_audio.map(audio_of),
         "file" => part.file.as_ref().and_then(file_of),
         _ => return Err(Untranslatable::Unsupported { field: "messages.content" }),
     };
-    read.ok_or_else(unreadable)
+    decoded.ok_or_else(unreadable)
 }
 
-fn image_of<'a>(value: &'a RawValue, unheard: &mut BTreeSet<String>) -> Option<Source<'a>> {
+fn image_of<'a>(value: &'a RawValue, unknown_fields: &mut BTreeSet<String>) -> Option<Source<'a>> {
     if let Some(url) = string_value(value) {
         return Source::of(url);
     }
-    let WrittenImage { url, detail } = serde_json::from_str(value.get()).ok()?;
-    // How closely it looks, providers of other dialects decide by themselves.
-    let is_said = detail.is_some_and(|detail| detail.get() != r#""auto""#);
-    unheard.extend(is_said.then(|| "messages.content.image_url.detail".to_owned()));
+    let WireImage { url, detail } = serde_json::from_str(value.get()).ok()?;
+    // Other dialects have no `detail` setting; their providers choose the resolution.
+    let has_detail = detail.is_some_and(|detail| detail.get() != r#""auto""#);
+    unknown_fields.extend(has_detail.then(|| "messages.content.image_url.detail".to_owned()));
     Source::of(url)
 }
 
-fn sound_of(sound: WrittenSound<'_>) -> Part<'_> {
-    let media_type = format!("audio/{}", sound.format).into();
-    Part::Audio(Source::Inline { media_type, bytes: sound.data })
+fn audio_of(audio: WireAudio<'_>) -> Part<'_> {
+    let media_type = format!("audio/{}", audio.format).into();
+    Part::Audio(Source::Inline { media_type, bytes: audio.data })
 }
 
-/// A file that lies at a provider is that provider's.
-fn file_of<'a>(file: &WrittenFile<'a>) -> Option<Part<'a>> {
+/// Decodes an inline or linked file. A file id is valid only at its provider and cannot be translated.
+fn file_of<'a>(file: &WireFile<'a>) -> Option<Part<'a>> {
     let source = Source::of(file.file_data.and_then(string_value)?)?;
     Some(Part::File { source, name: file.filename.and_then(string_value) })
 }
@@ -165,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_may_be_the_thing_itself() {
+    fn data_urls_become_inline_data() {
         let of = |url: &'static str| Source::of(url.into());
         let inline = Source::Inline { media_type: "image/png".into(), bytes: "aGk=".into() };
         assert_eq!(of("data:image/png;base64,aGk="), Some(inline));

@@ -18,7 +18,8 @@ pub(super) const THINKING_BUDGET_MIN: u64 = 1_024;
 impl UpstreamBody {
     /// Lowers the fields that must not exceed an output limit that the gateway has set.
     ///
-    /// A thinking budget that does not leave a quarter of the limit for the response becomes three quarters of it.
+    /// A thinking budget that does not leave a quarter of the limit for the response becomes three quarters
+    /// of it.
     #[must_use]
     pub fn within_output_limit(self, limit: Tokens) -> Self {
         let (request, limit) = (Node::of(&self.body), limit.get());
@@ -71,8 +72,8 @@ fn call_limit_edits(
     let present = object.fields().filter(|(name, _)| name == field);
     let mut edits: Vec<_> = present.map(|(_, old)| (old.span(body), Insert::Number(limit))).collect();
     if edits.is_empty() {
-        let inside = object.span(body).start + 1;
-        edits.push((inside..inside, Insert::Field(field, limit)));
+        let insert_at = object.span(body).start + 1;
+        edits.push((insert_at..insert_at, Insert::Field(field, limit)));
     }
     edits
 }

@@ -6,7 +6,7 @@ use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess,
 use serde_json::value::RawValue;
 use std::fmt;
 
-/// What a conversation holds besides text.
+/// Counts of a conversation's non-text content.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct MediaCounts {
     pub(super) images: u32,
@@ -14,11 +14,11 @@ pub(super) struct MediaCounts {
     pub(super) files: u32,
     /// Parts and tools of any other kind, which the scan for billable features classifies.
     pub(super) unknown: u32,
-    /// Bytes of the body that are images, audio and files, and therefore no prompt text.
+    /// Bytes of the body that are images, audio and files rather than prompt text.
     pub(super) bytes: u64,
 }
 
-/// What the entries of a list are.
+/// The kind of a list's entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EntryKind {
     Message,
@@ -27,7 +27,7 @@ pub(super) enum EntryKind {
     Function,
 }
 
-/// What stands where a list belongs.
+/// The value of a list field: `null`, or the number of entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ListLength {
     Null,
@@ -35,7 +35,7 @@ pub(super) enum ListLength {
 }
 
 impl ListLength {
-    /// How many entries there are.
+    /// Returns the number of entries, which is zero for `null`.
     pub(super) const fn count(self) -> u32 {
         match self {
             Self::Null => 0,
@@ -44,15 +44,15 @@ impl ListLength {
     }
 }
 
-/// A list to count, adding what its entries hold to `media`.
+/// A visitor that counts a list's entries and adds their media to `media`.
 pub(super) struct ListCounter<'m> {
-    of: EntryKind,
+    entry_kind: EntryKind,
     media: &'m mut MediaCounts,
 }
 
 impl<'m> ListCounter<'m> {
-    pub(super) fn new(of: EntryKind, media: &'m mut MediaCounts) -> Self {
-        Self { of, media }
+    pub(super) fn new(entry_kind: EntryKind, media: &'m mut MediaCounts) -> Self {
+        Self { entry_kind, media }
     }
 }
 
@@ -77,7 +77,7 @@ impl<'a> Visitor<'a> for ListCounter<'_> {
 
     fn visit_seq<S: SeqAccess<'a>>(self, mut list: S) -> Result<ListLength, S::Error> {
         let mut count = 0_u32;
-        while list.next_element_seed(Entry { of: self.of, media: self.media })?.is_some() {
+        while list.next_element_seed(Entry { entry_kind: self.entry_kind, media: self.media })?.is_some() {
             count = count.saturating_add(1);
         }
         Ok(ListLength::Entries(count))
@@ -96,7 +96,7 @@ enum EntryField {
 }
 
 struct Entry<'m> {
-    of: EntryKind,
+    entry_kind: EntryKind,
     media: &'m mut MediaCounts,
 }
 
@@ -104,7 +104,7 @@ impl<'a> DeserializeSeed<'a> for Entry<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
-        match self.of {
+        match self.entry_kind {
             EntryKind::Part => deserializer.deserialize_any(self),
             EntryKind::Message | EntryKind::Tool | EntryKind::Function => deserializer.deserialize_map(self),
         }
@@ -118,7 +118,7 @@ impl<'a> Visitor<'a> for Entry<'_> {
         f.write_str("an object")
     }
 
-    /// Some compatible providers take plain strings as the parts of a message.
+    /// Accepts a plain string as a message part, as some compatible providers do.
     fn visit_str<E>(self, _: &str) -> Result<(), E> {
         Ok(())
     }
@@ -126,24 +126,23 @@ impl<'a> Visitor<'a> for Entry<'_> {
     fn visit_map<M: MapAccess<'a>>(mut self, mut map: M) -> Result<(), M::Error> {
         let mut kind = None;
         let mut bytes = 0;
-        let mut is_picture = true;
+        let mut is_image = true;
         while let Some(field) = map.next_key::<EntryField>()? {
             let value = map.next_value::<&RawValue>()?.get();
             bytes += value.len() as u64;
             match field {
                 EntryField::Type if kind.replace(value).is_some() => self.media.unknown += 1,
                 EntryField::Content => self.read_content(value).map_err(M::Error::custom)?,
-                EntryField::Audio if self.of == EntryKind::Message && value != "null" => {
-                    // An assistant's earlier audio answer is named by its id and costs its tokens again.
+                EntryField::Audio if self.entry_kind == EntryKind::Message && value != "null" => {
+                    // An earlier audio response is referenced by id, and its tokens are billed again.
                     self.media.audios += 1;
                 }
-                EntryField::ImageUrl => is_picture &= is_image_url(value),
+                EntryField::ImageUrl => is_image &= is_image_url(value),
                 EntryField::Type | EntryField::Audio | EntryField::Other => {}
             }
         }
-        // Some providers take whatever is at the address, and bill it as what it is.
-        let is_file =
-            !is_picture && matches!(kind, Some(r#""image_url""# | r#""input_image""# | r#""image""#));
+        // Some providers fetch any URL and bill the content by its actual type.
+        let is_file = !is_image && matches!(kind, Some(r#""image_url""# | r#""input_image""# | r#""image""#));
         self.count(if is_file { r#""file""# } else { kind.unwrap_or_default() }, bytes);
         Ok(())
     }
@@ -151,17 +150,17 @@ impl<'a> Visitor<'a> for Entry<'_> {
 
 impl Entry<'_> {
     fn read_content(&mut self, value: &str) -> Result<(), serde_json::Error> {
-        if self.of != EntryKind::Message || !value.starts_with('[') {
+        if self.entry_kind != EntryKind::Message || !value.starts_with('[') {
             return Ok(());
         }
         let parts = ListCounter::new(EntryKind::Part, self.media);
         parts.deserialize(&mut serde_json::Deserializer::from_str(value)).map(|_| ())
     }
 
-    /// Kinds are compared as they are written. One written with escapes counts as unknown.
+    /// Counts an entry by its raw `type`. A type written with escapes counts as unknown.
     fn count(self, kind: &str, bytes: u64) {
         let media = self.media;
-        let counter = match (self.of, kind) {
+        let counter = match (self.entry_kind, kind) {
             (EntryKind::Message | EntryKind::Function, _)
             | (EntryKind::Part, r#""text""# | r#""refusal""# | r#""input_text""# | r#""output_text""#)
             | (EntryKind::Tool, r#""function""# | r#""custom""#) => return,

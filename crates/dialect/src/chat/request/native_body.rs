@@ -12,69 +12,69 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::ops::Range;
 
-/// A request as it came.
+/// A client's original request body, with the positions of its model name and output limit.
 #[derive(Clone, Debug)]
 pub(crate) struct NativeBody {
     body: Bytes,
-    /// Some APIs have it in the address.
+    /// `None` for an API that has the model in the URL.
     model: Option<StringField>,
-    limit: Limit,
+    limit: LimitSlot,
 }
 
-/// What stands in the place of a limit, or could.
+/// The place where the output limit is written, and the JSON to write around the number.
 #[derive(Clone, Debug)]
-struct Limit {
+struct LimitSlot {
     span: Range<usize>,
     before: &'static str,
     after: &'static str,
 }
 
-impl Limit {
+impl LimitSlot {
     const fn stated(span: Range<usize>) -> Self {
         Self { span, before: "", after: "" }
     }
 
-    /// In an object of its own, which Gemini's API has for it.
+    /// Replaces `span` with a Gemini `generationConfig` object that holds only the limit.
     const fn only(span: Range<usize>) -> Self {
         Self { span, before: r#"{"maxOutputTokens":"#, after: "}" }
     }
 
-    /// Further fields follow.
-    const fn first(inside: usize, before: &'static str, after: &'static str) -> Self {
-        Self { span: inside..inside, before, after }
+    /// Inserts the limit as the first field of an object that has other fields.
+    const fn first(insert_at: usize, before: &'static str, after: &'static str) -> Self {
+        Self { span: insert_at..insert_at, before, after }
     }
 }
 
-/// Just after the brace that opens a body.
-fn inside(body: &str) -> usize {
+/// Returns the offset after a body's opening brace.
+fn after_opening_brace(body: &str) -> usize {
     body.len() - body.trim_ascii_start().len() + 1
 }
 
 impl NativeBody {
-    /// Reads a request that names its model and limits its answer at its top. The body is kept, not copied.
+    /// Parses a request whose model and output limit are top-level fields. The body is shared, not copied.
     ///
     /// # Errors
-    /// It is no JSON object, or has no model, or something twice that decides route or cost.
-    pub(crate) fn parse(surface: ClientApi, body: &Bytes) -> Result<Self, InvalidRequest> {
+    /// The body is not a JSON object, has no model, or duplicates a field that decides route or cost.
+    pub(crate) fn parse(api: ClientApi, body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
-        let (stated, name) = if surface == ClientApi::Responses {
+        let (stated, name) = if api == ClientApi::Responses {
             (fields.max_output_tokens, r#""max_output_tokens":"#)
         } else {
             (fields.max_tokens, r#""max_tokens":"#)
         };
-        // Also one that is `null`: beside a second one it might be the one that counts.
+        // Replace a `null` limit too. If a second field were added, the provider might obey the `null`.
         let limit = match stated {
-            Some(value) => Limit::stated(json::span_of(value.get(), text)),
-            None => Limit::first(inside(text), name, ","),
+            Some(value) => LimitSlot::stated(json::span_of(value.get(), text)),
+            None => LimitSlot::first(after_opening_brace(text), name, ","),
         };
         Ok(Self { model: Some(required_string(fields.model, "model", text)?), limit, body: body.clone() })
     }
 
-    /// Reads a request of Google's Gemini API, whose model is in its address.
+    /// Parses a Gemini request, whose model is in the URL.
     ///
     /// # Errors
-    /// It is no JSON object, or limits its answer twice.
+    /// The body is not a JSON object, or sets the output limit twice.
     pub(crate) fn parse_gemini(body: &Bytes) -> Result<Self, InvalidRequest> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
@@ -84,26 +84,29 @@ impl NativeBody {
         }
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
-        struct Manner<'a> {
+        struct GenerationConfig<'a> {
             #[serde(borrow, default, alias = "max_output_tokens", deserialize_with = "keep_null")]
             max_output_tokens: Option<&'a RawValue>,
         }
         const FIELD: &str = "generationConfig";
         let text = body_as_str(body)?;
         top_level_fields::check_object(text)?;
-        let twice = |_| InvalidRequest::Duplicate { field: FIELD };
-        let Body { generation_config } = serde_json::from_str(text).map_err(twice)?;
+        let duplicate = |_| InvalidRequest::Duplicate { field: FIELD };
+        let Body { generation_config } = serde_json::from_str(text).map_err(duplicate)?;
         let limit = match generation_config {
-            None => Limit::first(inside(text), r#""generationConfig":{"maxOutputTokens":"#, "},"),
-            Some(manner) if json::is_null(manner) => Limit::only(json::span_of(manner.get(), text)),
-            Some(manner) => {
-                let span = json::span_of(manner.get(), text);
-                let Manner { max_output_tokens } = serde_json::from_str(manner.get()).map_err(twice)?;
-                let is_empty = manner.get()[1..].trim_ascii_start().starts_with('}');
+            None => {
+                LimitSlot::first(after_opening_brace(text), r#""generationConfig":{"maxOutputTokens":"#, "},")
+            }
+            Some(config) if json::is_null(config) => LimitSlot::only(json::span_of(config.get(), text)),
+            Some(config) => {
+                let span = json::span_of(config.get(), text);
+                let GenerationConfig { max_output_tokens } =
+                    serde_json::from_str(config.get()).map_err(duplicate)?;
+                let is_empty = config.get()[1..].trim_ascii_start().starts_with('}');
                 match max_output_tokens {
-                    Some(value) => Limit::stated(json::span_of(value.get(), text)),
-                    None if is_empty => Limit::only(span),
-                    None => Limit::first(span.start + 1, r#""maxOutputTokens":"#, ","),
+                    Some(value) => LimitSlot::stated(json::span_of(value.get(), text)),
+                    None if is_empty => LimitSlot::only(span),
+                    None => LimitSlot::first(span.start + 1, r#""maxOutputTokens":"#, ","),
                 }
             }
         };
@@ -114,18 +117,18 @@ impl NativeBody {
         &self.body
     }
 
-    /// The model that it names; nothing, where that stands in its address.
+    /// Returns the model name, or an empty string if the API has it in the URL.
     pub(crate) fn model(&self) -> &str {
         self.model.as_ref().map(|name| name.read(&self.body)).unwrap_or_default()
     }
 
-    /// The request for this model, its answer limited to so many tokens.
+    /// Returns the body with `model` and the output limit `limit` spliced in.
     pub(crate) fn rewrite(&self, model: &str, limit: Option<Tokens>) -> Bytes {
         let renamed = self.model.as_ref().and_then(|name| name.edit_to(model, &self.body));
         // Anthropic's `max_tokens: 0` is below every limit.
         let is_zero = self.body[self.limit.span.clone()] == *b"0";
         let limited = limit.filter(|_| !is_zero).map(|limit| {
-            let Limit { span, before, after } = &self.limit;
+            let LimitSlot { span, before, after } = &self.limit;
             (span.clone(), Insert::Owned(format!("{before}{}{after}", limit.get())))
         });
         apply_edits(&self.body, renamed.into_iter().chain(limited).collect())
@@ -137,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_is_put_where_geminis_api_has_it() {
+    fn writes_the_limit_into_geminis_generation_config() {
         let limited = |body: &'static str| {
             let request = NativeBody::parse_gemini(&Bytes::from_static(body.as_bytes())).unwrap();
             String::from_utf8(request.rewrite("m", Some(Tokens::new(7))).to_vec()).unwrap()
@@ -157,12 +160,15 @@ mod tests {
             r#"{"generation_config":{"max_output_tokens":7}}"#
         );
         assert_eq!(limited(r#"{"generationConfig":null}"#), r#"{"generationConfig":{"maxOutputTokens":7}}"#);
-        for twice in [
+        for duplicate in [
             r#"{"generationConfig":{},"generationConfig":{"maxOutputTokens":9}}"#,
             r#"{"generationConfig":{},"generation_config":{"maxOutputTokens":9}}"#,
             r#"{"generationConfig":{"maxOutputTokens":1,"max_output_tokens":9}}"#,
         ] {
-            assert!(NativeBody::parse_gemini(&Bytes::from_static(twice.as_bytes())).is_err(), "{twice}");
+            assert!(
+                NativeBody::parse_gemini(&Bytes::from_static(duplicate.as_bytes())).is_err(),
+                "{duplicate}"
+            );
         }
     }
 }

@@ -12,12 +12,12 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// What a request says.
+/// A fully decoded chat request.
 #[derive(Debug)]
 pub(crate) struct ParsedRequest<'a> {
     pub(crate) model: Cow<'a, str>,
     pub(crate) is_stream: bool,
-    /// For each choice, in tokens.
+    /// The output limit for each choice, in tokens.
     pub(crate) output_limit: Option<u64>,
     pub(crate) turns: Vec<Turn<'a>>,
     pub(crate) tools: Vec<Tool<'a>>,
@@ -26,44 +26,44 @@ pub(crate) struct ParsedRequest<'a> {
     pub(crate) format: ResponseFormat<'a>,
     pub(crate) effort: Option<Cow<'a, str>>,
     pub(crate) end_user: Option<Cow<'a, str>>,
-    /// Fields of messages that nobody here has a word for.
+    /// The names of message fields that are not translated.
     pub(crate) unheard: BTreeSet<String>,
     /// All other fields.
     pub(crate) rest: ObjectReader<'a>,
 }
 
-/// What one side says before the other answers.
+/// One message of the conversation.
 #[derive(Debug)]
 pub(crate) enum Turn<'a> {
-    /// The operator of the application.
+    /// A system or developer message.
     System(Vec<Part<'a>>),
-    /// The person.
+    /// A user message.
     User(Vec<Part<'a>>),
-    /// The model.
+    /// An earlier response of the model.
     Assistant {
         thoughts: Vec<&'a RawValue>,
         parts: Vec<Part<'a>>,
         calls: Vec<Call<'a>>,
-        /// What its provider gave with it beyond OpenAI's words, and wants back.
+        /// Provider-specific data in `extra_content`, which the provider expects back.
         extra: Option<&'a RawValue>,
     },
-    /// What a tool gave back.
+    /// A tool result.
     Tool {
         call: Cow<'a, str>,
         parts: Vec<Part<'a>>,
-        /// Whether that is why it failed, as clients of Anthropic's API say it.
+        /// Whether the result is an error, as in Anthropic's `is_error`.
         is_error: bool,
     },
 }
 
-/// A tool that a model called.
+/// A tool call by the model.
 #[derive(Debug)]
 pub(crate) struct Call<'a> {
     pub(crate) id: Cow<'a, str>,
     pub(crate) name: Cow<'a, str>,
-    /// An object.
+    /// Always a JSON object.
     pub(crate) arguments: Box<RawValue>,
-    /// What its provider gave with it beyond OpenAI's words, and wants back.
+    /// Provider-specific data in `extra_content`, which the provider expects back.
     pub(crate) extra: Option<&'a RawValue>,
 }
 
@@ -78,12 +78,12 @@ pub(crate) struct Tool<'a> {
     pub(crate) parameters: Option<&'a RawValue>,
     #[serde(borrow, default)]
     pub(crate) strict: Option<&'a RawValue>,
-    /// Where the provider may keep what it has read up to here, in Anthropic's words. It stands beside the function.
+    /// Anthropic's `cache_control` breakpoint. In the JSON it is a sibling of `function`.
     #[serde(skip)]
     pub(crate) cache: Option<&'a RawValue>,
 }
 
-/// Whether the model must call a tool.
+/// The constraint on which tools the model calls.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ToolChoice<'a> {
     Auto,
@@ -92,34 +92,34 @@ pub(crate) enum ToolChoice<'a> {
     Only(Cow<'a, str>),
 }
 
-/// What form the answer must have.
+/// The required format of the response.
 #[derive(Debug)]
 pub(crate) enum ResponseFormat<'a> {
     Text,
-    /// Some JSON.
+    /// Any JSON.
     Json,
-    /// JSON of this schema.
+    /// JSON that matches this schema.
     Schema(&'a RawValue),
 }
 
 impl<'a> Tool<'a> {
-    /// The form of its arguments, for providers that want one from every tool.
+    /// Returns the parameter schema, or an empty one, for providers that require a schema on every tool.
     pub(crate) fn schema(&self) -> Cow<'a, RawValue> {
-        let nothing = || RawValue::from_string(r#"{"type":"object","properties":{}}"#.to_owned());
-        self.parameters.map_or_else(|| Cow::Owned(nothing().expect("it is JSON")), Cow::Borrowed)
+        let empty_schema = || RawValue::from_string(r#"{"type":"object","properties":{}}"#.to_owned());
+        self.parameters.map_or_else(|| Cow::Owned(empty_schema().expect("it is JSON")), Cow::Borrowed)
     }
 }
 
 impl<'a> ParsedRequest<'a> {
-    /// Takes a body apart that [`ChatRequest`](super::ChatRequest) has accepted.
+    /// Decodes a body that [`ChatRequest`](super::ChatRequest) has accepted.
     ///
     /// # Errors
-    /// It asks for something that OpenAI's dialect alone has.
+    /// The request is malformed, or uses a feature that only OpenAI's dialect has.
     pub(crate) fn read(body: &'a [u8]) -> Result<Self, Untranslatable> {
         Self::of(ObjectReader::of(body)?)
     }
 
-    /// The same of the fields that are left when a dialect has taken those that others lack.
+    /// Decodes the fields that remain after a dialect has taken those that only it supports.
     ///
     /// # Errors
     /// As [`ParsedRequest::read`].
@@ -128,18 +128,18 @@ impl<'a> ParsedRequest<'a> {
             return Err(Untranslatable::Unsupported { field: "n" });
         }
         for field in ["functions", "logprobs", "audio", "plugins", "prediction", "web_search_options"] {
-            let is_asked = |value: &RawValue| value.get() != "false" && value.get() != "[]";
-            if rest.take::<&RawValue>(field)?.is_some_and(is_asked) {
+            let is_enabled = |value: &RawValue| value.get() != "false" && value.get() != "[]";
+            if rest.take::<&RawValue>(field)?.is_some_and(is_enabled) {
                 return Err(Untranslatable::Unsupported { field });
             }
         }
-        // Whose usage is told anyway.
+        // Translated streams always report their usage.
         rest.take::<&RawValue>("stream_options")?;
         let limits = (rest.take("max_tokens")?, rest.take("max_completion_tokens")?);
         let users = (rest.take::<Cow<'_, str>>("user")?, rest.take::<Cow<'_, str>>("safety_identifier")?);
-        let mut unheard = BTreeSet::new();
+        let mut unknown_fields = BTreeSet::new();
         let messages: Vec<ObjectReader<'a>> = rest.take("messages")?.unwrap_or_default();
-        let turns = messages.into_iter().map(|message| turn(message, &mut unheard));
+        let turns = messages.into_iter().map(|message| turn(message, &mut unknown_fields));
         Ok(Self {
             model: rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?,
             is_stream: rest.take("stream")?.unwrap_or(false),
@@ -151,29 +151,29 @@ impl<'a> ParsedRequest<'a> {
             format: rest.take("response_format")?.map_or(Ok(ResponseFormat::Text), format)?,
             effort: rest.take("reasoning_effort")?,
             end_user: users.1.or(users.0).filter(|user| !user.is_empty()),
-            unheard,
+            unheard: unknown_fields,
             rest,
         })
     }
 
-    /// The names of all that is left.
+    /// Returns the names of all fields that were not consumed.
     pub(crate) fn ignored_fields(&self) -> impl Iterator<Item = &str> {
         self.unheard.iter().map(String::as_str).chain(self.rest.remaining())
     }
 }
 
 #[derive(Deserialize)]
-struct WrittenCall<'a> {
+struct WireCall<'a> {
     #[serde(borrow)]
     id: Cow<'a, str>,
     #[serde(borrow, default)]
-    function: Option<WrittenFunction<'a>>,
+    function: Option<WireFunction<'a>>,
     #[serde(borrow, default)]
     extra_content: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize)]
-struct WrittenFunction<'a> {
+struct WireFunction<'a> {
     #[serde(borrow)]
     name: Cow<'a, str>,
     #[serde(default)]
@@ -182,24 +182,24 @@ struct WrittenFunction<'a> {
 
 fn turn<'a>(
     mut message: ObjectReader<'a>,
-    unheard: &mut BTreeSet<String>,
+    unknown_fields: &mut BTreeSet<String>,
 ) -> Result<Turn<'a>, Untranslatable> {
     let role =
         message.take::<Cow<'a, str>>("role")?.ok_or(Untranslatable::Unreadable { field: "messages" })?;
     let content = message.take::<&RawValue>("content")?;
-    let mut parts = content.map_or(Ok(Vec::new()), |content| parts_of(content, unheard))?;
+    let mut parts = content.map_or(Ok(Vec::new()), |content| parts_of(content, unknown_fields))?;
     let turn = match &*role {
         "system" | "developer" => Turn::System(parts),
         "user" => Turn::User(parts),
         "assistant" => {
             parts.extend(message.take::<&RawValue>("refusal")?.and_then(string_value).map(Part::text));
-            // As LiteLLM and those after it hand back what a model thought.
+            // LiteLLM and compatible clients send the model's reasoning back in this field.
             let thoughts: Vec<&RawValue> = message.take("thinking_blocks")?.unwrap_or_default();
-            // The same without signatures, which no model wants back.
+            // The same reasoning without signatures, which no provider needs back.
             message.take::<&RawValue>("reasoning_content")?;
-            let calls: Vec<WrittenCall<'a>> = message.take("tool_calls")?.unwrap_or_default();
+            let calls: Vec<WireCall<'a>> = message.take("tool_calls")?.unwrap_or_default();
             let calls = calls.into_iter().map(call).collect::<Result<_, _>>()?;
-            // As Google's own layer for clients of OpenAI's API names it.
+            // `extra_content` is the name in Google's OpenAI-compatible API.
             Turn::Assistant { thoughts, parts, calls, extra: message.take("extra_content")? }
         }
         "tool" => {
@@ -209,42 +209,42 @@ fn turn<'a>(
         }
         _ => return Err(Untranslatable::Unsupported { field: "messages.role" }),
     };
-    unheard.extend(message.remaining().map(|field| format!("messages.{field}")));
+    unknown_fields.extend(message.remaining().map(|field| format!("messages.{field}")));
     Ok(turn)
 }
 
-fn call(written: WrittenCall<'_>) -> Result<Call<'_>, Untranslatable> {
-    let function = written.function.ok_or(Untranslatable::Unsupported { field: "messages.tool_calls" })?;
+fn call(wire: WireCall<'_>) -> Result<Call<'_>, Untranslatable> {
+    let function = wire.function.ok_or(Untranslatable::Unsupported { field: "messages.tool_calls" })?;
     let arguments = if function.arguments.trim().is_empty() { "{}".to_owned() } else { function.arguments };
     let unreadable = || Untranslatable::Unreadable { field: "messages.tool_calls.function.arguments" };
     let arguments = RawValue::from_string(arguments).map_err(|_| unreadable())?;
     if !arguments.get().starts_with('{') {
         return Err(unreadable());
     }
-    Ok(Call { id: written.id, name: function.name, arguments, extra: written.extra_content })
+    Ok(Call { id: wire.id, name: function.name, arguments, extra: wire.extra_content })
 }
 
 #[derive(Deserialize)]
-struct WrittenTool<'a> {
+struct WireTool<'a> {
     #[serde(borrow, default)]
     function: Option<Tool<'a>>,
     #[serde(borrow, default)]
     cache_control: Option<&'a RawValue>,
 }
 
-fn tools(written: Vec<WrittenTool<'_>>) -> Result<Vec<Tool<'_>>, Untranslatable> {
-    // Tools that a provider runs itself are its own.
-    let functions: Option<_> = written.into_iter().map(tool).collect();
+fn tools(wire: Vec<WireTool<'_>>) -> Result<Vec<Tool<'_>>, Untranslatable> {
+    // Hosted tools are specific to one provider and cannot be translated.
+    let functions: Option<_> = wire.into_iter().map(tool).collect();
     functions.ok_or(Untranslatable::Unsupported { field: "tools" })
 }
 
-fn tool(WrittenTool { function, cache_control }: WrittenTool<'_>) -> Option<Tool<'_>> {
+fn tool(WireTool { function, cache_control }: WireTool<'_>) -> Option<Tool<'_>> {
     Some(Tool { cache: cache_control, ..function? })
 }
 
 fn tool_choice(value: &RawValue) -> Result<ToolChoice<'_>, Untranslatable> {
     #[derive(Deserialize)]
-    struct Only<'a> {
+    struct NamedChoice<'a> {
         #[serde(borrow)]
         function: Tool<'a>,
     }
@@ -252,7 +252,7 @@ fn tool_choice(value: &RawValue) -> Result<ToolChoice<'_>, Untranslatable> {
         r#""auto""# => Ok(ToolChoice::Auto),
         r#""none""# => Ok(ToolChoice::None),
         r#""required""# => Ok(ToolChoice::Any),
-        other => serde_json::from_str::<Only<'_>>(other)
+        other => serde_json::from_str::<NamedChoice<'_>>(other)
             .map(|only| ToolChoice::Only(only.function.name))
             .map_err(|_| Untranslatable::Unsupported { field: "tool_choice" }),
     }
@@ -267,20 +267,20 @@ fn stops(value: &RawValue) -> Result<Vec<Cow<'_, str>>, Untranslatable> {
 
 fn format(value: &RawValue) -> Result<ResponseFormat<'_>, Untranslatable> {
     #[derive(Deserialize)]
-    struct Written<'a> {
+    struct WireFormat<'a> {
         #[serde(borrow, rename = "type")]
         kind: Cow<'a, str>,
         #[serde(borrow, default)]
-        json_schema: Option<Named<'a>>,
+        json_schema: Option<WireSchema<'a>>,
     }
     #[derive(Deserialize)]
-    struct Named<'a> {
+    struct WireSchema<'a> {
         #[serde(borrow)]
         schema: &'a RawValue,
     }
     let unreadable = || Untranslatable::Unreadable { field: "response_format" };
-    let written: Written<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
-    match (&*written.kind, written.json_schema) {
+    let wire: WireFormat<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
+    match (&*wire.kind, wire.json_schema) {
         ("text", _) => Ok(ResponseFormat::Text),
         ("json_object", _) => Ok(ResponseFormat::Json),
         ("json_schema", Some(named)) => Ok(ResponseFormat::Schema(named.schema)),

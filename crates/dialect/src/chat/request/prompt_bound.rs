@@ -27,13 +27,13 @@ pub struct Overhead {
 }
 
 impl Default for Overhead {
-    /// More than any chat template known to us adds; the JSON around a message is itself some thirty bytes.
+    /// Returns more than any known chat template adds. The JSON around a message adds about 30 bytes too.
     fn default() -> Self {
         Self { request: Tokens::new(32), message: Tokens::new(8), tool: Tokens::new(32) }
     }
 }
 
-/// The most tokens one part of its kind can cost with a model; `None` where nobody said.
+/// The most tokens that one part of each media type can cost with a model. `None` if not configured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MediaBounds {
     /// An image.
@@ -44,14 +44,14 @@ pub struct MediaBounds {
     pub file: Option<Tokens>,
 }
 
-/// What is known of a model's costs before it answers.
+/// The limits of a model from which a request's bound is computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ModelBounds {
-    /// What the provider adds to a prompt.
+    /// The tokens that the provider adds to a prompt.
     pub overhead: Overhead,
-    /// What parts other than text can cost.
+    /// The bounds of non-text parts.
     pub media: MediaBounds,
-    /// The longest prompt that the model takes; zero if that is not known.
+    /// The model's context window, or zero if it is unknown.
     pub context: Tokens,
 }
 
@@ -125,7 +125,7 @@ impl ChatRequest {
             .saturating_add(BUILTIN_TOOL_TOKENS.saturating_mul(features.builtin_tools.into()))
             .saturating_add(Tokens::new(features.repeated_bytes))
             .saturating_add(self.tool_overhead())
-            .saturating_add(self.terms.learned_overhead)
+            .saturating_add(self.bound_options.learned_overhead)
     }
 
     /// Returns the most output tokens of one run of the model, when each choice is limited to `limit`.
@@ -144,8 +144,10 @@ impl ChatRequest {
     }
 }
 
-/// By how many bytes a text can grow when its provider brings it into Unicode's form NFC before it cuts it into tokens, as Cohere does: a few characters are
-/// then written as two or three (UAX 15, composition exclusions).
+/// Returns how many bytes a text can grow by under NFC normalisation.
+///
+/// Some providers, such as Cohere, normalise before tokenizing. A few characters then decompose into two or
+/// three (UAX 15, composition exclusions).
 pub(crate) fn normalisation_growth(body: &[u8]) -> u64 {
     if body.is_ascii() {
         return 0;

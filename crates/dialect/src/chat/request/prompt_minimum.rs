@@ -7,24 +7,26 @@ use super::ChatRequest;
 use super::prompt_text::sum_over_texts;
 use quorate_domain::Tokens;
 
-/// By these a request asks its provider to leave out, or to sum up, what is too long for the model.
-const SHORTENED_BY: [&[u8]; 4] =
+/// Fields that ask the provider to truncate or summarise a prompt that is too long.
+const TRUNCATION_FIELDS: [&[u8]; 4] =
     [br#""context_management""#, br#""plugins""#, br#""transforms""#, br#""truncation""#];
 
-/// A word, with what parts it from the next, has so many bytes at least.
+/// The fewest bytes of a word and its separator.
 const WORD_BYTES_MIN: usize = 2;
 
 impl ChatRequest {
-    /// Whether the body is long enough for more than so many words. Nobody has to count them in one that is not.
+    /// Checks whether the body is long enough to hold more than `tokens` words. If not, counting is needless.
     #[must_use]
     pub const fn may_be_longer_than(&self, tokens: Tokens) -> bool {
         (self.body().len() / WORD_BYTES_MIN) as u64 > tokens.get()
     }
 
-    /// The fewest tokens that a model can be told; none if the provider is asked to shorten them. `written` is the body as its client wrote it.
+    /// Returns the fewest tokens that the prompt can have, or zero if the provider is asked to shorten it.
+    ///
+    /// `client_body` is the body as the client sent it.
     #[must_use]
-    pub fn prompt_minimum(&self, written: &[u8]) -> Tokens {
-        if SHORTENED_BY.iter().any(|name| memchr::memmem::find(written, name).is_some()) {
+    pub fn prompt_minimum(&self, client_body: &[u8]) -> Tokens {
+        if TRUNCATION_FIELDS.iter().any(|name| memchr::memmem::find(client_body, name).is_some()) {
             return Tokens::ZERO;
         }
         let is_word = |word: &&str| word.bytes().any(|byte| byte.is_ascii_alphanumeric());
@@ -38,25 +40,25 @@ mod tests {
     use super::*;
     use bytes::Bytes;
 
-    fn least(body: &str) -> u64 {
+    fn minimum(body: &str) -> u64 {
         let body = Bytes::from(body.to_owned());
         let request = ChatRequest::parse(&body).unwrap();
-        let least = request.prompt_minimum(&body);
-        assert!(least == Tokens::ZERO || request.may_be_longer_than(Tokens::new(least.get() - 1)));
-        least.get()
+        let minimum = request.prompt_minimum(&body);
+        assert!(minimum == Tokens::ZERO || request.may_be_longer_than(Tokens::new(minimum.get() - 1)));
+        minimum.get()
     }
 
     #[test]
-    fn words_count_wherever_they_are_said_and_nothing_else_does() {
-        let said = r#"{"model":"m","messages":[{"role":"system","content":"one two"},{"role":"user","content":[{"type":"text","text":"three\nfour - five"},{"type":"image_url","image_url":{"url":"data:a b c d e f g"}}]}]}"#;
-        assert_eq!(least(said), 5);
+    fn counts_only_words_in_message_text() {
+        let body = r#"{"model":"m","messages":[{"role":"system","content":"one two"},{"role":"user","content":[{"type":"text","text":"three\nfour - five"},{"type":"image_url","image_url":{"url":"data:a b c d e f g"}}]}]}"#;
+        assert_eq!(minimum(body), 5);
     }
 
     #[test]
-    fn who_has_the_prompt_shortened_may_go_anywhere() {
+    fn minimum_is_zero_when_truncation_is_requested() {
         let long =
             format!(r#"{{"model":"m","messages":[{{"role":"user","content":"{}"}}]"#, "hi ".repeat(99));
-        assert_eq!(least(&format!("{long}}}")), 99);
-        assert_eq!(least(&format!(r#"{long},"transforms":["middle-out"]}}"#)), 0);
+        assert_eq!(minimum(&format!("{long}}}")), 99);
+        assert_eq!(minimum(&format!(r#"{long},"transforms":["middle-out"]}}"#)), 0);
     }
 }

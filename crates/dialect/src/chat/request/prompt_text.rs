@@ -29,20 +29,21 @@ struct Part<'a> {
 }
 
 impl ChatRequest {
-    /// The texts of the last message of its user, or the prompt that is to be continued. Empty if there is no text.
+    /// Returns the text of the last user message, or a legacy completion's prompt. Empty if there is none.
     ///
-    /// While a model works through tools the question stays the same. Reading it costs another look at the body.
+    /// The result stays the same throughout a sequence of tool calls. Each call parses the body again.
     #[must_use]
     pub fn last_user_text(&self) -> Cow<'_, str> {
         let Ok(Body { messages, prompt }) = serde_json::from_slice(&self.body) else { return Cow::default() };
         let messages = messages.iter().flatten().rev();
-        let mut said = messages.filter_map(|message| serde_json::from_str::<Message<'_>>(message.get()).ok());
-        let last = said.find(|message| message.role == "user").and_then(|message| message.content);
+        let mut parsed =
+            messages.filter_map(|message| serde_json::from_str::<Message<'_>>(message.get()).ok());
+        let last = parsed.find(|message| message.role == "user").and_then(|message| message.content);
         last.or(prompt).map_or_else(Cow::default, texts_of)
     }
 }
 
-/// What `count` makes of each text of a conversation, or of a prompt that is to be continued, together.
+/// Sums `count` over the text of every message, or of a legacy completion's prompt.
 pub(super) fn sum_over_texts(body: &[u8], count: impl Fn(&str) -> u64) -> u64 {
     #[derive(Deserialize)]
     struct Content<'a> {
@@ -56,7 +57,7 @@ pub(super) fn sum_over_texts(body: &[u8], count: impl Fn(&str) -> u64) -> u64 {
     contents.chain(prompt).map(|content| count(&texts_of(content))).fold(0, u64::saturating_add)
 }
 
-/// One text, or those of a list, one on a line.
+/// Returns a string's value, or the texts of a list joined by newlines.
 fn texts_of(content: &RawValue) -> Cow<'_, str> {
     if let Some(text) = string_value(content) {
         return text;
@@ -74,40 +75,40 @@ mod tests {
     use super::*;
     use bytes::Bytes;
 
-    fn question(messages: &str) -> String {
+    fn last_user_text(messages: &str) -> String {
         let body = Bytes::from(format!(r#"{{"model":"m","messages":{messages}}}"#));
         ChatRequest::parse(&body).unwrap().last_user_text().into_owned()
     }
 
     #[test]
-    fn it_is_what_the_user_said_last_whatever_came_of_it_since() {
-        let talk = r#"{"role":"system","content":"Be brief."},{"role":"user","content":"a"},{"role":"assistant","content":"b"}"#;
-        assert_eq!(question(&format!("[{talk}]")), "a");
+    fn returns_the_last_user_message_despite_later_turns() {
+        let history = r#"{"role":"system","content":"Be brief."},{"role":"user","content":"a"},{"role":"assistant","content":"b"}"#;
+        assert_eq!(last_user_text(&format!("[{history}]")), "a");
         let tool =
             r#"{"role":"user","content":"c\n\u00e9"},{"role":"tool","tool_call_id":"1","content":"d"}"#;
-        assert_eq!(question(&format!("[{talk},{tool}]")), "c\né");
+        assert_eq!(last_user_text(&format!("[{history},{tool}]")), "c\né");
     }
 
     #[test]
-    fn of_a_list_the_texts_count() {
+    fn joins_the_text_parts_of_a_list() {
         let parts = r#"[{"type":"text","text":"a"},{"type":"image_url","image_url":{"url":"data:,"}},"b"]"#;
-        assert_eq!(question(&format!(r#"[{{"role":"user","content":{parts}}}]"#)), "a\nb");
+        assert_eq!(last_user_text(&format!(r#"[{{"role":"user","content":{parts}}}]"#)), "a\nb");
     }
 
     #[test]
-    fn who_says_nothing_asks_nothing() {
+    fn is_empty_without_user_text() {
         for messages in [
             "[]",
             r#"[{"role":"system","content":"a"}]"#,
             r#"[{"role":"user","content":null}]"#,
             r#"[{"role":"user"}]"#,
         ] {
-            assert_eq!(question(messages), "", "{messages}");
+            assert_eq!(last_user_text(messages), "", "{messages}");
         }
     }
 
     #[test]
-    fn a_text_to_continue_is_a_question() {
+    fn returns_the_prompt_of_a_legacy_completion() {
         for (prompt, expected) in [(r#""a""#, "a"), (r#"["a","b"]"#, "a\nb"), ("[1,2]", "")] {
             let body = Bytes::from(format!(r#"{{"model":"m","prompt":{prompt}}}"#));
             assert_eq!(ChatRequest::parse_completion(&body).unwrap().last_user_text(), expected);

@@ -6,18 +6,20 @@ use crate::wire::splice::{Edit, Insert, apply_edits};
 use bytes::Bytes;
 use quorate_domain::Tokens;
 
-/// What to change in a chat request. The default changes nothing.
+/// The changes to make to a chat request. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rewrite<'a> {
     /// The provider's name for the model.
     pub model: Option<&'a str>,
-    /// The output limit the provider must obey. It replaces the client's own limits, or is added under the given field.
+    /// The output limit to send. It replaces the client's limits, or is added in the given field.
     pub output_limit: Option<(OutputLimitField, Tokens)>,
-    /// Make a streaming answer end with its usage. Does nothing for an answer that is not streamed.
+    /// Whether to request a final usage chunk. Has no effect on a non-streaming request.
     pub include_usage: bool,
 }
 
-/// The field that limits the output. OpenAI's newer models refuse the old one; many compatible providers know no other.
+/// The field that limits the output.
+///
+/// OpenAI's newer models reject `max_tokens`, while many compatible providers support nothing else.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OutputLimitField {
     /// `max_tokens`.
@@ -37,7 +39,7 @@ impl OutputLimitField {
 }
 
 impl ChatRequest {
-    /// The body with these changes; the very same bytes where nothing changes.
+    /// Returns the body with `rewrite` applied. An unchanged body is not copied.
     #[must_use]
     pub fn rewrite(&self, rewrite: &Rewrite<'_>) -> Bytes {
         let mut edits = Vec::with_capacity(4);
@@ -62,7 +64,7 @@ impl ChatRequest {
         }
     }
 
-    /// A client that set no limit gets it in the field the provider knows; a `null` there is filled in.
+    /// Adds the limit in the provider's field, or replaces a `null` there, when the client set no limit.
     fn added_limit(&self, field: OutputLimitField, limit: u64) -> Edit<'static> {
         let is_legacy = self.operation() == Operation::Completions;
         let field = if is_legacy { OutputLimitField::MaxTokens } else { field };
@@ -74,7 +76,7 @@ impl ChatRequest {
         match stated {
             StatedLimit::Null(span) => (span.clone(), Insert::Number(limit)),
             StatedLimit::Absent | StatedLimit::Number(_) => {
-                (self.inside..self.inside, Insert::Field(field.name(), limit))
+                (self.insert_at..self.insert_at, Insert::Field(field.name(), limit))
             }
         }
     }
@@ -84,14 +86,14 @@ impl ChatRequest {
             UsageOption::Yes => None,
             UsageOption::No(span) => Some((span.clone(), Insert::Literal("true"))),
             UsageOption::Null(span) => Some((span.clone(), Insert::Literal(r#"{"include_usage":true}"#))),
-            UsageOption::Unset { inside, empty: true } => {
-                Some((*inside..*inside, Insert::Literal(r#""include_usage":true"#)))
+            UsageOption::Unset { insert_at, empty: true } => {
+                Some((*insert_at..*insert_at, Insert::Literal(r#""include_usage":true"#)))
             }
-            UsageOption::Unset { inside, empty: false } => {
-                Some((*inside..*inside, Insert::Literal(r#""include_usage":true,"#)))
+            UsageOption::Unset { insert_at, empty: false } => {
+                Some((*insert_at..*insert_at, Insert::Literal(r#""include_usage":true,"#)))
             }
             UsageOption::Absent => Some((
-                self.inside..self.inside,
+                self.insert_at..self.insert_at,
                 Insert::Literal(r#""stream_options":{"include_usage":true},"#),
             )),
         }

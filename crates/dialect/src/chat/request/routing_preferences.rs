@@ -9,16 +9,16 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 use std::ops::Range;
 
-/// The two fields, each as JSON.
+/// A request's `models` and `provider` fields, each as JSON text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RoutingPreferences {
-    /// `models`: what to go on with when the model that is asked for does not answer.
+    /// `models`: the fallbacks to try if the requested model fails.
     pub models: Option<Box<str>>,
-    /// `provider`: which providers may answer.
+    /// `provider`: the providers that may serve the request.
     pub provider: Option<Box<str>>,
 }
 
-/// The body without the two fields, if it has one of them, and what they say.
+/// Splits a body into the remaining request and its preferences. Returns `None` if it has neither field.
 pub(crate) fn extract(fields: &Fields<'_>, body: &str) -> Option<(Bytes, Box<RoutingPreferences>)> {
     let found = [fields.models, fields.provider];
     let mut spans: Vec<_> =
@@ -28,18 +28,18 @@ pub(crate) fn extract(fields: &Fields<'_>, body: &str) -> Option<(Bytes, Box<Rou
     }
     spans.sort_by_key(|span| span.start);
     let [models, provider] = found.map(|value| value.map(RawValue::get).map(Into::into));
-    Some((without(body, &spans).into(), Box::new(RoutingPreferences { models, provider })))
+    Some((remove_fields(body, &spans).into(), Box::new(RoutingPreferences { models, provider })))
 }
 
-/// An object without the fields whose values stand in these places, in this order.
-fn without(object: &str, values: &[Range<usize>]) -> String {
+/// Removes the fields whose values are at `values`, which must be sorted.
+fn remove_fields(object: &str, values: &[Range<usize>]) -> String {
     let mut kept = String::with_capacity(object.len());
     let mut at = 0;
     for value in values {
         kept.push_str(&object[at..start_of_name(object, value.start)]);
         let rest = object[value.end..].trim_ascii_start();
         let rest = rest.strip_prefix(',').unwrap_or_else(|| {
-            // It was the last one: the comma before it has nothing to part any more.
+            // This was the last field, so remove the comma before it.
             let before = kept.trim_ascii_end();
             kept.truncate(before.strip_suffix(',').unwrap_or(before).len());
             rest
@@ -50,12 +50,13 @@ fn without(object: &str, values: &[Range<usize>]) -> String {
     kept
 }
 
-/// Where the name of the field begins whose value stands at `value`. There is no quote in the names that are looked for, however
-/// they are written.
+/// Finds the start of the name of the field whose value starts at `value`.
+///
+/// `models` and `provider` contain no quote, however they are escaped.
 fn start_of_name(object: &str, value: usize) -> usize {
     let before = &object.as_bytes()[..value];
-    let end = memchr::memrchr(b'"', before).expect("a value in an object stands after a name");
-    memchr::memrchr(b'"', &before[..end]).expect("a name stands between quotes")
+    let end = memchr::memrchr(b'"', before).expect("a value in an object follows a name");
+    memchr::memrchr(b'"', &before[..end]).expect("a field name is quoted")
 }
 
 #[cfg(test)]
@@ -63,25 +64,25 @@ mod tests {
     use super::*;
     use crate::chat::request::ChatRequest;
 
-    fn cut(body: &str) -> (String, Option<RoutingPreferences>) {
+    fn split(body: &str) -> (String, Option<RoutingPreferences>) {
         let request = ChatRequest::parse(&Bytes::from(body.to_owned())).unwrap();
         let text = String::from_utf8(request.body().to_vec()).unwrap();
         (text, request.preferences().cloned())
     }
 
-    fn said(models: Option<&str>, provider: Option<&str>) -> Option<RoutingPreferences> {
+    fn preferences(models: Option<&str>, provider: Option<&str>) -> Option<RoutingPreferences> {
         Some(RoutingPreferences { models: models.map(Into::into), provider: provider.map(Into::into) })
     }
 
     #[test]
-    fn a_body_without_them_stays_as_it_is() {
+    fn body_without_preferences_is_unchanged() {
         let body = r#"{"model":"m", "messages":[], "metadata":{"provider":1,"models":2}}"#;
-        assert_eq!(cut(body), (body.to_owned(), None));
+        assert_eq!(split(body), (body.to_owned(), None));
     }
 
     #[test]
-    fn wherever_they_stand_the_rest_stays_as_it_was_written() {
-        let whole = r#"{"model":"m","messages":[] , "n":1}"#;
+    fn removing_preferences_preserves_the_other_bytes() {
+        let expected = r#"{"model":"m","messages":[] , "n":1}"#;
         for (body, models, provider) in [
             (r#"{"models":["a"],"model":"m","messages":[] , "n":1}"#, Some(r#"["a"]"#), None),
             (
@@ -93,7 +94,7 @@ mod tests {
             (r#"{"model":"m","messages":[] , "n":1,"provider":{},"models":[]}"#, Some("[]"), Some("{}")),
             (r#"{"provider":{},"m\u006fdels":[],"model":"m","messages":[] , "n":1}"#, Some("[]"), Some("{}")),
         ] {
-            assert_eq!(cut(body), (whole.to_owned(), said(models, provider)), "{body}");
+            assert_eq!(split(body), (expected.to_owned(), preferences(models, provider)), "{body}");
         }
     }
 }

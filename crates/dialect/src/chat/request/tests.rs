@@ -14,7 +14,7 @@ fn with(fields: &str) -> String {
 }
 
 #[test]
-fn what_decides_route_and_cost_is_found() {
+fn parses_routing_and_cost_fields() {
     let request = parse(&with(
         r#","stream":true,"max_tokens":10,"max_completion_tokens":20,"n":3,"service_tier":"flex","tools":[{"type":"function","function":{}}],
         "stream_options":{"include_usage":true},"unknown":{"model":"not this","n":[9]}"#,
@@ -35,19 +35,19 @@ fn escapes_do_not_hide_a_field() {
 }
 
 #[test]
-fn a_field_given_twice_is_refused() {
+fn rejects_duplicate_fields() {
     for field in ["model", "messages", "stream", "max_tokens", "n", "stream_options", "tools"] {
         let body = with("").replacen('}', &format!(r#"}}],"{field}":null,"{field}":null,"x":[{{}}"#), 1);
         let error = parse(&body).unwrap_err();
         assert_eq!(error, InvalidRequest::Duplicate { field }, "{body}");
         assert_eq!(error.param(), Some(field));
     }
-    let twice = with(r#","stream_options":{"include_usage":true,"include_usage":false}"#);
-    assert_eq!(parse(&twice).unwrap_err(), InvalidRequest::Duplicate { field: "stream_options" });
+    let duplicated = with(r#","stream_options":{"include_usage":true,"include_usage":false}"#);
+    assert_eq!(parse(&duplicated).unwrap_err(), InvalidRequest::Duplicate { field: "stream_options" });
 }
 
 #[test]
-fn what_is_no_request_is_refused_with_its_reason() {
+fn rejects_malformed_bodies_with_an_error_code() {
     let code = |body: &str| parse(body).unwrap_err().code();
     assert_eq!(code("[]"), "invalid_json");
     assert_eq!(code(r#""x""#), "invalid_json");
@@ -63,7 +63,7 @@ fn what_is_no_request_is_refused_with_its_reason() {
 }
 
 #[test]
-fn a_field_of_the_wrong_type_is_named() {
+fn type_errors_name_the_field() {
     for (field, value) in [
         ("max_tokens", "0"),
         ("max_tokens", "-1"),
@@ -85,14 +85,14 @@ fn a_field_of_the_wrong_type_is_named() {
 }
 
 #[test]
-fn the_length_of_the_body_bounds_a_prompt_of_text() {
+fn body_length_bounds_a_text_prompt() {
     let body = with(r#","tools":[{"type":"function"}]"#);
     let bound = parse(&body).unwrap().prompt_bound(&ModelBounds::default()).unwrap();
     assert_eq!(bound, Tokens::new(body.len() as u64 + 32 + 8 + 32));
 }
 
 #[test]
-fn what_is_not_text_needs_a_bound_of_its_own() {
+fn media_parts_need_their_own_bounds() {
     let of = |part: &str| {
         parse(&format!(r#"{{"model":"m","messages":[{{"content":[{{"type":"text","text":"x"}},{part}]}}]}}"#))
             .unwrap()
@@ -105,33 +105,37 @@ fn what_is_not_text_needs_a_bound_of_its_own() {
 
     let media = MediaBounds { audio: Some(Tokens::new(700)), file: Some(Tokens::new(50)), image: None };
     let model = ModelBounds { media, ..ModelBounds::default() };
-    let heard = of(r#"{"type":"input_audio","input_audio":{"data":"AAAA"}},{"type":"file","file":{}}"#);
-    let bound = heard.prompt_bound(&model).unwrap();
-    assert_eq!(bound.get(), 750 + 32 + 8 + heard.body().len() as u64 - heard.features().media_bytes());
-    assert_eq!((heard.audio_bound(&model).get(), image.audio_bound(&model).get()), (750, 0));
+    let audio_and_file =
+        of(r#"{"type":"input_audio","input_audio":{"data":"AAAA"}},{"type":"file","file":{}}"#);
+    let bound = audio_and_file.prompt_bound(&model).unwrap();
+    assert_eq!(
+        bound.get(),
+        750 + 32 + 8 + audio_and_file.body().len() as u64 - audio_and_file.features().media_bytes()
+    );
+    assert_eq!((audio_and_file.audio_bound(&model).get(), image.audio_bound(&model).get()), (750, 0));
 
-    let refusal = |part: &str| of(part).prompt_bound(&ModelBounds::default()).unwrap_err();
-    assert_eq!(refusal(r#"{"type":"input_audio","input_audio":{}}"#), Unbounded::Audio);
-    assert_eq!(refusal(r#"{"type":"file","file":{}}"#), Unbounded::File);
-    assert_eq!(refusal(r#"{"type":"hologram"}"#), Unbounded::UnknownPart);
-    assert_eq!(refusal(r#"{"no":"type"}"#), Unbounded::UnknownPart);
-    assert_eq!(refusal(r#"{"type":"text","type":"image_url"}"#), Unbounded::UnknownPart);
+    let reason = |part: &str| of(part).prompt_bound(&ModelBounds::default()).unwrap_err();
+    assert_eq!(reason(r#"{"type":"input_audio","input_audio":{}}"#), Unbounded::Audio);
+    assert_eq!(reason(r#"{"type":"file","file":{}}"#), Unbounded::File);
+    assert_eq!(reason(r#"{"type":"hologram"}"#), Unbounded::UnknownPart);
+    assert_eq!(reason(r#"{"no":"type"}"#), Unbounded::UnknownPart);
+    assert_eq!(reason(r#"{"type":"text","type":"image_url"}"#), Unbounded::UnknownPart);
 }
 
 #[test]
-fn what_a_provider_does_on_its_own_account_has_no_bound() {
-    let refusal =
+fn hosted_tools_and_paid_options_are_unbounded() {
+    let reason =
         |fields: &str| parse(&with(fields)).unwrap().prompt_bound(&ModelBounds::default()).unwrap_err();
-    assert_eq!(refusal(r#","tools":[{"type":"web_search"}]"#), Unbounded::UnknownPart);
-    assert_eq!(refusal(r#","web_search_options":{}"#), Unbounded::PaidExtras);
-    assert_eq!(refusal(r#","plugins":[{"id":"web"}]"#), Unbounded::PaidExtras);
+    assert_eq!(reason(r#","tools":[{"type":"web_search"}]"#), Unbounded::UnknownPart);
+    assert_eq!(reason(r#","web_search_options":{}"#), Unbounded::PaidExtras);
+    assert_eq!(reason(r#","plugins":[{"id":"web"}]"#), Unbounded::PaidExtras);
     assert!(parse(&with(r#","modalities":["text","\u0061udio"]"#)).unwrap().rate_options().audio_output);
     let earlier = r#"{"model":"m","messages":[{"role":"assistant","audio":{"id":"a"}}]}"#;
     assert_eq!(parse(earlier).unwrap().prompt_bound(&ModelBounds::default()), Err(Unbounded::Audio));
 }
 
 #[test]
-fn a_wrong_prediction_is_paid_as_output() {
+fn prediction_counts_towards_the_output_bound() {
     let request = parse(&with(r#","prediction":{"content":"abc"}"#)).unwrap();
     assert_eq!(request.output_bound(Tokens::new(5)), Tokens::new(5 + 17));
 }
@@ -141,14 +145,14 @@ fn rewritten(body: &str, rewrite: &Rewrite<'_>) -> String {
 }
 
 #[test]
-fn a_rewrite_that_changes_nothing_copies_nothing() {
+fn no_op_rewrite_does_not_copy() {
     let request = parse(&with("")).unwrap();
     let same = request.rewrite(&Rewrite { model: Some("m"), include_usage: true, ..Rewrite::default() });
     assert_eq!(same.as_ptr(), request.body().as_ptr());
 }
 
 #[test]
-fn only_the_values_named_change() {
+fn rewrite_changes_only_the_given_values() {
     let body =
         "\n{ \"n\" : 1, \"model\":\"m\" , \"messages\":[ ],\"max_tokens\":\t7e0x}".replace("7e0x", "7");
     let limit = Some((OutputLimitField::MaxCompletionTokens, Tokens::new(5)));
@@ -160,7 +164,7 @@ fn only_the_values_named_change() {
 }
 
 #[test]
-fn a_missing_limit_is_added_in_the_field_the_provider_knows() {
+fn adds_a_missing_limit_in_the_providers_field() {
     let limit = |field| Rewrite { output_limit: Some((field, Tokens::new(5))), ..Rewrite::default() };
     assert_eq!(
         rewritten(r#"{"model":"m","messages":[]}"#, &limit(OutputLimitField::MaxTokens)),
@@ -178,9 +182,9 @@ fn a_missing_limit_is_added_in_the_field_the_provider_knows() {
 }
 
 #[test]
-fn usage_is_asked_for_whatever_the_client_said() {
+fn rewrite_always_enables_include_usage() {
     let rewrite = Rewrite { include_usage: true, ..Rewrite::default() };
-    for (said, asked) in [
+    for (original, expected) in [
         (r#","stream_options":null"#, r#","stream_options":{"include_usage":true}"#),
         (r#","stream_options":{ }"#, r#","stream_options":{"include_usage":true }"#),
         (r#","stream_options":{"a":1}"#, r#","stream_options":{"include_usage":true,"a":1}"#),
@@ -189,7 +193,7 @@ fn usage_is_asked_for_whatever_the_client_said() {
         (r#","stream_options":{"include_usage":true}"#, r#","stream_options":{"include_usage":true}"#),
     ] {
         let stream = |fields: &str| with(&format!(r#"{fields},"stream":true"#));
-        assert_eq!(rewritten(&stream(said), &rewrite), stream(asked));
+        assert_eq!(rewritten(&stream(original), &rewrite), stream(expected));
     }
     assert_eq!(
         rewritten(r#"{"stream":true,"model":"m","messages":[]}"#, &rewrite),

@@ -11,11 +11,11 @@ use crate::wire::json::node::Node;
 use quorate_domain::Tokens;
 use std::ops::Range;
 
-/// Counts the tokens of a text, never more than it has bytes.
+/// A function that counts a text's tokens. The count never exceeds the text's length in bytes.
 pub type TokenCounter<'c> = &'c dyn Fn(&str) -> Tokens;
 
-/// Fields of a request that no provider shows to its model.
-const OUTSIDE_THE_PROMPT: &[&str] = &[
+/// Request fields that no provider includes in the prompt.
+const NON_PROMPT_FIELDS: &[&str] = &[
     "dimensions",
     "encoding_format",
     "frequency_penalty",
@@ -59,18 +59,18 @@ const TEXT_FIELDS: &[&str] = &[
 /// Fields whose lists hold messages, which have an overhead of their own.
 const MESSAGE_LISTS: &[&str] = &["contents", "messages"];
 
-/// What joining two parts of a message may add.
-const BETWEEN_PARTS: u64 = 4;
+/// The most tokens added by joining two parts of a message.
+const PART_SEPARATOR_TOKENS: u64 = 4;
 
 /// Roles that are one token each, which is part of the overhead of a message.
 const ROLES: &[&str] =
     &[r#""system""#, r#""developer""#, r#""user""#, r#""assistant""#, r#""tool""#, r#""function""#];
 
-/// Around a field in JSON: the quotes of its name, colon and comma.
-const AROUND_A_FIELD: u64 = 4;
+/// The tokens of a field's JSON syntax: two quotes, a colon and a comma.
+const FIELD_SYNTAX_TOKENS: u64 = 4;
 
-/// What tokenizers that mark the beginning and the end of each input add to it.
-const MARKS_OF_AN_INPUT: u64 = 2;
+/// The start and end tokens that some tokenizers add to each input.
+const INPUT_MARKER_TOKENS: u64 = 2;
 
 impl ChatRequest {
     /// Returns the bound of the prompt with its text counted. It is never above the bound by bytes.
@@ -88,7 +88,7 @@ impl ChatRequest {
     }
 }
 
-/// Counts the tokens of one body. A field that occurs twice counts twice.
+/// A token counter for one body. A field that occurs twice counts twice.
 pub(crate) struct BodyCounter<'a> {
     pub(crate) body: &'a [u8],
     /// The images, audio clips and files in the body, in order. They have bounds of their own.
@@ -99,7 +99,7 @@ pub(crate) struct BodyCounter<'a> {
 impl BodyCounter<'_> {
     pub(crate) fn request(&self, field: impl Fn(&str, Node<'_>) -> u64) -> Tokens {
         let in_prompt =
-            Node::of(self.body).fields().filter(|(name, _)| !OUTSIDE_THE_PROMPT.contains(&&**name));
+            Node::of(self.body).fields().filter(|(name, _)| !NON_PROMPT_FIELDS.contains(&&**name));
         Tokens::new(in_prompt.map(|(name, value)| field(&name, value)).sum())
     }
 
@@ -110,10 +110,10 @@ impl BodyCounter<'_> {
             _ if self.is_media(value) => 0,
             // The `input` of a tool call is an object of arguments, not a part.
             _ if TEXT_FIELDS.contains(&name) && !(name == "input" && value.is_object()) => {
-                let between = if MESSAGE_LISTS.contains(&name) { 0 } else { BETWEEN_PARTS };
-                value.items().map(|part| self.part(part) + between).sum::<u64>().saturating_sub(between)
+                let separator = if MESSAGE_LISTS.contains(&name) { 0 } else { PART_SEPARATOR_TOKENS };
+                value.items().map(|part| self.part(part) + separator).sum::<u64>().saturating_sub(separator)
             }
-            _ => (self.count)(name).get() + (self.count)(value.raw()).get() + AROUND_A_FIELD,
+            _ => (self.count)(name).get() + (self.count)(value.raw()).get() + FIELD_SYNTAX_TOKENS,
         }
     }
 
@@ -132,7 +132,7 @@ impl BodyCounter<'_> {
         // Anything but a text is a token or a list of tokens, followed by a separator.
         input
             .text()
-            .map_or(input.raw().len() as u64 + 1, |text| (self.count)(&text).get() + MARKS_OF_AN_INPUT)
+            .map_or(input.raw().len() as u64 + 1, |text| (self.count)(&text).get() + INPUT_MARKER_TOKENS)
     }
 
     fn is_media(&self, value: Node<'_>) -> bool {

@@ -13,17 +13,17 @@ use serde_json::error::Category;
 use serde_json::value::RawValue;
 use std::fmt;
 
-/// What the pass found. A field that is not there is `None`; one that is `null` is there.
+/// The top-level fields of a request. A missing field is `None`; a `null` field is `Some`.
 #[derive(Debug, Default)]
 pub(crate) struct Fields<'a> {
     pub(crate) model: Option<&'a RawValue>,
     pub(crate) stream: Option<&'a RawValue>,
     pub(super) stream_options: Option<&'a RawValue>,
-    /// How speech comes.
+    /// The stream format of a speech request.
     pub(crate) stream_format: Option<&'a RawValue>,
     pub(super) max_tokens: Option<&'a RawValue>,
     pub(super) max_completion_tokens: Option<&'a RawValue>,
-    /// As the Responses API calls it.
+    /// The output limit of the Responses API.
     pub(super) max_output_tokens: Option<&'a RawValue>,
     pub(crate) n: Option<&'a RawValue>,
     pub(super) best_of: Option<&'a RawValue>,
@@ -43,14 +43,14 @@ pub(crate) struct Fields<'a> {
     pub(super) tools: Option<ListLength>,
     pub(super) functions: Option<ListLength>,
     pub(super) media: MediaCounts,
-    /// The field that was being read: the one at fault when the pass fails.
-    current: Option<Known>,
-    refusal: Option<InvalidRequest>,
+    /// The field being read, which the error names if parsing fails.
+    current: Option<FieldName>,
+    rejection: Option<InvalidRequest>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(field_identifier, rename_all = "snake_case")]
-enum Known {
+enum FieldName {
     Model,
     Stream,
     StreamOptions,
@@ -94,7 +94,7 @@ enum Known {
     Other,
 }
 
-impl Known {
+impl FieldName {
     const fn name(self) -> &'static str {
         match self {
             Self::Model => "model",
@@ -131,11 +131,11 @@ pub(crate) fn read(text: &str) -> Result<Fields<'_>, InvalidRequest> {
     match (&mut fields).deserialize(&mut json).and_then(|()| json.end()) {
         Ok(()) if json::nests_too_deep(text) => Err(InvalidRequest::TooDeep),
         Ok(()) => Ok(fields),
-        Err(error) => Err(fields.refused(&error)),
+        Err(error) => Err(fields.into_error(&error)),
     }
 }
 
-/// Checks that a body is a JSON object, without asking its fields to have the shapes of a chat request.
+/// Checks that a body is a JSON object, without requiring the field types of a chat request.
 pub(super) fn check_object(text: &str) -> Result<(), InvalidRequest> {
     serde_json::from_str::<IgnoredAny>(text)
         .map_err(|error| InvalidRequest::NotJson { reason: error.to_string() })?;
@@ -146,12 +146,12 @@ pub(super) fn check_object(text: &str) -> Result<(), InvalidRequest> {
 }
 
 impl<'a> Fields<'a> {
-    fn refused(self, error: &serde_json::Error) -> InvalidRequest {
-        match (self.refusal, error.classify(), self.current) {
-            (Some(refusal), _, _) => refusal,
+    fn into_error(self, error: &serde_json::Error) -> InvalidRequest {
+        match (self.rejection, error.classify(), self.current) {
+            (Some(rejection), _, _) => rejection,
             (None, Category::Data, None) => InvalidRequest::NotAnObject,
-            (None, Category::Data, Some(known)) => InvalidRequest::WrongType {
-                field: known.name(),
+            (None, Category::Data, Some(field)) => InvalidRequest::WrongType {
+                field: field.name(),
                 expected: "a list of objects of known shape",
             },
             (None, Category::Io | Category::Syntax | Category::Eof, _) => {
@@ -160,84 +160,92 @@ impl<'a> Fields<'a> {
         }
     }
 
-    fn slot(&mut self, known: Known) -> Option<&mut Option<&'a RawValue>> {
-        match known {
-            Known::Model => Some(&mut self.model),
-            Known::Stream => Some(&mut self.stream),
-            Known::StreamOptions => Some(&mut self.stream_options),
-            Known::StreamFormat => Some(&mut self.stream_format),
-            Known::MaxTokens => Some(&mut self.max_tokens),
-            Known::MaxCompletionTokens => Some(&mut self.max_completion_tokens),
-            Known::MaxOutputTokens => Some(&mut self.max_output_tokens),
-            Known::N => Some(&mut self.n),
-            Known::BestOf => Some(&mut self.best_of),
-            Known::Prompt => Some(&mut self.prompt),
-            Known::Modalities => Some(&mut self.modalities),
-            Known::Prediction => Some(&mut self.prediction),
-            Known::ServiceTier => Some(&mut self.service_tier),
-            Known::ResponseFormat => Some(&mut self.response_format),
-            Known::Input => Some(&mut self.input),
-            Known::User => Some(&mut self.user),
-            Known::SafetyIdentifier => Some(&mut self.safety_identifier),
-            Known::Models => Some(&mut self.models),
-            Known::Provider => Some(&mut self.provider),
-            Known::Messages | Known::Tools | Known::Functions | Known::BillableOption | Known::Other => None,
+    fn slot(&mut self, field: FieldName) -> Option<&mut Option<&'a RawValue>> {
+        match field {
+            FieldName::Model => Some(&mut self.model),
+            FieldName::Stream => Some(&mut self.stream),
+            FieldName::StreamOptions => Some(&mut self.stream_options),
+            FieldName::StreamFormat => Some(&mut self.stream_format),
+            FieldName::MaxTokens => Some(&mut self.max_tokens),
+            FieldName::MaxCompletionTokens => Some(&mut self.max_completion_tokens),
+            FieldName::MaxOutputTokens => Some(&mut self.max_output_tokens),
+            FieldName::N => Some(&mut self.n),
+            FieldName::BestOf => Some(&mut self.best_of),
+            FieldName::Prompt => Some(&mut self.prompt),
+            FieldName::Modalities => Some(&mut self.modalities),
+            FieldName::Prediction => Some(&mut self.prediction),
+            FieldName::ServiceTier => Some(&mut self.service_tier),
+            FieldName::ResponseFormat => Some(&mut self.response_format),
+            FieldName::Input => Some(&mut self.input),
+            FieldName::User => Some(&mut self.user),
+            FieldName::SafetyIdentifier => Some(&mut self.safety_identifier),
+            FieldName::Models => Some(&mut self.models),
+            FieldName::Provider => Some(&mut self.provider),
+            FieldName::Messages
+            | FieldName::Tools
+            | FieldName::Functions
+            | FieldName::BillableOption
+            | FieldName::Other => None,
         }
     }
 
-    fn read_value<M: MapAccess<'a>>(&mut self, known: Known, map: &mut M) -> Result<(), M::Error> {
-        match known {
-            Known::Other => map.next_value::<IgnoredAny>().map(|_| ()),
-            Known::BillableOption => {
+    fn read_value<M: MapAccess<'a>>(&mut self, field: FieldName, map: &mut M) -> Result<(), M::Error> {
+        match field {
+            FieldName::Other => map.next_value::<IgnoredAny>().map(|_| ()),
+            FieldName::BillableOption => {
                 self.has_billable_option = true;
                 map.next_value::<IgnoredAny>().map(|_| ())
             }
-            Known::Messages => {
+            FieldName::Messages => {
                 let list = map.next_value_seed(ListCounter::new(EntryKind::Message, &mut self.media))?;
-                let taken = self.messages.replace(list).is_some();
-                self.refuse_if(taken, known)
+                let is_duplicate = self.messages.replace(list).is_some();
+                self.reject_duplicate(is_duplicate, field)
             }
-            Known::Tools => {
+            FieldName::Tools => {
                 let list = map.next_value_seed(ListCounter::new(EntryKind::Tool, &mut self.media))?;
-                let taken = self.tools.replace(list).is_some();
-                self.refuse_if(taken, known)
+                let is_duplicate = self.tools.replace(list).is_some();
+                self.reject_duplicate(is_duplicate, field)
             }
-            Known::Functions => {
+            FieldName::Functions => {
                 let list = map.next_value_seed(ListCounter::new(EntryKind::Function, &mut self.media))?;
-                let taken = self.functions.replace(list).is_some();
-                self.refuse_if(taken, known)
+                let is_duplicate = self.functions.replace(list).is_some();
+                self.reject_duplicate(is_duplicate, field)
             }
-            Known::Model
-            | Known::Stream
-            | Known::StreamOptions
-            | Known::StreamFormat
-            | Known::MaxTokens
-            | Known::MaxCompletionTokens
-            | Known::MaxOutputTokens
-            | Known::N
-            | Known::BestOf
-            | Known::Prompt
-            | Known::Modalities
-            | Known::Prediction
-            | Known::ServiceTier
-            | Known::ResponseFormat
-            | Known::Input
-            | Known::User
-            | Known::SafetyIdentifier
-            | Known::Models
-            | Known::Provider => {
+            FieldName::Model
+            | FieldName::Stream
+            | FieldName::StreamOptions
+            | FieldName::StreamFormat
+            | FieldName::MaxTokens
+            | FieldName::MaxCompletionTokens
+            | FieldName::MaxOutputTokens
+            | FieldName::N
+            | FieldName::BestOf
+            | FieldName::Prompt
+            | FieldName::Modalities
+            | FieldName::Prediction
+            | FieldName::ServiceTier
+            | FieldName::ResponseFormat
+            | FieldName::Input
+            | FieldName::User
+            | FieldName::SafetyIdentifier
+            | FieldName::Models
+            | FieldName::Provider => {
                 let value = map.next_value::<&'a RawValue>()?;
-                let taken = self.slot(known).is_some_and(|slot| slot.replace(value).is_some());
-                self.refuse_if(taken, known)
+                let is_duplicate = self.slot(field).is_some_and(|slot| slot.replace(value).is_some());
+                self.reject_duplicate(is_duplicate, field)
             }
         }
     }
 
-    fn refuse_if<E: serde::de::Error>(&mut self, taken: bool, known: Known) -> Result<(), E> {
-        if !taken {
+    fn reject_duplicate<E: serde::de::Error>(
+        &mut self,
+        is_duplicate: bool,
+        field: FieldName,
+    ) -> Result<(), E> {
+        if !is_duplicate {
             return Ok(());
         }
-        self.refusal = Some(InvalidRequest::Duplicate { field: known.name() });
+        self.rejection = Some(InvalidRequest::Duplicate { field: field.name() });
         Err(E::custom("duplicate field"))
     }
 }
@@ -258,18 +266,18 @@ impl<'a> Visitor<'a> for &mut Fields<'a> {
     }
 
     fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<(), M::Error> {
-        while let Some(known) = map.next_key::<Known>()? {
-            self.current = Some(known);
-            self.read_value(known, &mut map)?;
+        while let Some(field) = map.next_key::<FieldName>()? {
+            self.current = Some(field);
+            self.read_value(field, &mut map)?;
         }
         Ok(())
     }
 }
 
-/// What `safety_identifier` says, which replaces `user`; else what `user` says.
+/// Returns the first non-empty value of `safety_identifier` and its predecessor `user`.
 pub(crate) fn end_user(fields: &Fields<'_>, body: &str) -> Result<Option<StringField>, InvalidRequest> {
     let new = optional_string(fields.safety_identifier, "safety_identifier", body)?;
     let old = optional_string(fields.user, "user", body)?;
-    let says = |text: &StringField| !text.read(body.as_bytes()).is_empty();
-    Ok(new.filter(says).or(old).filter(says))
+    let is_non_empty = |text: &StringField| !text.read(body.as_bytes()).is_empty();
+    Ok(new.filter(is_non_empty).or(old).filter(is_non_empty))
 }

@@ -22,7 +22,7 @@ const OPENAI_SEARCH_CONTEXT: Tokens = Tokens::new(131_072);
 /// The smallest `max_output_tokens` that the Responses API accepts.
 const RESPONSES_OUTPUT_MIN: u64 = 16;
 
-/// What a target and a key add to a request's bound. The default adds nothing and changes no field.
+/// The target's and the key's settings for a request's bound. The default adds nothing and changes no field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BoundOptions {
     /// The rules of the vendor and the model family.
@@ -31,11 +31,11 @@ pub struct BoundOptions {
     pub learned_overhead: Tokens,
     /// Whether a request without an output limit gets the one that was reserved for it.
     pub adds_output_limit: bool,
-    /// The call limit written into a request that sets none for a hosted tool. `None`: such a tool has no bound.
+    /// The call limit written for a hosted tool that has none. With `None`, such a tool has no bound.
     pub default_calls: Option<u32>,
     /// The value to which a client's own call limit is lowered.
     pub stated_calls_max: Option<u32>,
-    /// The most tokens that one result of a hosted tool is assumed to add. `None`: the whole context window.
+    /// The most tokens that one hosted tool result is assumed to add. `None` means the context window.
     pub tool_result_tokens: Option<Tokens>,
     /// Whether a top-level field that is not part of the client's API has no bound.
     pub refuses_unknown_fields: bool,
@@ -94,29 +94,35 @@ impl BoundOptions {
 }
 
 impl ChatRequest {
-    /// Sets the terms of the next attempt.
-    pub const fn set_bound_options(&mut self, terms: BoundOptions) {
-        self.terms = terms;
+    /// Sets the bound options for the next attempt.
+    pub const fn set_bound_options(&mut self, options: BoundOptions) {
+        self.bound_options = options;
     }
 
-    /// Returns the terms of the next attempt.
+    /// Returns the bound options for the next attempt.
     #[must_use]
     pub const fn bound_options(&self) -> &BoundOptions {
-        &self.terms
+        &self.bound_options
     }
 
-    /// Finds the first thing without a bound, and the field in which the client asked for it.
+    /// Finds the first feature without a bound, and the request field that enables it.
     pub(super) fn unbounded_feature(&self) -> Option<(Unbounded, String)> {
         let features = self.features();
         let unlimited = || {
-            let hosted = features.hosted.iter().find(|hosted| self.terms.calls_of(hosted.calls).is_none())?;
+            let hosted =
+                features.hosted.iter().find(|hosted| self.bound_options.calls_of(hosted.calls).is_none())?;
             Some((Unbounded::UnlimitedCalls, hosted.field.clone()))
         };
-        let searching =
-            || self.terms.rules.searches_without_limit.then(|| (Unbounded::PaidExtras, "model".to_owned()));
+        let searching = || {
+            self.bound_options
+                .rules
+                .searches_without_limit
+                .then(|| (Unbounded::PaidExtras, "model".to_owned()))
+        };
         let unknown = || {
             let (api, body) = self.native();
-            let field = self.terms.refuses_unknown_fields.then(|| Features::unknown_field(api, body))??;
+            let field =
+                self.bound_options.refuses_unknown_fields.then(|| Features::unknown_field(api, body))??;
             Some((Unbounded::UnknownField, field))
         };
         features.unbounded.clone().or_else(unlimited).or_else(searching).or_else(unknown)
@@ -138,7 +144,7 @@ impl ChatRequest {
         self.unbounded_feature()
             .into_iter()
             .chain(named)
-            .find(|(own, _)| *own == reason)
+            .find(|(candidate, _)| *candidate == reason)
             .map(|(_, field)| field)
     }
 
@@ -153,7 +159,7 @@ impl ChatRequest {
     pub fn imposed_calls(&self) -> Option<u32> {
         let imposed = self.features().hosted.iter().filter_map(|hosted| match hosted.calls {
             Calls::Adjustable(stated) => {
-                self.terms.calls_of(hosted.calls).filter(|sent| Some(*sent) != stated)
+                self.bound_options.calls_of(hosted.calls).filter(|sent| Some(*sent) != stated)
             }
             Calls::Fixed(_) => None,
         });
@@ -161,17 +167,19 @@ impl ChatRequest {
     }
 
     /// Writes the call limits that the bound assumes into the native request.
-    pub(crate) fn with_reserved_calls(&self, wording: UpstreamBody) -> UpstreamBody {
+    pub(crate) fn with_reserved_calls(&self, body: UpstreamBody) -> UpstreamBody {
         if self.imposed_calls().is_none() {
-            return wording;
+            return body;
         }
-        wording.with_call_limits(self.native().0, |stated| self.terms.calls(stated))
+        body.with_call_limits(self.native().0, |stated| self.bound_options.calls(stated))
     }
 
     /// Checks whether the provider may run the model more than once, so that usage exceeds the first prompt.
     #[must_use]
     pub fn may_run_again(&self) -> bool {
-        self.has_hosted_tools() || self.features().has_hidden_pass || self.terms.rules.unasked_searches > 0
+        self.has_hosted_tools()
+            || self.features().has_hidden_pass
+            || self.bound_options.rules.unasked_searches > 0
     }
 
     /// Checks whether a provider's counting endpoint sees everything that the prompt can hold.
@@ -221,7 +229,7 @@ impl ChatRequest {
     #[must_use]
     pub fn output_limit_min(&self) -> Tokens {
         Tokens::new(match (self.features().has_thinking_budget, self.native().0) {
-            // A cut leaves three quarters of the limit for thinking.
+            // A lowered limit leaves three quarters for thinking.
             (true, _) => THINKING_BUDGET_MIN.div_ceil(3) * 4,
             (false, ClientApi::Responses) => RESPONSES_OUTPUT_MIN,
             (false, _) => 1,
@@ -230,7 +238,7 @@ impl ChatRequest {
 
     /// Computes the most usage of all runs, given the bound of the first prompt and the output limit.
     ///
-    /// `output_max` is the model's own maximum, which alone limits output that the request's limit does not cover.
+    /// `output_max` is the model's own maximum. It bounds output that the request's limit does not cover.
     #[must_use]
     pub fn usage_bound(
         &self,
@@ -239,10 +247,10 @@ impl ChatRequest {
         limit: Tokens,
         output_max: Tokens,
     ) -> UsageBound {
-        let (features, rules) = (self.features(), self.terms.rules);
+        let (features, rules) = (self.features(), self.bound_options.rules);
         let (calls, tool_calls) = self.most_calls();
         let is_messages = self.native().0 == ClientApi::Anthropic;
-        // Anthropic runs the model once more when it answers a call beyond `max_uses` with an error.
+        // Anthropic runs the model once more after it rejects a call beyond `max_uses`.
         let reruns = calls + u64::from(is_messages && calls > 0);
         // The Responses API limits the output of all runs together.
         let limited_runs = if self.native().0 == ClientApi::Responses { 1 } else { 1 + reruns };
@@ -268,11 +276,11 @@ impl ChatRequest {
 
     /// Returns the most calls of all hosted tools together, and of each tool that has a fee.
     fn most_calls(&self) -> (u64, ToolCalls) {
-        let searches = self.terms.rules.unasked_searches;
+        let searches = self.bound_options.rules.unasked_searches;
         let mut billed = ToolCalls::NONE.plus(domain::HostedTool::WebSearch, searches);
         let mut total = 0_u64;
         for hosted in &self.features().hosted {
-            let calls = self.terms.calls_of(hosted.calls).unwrap_or_default();
+            let calls = self.bound_options.calls_of(hosted.calls).unwrap_or_default();
             let is_shared = self.native().0 == ClientApi::Responses;
             total = if is_shared { total.max(calls.into()) } else { total.saturating_add(calls.into()) };
             billed = match hosted.tool {
@@ -286,8 +294,10 @@ impl ChatRequest {
 
     /// Returns the most tokens that the results of `calls` calls add to the prompt.
     fn results_bound(&self, calls: u64) -> Tokens {
-        let assumed =
-            self.terms.tool_result_tokens.map_or(Tokens::new(u64::MAX), |each| each.saturating_mul(calls));
+        let assumed = self
+            .bound_options
+            .tool_result_tokens
+            .map_or(Tokens::new(u64::MAX), |each| each.saturating_mul(calls));
         let of_tool = |tool| match (tool, self.native().0) {
             // It loads only definitions that the first prompt's bound already covers.
             (HostedTool::ToolSearch, _) => Tokens::ZERO,
@@ -297,6 +307,9 @@ impl ChatRequest {
             }
         };
         let declared = self.features().hosted.iter().map(|hosted| of_tool(hosted.tool));
-        declared.chain((self.terms.rules.unasked_searches > 0).then_some(assumed)).max().unwrap_or_default()
+        declared
+            .chain((self.bound_options.rules.unasked_searches > 0).then_some(assumed))
+            .max()
+            .unwrap_or_default()
     }
 }

@@ -28,7 +28,9 @@ struct Choice<'a> {
     end: FinishReason,
 }
 
-/// Why an answer ended: in OpenAI's words, and in its provider's where those say more, under the name that OpenRouter has for it.
+/// A finish reason in OpenAI's terms.
+///
+/// If the provider's reason is more specific, it is added in OpenRouter's field `native_finish_reason`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct FinishReason {
     pub(super) finish_reason: &'static str,
@@ -37,7 +39,7 @@ pub(crate) struct FinishReason {
 }
 
 impl FinishReason {
-    /// At one of the texts at which the client wanted it to end. OpenAI's word for that is the one for every ordinary end.
+    /// The finish at one of the client's stop sequences. OpenAI reports it as `stop`, like a normal end.
     pub(crate) const STOP_SEQUENCE: Self =
         Self { finish_reason: "stop", native_finish_reason: Some("stop_sequence") };
 }
@@ -48,14 +50,14 @@ impl From<&'static str> for FinishReason {
     }
 }
 
-/// What the model said.
+/// The assistant message of a response under construction.
 #[derive(Serialize)]
 pub(crate) struct ResponseBuilder<'a> {
     role: &'static str,
     pub(crate) content: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) reasoning_content: String,
-    /// With the next request the model wants them back, signatures included.
+    /// Signed reasoning, which the client must send back with its next request.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) thinking_blocks: Vec<Cow<'a, RawValue>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -79,37 +81,37 @@ impl<'a> ResponseBuilder<'a> {
         self.content.get_or_insert_default().push_str(text);
     }
 
-    /// Adds a thought that its provider wrote in other words than Anthropic's.
-    pub(crate) fn push_thinking(&mut self, thought: &ThinkingBlock<'_>) {
-        let written = to_raw_value(thought).expect("texts always serialise");
-        self.thinking_blocks.push(Cow::Owned(written));
+    /// Adds a reasoning block that was converted from another provider's format to Anthropic's.
+    pub(crate) fn push_thinking(&mut self, block: &ThinkingBlock<'_>) {
+        let raw = to_raw_value(block).expect("strings always serialise");
+        self.thinking_blocks.push(Cow::Owned(raw));
     }
 
     pub(crate) fn push_tool_call(&mut self, id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) {
         self.tool_calls.push(Call::complete(id, name, arguments));
     }
 
-    /// The whole answer. What its provider did not say of itself, the heading says.
+    /// Serialises the response, with the id, model and creation time from `metadata`.
     pub(crate) fn build(
         self,
         end: impl Into<FinishReason>,
-        heading: &ResponseMetadata,
+        metadata: &ResponseMetadata,
         usage: Option<UsageBuilder>,
     ) -> Bytes {
         let completion = Completion {
-            id: &heading.id,
+            id: &metadata.id,
             object: "chat.completion",
-            created: heading.created,
-            model: &heading.model,
+            created: metadata.created,
+            model: &metadata.model,
             choices: [Choice { index: 0, message: self, end: end.into() }],
             service_tier: usage.and_then(|usage| usage.tier),
             usage,
         };
-        serde_json::to_vec(&completion).expect("texts and numbers always serialise").into()
+        serde_json::to_vec(&completion).expect("strings and numbers always serialise").into()
     }
 }
 
-/// What the model thought, or a part of it, in Anthropic's words: clients put the parts together and give them back.
+/// A reasoning block or a fragment of one, in Anthropic's format. Clients join fragments and send them back.
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum ThinkingBlock<'a> {
@@ -123,7 +125,7 @@ pub(crate) enum ThinkingBlock<'a> {
     },
 }
 
-/// A tool that the model calls, or how a call of it goes on.
+/// A tool call, or the continuation of one in a stream.
 #[derive(Serialize)]
 pub(crate) struct Call<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -143,7 +145,7 @@ pub(super) struct Function<'a> {
 }
 
 impl<'a> Call<'a> {
-    /// One of a whole answer.
+    /// Creates a complete call, as in a buffered response.
     pub(super) const fn complete(id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) -> Self {
         let function = Function { name: Some(name), arguments };
         Self { index: None, id: Some(id), kind: Some("function"), function }

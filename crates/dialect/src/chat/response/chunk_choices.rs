@@ -4,16 +4,16 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
-/// Whether an answer gets longer by a chunk.
+/// A chunk's effect on the length of the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NewContent {
-    /// It says nothing: a chunk of roles, or of reasons to finish.
+    /// The chunk has no content, only roles or finish reasons.
     None,
-    /// It may bring a token or more.
+    /// The chunk may carry one or more tokens.
     Possible,
 }
 
-/// The choices of a chunk. What one of them is not expected to look like hides no other.
+/// The choices of a chunk. Their fields stay raw, so an unexpected type in one does not hide the others.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Choices<'a> {
     #[serde(borrow, default)]
@@ -26,7 +26,7 @@ struct Choice<'a> {
     index: Option<&'a RawValue>,
     #[serde(borrow, default)]
     delta: Option<&'a RawValue>,
-    /// Where a text is continued, not a conversation.
+    /// Used instead of `delta` in legacy completions.
     #[serde(borrow, default)]
     text: Option<&'a RawValue>,
     #[serde(borrow, default)]
@@ -34,8 +34,8 @@ struct Choice<'a> {
 }
 
 impl Choice<'_> {
-    /// Its number; the first where none is said.
-    fn number(&self) -> u64 {
+    /// Returns the choice's index, or 0 if it has no valid one.
+    fn index(&self) -> u64 {
         self.index.and_then(|index| index.get().parse().ok()).unwrap_or_default()
     }
 
@@ -43,7 +43,7 @@ impl Choice<'_> {
         self.finish_reason.is_some_and(|reason| reason.get().starts_with('"'))
     }
 
-    fn is_bare(&self) -> bool {
+    fn has_no_content(&self) -> bool {
         let Some(delta) = self.delta else {
             return self.text.is_none_or(|text| is_empty(text.get()));
         };
@@ -57,21 +57,22 @@ impl<'a> Choices<'a> {
         serde_json::from_slice(json).ok()
     }
 
-    /// Those that give their reason to finish.
+    /// Returns the indices of the choices that have a finish reason.
     pub(super) fn ended(&self) -> impl Iterator<Item = u64> {
-        self.choices.iter().flatten().filter(|choice| choice.has_ended()).map(Choice::number)
+        self.choices.iter().flatten().filter(|choice| choice.has_ended()).map(Choice::index)
     }
 
-    /// Whether the model gave up on any of them.
+    /// Checks whether any choice has the finish reason `error`.
     pub(super) fn any_failed(&self) -> bool {
         let mut reasons = self.choices.iter().flatten().filter_map(|choice| choice.finish_reason);
         reasons.any(|reason| reason.get() == r#""error""#)
     }
 
-    /// Whether any of them grows. What has no choices at all is another kind of answer, of which nothing is known.
+    /// Checks whether any choice adds content. An event without `choices` is of another API, so it may.
     pub(super) fn new_content(&self) -> NewContent {
-        let is_bare = self.choices.as_ref().is_some_and(|choices| choices.iter().all(Choice::is_bare));
-        if is_bare { NewContent::None } else { NewContent::Possible }
+        let has_no_content =
+            self.choices.as_ref().is_some_and(|choices| choices.iter().all(Choice::has_no_content));
+        if has_no_content { NewContent::None } else { NewContent::Possible }
     }
 }
 
@@ -84,18 +85,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn roles_and_reasons_to_finish_bring_no_token_and_everything_else_may() {
-        let growth = |delta: &str| {
+    fn only_roles_and_finish_reasons_add_no_content() {
+        let new_content = |delta: &str| {
             let chunk = format!(r#"{{"choices":[{{"index":0,"delta":{delta},"finish_reason":null}}]}}"#);
             Choices::read(chunk.as_bytes()).unwrap().new_content()
         };
         for delta in ["{}", r#"{"role":"assistant"}"#, r#"{"role":"a","content":"","refusal":null}"#] {
-            assert_eq!(growth(delta), NewContent::None, "{delta}");
+            assert_eq!(new_content(delta), NewContent::None, "{delta}");
         }
         for delta in
             [r#""a""#, r#"{"content":" "}"#, r#"{"role":"a","reasoning":"so"}"#, r#"{"tool_calls":[{}]}"#]
         {
-            assert_eq!(growth(delta), NewContent::Possible, "{delta}");
+            assert_eq!(new_content(delta), NewContent::Possible, "{delta}");
         }
         assert_eq!(Choices::read(br#"{"choices":[]}"#).unwrap().new_content(), NewContent::None);
         assert_eq!(
@@ -106,10 +107,10 @@ mod tests {
     }
 
     #[test]
-    fn a_choice_has_ended_when_it_gives_its_reason() {
+    fn a_finish_reason_ends_a_choice() {
         let chunk = br#"{"choices":[{"index":0,"finish_reason":null},{"index":1,"finish_reason":"stop"},{"index":2}]}"#;
         assert_eq!(Choices::read(chunk).unwrap().ended().collect::<Vec<_>>(), [1]);
-        let odd = br#"{"choices":[{"index":null,"delta":7,"finish_reason":"stop"},{"index":2,"finish_reason":"stop"}]}"#;
-        assert_eq!(Choices::read(odd).unwrap().ended().collect::<Vec<_>>(), [0, 2]);
+        let malformed = br#"{"choices":[{"index":null,"delta":7,"finish_reason":"stop"},{"index":2,"finish_reason":"stop"}]}"#;
+        assert_eq!(Choices::read(malformed).unwrap().ended().collect::<Vec<_>>(), [0, 2]);
     }
 }

@@ -7,14 +7,14 @@ use crate::wire::error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{DONE, write_event, write_json_event, write_keep_alive};
 use serde::Serialize;
 
-/// What all chunks of a stream have in common, and how far it has come.
+/// A writer of one stream's chunks, with their shared metadata and the state of tool calls.
 #[derive(Debug)]
 pub(crate) struct ChunkWriter {
     pub(crate) heading: ResponseMetadata,
-    /// Tools that were called.
+    /// The number of tool calls started.
     n_calls: u64,
-    /// The last one has no arguments yet.
-    is_bare: bool,
+    /// Whether the last tool call has no arguments yet.
+    lacks_arguments: bool,
 }
 
 #[derive(Serialize)]
@@ -39,7 +39,7 @@ struct Choice<'a> {
     native_finish_reason: Option<&'static str>,
 }
 
-/// What an answer grows by.
+/// The content that a chunk adds to the response.
 #[derive(Default, Serialize)]
 pub(crate) struct ChunkDelta<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -59,43 +59,43 @@ impl<'a> ChunkDelta<'a> {
         Self { content: Some(text), ..Self::default() }
     }
 
-    /// A thought that is shown, and nobody wants back.
-    pub(crate) fn reasoning(thought: &'a str) -> Self {
-        Self { reasoning_content: Some(thought), ..Self::default() }
+    /// Creates a delta of visible reasoning that the provider does not need back.
+    pub(crate) fn reasoning(text: &'a str) -> Self {
+        Self { reasoning_content: Some(text), ..Self::default() }
     }
 
-    /// A thought that is shown, and may have to be given back.
+    /// Creates a delta of visible reasoning that the client may have to send back.
     pub(crate) fn thinking(thinking: &'a str) -> Self {
-        let thought = ThinkingBlock::Thinking { thinking, signature: None };
-        Self { reasoning_content: Some(thinking), ..Self::hidden(thought) }
+        let block = ThinkingBlock::Thinking { thinking, signature: None };
+        Self { reasoning_content: Some(thinking), ..Self::from_block(block) }
     }
 
-    /// What the thoughts before it were signed with.
+    /// Creates a delta with the signature of the preceding reasoning.
     pub(crate) fn signature(signature: &'a str) -> Self {
-        Self::hidden(ThinkingBlock::Thinking { thinking: "", signature: Some(signature) })
+        Self::from_block(ThinkingBlock::Thinking { thinking: "", signature: Some(signature) })
     }
 
-    /// A thought that only its provider can read.
+    /// Creates a delta of redacted reasoning, which only its provider can read.
     pub(crate) fn redacted(data: &'a str) -> Self {
-        Self::hidden(ThinkingBlock::RedactedThinking { data })
+        Self::from_block(ThinkingBlock::RedactedThinking { data })
     }
 
-    fn hidden(thought: ThinkingBlock<'a>) -> Self {
-        Self { thinking_blocks: Some([thought]), ..Self::default() }
+    fn from_block(block: ThinkingBlock<'a>) -> Self {
+        Self { thinking_blocks: Some([block]), ..Self::default() }
     }
 }
 
 impl ChunkWriter {
     pub(crate) const fn new(heading: ResponseMetadata) -> Self {
-        Self { heading, n_calls: 0, is_bare: false }
+        Self { heading, n_calls: 0, lacks_arguments: false }
     }
 
-    /// Whether a tool was called.
+    /// Checks whether the stream has a tool call.
     pub(crate) const fn has_called(&self) -> bool {
         self.n_calls > 0
     }
 
-    /// The first chunk: who speaks.
+    /// Writes the first chunk, which carries the role.
     pub(crate) fn begin(&self, into: &mut Vec<u8>) {
         self.write_delta(ChunkDelta { role: Some("assistant"), ..ChunkDelta::text("") }, into);
     }
@@ -105,27 +105,30 @@ impl ChunkWriter {
         self.chunk(&[choice], None, into);
     }
 
-    /// Begins the call of a tool.
+    /// Writes the start of a tool call.
     pub(crate) fn begin_tool_call(&mut self, id: &str, name: &str, into: &mut Vec<u8>) {
         let call = Call { index: Some(self.n_calls), ..Call::complete(id.into(), name.into(), "".into()) };
-        (self.n_calls, self.is_bare) = (self.n_calls + 1, true);
+        (self.n_calls, self.lacks_arguments) = (self.n_calls + 1, true);
         self.write_delta(ChunkDelta { tool_calls: Some([call]), ..ChunkDelta::default() }, into);
     }
 
-    /// Goes on with the arguments of the last call.
+    /// Appends to the arguments of the last tool call.
     pub(crate) fn write_arguments(&mut self, arguments: &str, into: &mut Vec<u8>) {
-        self.is_bare &= arguments.is_empty();
+        self.lacks_arguments &= arguments.is_empty();
         let function = Function { name: None, arguments: arguments.into() };
         let call = Call { index: Some(self.n_calls.saturating_sub(1)), id: None, kind: None, function };
         self.write_delta(ChunkDelta { tool_calls: Some([call]), ..ChunkDelta::default() }, into);
     }
 
-    /// A part of the answer is over. Of a call without arguments some providers say nothing; clients of OpenAI's read them as JSON.
+    /// Ends a content block.
+    ///
+    /// Some providers send no arguments for a call that has none. OpenAI's clients parse them as JSON, so
+    /// this writes `{}`.
     pub(crate) fn end_part(&mut self, into: &mut Vec<u8>) {
-        if self.is_bare { self.write_arguments("{}", into) } else { write_keep_alive(into) }
+        if self.lacks_arguments { self.write_arguments("{}", into) } else { write_keep_alive(into) }
     }
 
-    /// Why the answer ends.
+    /// Writes the finish reason.
     pub(crate) fn end(&self, end: impl Into<FinishReason>, into: &mut Vec<u8>) {
         let FinishReason { finish_reason, native_finish_reason } = end.into();
         let finish_reason = Some(finish_reason);
@@ -133,7 +136,7 @@ impl ChunkWriter {
         self.chunk(&[choice], None, into);
     }
 
-    /// The last words: what it cost.
+    /// Writes the usage chunk and `[DONE]`.
     pub(crate) fn close(&self, usage: Option<UsageBuilder>, into: &mut Vec<u8>) {
         self.chunk(&[], usage, into);
         into.extend_from_slice(DONE);
@@ -147,12 +150,14 @@ impl ChunkWriter {
     }
 }
 
-/// Said in place of an event that was not understood: it would be missing in an answer that looks whole.
+/// Returns the error that replaces an unreadable event.
+///
+/// Skipping the event would make an incomplete response look complete.
 pub(crate) fn unreadable_event_error() -> ErrorBody {
     ErrorBody::new(ErrorKind::ServerError, "the provider sent an event that cannot be read")
 }
 
-/// The same as an event of a stream.
+/// Returns [`unreadable_event_error`] as a stream event.
 pub(crate) fn unreadable_event() -> Vec<u8> {
     let mut event = Vec::new();
     write_json_event(&unreadable_event_error().to_bytes(), &mut event);

@@ -10,37 +10,38 @@ use super::provider_error::ProviderError;
 use std::collections::VecDeque;
 use std::mem;
 
-/// Far more than a model writes in one answer.
+/// The limit on buffered bytes, far above the size of any real response.
 const HELD_BYTES_MAX: usize = 16 << 20;
 
-/// Each piece is looked up among all calls.
+/// The limit on tool calls, because each delta is looked up by a linear search.
 const CALLS_MAX: usize = 4_096;
 
-/// What is told next.
+/// The next fragment to send to the client.
 #[derive(Debug)]
 pub(crate) enum Fragment {
-    /// Anything but calls.
+    /// Any content except tool calls.
     Content(ParsedDelta),
-    /// A call begins, with the first of its arguments.
+    /// The start of a tool call, with its arguments so far.
     Call { id: String, name: String, arguments: String },
-    /// More arguments. Nothing comes between a call and these.
+    /// More arguments of the open call. No other fragment comes between a call and its arguments.
     Arguments(String),
 }
 
-/// The calls of one stream, and what waits for them.
+/// The tool calls of one stream, and the deltas queued behind them.
 #[derive(Debug, Default)]
 pub(crate) struct DeltaSequencer {
     calls: Vec<Call>,
-    /// The call that the client hears of now.
+    /// The call that is being sent to the client.
     open: Option<usize>,
-    waiting: VecDeque<Waiting>,
-    /// Of the words that wait, and of all calls: whoever tells a call may have to keep it until it is whole.
+    queue: VecDeque<Queued>,
+    /// The size of the queued content and of all calls, since an encoder may buffer a call until it is
+    /// complete.
     held_bytes: usize,
 }
 
 #[derive(Debug)]
-enum Waiting {
-    Words(ParsedDelta),
+enum Queued {
+    Content(ParsedDelta),
     Call(usize),
 }
 
@@ -49,15 +50,15 @@ struct Call {
     index: Option<u64>,
     id: String,
     name: String,
-    /// Empty once it is told.
+    /// Empty once the call has been emitted.
     arguments: String,
     nesting: Nesting,
-    is_told: bool,
+    is_emitted: bool,
 }
 
 impl Call {
-    /// Some providers do not number their calls, and some give all of them one number.
-    fn goes_on_with(&self, index: Option<u64>, id: &str, name: &str) -> bool {
+    /// Checks whether a delta continues this call. Some providers omit `index`, or use one for all calls.
+    fn is_continued_by(&self, index: Option<u64>, id: &str, name: &str) -> bool {
         let is_same = if id.is_empty() || self.id.is_empty() {
             let is_next = self.nesting.is_closed && !self.name.is_empty() && name != self.name;
             name.is_empty() || (index.is_some() && !is_next)
@@ -69,61 +70,60 @@ impl Call {
 }
 
 impl DeltaSequencer {
-    /// Takes what an answer grows by, and gives what can be told now.
+    /// Adds a delta and returns the fragments that can be sent now.
     ///
     /// # Errors
-    /// Too much is held, or a call goes on after it was whole.
-    pub(crate) fn feed(&mut self, mut grown: ParsedDelta) -> Result<Vec<Fragment>, ProviderError> {
-        let (calls, mut pieces) = (grown.tool_calls.take().unwrap_or_default(), Vec::new());
-        if grown.content_bytes() > 0 {
-            self.held_bytes += size_of::<Waiting>() + grown.content_bytes();
-            self.waiting.push_back(Waiting::Words(grown));
+    /// A size limit is exceeded, or a delta continues a complete call.
+    pub(crate) fn feed(&mut self, mut delta: ParsedDelta) -> Result<Vec<Fragment>, ProviderError> {
+        let (calls, mut fragments) = (delta.tool_calls.take().unwrap_or_default(), Vec::new());
+        if delta.content_bytes() > 0 {
+            self.held_bytes += size_of::<Queued>() + delta.content_bytes();
+            self.queue.push_back(Queued::Content(delta));
         }
         for call in calls {
-            pieces.extend(self.grow(call)?);
+            fragments.extend(self.add_call_delta(call)?);
         }
         while self.open.is_none_or(|open| self.calls[open].nesting.is_closed)
-            && let Some(piece) = self.release()
+            && let Some(fragment) = self.release()
         {
-            pieces.push(piece);
+            fragments.push(fragment);
         }
         if self.held_bytes > HELD_BYTES_MAX || self.calls.len() > CALLS_MAX {
-            return Err(ProviderError::of_stream(
-                "the provider's tool calls are too large to be put in order",
-            ));
+            return Err(ProviderError::of_stream("the provider's tool calls are too large to reorder"));
         }
-        Ok(pieces)
+        Ok(fragments)
     }
 
-    /// What is still held when the stream ends.
+    /// Returns the fragments that are still queued when the stream ends.
     ///
     /// # Errors
     /// A call was never given a name.
     pub(crate) fn end(&mut self) -> Result<Vec<Fragment>, ProviderError> {
-        let pieces = std::iter::from_fn(|| self.release()).collect();
-        if !self.waiting.is_empty() {
+        let fragments = std::iter::from_fn(|| self.release()).collect();
+        if !self.queue.is_empty() {
             return Err(ProviderError::of_stream("the provider sent a tool call without a name"));
         }
-        Ok(pieces)
+        Ok(fragments)
     }
 
-    fn grow(&mut self, grown: CallDelta) -> Result<Option<Fragment>, ProviderError> {
-        let said = [grown.id, grown.function.name, grown.function.arguments].map(Option::unwrap_or_default);
-        if said.iter().all(String::is_empty) {
+    fn add_call_delta(&mut self, delta: CallDelta) -> Result<Option<Fragment>, ProviderError> {
+        let fields = [delta.id, delta.function.name, delta.function.arguments].map(Option::unwrap_or_default);
+        if fields.iter().all(String::is_empty) {
             return Ok(None);
         }
-        let [id, name, arguments] = said;
-        let number = self.continued(grown.index, &id, &name).unwrap_or_else(|| self.begin(grown.index, id));
+        let [id, name, arguments] = fields;
+        let number =
+            self.find_continued(delta.index, &id, &name).unwrap_or_else(|| self.begin(delta.index, id));
         let call = &mut self.calls[number];
         if call.nesting.is_closed && !arguments.trim().is_empty() {
             return Err(ProviderError::of_stream("the provider continued a tool call that was complete"));
         }
-        call.nesting.follow(&arguments);
+        call.nesting.scan(&arguments);
         self.held_bytes += arguments.len();
         if self.open == Some(number) {
             return Ok(non_empty(Some(arguments)).map(Fragment::Arguments));
         }
-        if !call.is_told {
+        if !call.is_emitted {
             if call.name.is_empty() {
                 self.held_bytes += name.len();
                 call.name = name;
@@ -133,9 +133,9 @@ impl DeltaSequencer {
         Ok(None)
     }
 
-    /// The call that goes on. Without an id it can only be the latest of its index.
-    fn continued(&self, index: Option<u64>, id: &str, name: &str) -> Option<usize> {
-        let found = self.calls.iter().rposition(|call| call.goes_on_with(index, id, name))?;
+    /// Finds the call that a delta continues. Without an id, only the latest call of its index can match.
+    fn find_continued(&self, index: Option<u64>, id: &str, name: &str) -> Option<usize> {
+        let found = self.calls.iter().rposition(|call| call.is_continued_by(index, id, name))?;
         let is_latest = self.calls[found + 1..].iter().all(|later| later.index != index);
         (is_latest || !id.is_empty()).then_some(found)
     }
@@ -144,24 +144,24 @@ impl DeltaSequencer {
         let number = self.calls.len();
         self.held_bytes += id.len();
         self.calls.push(Call { index, id, ..Call::default() });
-        self.waiting.push_back(Waiting::Call(number));
+        self.queue.push_back(Queued::Call(number));
         number
     }
 
-    /// What has waited longest, unless it is a call whose name is still to come.
+    /// Dequeues the oldest entry, unless it is a call that has no name yet.
     fn release(&mut self) -> Option<Fragment> {
-        if matches!(self.waiting.front()?, Waiting::Call(number) if self.calls[*number].name.is_empty()) {
+        if matches!(self.queue.front()?, Queued::Call(number) if self.calls[*number].name.is_empty()) {
             return None;
         }
-        Some(match self.waiting.pop_front()? {
-            Waiting::Words(grown) => {
+        Some(match self.queue.pop_front()? {
+            Queued::Content(delta) => {
                 self.open = None;
-                self.held_bytes -= size_of::<Waiting>() + grown.content_bytes();
-                Fragment::Content(grown)
+                self.held_bytes -= size_of::<Queued>() + delta.content_bytes();
+                Fragment::Content(delta)
             }
-            Waiting::Call(number) => {
+            Queued::Call(number) => {
                 let call = &mut self.calls[number];
-                (self.open, call.is_told) = (Some(number), true);
+                (self.open, call.is_emitted) = (Some(number), true);
                 let (name, arguments) = (call.name.clone(), mem::take(&mut call.arguments));
                 Fragment::Call { id: call.id.clone(), name, arguments }
             }
@@ -169,7 +169,7 @@ impl DeltaSequencer {
     }
 }
 
-/// Finds the end of a JSON object that comes in pieces, without keeping them.
+/// A scanner that finds the end of a streamed JSON object without buffering it.
 #[derive(Debug, Default)]
 struct Nesting {
     depth: usize,
@@ -179,8 +179,8 @@ struct Nesting {
 }
 
 impl Nesting {
-    fn follow(&mut self, piece: &str) {
-        for byte in piece.bytes() {
+    fn scan(&mut self, fragment: &str) {
+        for byte in fragment.bytes() {
             match byte {
                 _ if self.is_escaped => self.is_escaped = false,
                 b'"' => self.is_in_string = !self.is_in_string,
@@ -205,34 +205,37 @@ mod tests {
     }
 
     #[test]
-    fn a_call_waits_only_until_the_one_before_is_whole() {
-        let mut sequence = DeltaSequencer::default();
-        let pieces = [(0, r#"{"a":[{}],"b":"\"#), (1, "{"), (0, r#""}"#), (0, r#""}"#), (1, "}"), (2, "")];
-        let told = pieces.map(|(index, arguments)| sequence.feed(call(index, arguments)).unwrap().len());
-        assert_eq!(told, [1, 0, 1, 2, 1, 1]);
+    fn call_is_queued_only_until_the_previous_one_is_complete() {
+        let mut sequencer = DeltaSequencer::default();
+        let deltas = [(0, r#"{"a":[{}],"b":"\"#), (1, "{"), (0, r#""}"#), (0, r#""}"#), (1, "}"), (2, "")];
+        let emitted = deltas.map(|(index, arguments)| sequencer.feed(call(index, arguments)).unwrap().len());
+        assert_eq!(emitted, [1, 0, 1, 2, 1, 1]);
     }
 
     #[test]
-    fn after_a_whole_call_comes_one_of_another_name_or_an_error() {
-        let mut sequence = DeltaSequencer::default();
-        sequence.feed(call(0, "{}")).unwrap();
+    fn complete_call_is_followed_by_another_name_or_an_error() {
+        let mut sequencer = DeltaSequencer::default();
+        sequencer.feed(call(0, "{}")).unwrap();
         let next = r#"{"tool_calls":[{"index":0,"function":{"name":"g","arguments":"{}"}}]}"#;
-        let told = sequence.feed(serde_json::from_str(next).unwrap()).unwrap();
-        assert!(matches!(&told[..], [Fragment::Call { name, .. }] if name == "g"), "{told:?}");
-        let told = sequence.feed(call(0, "{}")).unwrap();
-        assert!(matches!(&told[..], [Fragment::Call { name, .. }] if name == "f"), "{told:?}");
-        // It may be the same call said again, which must not be made twice.
-        sequence.feed(call(0, "{}")).unwrap_err();
+        let emitted = sequencer.feed(serde_json::from_str(next).unwrap()).unwrap();
+        assert!(matches!(&emitted[..], [Fragment::Call { name, .. }] if name == "g"), "{emitted:?}");
+        let emitted = sequencer.feed(call(0, "{}")).unwrap();
+        assert!(matches!(&emitted[..], [Fragment::Call { name, .. }] if name == "f"), "{emitted:?}");
+        // This may be a repeat of the same call, which must not run twice.
+        sequencer.feed(call(0, "{}")).unwrap_err();
     }
 
     #[test]
-    fn what_is_held_is_bounded() {
-        let mut sequence = DeltaSequencer::default();
-        sequence.feed(call(0, "{")).unwrap();
-        sequence.feed(call(1, &" ".repeat(HELD_BYTES_MAX - "f{f".len()))).unwrap();
-        sequence.feed(call(0, " ")).unwrap_err();
+    fn buffered_bytes_and_calls_are_limited() {
+        let mut sequencer = DeltaSequencer::default();
+        sequencer.feed(call(0, "{")).unwrap();
+        sequencer.feed(call(1, &" ".repeat(HELD_BYTES_MAX - "f{f".len()))).unwrap();
+        sequencer.feed(call(0, " ")).unwrap_err();
 
-        let mut sequence = DeltaSequencer::default();
-        assert_eq!((0..=CALLS_MAX).find(|index| sequence.feed(call(*index, "{}")).is_err()), Some(CALLS_MAX));
+        let mut sequencer = DeltaSequencer::default();
+        assert_eq!(
+            (0..=CALLS_MAX).find(|index| sequencer.feed(call(*index, "{}")).is_err()),
+            Some(CALLS_MAX)
+        );
     }
 }

@@ -5,20 +5,20 @@
 use super::provider_error::ProviderError;
 use std::time::Duration;
 
-/// Why a provider does not serve what another model may.
+/// The reason for a rejection that may not apply to another model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RejectionReason {
-    /// Prompt and answer are longer than its model's context.
+    /// The prompt and the output exceed the model's context window.
     ContextWindow,
-    /// Its policy forbids what was asked.
+    /// The provider's content policy forbids the request.
     ContentPolicy,
 }
 
-const TOO_LONG_CODES: [&str; 3] =
+const CONTEXT_WINDOW_CODES: [&str; 3] =
     ["context_length_exceeded", "exceed_context_size_error", "model_max_prompt_tokens_exceeded"];
 
-/// What they say instead, in small letters.
-const TOO_LONG: [&str; 15] = [
+/// Lower-case message fragments of providers that have no code for an exceeded context window.
+const CONTEXT_WINDOW_PHRASES: [&str; 15] = [
     "maximum context length",
     "exceeds the context window",
     "context window exceeds",
@@ -36,9 +36,9 @@ const TOO_LONG: [&str; 15] = [
     "number of tokens in the prompt cannot exceed",
 ];
 
-const FORBIDDEN_CODES: [&str; 3] = ["content_filter", "content_policy_violation", "invalid_prompt"];
+const CONTENT_POLICY_CODES: [&str; 3] = ["content_filter", "content_policy_violation", "invalid_prompt"];
 
-const FORBIDDEN: [&str; 4] =
+const CONTENT_POLICY_PHRASES: [&str; 4] =
     ["content management policy", "content filtering policy", "violating our usage policy", "content policy"];
 
 /// Error codes and types for an account that is out of credit or at its spend limit.
@@ -63,9 +63,10 @@ const UNPAID_CODES: [&str; 12] = [
     "budget_exceeded",
 ];
 
-/// Messages that mean the same, in lower case: how each begins, and what follows in its first sentence.
-/// A message must begin this way, because elsewhere it may quote the client.
-const UNPAID: [(&str, &str); 7] = [
+/// Lower-case messages for an unpaid account: a prefix, and a later fragment of the first sentence.
+///
+/// The prefix is required because the rest of a message may quote the client.
+const UNPAID_MESSAGES: [(&str, &str); 7] = [
     // Anthropic.
     ("your credit balance is too low", ""),
     ("you have reached your ", "api usage limits"),
@@ -80,40 +81,41 @@ const UNPAID: [(&str, &str); 7] = [
 ];
 
 impl ProviderError {
-    /// Whether it is our account that is refused, and not the request, though the status does not say so.
+    /// Checks whether the provider rejects the gateway's account rather than the request, whatever the
+    /// status.
     #[must_use]
     pub fn is_account_error(&self) -> bool {
         let sentence = self.message.split(". ").next().unwrap_or_default().to_ascii_lowercase();
-        let is_worded_so = |(start, rest): &(&str, &str)| {
+        let matches_message = |(start, rest): &(&str, &str)| {
             sentence.strip_prefix(start).is_some_and(|text| text.contains(rest))
         };
         let codes = [&self.code, &self.kind];
         codes.into_iter().flatten().any(|code| UNPAID_CODES.contains(&&**code))
-            || UNPAID.iter().any(is_worded_so)
+            || UNPAID_MESSAGES.iter().any(matches_message)
     }
 
-    /// What it has against the request, if that is something which another model may not mind.
+    /// Returns the reason for the rejection, if another model might accept the request.
     #[must_use]
     pub fn rejection_reason(&self) -> Option<RejectionReason> {
         let message = self.message.to_ascii_lowercase();
-        let is_said = |codes: &[&str], words: &[&str]| {
+        let matches_any = |codes: &[&str], phrases: &[&str]| {
             let has_code =
                 [&self.code, &self.kind].into_iter().flatten().any(|code| codes.contains(&&**code));
-            has_code || words.iter().any(|words| message.contains(words))
+            has_code || phrases.iter().any(|phrase| message.contains(phrase))
         };
-        if is_said(&TOO_LONG_CODES, &TOO_LONG) {
+        if matches_any(&CONTEXT_WINDOW_CODES, &CONTEXT_WINDOW_PHRASES) {
             return Some(RejectionReason::ContextWindow);
         }
-        is_said(&FORBIDDEN_CODES, &FORBIDDEN).then_some(RejectionReason::ContentPolicy)
+        matches_any(&CONTENT_POLICY_CODES, &CONTENT_POLICY_PHRASES).then_some(RejectionReason::ContentPolicy)
     }
 }
 
-/// What a refusal says in its body that others say by its status and headers.
+/// Details from an error body that other providers give in the status and headers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ErrorHints {
-    /// How long we are to stay away.
+    /// The time to wait before retrying.
     pub retry_after: Option<Duration>,
-    /// Whether it is our credentials or our account that is refused, and not the request.
+    /// Whether the provider rejects the gateway's credentials or account rather than the request.
     pub refuses_us: bool,
 }
 
@@ -122,12 +124,12 @@ mod tests {
     use super::*;
     use crate::chat::response::summary::read_response;
 
-    fn of(error: &str) -> Option<RejectionReason> {
+    fn reason_of(error: &str) -> Option<RejectionReason> {
         read_response(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().rejection_reason()
     }
 
     #[test]
-    fn what_is_too_long_is_known_by_its_code_or_by_the_words_of_each_provider() {
+    fn detects_context_window_errors_by_code_or_message() {
         for error in [
             r#"{"message":"too much","type":"invalid_request_error","code":"context_length_exceeded"}"#,
             r#"{"message":"prompt is too long: 213462 tokens > 200000 maximum","type":"invalid_request_error"}"#,
@@ -138,24 +140,24 @@ mod tests {
             r#"{"message":"too many tokens: total number of tokens in the prompt cannot exceed 4081 - received 4292."}"#,
             r#""The input (9 tokens) is longer than the model's context length (8 tokens).""#,
         ] {
-            assert_eq!(of(error), Some(RejectionReason::ContextWindow), "{error}");
+            assert_eq!(reason_of(error), Some(RejectionReason::ContextWindow), "{error}");
         }
     }
 
     #[test]
-    fn what_is_forbidden_is_known_by_its_code_or_words() {
+    fn detects_content_policy_errors_by_code_or_message() {
         for error in [
             r#"{"message":"The response was filtered due to the prompt triggering Azure OpenAI's content management policy.","code":"content_filter"}"#,
             r#"{"message":"Output blocked by content filtering policy","type":"invalid_request_error"}"#,
             r#"{"message":"no","code":"content_policy_violation"}"#,
         ] {
-            assert_eq!(of(error), Some(RejectionReason::ContentPolicy), "{error}");
+            assert_eq!(reason_of(error), Some(RejectionReason::ContentPolicy), "{error}");
         }
     }
 
     #[test]
-    fn an_account_that_is_not_paid_for_is_known_by_its_code_or_by_how_the_message_begins() {
-        let refuses_us = |error: &str| {
+    fn detects_unpaid_accounts_by_code_or_message_prefix() {
+        let is_account_error = |error: &str| {
             read_response(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().is_account_error()
         };
         for error in [
@@ -163,18 +165,18 @@ mod tests {
             r#"{"message":"Your account is not active.","type":"billing_not_active","code":"billing_not_active"}"#,
             r#"{"type":"invalid_request_error","message":"Your credit balance is too low to access the Anthropic API."}"#,
         ] {
-            assert!(refuses_us(error), "{error}");
+            assert!(is_account_error(error), "{error}");
         }
         for error in [
             r#"{"message":"Rate limit reached for requests","code":"rate_limit_exceeded"}"#,
             r#"{"message":"Invalid value: 'Your credit balance is too low'","type":"invalid_request_error"}"#,
         ] {
-            assert!(!refuses_us(error), "a client could put credentials aside: {error}");
+            assert!(!is_account_error(error), "a client could get the credentials disabled: {error}");
         }
     }
 
     #[test]
-    fn a_spend_limit_is_a_failure_of_the_account_at_every_vendor() {
+    fn spend_limit_is_an_account_error_at_every_vendor() {
         use crate::api::dialect::Dialect::{Anthropic, Bedrock, Cohere, Gemini, OpenAi};
         for (dialect, body) in [
             (
@@ -214,13 +216,13 @@ mod tests {
     }
 
     #[test]
-    fn other_errors_are_no_objection() {
+    fn other_errors_have_no_rejection_reason() {
         for error in [
             r#"{"message":"Unknown parameter: 'context'.","code":"unknown_parameter"}"#,
             r#"{"message":"Rate limit reached for requests","code":"rate_limit_exceeded"}"#,
             r#""out of memory""#,
         ] {
-            assert_eq!(of(error), None, "{error}");
+            assert_eq!(reason_of(error), None, "{error}");
         }
     }
 }

@@ -6,16 +6,16 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::iter::repeat_n;
 
-/// What the chunks of one stream have in common.
+/// The fields that all chunks of one stream share.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkHead {
-    /// The answer's id.
+    /// The response id.
     #[serde(default)]
     pub id: String,
-    /// When it began, in seconds since 1970.
+    /// The creation time, in seconds since the Unix epoch.
     #[serde(default)]
     pub created: u64,
-    /// The model that gives it.
+    /// The model that generates the response.
     #[serde(default)]
     pub model: String,
 }
@@ -43,14 +43,14 @@ struct Delta {
     content: Option<&'static str>,
 }
 
-/// The end of a stream that failed: a chunk with the error at its top, which SDKs raise, and `[DONE]`.
+/// Returns the end of a failed stream: a chunk with a top-level error, which SDKs raise, and `[DONE]`.
 #[must_use]
 pub fn error_event(head: &ChunkHead, error: &ErrorBody) -> Bytes {
     let choice = Choice { index: 0, delta: Delta { content: Some("") }, finish_reason: "error" };
     write(&Chunk { head, object: "chat.completion.chunk", error: Some(error), choices: vec![choice] })
 }
 
-/// The end of a stream whose output limit is reached, though the provider would have gone on.
+/// Returns the end of a stream that the gateway stops at its output limit.
 #[must_use]
 pub fn length_event(head: &ChunkHead, n_choices: u64) -> Bytes {
     let choices = repeat_n((), usize::try_from(n_choices).unwrap_or(1)).zip(0..);
@@ -61,7 +61,7 @@ pub fn length_event(head: &ChunkHead, n_choices: u64) -> Bytes {
 
 fn write(chunk: &Chunk<'_>) -> Bytes {
     let mut event = b"data: ".to_vec();
-    serde_json::to_writer(&mut event, chunk).expect("texts and numbers always serialise");
+    serde_json::to_writer(&mut event, chunk).expect("strings and numbers always serialise");
     event.extend_from_slice(b"\n\n");
     event.extend_from_slice(DONE);
     event.into()
@@ -74,7 +74,7 @@ mod tests {
     use expect_test::expect;
 
     #[test]
-    fn endings_of_our_own_are_chunks_like_the_others() {
+    fn final_events_are_ordinary_chunks() {
         let head = ChunkHead { id: "chatcmpl-1".into(), created: 1_700_000_000, model: "m".into() };
         let error =
             ErrorBody::new(ErrorKind::ServerError, "the provider went away").with_code("provider_cut_stream");

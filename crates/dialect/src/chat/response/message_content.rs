@@ -1,9 +1,8 @@
-//! Decodes a response message's `content`: a string, or a list of text and thinking parts as Mistral sends
-//! it.
+//! Decodes a response message's `content`: a string, or Mistral's list of text and thinking parts.
 
 use serde::{Deserialize, Deserializer};
 
-/// A content, or as much as a chunk brings of one.
+/// The text and reasoning of a message or of a delta.
 #[derive(Debug, Default)]
 pub(crate) struct MessageContent {
     pub(crate) text: Option<String>,
@@ -12,7 +11,7 @@ pub(crate) struct MessageContent {
 
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum Written {
+enum WireContent {
     Text(String),
     Parts(Vec<Part>),
 }
@@ -24,7 +23,7 @@ enum Part {
         text: String,
     },
     Thinking {
-        thinking: Written,
+        thinking: WireContent,
     },
     #[serde(other)]
     Other,
@@ -32,34 +31,34 @@ enum Part {
 
 impl<'a> Deserialize<'a> for MessageContent {
     fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut worded = Self::default();
+        let mut content = Self::default();
         match Option::deserialize(deserializer)? {
             None => {}
-            Some(Written::Text(text)) => worded.text = Some(text),
-            Some(Written::Parts(parts)) => {
-                let [mut texts, mut thoughts] = [const { String::new() }; 2];
+            Some(WireContent::Text(text)) => content.text = Some(text),
+            Some(WireContent::Parts(parts)) => {
+                let [mut texts, mut reasoning] = [const { String::new() }; 2];
                 for part in parts {
                     match part {
                         Part::Text { text } => texts.push_str(&text),
-                        Part::Thinking { thinking } => thinking.add_to(&mut thoughts),
+                        Part::Thinking { thinking } => thinking.add_to(&mut reasoning),
                         Part::Other => {}
                     }
                 }
-                [worded.text, worded.thought] = [texts, thoughts].map(|text| non_empty(Some(text)));
+                [content.text, content.thought] = [texts, reasoning].map(|text| non_empty(Some(text)));
             }
         }
-        Ok(worded)
+        Ok(content)
     }
 }
 
-impl Written {
-    fn add_to(self, thoughts: &mut String) {
+impl WireContent {
+    fn add_to(self, reasoning: &mut String) {
         match self {
-            Self::Text(text) => thoughts.push_str(&text),
+            Self::Text(text) => reasoning.push_str(&text),
             Self::Parts(parts) => {
                 for part in parts {
                     if let Part::Text { text } = part {
-                        thoughts.push_str(&text);
+                        reasoning.push_str(&text);
                     }
                 }
             }
@@ -67,12 +66,12 @@ impl Written {
     }
 }
 
-/// Those texts that say something.
+/// Maps an empty string to `None`.
 pub(crate) fn non_empty(text: Option<String>) -> Option<String> {
     text.filter(|text| !text.is_empty())
 }
 
-/// What a model thought, wherever its provider says it; some say it in several places.
-pub(crate) fn first_reasoning(said: [Option<String>; 3]) -> Option<String> {
-    said.into_iter().find_map(non_empty)
+/// Returns the first non-empty reasoning text. Some providers repeat it in several fields.
+pub(crate) fn first_reasoning(candidates: [Option<String>; 3]) -> Option<String> {
+    candidates.into_iter().find_map(non_empty)
 }

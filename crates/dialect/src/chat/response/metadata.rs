@@ -2,32 +2,32 @@
 
 use serde::Deserialize;
 
-/// What is known of an answer before it comes. Some providers do not say it themselves.
+/// A response's id, model and creation time, known in advance for providers that omit them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResponseMetadata {
-    /// What it is called.
+    /// The response id.
     pub id: String,
     /// The provider's name for the model.
     pub model: String,
-    /// When it began, in seconds since 1970.
+    /// The creation time, in seconds since the Unix epoch.
     pub created: u64,
 }
 
 impl ResponseMetadata {
-    /// That of the answer to a request in OpenAI's dialect.
+    /// Creates the metadata for the response to `request`, a body in OpenAI's dialect.
     #[must_use]
     pub fn of(request: &[u8], id: String, created: u64) -> Self {
         #[derive(Default, Deserialize)]
-        struct Asked {
+        struct RequestModel {
             #[serde(default)]
             model: String,
         }
-        let Asked { model } = serde_json::from_slice(request).unwrap_or_default();
+        let RequestModel { model } = serde_json::from_slice(request).unwrap_or_default();
         Self { id, model, created }
     }
 }
 
-/// One of which only its beginning is known, in seconds since 1970.
+/// Creates metadata with only a creation time, in seconds since the Unix epoch.
 impl From<u64> for ResponseMetadata {
     fn from(created: u64) -> Self {
         Self { created, ..Self::default() }

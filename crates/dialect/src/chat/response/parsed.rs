@@ -5,7 +5,7 @@ use super::provider_error::ProviderError;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-/// A whole answer.
+/// A buffered chat response.
 #[derive(Deserialize)]
 pub(crate) struct Completion<'a> {
     #[serde(default)]
@@ -28,12 +28,12 @@ pub(crate) struct Choice<'a> {
     pub(crate) logprobs: Option<&'a RawValue>,
     #[serde(default)]
     pub(crate) finish_reason: Option<String>,
-    /// The same as its provider said it first.
+    /// The provider's original finish reason.
     #[serde(default)]
     pub(crate) native_finish_reason: Option<String>,
 }
 
-/// What the model said.
+/// The assistant message of a choice.
 #[derive(Default, Deserialize)]
 pub(crate) struct Message<'a> {
     #[serde(default)]
@@ -42,20 +42,20 @@ pub(crate) struct Message<'a> {
     pub(crate) refusal: Option<String>,
     #[serde(default)]
     pub(crate) reasoning_content: Option<String>,
-    /// What some providers call the same; others say both.
+    /// Some providers' name for `reasoning_content`. Others send both fields.
     #[serde(default)]
     pub(crate) reasoning: Option<String>,
-    /// The same with signatures, in Anthropic's words.
+    /// The reasoning with signatures, in Anthropic's format.
     #[serde(borrow, default)]
     pub(crate) thinking_blocks: Option<Vec<&'a RawValue>>,
     #[serde(default)]
     pub(crate) tool_calls: Option<Vec<Call>>,
 }
 
-/// A tool that the model called.
+/// A tool call by the model.
 #[derive(Deserialize)]
 pub(crate) struct Call {
-    #[serde(default, deserialize_with = "or_nothing")]
+    #[serde(default, deserialize_with = "null_as_default")]
     pub(crate) id: String,
     pub(crate) function: Function,
 }
@@ -63,7 +63,7 @@ pub(crate) struct Call {
 #[derive(Deserialize)]
 pub(crate) struct Function {
     pub(crate) name: String,
-    #[serde(default, deserialize_with = "or_nothing")]
+    #[serde(default, deserialize_with = "null_as_default")]
     pub(crate) arguments: String,
 }
 
@@ -76,11 +76,11 @@ pub(crate) struct Chunk<'a> {
     pub(crate) model: Option<String>,
     #[serde(default)]
     pub(crate) created: Option<u64>,
-    #[serde(default, deserialize_with = "or_nothing")]
+    #[serde(default, deserialize_with = "null_as_default")]
     pub(crate) choices: Vec<ChunkChoice>,
     #[serde(borrow, default)]
     pub(crate) usage: Option<&'a RawValue>,
-    /// `None` also where it says `null`.
+    /// `None` if the field is missing or `null`.
     #[serde(borrow, default)]
     error: Option<&'a RawValue>,
 }
@@ -89,7 +89,7 @@ pub(crate) struct Chunk<'a> {
 pub(crate) struct ChunkChoice {
     #[serde(default)]
     error: Option<Box<RawValue>>,
-    #[serde(default, deserialize_with = "or_nothing")]
+    #[serde(default, deserialize_with = "null_as_default")]
     pub(crate) delta: ParsedDelta,
     #[serde(default)]
     pub(crate) logprobs: Option<Box<RawValue>>,
@@ -99,7 +99,7 @@ pub(crate) struct ChunkChoice {
     pub(crate) native_finish_reason: Option<String>,
 }
 
-/// What an answer grows by.
+/// The content that a chunk adds to a choice.
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct ParsedDelta {
     #[serde(default)]
@@ -120,19 +120,19 @@ pub(crate) struct ParsedDelta {
 pub(crate) struct ThinkingDelta {
     #[serde(default)]
     pub(crate) signature: Option<String>,
-    /// What only its provider can read.
+    /// Redacted reasoning, which only its provider can read.
     #[serde(default)]
     pub(crate) data: Option<String>,
 }
 
-/// A call that begins or goes on. Some providers do not number them.
+/// The start or continuation of a tool call. Some providers omit `index`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct CallDelta {
     #[serde(default)]
     pub(super) index: Option<u64>,
     #[serde(default)]
     pub(crate) id: Option<String>,
-    #[serde(default, deserialize_with = "or_nothing")]
+    #[serde(default, deserialize_with = "null_as_default")]
     pub(crate) function: FunctionDelta,
 }
 
@@ -145,10 +145,10 @@ pub(crate) struct FunctionDelta {
 }
 
 impl<'a> Chunk<'a> {
-    /// Reads the data of an event.
+    /// Decodes the data of an event.
     ///
     /// # Errors
-    /// It is no chunk, or says that the answer has failed.
+    /// The data is not a chunk, or reports that the response failed.
     pub(crate) fn read(data: &'a [u8]) -> Result<Self, ProviderError> {
         let chunk: Self = serde_json::from_slice(data)
             .map_err(|_| ProviderError::of_stream("the provider sent an event that cannot be read"))?;
@@ -165,16 +165,18 @@ impl<'a> Chunk<'a> {
 }
 
 impl ParsedDelta {
-    /// Whether its tokens are those of the text. They may be too few for a character, and say nothing yet.
+    /// Checks whether the delta's tokens belong to the text.
+    ///
+    /// An empty delta counts too, because its tokens may be only part of a character.
     pub(crate) fn is_text(&self) -> bool {
-        let says_nothing = self.content_bytes() == 0 && self.tool_calls.as_ref().is_none_or(Vec::is_empty);
-        says_nothing || self.content.text.as_ref().is_some_and(|text| !text.is_empty())
+        let is_empty = self.content_bytes() == 0 && self.tool_calls.as_ref().is_none_or(Vec::is_empty);
+        is_empty || self.content.text.as_ref().is_some_and(|text| !text.is_empty())
     }
 
-    /// The memory that all but its calls takes.
+    /// Returns the memory used by everything except the tool calls.
     pub(super) fn content_bytes(&self) -> usize {
-        let thoughts = self.thinking_blocks.as_deref().unwrap_or_default();
-        let signed = thoughts.iter().flat_map(|thought| [&thought.signature, &thought.data]);
+        let blocks = self.thinking_blocks.as_deref().unwrap_or_default();
+        let block_texts = blocks.iter().flat_map(|block| [&block.signature, &block.data]);
         let texts = [
             &self.content.text,
             &self.content.thought,
@@ -182,11 +184,13 @@ impl ParsedDelta {
             &self.reasoning_content,
             &self.reasoning,
         ];
-        size_of_val(thoughts) + texts.into_iter().chain(signed).flatten().map(String::len).sum::<usize>()
+        size_of_val(blocks) + texts.into_iter().chain(block_texts).flatten().map(String::len).sum::<usize>()
     }
 }
 
-/// What is `null` is nothing.
-fn or_nothing<'a, D: Deserializer<'a>, T: Default + Deserialize<'a>>(deserializer: D) -> Result<T, D::Error> {
+/// Deserialises `null` as the default value.
+fn null_as_default<'a, D: Deserializer<'a>, T: Default + Deserialize<'a>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
     Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }

@@ -3,22 +3,22 @@
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-/// An error in a provider's words.
+/// An error reported by a provider.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProviderError {
-    /// What it says.
+    /// The error message.
     pub message: String,
-    /// Its class, as `rate_limit_exceeded`.
+    /// The error's `type`, such as `rate_limit_exceeded`.
     pub kind: Option<String>,
-    /// Its cause: a word or a status code.
+    /// The error's `code`: a name or an HTTP status.
     pub code: Option<String>,
 }
 
 impl ProviderError {
-    /// Reads what stands under `error`: an object, or in some dialects just a text.
+    /// Parses the value of an `error` field: an object, or in some dialects a string.
     pub(crate) fn read(value: &str) -> Self {
         #[derive(Deserialize)]
-        struct Written<'a> {
+        struct WireError<'a> {
             #[serde(default)]
             message: Option<String>,
             #[serde(default, rename = "type")]
@@ -26,38 +26,39 @@ impl ProviderError {
             #[serde(borrow, default)]
             code: Option<&'a RawValue>,
         }
-        match serde_json::from_str::<Written<'_>>(value) {
-            Ok(written) => Self {
-                message: written.message.unwrap_or_default(),
-                kind: written.kind,
-                code: written.code.map(|code| unquoted(code.get())),
+        match serde_json::from_str::<WireError<'_>>(value) {
+            Ok(wire) => Self {
+                message: wire.message.unwrap_or_default(),
+                kind: wire.kind,
+                code: wire.code.map(|code| unquoted(code.get())),
             },
             Err(_) => Self { message: unquoted(value), ..Self::default() },
         }
     }
 
-    /// Reads an event that calls itself an error without having one at its top.
+    /// Parses the data of an `error` event that has no top-level `error` field.
     pub(super) fn of_event(data: &[u8]) -> Self {
         Self::read(&String::from_utf8_lossy(data))
     }
 
-    /// That of a stream which is not what it should be.
+    /// Creates a `server_error` for a malformed or failed stream.
     pub(crate) fn of_stream(message: &str) -> Self {
         Self { message: message.to_owned(), kind: Some("server_error".to_owned()), code: None }
     }
 
-    /// The status the error would have had as a plain response, where its code is one or a word that always goes with one.
+    /// Returns the equivalent HTTP status, if the code is a status or the code or type implies one.
     #[must_use]
     pub fn status(&self) -> Option<u16> {
-        let said = self.code.as_deref().and_then(|code| code.parse().ok());
-        said.filter(|status| (400..600).contains(status))
-            .or_else(|| [&self.code, &self.kind].into_iter().flatten().find_map(|word| status_of(word)))
+        let numeric = self.code.as_deref().and_then(|code| code.parse().ok());
+        numeric
+            .filter(|status| (400..600).contains(status))
+            .or_else(|| [&self.code, &self.kind].into_iter().flatten().find_map(|name| status_of(name)))
     }
 }
 
-/// Sources: Anthropic's page on errors, and OpenAI's on those inside of responses.
-fn status_of(word: &str) -> Option<u16> {
-    match word {
+/// Maps an error code or type to its status, following Anthropic's and OpenAI's error documentation.
+fn status_of(name: &str) -> Option<u16> {
+    match name {
         "invalid_request_error" => Some(400),
         "authentication_error" | "invalid_api_key" => Some(401),
         "billing_error" => Some(402),

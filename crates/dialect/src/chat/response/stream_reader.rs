@@ -17,113 +17,114 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// Whether the client is to see the chunk that carries nothing but usage.
+/// The handling of the usage-only chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UsageChunk {
-    /// It asked for it.
+    /// Forward it, because the client requested it.
     Show,
-    /// It did not; the gateway asked for itself.
+    /// Drop it, because only the gateway requested it.
     Hide,
 }
 
-/// Reads a stream of chat completion chunks.
+/// A reader that relays a stream of chat completion chunks and tracks its progress.
 #[derive(Debug)]
 pub struct StreamReader {
     usage_chunk: UsageChunk,
     n_choices: u64,
     event_bytes_max: usize,
     splitter: Splitter,
-    /// The beginning of an event whose end has not come yet.
-    held: BytesMut,
+    /// The start of an incomplete event.
+    partial_event: BytesMut,
     first_event: Bytes,
-    /// Choices that gave their reason to finish.
+    /// The indices of the choices that have finished.
     ended: BTreeSet<u64>,
-    seen: StreamProgress,
+    progress: StreamProgress,
 }
 
-/// What a stream has shown so far.
+/// The state of a stream so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamProgress {
-    /// Chunks for the client: neither errors, comments, nor usage alone.
+    /// The number of chunks forwarded, excluding errors, comments and a hidden usage chunk.
     pub n_chunks: u64,
-    /// Those of them that surely bring no token: roles at the beginning, reasons to finish.
+    /// The number of those chunks known to have no tokens, such as initial roles and finish reasons.
     pub n_chunks_without_tokens: u64,
-    /// The last usage said; chunks that say none do not undo it.
+    /// The last usage reported. Later chunks without usage do not reset it.
     pub usage: ReportedUsage,
-    /// Of how much of the answer that is.
+    /// The part of the response that `usage` covers.
     pub usage_covers: UsageCoverage,
-    /// Whether every choice that was asked for gave its `finish_reason`.
+    /// Whether every requested choice has a `finish_reason`.
     pub finished: bool,
-    /// Whether one of those reasons is `error`: however the stream ends, the answer is not whole.
+    /// Whether a finish reason is `error`. The response is then incomplete, however the stream ends.
     pub is_broken_off: bool,
-    /// Whether `[DONE]` came.
+    /// Whether `[DONE]` was received.
     pub done: bool,
     /// The error the provider sent inside the stream.
     pub error: Option<ProviderError>,
 }
 
-/// Of how much of an answer a usage is: some providers say on the way what it has come to.
+/// The part of a response that a reported usage covers. Some providers report running totals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum UsageCoverage {
-    /// Of what has come, which is all if the stream ends well now.
+    /// Everything received so far, which is the full response if the stream now ends normally.
     #[default]
     SoFar,
-    /// Of a part: more has come since.
+    /// Only a part, because more content followed.
     Part,
-    /// Of all of it. Said when every choice has ended it is; of an only choice also when it is said alone.
+    /// The full response: the usage came after every choice finished, or in a usage-only chunk of a
+    /// single-choice stream.
     All,
 }
 
 impl StreamProgress {
-    /// The tokens that the answer has at the least: one for each chunk but those that bring none.
+    /// Returns a lower bound on the output tokens: one for each chunk that may have content.
     #[must_use]
     pub const fn min_tokens(&self) -> Tokens {
         Tokens::new(self.n_chunks.saturating_sub(self.n_chunks_without_tokens))
     }
 
-    /// Whether there is anything of an answer yet: a part of it, or its end. Before that another provider can be asked in its place.
+    /// Checks whether any content or a normal end has arrived. Until then the gateway can fail over.
     #[must_use]
     pub const fn has_content(&self) -> bool {
         self.n_chunks > self.n_chunks_without_tokens || ((self.finished || self.done) && !self.is_broken_off)
     }
 }
 
-/// Bytes to pass on to the client, in this order.
+/// Bytes to forward to the client, in field order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RelayedBytes {
-    /// May go at once.
+    /// Bytes that can be sent immediately.
     pub forward: Bytes,
-    /// The end of the stream (`[DONE]`, or the provider's error): may go once the answer is settled.
+    /// The last event (`[DONE]` or the provider's error), to be sent after the request is settled.
     pub last: Bytes,
 }
 
-/// How a stream stands when no more of it comes.
+/// The outcome of a stream when no more data arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamEnd {
-    /// With `[DONE]`.
+    /// The stream ended with `[DONE]`.
     Done,
-    /// Without `[DONE]`, but every word of the answer was said. The client still needs a `[DONE]`.
+    /// Every choice finished, but `[DONE]` is missing. The client still needs one.
     Finished,
-    /// With an error from the provider.
+    /// The provider sent an error.
     Failed,
-    /// In the middle. The client must be told.
+    /// The stream was truncated. The client must receive an error.
     Cut,
 }
 
-/// Why a stream cannot be read on.
+/// An error that prevents further reading of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StreamError {
-    /// An event that does not end.
-    #[error("the provider's stream holds an event of more than {bytes_max} bytes")]
+    /// An incomplete event exceeds the size limit.
+    #[error("the provider's stream contains an event of more than {bytes_max} bytes")]
     EventTooLong {
         /// The limit.
         bytes_max: usize,
     },
 }
 
-/// What becomes of an event.
+/// The action to take for an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+enum EventAction {
     Pass,
     Hide,
     Last,
@@ -134,7 +135,7 @@ static USAGE: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""usag
 static FINISH: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""finish_reason""#));
 
 impl StreamReader {
-    /// A reader at the beginning of a stream of so many choices, which holds back at most `event_bytes_max` bytes.
+    /// Creates a reader for a stream of `n_choices` choices that buffers at most `event_bytes_max` bytes.
     #[must_use]
     pub fn new(usage_chunk: UsageChunk, n_choices: u64, event_bytes_max: usize) -> Self {
         Self {
@@ -142,49 +143,48 @@ impl StreamReader {
             n_choices: n_choices.max(1),
             event_bytes_max,
             splitter: Splitter::default(),
-            held: BytesMut::new(),
+            partial_event: BytesMut::new(),
             first_event: Bytes::new(),
             ended: BTreeSet::new(),
-            seen: StreamProgress::default(),
+            progress: StreamProgress::default(),
         }
     }
 
-    /// What the stream has shown so far.
+    /// Returns the state of the stream so far.
     #[must_use]
     pub const fn progress(&self) -> &StreamProgress {
-        &self.seen
+        &self.progress
     }
 
-    /// Takes the next piece of the stream and gives what the client may have of it. A piece of whole events is passed
-    /// on without being copied.
+    /// Reads the next bytes of the stream and returns those to forward. Complete events are not copied.
     ///
     /// # Errors
-    /// When an event is longer than allowed. The stream is then to be treated as cut.
-    pub fn feed(&mut self, piece: &Bytes) -> Result<RelayedBytes, StreamError> {
-        match self.splitter.find_end(piece) {
-            Some(end) if self.held.is_empty() => Ok(self.read_events(piece, end)),
+    /// An event exceeds the size limit. The caller must treat the stream as truncated.
+    pub fn feed(&mut self, bytes: &Bytes) -> Result<RelayedBytes, StreamError> {
+        match self.splitter.find_end(bytes) {
+            Some(end) if self.partial_event.is_empty() => Ok(self.read_events(bytes, end)),
             Some(end) => {
-                let end = self.held.len() + end;
-                self.held.extend_from_slice(piece);
-                let joined = self.held.split().freeze();
+                let end = self.partial_event.len() + end;
+                self.partial_event.extend_from_slice(bytes);
+                let joined = self.partial_event.split().freeze();
                 Ok(self.read_events(&joined, end))
             }
-            None if self.held.len() + piece.len() > self.event_bytes_max => {
+            None if self.partial_event.len() + bytes.len() > self.event_bytes_max => {
                 Err(StreamError::EventTooLong { bytes_max: self.event_bytes_max })
             }
             None => {
-                self.held.extend_from_slice(piece);
+                self.partial_event.extend_from_slice(bytes);
                 Ok(RelayedBytes::default())
             }
         }
     }
 
-    /// Says that the provider closed the stream in good order. An event that lacks only its blank line still counts.
+    /// Handles the provider's orderly close. A last event that lacks only its blank line still counts.
     pub fn close(&mut self) -> RelayedBytes {
-        let tail = self.held.split().freeze();
-        let is_whole =
+        let tail = self.partial_event.split().freeze();
+        let is_complete =
             Event::read(&tail).data.is_some_and(|data| is_done(&data) || Envelope::read(&data).is_some());
-        if !is_whole {
+        if !is_complete {
             return RelayedBytes::default();
         }
         let mut event = BytesMut::from(&tail[..]);
@@ -193,10 +193,10 @@ impl StreamReader {
         self.read_events(&event.freeze(), end)
     }
 
-    /// How the stream stands if no more of it comes.
+    /// Returns the outcome of the stream if no more data arrives.
     #[must_use]
     pub const fn end(&self) -> StreamEnd {
-        match &self.seen {
+        match &self.progress {
             StreamProgress { error: Some(_), .. } => StreamEnd::Failed,
             StreamProgress { is_broken_off: true, .. } => StreamEnd::Cut,
             StreamProgress { done: true, .. } => StreamEnd::Done,
@@ -205,7 +205,7 @@ impl StreamReader {
         }
     }
 
-    /// Id, time and model of the stream's chunks, for an ending of our own that fits them.
+    /// Returns the id, creation time and model of the first chunk, for final events that the gateway writes.
     #[must_use]
     pub fn chunk_head(&self) -> Option<ChunkHead> {
         serde_json::from_slice(&Event::read(&self.first_event).data?).ok()
@@ -215,15 +215,15 @@ impl StreamReader {
         Envelope::read(&Event::read(&self.first_event).data?)?.tier()
     }
 
-    /// Reads the events of a buffer whose first one ends at `end`; what follows the last one is held back.
+    /// Reads the events in `buffer`, the first of which ends at `end`. Buffers any incomplete rest.
     fn read_events(&mut self, buffer: &Bytes, mut end: usize) -> RelayedBytes {
-        let mut forward = Forward::new(buffer);
+        let mut forward = ForwardedRanges::new(buffer);
         let (mut start, mut last) = (0, Bytes::new());
         loop {
             match self.read_event(buffer, start..end) {
-                Fate::Pass => forward.add(start..end),
-                Fate::Hide => {}
-                Fate::Last => last = buffer.slice(start..end),
+                EventAction::Pass => forward.add(start..end),
+                EventAction::Hide => {}
+                EventAction::Last => last = buffer.slice(start..end),
             }
             start = end;
             match self.splitter.find_end(&buffer[end..]) {
@@ -231,82 +231,87 @@ impl StreamReader {
                 None => break,
             }
         }
-        self.held.extend_from_slice(&buffer[start..]);
+        self.partial_event.extend_from_slice(&buffer[start..]);
         RelayedBytes { forward: forward.finish(), last }
     }
 
-    fn read_event(&mut self, buffer: &Bytes, span: Range<usize>) -> Fate {
-        if self.seen.done || self.seen.error.is_some() {
-            // What comes with the end must not matter, as what comes after it is not read.
-            return Fate::Hide;
+    fn read_event(&mut self, buffer: &Bytes, span: Range<usize>) -> EventAction {
+        if self.progress.done || self.progress.error.is_some() {
+            // Drop events after the end. Later reads are not processed, so the result must not depend on how
+            // the bytes were split.
+            return EventAction::Hide;
         }
         let event = Event::read(&buffer[span.clone()]);
-        let Some(data) = &event.data else { return Fate::Pass };
+        let Some(data) = &event.data else { return EventAction::Pass };
         if is_done(data) {
-            self.seen.done = true;
-            return if self.seen.is_broken_off { Fate::Hide } else { Fate::Last };
+            self.progress.done = true;
+            return if self.progress.is_broken_off { EventAction::Hide } else { EventAction::Last };
         }
-        let is_answering = !self.seen.finished;
-        let growth = self.read_choices(data);
-        if is_answering && growth != NewContent::None && self.seen.usage != ReportedUsage::Absent {
-            // Unless this chunk says it anew.
-            self.seen.usage_covers = UsageCoverage::Part;
+        let is_generating = !self.progress.finished;
+        let new_content = self.read_choices(data);
+        if is_generating && new_content != NewContent::None && self.progress.usage != ReportedUsage::Absent {
+            // `read_chunk` overwrites this if the chunk has a new usage.
+            self.progress.usage_covers = UsageCoverage::Part;
         }
-        let fate = self.read_chunk(data, event.is_error);
-        if fate == Fate::Pass {
-            self.seen.n_chunks += 1;
-            self.seen.n_chunks_without_tokens += u64::from(growth == NewContent::None);
-            if self.seen.n_chunks == 1 {
+        let action = self.read_chunk(data, event.is_error);
+        if action == EventAction::Pass {
+            self.progress.n_chunks += 1;
+            self.progress.n_chunks_without_tokens += u64::from(new_content == NewContent::None);
+            if self.progress.n_chunks == 1 {
                 self.first_event = buffer.slice(span);
             }
         }
-        fate
+        action
     }
 
-    /// Looks for keys first: most chunks carry neither usage nor an error, and their JSON is never parsed.
-    fn read_chunk(&mut self, data: &[u8], is_error: bool) -> Fate {
-        let may_tell = |finder| has_key(finder, data, |value| value != b'n');
-        if !is_error && !may_tell(&USAGE) && !may_tell(&ERROR_KEY) {
-            return Fate::Pass;
+    /// Reads a chunk's usage and error. Searches for the keys first, so most chunks are never parsed.
+    fn read_chunk(&mut self, data: &[u8], is_error: bool) -> EventAction {
+        let has_non_null = |finder| has_key(finder, data, |value| value != b'n');
+        if !is_error && !has_non_null(&USAGE) && !has_non_null(&ERROR_KEY) {
+            return EventAction::Pass;
         }
         let envelope = Envelope::read(data).unwrap_or_default();
         let usage = envelope.usage();
         if usage != ReportedUsage::Absent {
-            // Where the chunk with the usage does not say at which tier it was served, the first one may.
+            // If the usage chunk has no service tier, the first chunk may have one.
             let tier = envelope.tier().or_else(|| self.first_tier());
-            self.seen.usage = usage.with_tier(tier.unwrap_or_default());
-            let is_all = self.seen.finished || (self.n_choices == 1 && envelope.has_no_choices());
-            self.seen.usage_covers = if is_all { UsageCoverage::All } else { UsageCoverage::SoFar };
+            self.progress.usage = usage.with_tier(tier.unwrap_or_default());
+            let is_all = self.progress.finished || (self.n_choices == 1 && envelope.has_no_choices());
+            self.progress.usage_covers = if is_all { UsageCoverage::All } else { UsageCoverage::SoFar };
         }
-        self.seen.error = envelope.error().or_else(|| is_error.then(|| ProviderError::of_event(data)));
-        let usage_alone = usage != ReportedUsage::Absent && envelope.has_no_choices();
-        match (&self.seen.error, self.usage_chunk) {
-            (Some(_), _) => Fate::Last,
-            (None, UsageChunk::Hide) if usage_alone => Fate::Hide,
-            (None, UsageChunk::Hide | UsageChunk::Show) => Fate::Pass,
+        self.progress.error = envelope.error().or_else(|| is_error.then(|| ProviderError::of_event(data)));
+        let is_usage_only = usage != ReportedUsage::Absent && envelope.has_no_choices();
+        match (&self.progress.error, self.usage_chunk) {
+            (Some(_), _) => EventAction::Last,
+            (None, UsageChunk::Hide) if is_usage_only => EventAction::Hide,
+            (None, UsageChunk::Hide | UsageChunk::Show) => EventAction::Pass,
         }
     }
 
-    /// Looks into those chunks that may end a choice, or may begin one without saying anything, and into all before the first content.
+    /// Tracks finish reasons and checks whether a chunk adds content.
+    ///
+    /// Parses only chunks that may finish a choice, that may start one without content, or that precede the
+    /// first content.
     fn read_choices(&mut self, data: &[u8]) -> NewContent {
         let is_end = has_key(&FINISH, data, |value| value == b'"');
-        if !is_end && self.seen.n_chunks >= self.n_choices && self.seen.has_content() {
+        if !is_end && self.progress.n_chunks >= self.n_choices && self.progress.has_content() {
             return NewContent::Possible;
         }
         let Some(choices) = Choices::read(data) else { return NewContent::Possible };
         self.ended.extend(choices.ended());
-        self.seen.finished = self.ended.len() as u64 >= self.n_choices;
-        self.seen.is_broken_off |= choices.any_failed();
+        self.progress.finished = self.ended.len() as u64 >= self.n_choices;
+        self.progress.is_broken_off |= choices.any_failed();
         choices.new_content()
     }
 }
 
-/// These events without those that say nothing but that somebody is there. For who keeps them: a provider may send such comments
-/// for as long as it likes.
+/// Removes keep-alive comments from `events`.
+///
+/// Use this before storing events, because a provider can send any number of comments.
 #[must_use]
 pub fn without_comments(events: &Bytes) -> Bytes {
     let mut splitter = Splitter::default();
-    let (mut kept, mut start) = (Forward::new(events), 0);
+    let (mut kept, mut start) = (ForwardedRanges::new(events), 0);
     while start < events.len() {
         let end = splitter.find_end(&events[start..]).map_or(events.len(), |length| start + length);
         if !is_comment(&events[start..end]) {
@@ -321,23 +326,23 @@ fn is_done(data: &[u8]) -> bool {
     data.trim_ascii() == b"[DONE]"
 }
 
-/// Whether the key, quotes included, stands in the text with a value that begins as `fits` wants it.
-fn has_key(key: &Finder<'_>, text: &[u8], fits: impl Fn(u8) -> bool) -> bool {
+/// Checks whether `text` has the quoted `key` with a value whose first byte satisfies `accepts`.
+fn has_key(key: &Finder<'_>, text: &[u8], accepts: impl Fn(u8) -> bool) -> bool {
     key.find_iter(text).any(|at| {
         let after = text[at + key.needle().len()..].trim_ascii_start();
         let value = after.strip_prefix(b":").and_then(|value| value.trim_ascii_start().first());
-        value.is_some_and(|first| fits(*first))
+        value.is_some_and(|first| accepts(*first))
     })
 }
 
-/// Gathers the parts of a buffer that go on; they are one part, and need no copy, unless something between is hidden.
-struct Forward<'b> {
+/// The ranges of a buffer to forward. They are copied only if a hidden event separates them.
+struct ForwardedRanges<'b> {
     buffer: &'b Bytes,
     part: Range<usize>,
     copied: BytesMut,
 }
 
-impl<'b> Forward<'b> {
+impl<'b> ForwardedRanges<'b> {
     fn new(buffer: &'b Bytes) -> Self {
         Self { buffer, part: 0..0, copied: BytesMut::new() }
     }

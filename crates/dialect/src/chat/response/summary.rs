@@ -14,18 +14,18 @@ use std::sync::LazyLock;
 
 pub(super) static ERROR_KEY: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""error""#));
 
-/// What a whole answer says, besides what the client wants of it.
+/// The usage and error state of a buffered response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResponseSummary {
-    /// What it cost.
+    /// The reported usage.
     pub usage: ReportedUsage,
-    /// The error it carries, which some providers send under a good status.
+    /// The error in the body. Some providers send one with a success status.
     pub error: Option<ProviderError>,
-    /// Whether a choice gives `error` as its reason to finish: the model had begun, and what it said is not whole.
+    /// Whether a choice has the finish reason `error`, so its output is incomplete.
     pub is_broken_off: bool,
 }
 
-/// The envelope of an answer and of a chunk alike; everything else is passed over.
+/// The top-level fields that responses and chunks share. All others are skipped.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Envelope<'a> {
     #[serde(borrow, default)]
@@ -55,7 +55,7 @@ pub(super) struct Envelope<'a> {
     text: Option<&'a RawValue>,
 }
 
-/// Reads a whole answer. One that is not JSON says nothing.
+/// Summarises a buffered response. A body that is not JSON gives an empty summary.
 #[must_use]
 pub fn read_response(body: &[u8]) -> ResponseSummary {
     let envelope = Envelope::read(body).unwrap_or_default();
@@ -95,7 +95,7 @@ impl<'a> Envelope<'a> {
         of_seconds(duration.get().trim_matches('"').parse().ok()?).map(ReportedUsage::of)
     }
 
-    /// How the answer was served, if it says so.
+    /// Returns the service tier, if the response names one.
     pub(super) fn tier(&self) -> Option<ServiceTier> {
         self.service_tier.map(read_tier)
     }
@@ -104,19 +104,19 @@ impl<'a> Envelope<'a> {
         self.raw_error().map(|value| ProviderError::read(value.get()))
     }
 
-    /// The error as its provider wrote it.
+    /// Returns the provider's error as raw JSON.
     pub(super) fn raw_error(&self) -> Option<&'a RawValue> {
         self.error.or_else(|| self.endings().find_map(|ending| ending.error))
     }
 
-    /// How the choices end. They are not parsed unless one of them may have failed.
+    /// Returns each choice's error and finish reason. Parses the choices only if they contain `"error"`.
     fn endings(&self) -> impl Iterator<Item = ChoiceEnding<'a>> {
         let choices = self.choices.map(RawValue::get);
         let choices = choices.filter(|text| ERROR_KEY.find(text.as_bytes()).is_some());
         choices.and_then(|text| serde_json::from_str::<Vec<_>>(text).ok()).into_iter().flatten()
     }
 
-    /// Whether there is no choice in it, so that it tells the client nothing but the usage.
+    /// Checks whether `choices` is missing or empty, as in a usage-only chunk.
     pub(super) fn has_no_choices(&self) -> bool {
         self.choices.is_none_or(|choices| {
             choices.get().strip_prefix('[').is_some_and(|rest| rest.trim_ascii_start().starts_with(']'))
@@ -129,10 +129,10 @@ fn member<'a>(object: &'a RawValue, name: &str) -> Option<&'a RawValue> {
     serde_json::from_str::<BTreeMap<&str, &RawValue>>(object.get()).ok()?.remove(name)
 }
 
-/// Where a choice says that the model had begun to answer and failed.
+/// The fields in which a choice reports a failure during generation.
 #[derive(Deserialize)]
 struct ChoiceEnding<'a> {
-    /// OpenRouter says why.
+    /// The cause, which OpenRouter provides.
     #[serde(borrow, default)]
     error: Option<&'a RawValue>,
     #[serde(borrow, default)]
@@ -146,7 +146,7 @@ impl ChoiceEnding<'_> {
 }
 
 impl ProviderError {
-    /// Reads the body of a refusal, whoever wrote it: some have no `error` in it, some are lists, some are no JSON at all.
+    /// Parses any error response body, including one without `error`, a list, or text that is not JSON.
     pub(crate) fn from_body(body: &[u8]) -> Self {
         if let Some(error) = Envelope::read(body).and_then(|envelope| envelope.error()) {
             return error;
@@ -168,7 +168,7 @@ mod tests {
     use quorate_domain::Tokens;
 
     #[test]
-    fn usage_is_read_at_the_top_and_nowhere_else() {
+    fn reads_only_top_level_usage() {
         let body = br#"{"choices":[{"usage":{"prompt_tokens":9}}],"x":{"usage":{}},
             "usage":{"prompt_tokens":3,"completion_tokens":4}}"#;
         assert_eq!(read_response(body).usage.found().unwrap().total(), Tokens::new(7));
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tier_that_served_an_answer_is_read() {
+    fn reads_the_service_tier() {
         let tier = |field: &str| {
             let body = format!(r#"{{"usage":{{"prompt_tokens":3}}{field}}}"#);
             read_response(body.as_bytes()).usage.found().unwrap().tier
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_under_a_good_status_is_seen() {
+    fn detects_an_error_in_a_success_response() {
         let error = read_response(br#"{"error":{"code":429,"message":"slow down"}}"#).error.unwrap();
         assert_eq!((error.status(), error.message.as_str()), (Some(429), "slow down"));
         let error = read_response(br#"{"error":{"code":"overloaded","type":"server_error"}}"#).error.unwrap();
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_broken_off_by_its_reason_to_finish_and_not_by_its_words() {
+    fn only_the_finish_reason_marks_a_response_as_broken_off() {
         let broken = read_response(br#"{"choices":[{},{"error":null,"finish_reason":"error"}]}"#);
         assert_eq!(broken, ResponseSummary { is_broken_off: true, ..ResponseSummary::default() });
         assert!(!read_response(br#"{"choices":[{"text":"error","finish_reason":"stop"}]}"#).is_broken_off);

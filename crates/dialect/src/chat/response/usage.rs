@@ -6,22 +6,24 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::time::Duration;
 
-/// More tokens of one class than any answer has. The longest contexts are some ten million tokens, and the most choices
-/// a request can ask for are 128: together a third of this. Whoever says more counts something else, or lies.
+/// The most tokens of one class that a provider is believed to have used.
+///
+/// The longest contexts (about ten million tokens) times the most choices (128) are a third of this. A larger
+/// count is in another unit, or false.
 const TOKENS_MAX: u64 = 1 << 32;
 
-/// The tokens of one answer, made consistent: no part is larger than what it is part of.
+/// The usage of one response, normalised so that no part exceeds its total.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
     /// Tokens of the prompt, cached ones included.
     pub prompt: Tokens,
-    /// Prompt tokens that the provider took from its cache.
+    /// Prompt tokens read from the provider's cache.
     pub cached: Tokens,
-    /// Prompt tokens that it wrote into its cache.
+    /// Prompt tokens written to the provider's cache.
     pub written: Tokens,
     /// Prompt tokens that were audio.
     pub audio_prompt: Tokens,
-    /// Those of them that the provider took from its cache, where it says so. `cached` has none of them.
+    /// Audio tokens read from the cache, if the provider reports them. They are not part of `cached`.
     pub cached_audio: Tokens,
     /// Tokens of the output, reasoning and rejected predictions included.
     pub completion: Tokens,
@@ -52,13 +54,13 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Everything together: what a token budget is charged.
+    /// Returns the sum of prompt and output tokens, which is charged to token budgets.
     #[must_use]
     pub const fn total(&self) -> Tokens {
         self.prompt.saturating_add(self.completion)
     }
 
-    /// Prompt tokens that were sound, read anew.
+    /// Returns the audio prompt tokens that were not read from the cache.
     #[must_use]
     pub const fn uncached_audio(&self) -> Tokens {
         self.audio_prompt.saturating_sub(self.cached_audio)
@@ -88,60 +90,60 @@ impl Usage {
         self.cached.min(self.text().saturating_sub(written))
     }
 
-    /// Prompt tokens into the cache that were no sound.
+    /// Returns the non-audio prompt tokens that were written to the cache.
     #[must_use]
     pub fn cache_write_text(&self) -> Tokens {
         self.written.min(self.text())
     }
 
-    /// Prompt tokens that were no sound.
+    /// Returns the non-audio prompt tokens.
     const fn text(&self) -> Tokens {
         self.prompt.saturating_sub(self.audio_prompt)
     }
 
-    /// Output tokens that were neither sound nor thought.
+    /// Returns the output tokens that were neither audio nor reasoning.
     #[must_use]
     pub const fn visible_output(&self) -> Tokens {
         self.completion.saturating_sub(self.audio_completion).saturating_sub(self.reasoning)
     }
 
-    /// Whether a model could have produced it. Its parts are no larger than the whole they belong to.
+    /// Checks the totals against `TOKENS_MAX`. The parts never exceed their totals.
     fn is_possible(&self) -> bool {
         self.prompt.max(self.completion) <= Tokens::new(TOKENS_MAX)
     }
 }
 
-/// What an answer says about its usage.
+/// The usage that a response reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::large_enum_variant, reason = "nearly every value is `Found`, and a box would allocate")]
 pub enum ReportedUsage {
-    /// Nothing.
+    /// The response has no usage.
     #[default]
     Absent,
-    /// Something that is no usage: negative, broken, or of the wrong type.
+    /// The usage is negative, malformed or of the wrong type.
     Unreadable,
     /// More tokens than any model can produce.
     Impossible,
-    /// This.
+    /// A valid usage.
     Found(Usage),
 }
 
 /// A `usage` object as providers write it. Every field may be missing or null.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Written<'a> {
+struct WireUsage<'a> {
     prompt_tokens: Option<u64>,
     completion_tokens: Option<u64>,
     total_tokens: Option<u64>,
     prompt_tokens_details: Option<Details>,
     completion_tokens_details: Option<Details>,
-    /// As Anthropic calls what was written into the cache. LiteLLM says it so, beside a prompt that includes it.
+    /// Anthropic's name for cache writes. LiteLLM uses it too, and includes them in `prompt_tokens`.
     cache_creation_input_tokens: Option<u64>,
-    /// What was read from the cache, as DeepSeek says it.
+    /// DeepSeek's name for cache reads.
     prompt_cache_hit_tokens: Option<u64>,
-    /// The same, as Moonshot says it.
+    /// Moonshot's name for cache reads.
     cached_tokens: Option<u64>,
-    /// As OpenAI's newer APIs call the same.
+    /// This and the next three fields are the names in OpenAI's newer APIs.
     input_tokens: Option<u64>,
     output_tokens: Option<u64>,
     #[serde(alias = "input_token_details")]
@@ -149,7 +151,7 @@ struct Written<'a> {
     output_tokens_details: Option<Details>,
     /// The length of transcribed audio, where that is billed.
     seconds: Option<f64>,
-    /// The same at Mistral, which also reports tokens.
+    /// Mistral's name for `seconds`. Mistral also reports tokens.
     prompt_audio_seconds: Option<f64>,
     /// Mistral's name for cache reads.
     num_cached_tokens: Option<u64>,
@@ -160,9 +162,9 @@ struct Written<'a> {
     inference_geo: Option<&'a RawValue>,
     cache_creation: Option<CacheCreation>,
     server_tool_use: Option<ServerToolUse>,
-    /// The same at OpenRouter.
+    /// OpenRouter's name for `server_tool_use`.
     server_tool_use_details: Option<ServerToolUse>,
-    /// The same at xAI.
+    /// xAI's name for `server_tool_use`.
     server_side_tool_usage_details: Option<ServerToolUse>,
     /// Perplexity's count of web searches.
     num_search_queries: Option<u32>,
@@ -182,9 +184,9 @@ struct Details {
     audio_tokens: Option<u64>,
     image_tokens: Option<u64>,
     reasoning_tokens: Option<u64>,
-    /// What was written into the cache, as OpenAI (for models that bill it) and OpenRouter say it.
+    /// Cache writes, as reported by OpenRouter and by OpenAI for models that bill them.
     cache_write_tokens: Option<u64>,
-    /// The same, as LiteLLM and the gateways after it say it.
+    /// Cache writes, as reported by LiteLLM and compatible gateways.
     cache_creation_tokens: Option<u64>,
     /// LiteLLM's name for `cache_creation`.
     cache_creation_token_details: Option<CacheCreation>,
@@ -211,14 +213,14 @@ fn unquoted(value: &RawValue) -> Option<&str> {
 impl ReportedUsage {
     /// Reads the text of a `usage` value.
     pub(crate) fn read(value: &str) -> Self {
-        match serde_json::from_str::<Option<Written<'_>>>(value) {
+        match serde_json::from_str::<Option<WireUsage<'_>>>(value) {
             Ok(None) => Self::Absent,
-            Ok(Some(written)) => written.consistent().map_or(Self::Unreadable, Self::of),
+            Ok(Some(wire)) => wire.normalise().map_or(Self::Unreadable, Self::of),
             Err(_) => Self::Unreadable,
         }
     }
 
-    /// This usage, if a model can have produced it.
+    /// Wraps `usage`, or returns `Impossible` if no model could have produced it.
     pub(crate) fn of(usage: Usage) -> Self {
         if usage.is_possible() { Self::Found(usage) } else { Self::Impossible }
     }
@@ -233,7 +235,7 @@ impl ReportedUsage {
         self
     }
 
-    /// The usage, if it was said, could be read and can be believed.
+    /// Returns the usage if it was reported, readable and plausible.
     #[must_use]
     pub const fn found(self) -> Option<Usage> {
         match self {
@@ -243,8 +245,8 @@ impl ReportedUsage {
     }
 }
 
-impl Written<'_> {
-    fn consistent(self) -> Option<Usage> {
+impl WireUsage<'_> {
+    fn normalise(self) -> Option<Usage> {
         let stated_cost = StatedCost {
             cost: self.cost,
             details: self.cost_details,
@@ -273,28 +275,29 @@ impl Written<'_> {
     }
 
     fn tokens(self) -> Option<Usage> {
-        let said = self.prompt_tokens.or(self.input_tokens);
-        if said.is_none() && self.total_tokens.is_none() {
+        let reported = self.prompt_tokens.or(self.input_tokens);
+        if reported.is_none() && self.total_tokens.is_none() {
             return None;
         }
-        let prompt = said.unwrap_or(0);
-        // Some providers count reasoning in the total alone. What is in neither part is output: it costs more.
+        let prompt = reported.unwrap_or(0);
+        // Some providers count reasoning only in the total. Bill the remainder as output, which costs more.
         let rest = self.total_tokens.unwrap_or(0).saturating_sub(prompt);
         let completion = self.completion_tokens.or(self.output_tokens).unwrap_or(0).max(rest);
-        let of_prompt = self.prompt_tokens_details.or(self.input_tokens_details).unwrap_or_default();
-        let of_completion = self.completion_tokens_details.or(self.output_tokens_details).unwrap_or_default();
+        let prompt_details = self.prompt_tokens_details.or(self.input_tokens_details).unwrap_or_default();
+        let completion_details =
+            self.completion_tokens_details.or(self.output_tokens_details).unwrap_or_default();
         let part = |part: Option<u64>, whole: u64| Tokens::new(part.unwrap_or(0).min(whole));
-        // Names of one number: whoever says several of them says it several times.
-        let written = of_prompt.cache_write_tokens.max(of_prompt.cache_creation_tokens);
+        // These fields are aliases of one number, so take the maximum, not the sum.
+        let written = prompt_details.cache_write_tokens.max(prompt_details.cache_creation_tokens);
         let written_1h =
-            CacheCreation::one_hour(self.cache_creation.or(of_prompt.cache_creation_token_details));
+            CacheCreation::one_hour(self.cache_creation.or(prompt_details.cache_creation_token_details));
         let written = written.max(self.cache_creation_input_tokens).max(Some(written_1h));
-        let cached = of_prompt.cached_tokens.max(self.prompt_cache_hit_tokens).max(self.cached_tokens);
+        let cached = prompt_details.cached_tokens.max(self.prompt_cache_hit_tokens).max(self.cached_tokens);
         let cached = part(cached.max(self.num_cached_tokens), prompt);
-        let audio_prompt = part(of_prompt.audio_tokens, prompt);
-        let image_prompt = part(of_prompt.image_tokens, prompt);
-        let of_cached = of_prompt.cached_tokens_details.unwrap_or_default();
-        let cached_audio = part(of_cached.audio_tokens, cached.min(audio_prompt).get());
+        let audio_prompt = part(prompt_details.audio_tokens, prompt);
+        let image_prompt = part(prompt_details.image_tokens, prompt);
+        let cached_details = prompt_details.cached_tokens_details.unwrap_or_default();
+        let cached_audio = part(cached_details.audio_tokens, cached.min(audio_prompt).get());
         let cached = cached.saturating_sub(cached_audio);
         Some(Usage {
             prompt: Tokens::new(prompt),
@@ -304,11 +307,11 @@ impl Written<'_> {
             audio_prompt,
             cached_audio,
             image_prompt,
-            cached_image: part(of_cached.image_tokens, cached.min(image_prompt).get()),
+            cached_image: part(cached_details.image_tokens, cached.min(image_prompt).get()),
             completion: Tokens::new(completion),
-            reasoning: part(of_completion.reasoning_tokens, completion),
-            audio_completion: part(of_completion.audio_tokens, completion),
-            image_completion: part(of_completion.image_tokens, completion),
+            reasoning: part(completion_details.reasoning_tokens, completion),
+            audio_completion: part(completion_details.audio_tokens, completion),
+            image_completion: part(completion_details.image_tokens, completion),
             ..Usage::default()
         })
     }
@@ -335,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn every_class_of_token_is_read() {
+    fn reads_every_token_class() {
         let read = usage(
             r#"{"prompt_tokens":100,"completion_tokens":50,"total_tokens":150,"x":[1],
                 "prompt_tokens_details":{"cached_tokens":60,"audio_tokens":5},
@@ -348,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newer_names_say_the_same_and_seconds_are_tokens_of_sound() {
+    fn reads_newer_field_names_and_counts_seconds_as_audio_tokens() {
         let read = usage(
             r#"{"type":"tokens","input_tokens":20,"input_token_details":{"text_tokens":3,"audio_tokens":17},"output_tokens":5,"total_tokens":25}"#,
         );
@@ -366,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn more_cached_than_prompted_never_becomes_a_credit() {
+    fn cached_tokens_are_capped_at_the_prompt() {
         let read = usage(
             r#"{"prompt_tokens":10,"completion_tokens":1,"prompt_tokens_details":{"cached_tokens":99}}"#,
         );
@@ -379,16 +382,16 @@ mod tests {
         assert_eq!(
             (read.uncached(), read.cached_text()),
             (Tokens::ZERO, Tokens::new(3)),
-            "sound is read anew"
+            "audio counts as uncached"
         );
         assert_eq!(read.visible_output(), Tokens::ZERO);
     }
 
     #[test]
-    fn what_was_written_into_the_cache_is_read_under_each_of_its_names_and_once() {
-        let written = |details: &str, beside: &str| {
+    fn cache_writes_count_once_under_any_field_name() {
+        let written = |details: &str, siblings: &str| {
             let read = usage(&format!(
-                r#"{{"prompt_tokens":100,"completion_tokens":1,"prompt_tokens_details":{{{details}}}{beside}}}"#
+                r#"{{"prompt_tokens":100,"completion_tokens":1,"prompt_tokens_details":{{{details}}}{siblings}}}"#
             ));
             assert_eq!(read.prompt, Tokens::new(100), "it is part of the prompt");
             [read.cache_write_text(), read.cached_text(), read.uncached()].map(Tokens::get)
@@ -399,23 +402,23 @@ mod tests {
         let twice = r#""cache_write_tokens":30,"cache_creation_tokens":30"#;
         assert_eq!(written(twice, r#","cache_creation_input_tokens":30"#), [30, 0, 70]);
         assert_eq!(written(r#""cache_write_tokens":null"#, ""), [0, 0, 100]);
-        let of = |cached: u64, written_tokens: u64, sound: u64| {
+        let of = |cached: u64, written_tokens: u64, audio: u64| {
             written(
                 &format!(
-                    r#""cached_tokens":{cached},"cache_write_tokens":{written_tokens},"audio_tokens":{sound}"#
+                    r#""cached_tokens":{cached},"cache_write_tokens":{written_tokens},"audio_tokens":{audio}"#
                 ),
                 "",
             )
         };
         assert_eq!(of(60, 70, 0), [70, 60, 30], "written and then read: both are billed");
-        assert_eq!(of(60, 70, 50), [50, 50, 0], "sound is read anew");
+        assert_eq!(of(60, 70, 50), [50, 50, 0], "audio counts as uncached");
         assert_eq!(of(20, 10, 50), [10, 20, 20]);
         assert_eq!(of(u64::MAX, u64::MAX, u64::MAX), [0, 0, 0]);
         assert_eq!(of(u64::MAX, u64::MAX, 0), [100, 100, 0]);
     }
 
     #[test]
-    fn what_only_the_total_counts_is_output() {
+    fn tokens_only_in_the_total_count_as_output() {
         let read = usage(r#"{"prompt_tokens":10,"completion_tokens":5,"total_tokens":40}"#);
         assert_eq!(read.completion, Tokens::new(30));
         let read = usage(r#"{"prompt_tokens":10,"total_tokens":10,"completion_tokens":null}"#);
@@ -423,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_told_from_silence() {
+    fn distinguishes_unreadable_from_absent_usage() {
         assert_eq!(ReportedUsage::read("null"), ReportedUsage::Absent);
         for value in
             ["{}", "3", r#"{"prompt_tokens":-1}"#, r#"{"prompt_tokens":"1"}"#, r#"{"prompt_tokens":1.5}"#]
@@ -433,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn more_tokens_than_any_model_has_are_not_believed() {
+    fn rejects_impossible_token_counts() {
         let most = TOKENS_MAX;
         let read = |prompt: u64, completion: u64, total: u64| {
             ReportedUsage::read(&format!(

@@ -4,7 +4,7 @@ use super::usage_extensions::{CacheCreation, OtherModelUsage, ServerToolUse};
 use quorate_domain::{InferenceRegion, ServiceTier, ToolCalls};
 use serde::Serialize;
 
-/// What an answer cost.
+/// The `usage` object of a translated response.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(crate) struct UsageBuilder {
     prompt_tokens: u64,
@@ -19,7 +19,7 @@ pub(crate) struct UsageBuilder {
     inference_geo: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     other_model: Option<OtherModelUsage>,
-    /// The tier that served it, if its prices are not the ordinary ones.
+    /// The service tier that served the response, unless it is the ordinary one.
     #[serde(skip)]
     pub(super) tier: Option<&'static str>,
 }
@@ -31,7 +31,7 @@ struct Details {
 }
 
 impl UsageBuilder {
-    /// `cached` and `written` are parts of the prompt.
+    /// Creates a usage. `prompt` includes the cache reads (`cached`) and cache writes (`written`).
     pub(crate) const fn new(prompt: u64, completion: u64, (cached, written): (u64, u64)) -> Self {
         Self {
             prompt_tokens: prompt,
@@ -54,7 +54,7 @@ impl UsageBuilder {
         Self { inference_geo: (region != InferenceRegion::Global).then(|| region.name()), ..self }
     }
 
-    /// Sets how many of the written tokens are kept for an hour.
+    /// Sets how many of the cache-write tokens are cached for an hour.
     pub(crate) fn with_cache_write_1h(self, tokens: u64) -> Self {
         let split = CacheCreation { ephemeral_1h_input_tokens: Some(tokens) };
         Self { cache_creation: (tokens > 0).then_some(split), ..self }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::value::RawValue;
 use std::fmt;
 
-/// The highest cost of one response that is believed, in US dollars.
+/// The highest plausible cost of one response, in US dollars.
 const STATED_USD_MAX: f64 = 10_000.0;
 
 /// xAI counts 10^10 ticks to the dollar.
@@ -109,8 +109,8 @@ impl ModelName {
 impl From<String> for ModelName {
     fn from(text: String) -> Self {
         let mut name = Self::default();
-        if let Some(room) = name.bytes.as_flattened_mut().get_mut(..text.len()) {
-            room.copy_from_slice(text.as_bytes());
+        if let Some(buffer) = name.bytes.as_flattened_mut().get_mut(..text.len()) {
+            buffer.copy_from_slice(text.as_bytes());
             name.len = u8::try_from(text.len()).unwrap_or(0);
         }
         name
@@ -142,7 +142,7 @@ pub(super) struct StatedCost<'a> {
 }
 
 impl StatedCost<'_> {
-    /// Returns the whole bill, or `None` if it is not stated or not believable.
+    /// Returns the total cost, or `None` if it is missing or implausible.
     pub(super) fn total(&self) -> Option<NanoUsd> {
         #[derive(Deserialize)]
         struct Itemised {

@@ -88,7 +88,7 @@ impl Scan<'_> {
         for (name, value) in container.fields() {
             match &*name {
                 "content" | "output" => self.parts(value),
-                // An earlier spoken response is named by its id, and its tokens are billed again.
+                // An earlier audio response is referenced by id, and its tokens are billed again.
                 "audio" if !value.is_null() => self.media(Media::Audio, value),
                 "tools" => self.tools(value, "input.tools"),
                 _ => {}
@@ -102,7 +102,7 @@ impl Scan<'_> {
             kind if CONTAINER_TYPES.contains(&kind) => self.contents_of(part),
             "additional_tools" | "tool_search_output" => self.contents_of(part),
             "image" | "image_url" | "input_image" | "computer_screenshot" => {
-                // Some providers fetch whatever is at the address and bill it as what it is.
+                // Some providers fetch any URL and bill the content by its actual type.
                 let is_image = part.all("image_url").all(|url| is_image_url(url.raw()));
                 self.media(if is_image { Media::Image } else { Media::File }, part);
             }
@@ -166,10 +166,10 @@ impl Scan<'_> {
 
 fn gemini_media(blob: Node<'_>) -> Media {
     let types: Vec<_> = google_values(blob, "mimeType").map(Node::text).collect();
-    let is_image_address = google_values(blob, "fileUri").all(|uri| is_image_url(uri.raw()));
+    let has_image_url = google_values(blob, "fileUri").all(|uri| is_image_url(uri.raw()));
     match types.as_slice() {
-        [Some(mime)] if mime.starts_with("image/") && is_image_address => Media::Image,
-        [Some(mime)] if mime.starts_with("audio/") && is_image_address => Media::Audio,
+        [Some(mime)] if mime.starts_with("image/") && has_image_url => Media::Image,
+        [Some(mime)] if mime.starts_with("audio/") && has_image_url => Media::Audio,
         _ => Media::File,
     }
 }

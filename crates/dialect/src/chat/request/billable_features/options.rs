@@ -67,7 +67,7 @@ impl Scan<'_> {
                 self.messages(value);
             }
             (_, "tools" | "functions") => self.tools(value, "tools"),
-            (_, "service_tier") => self.ask_for_tier(name, value),
+            (_, "service_tier") => self.record_tier(name, value),
             (_, "thinking") => self.found.has_thinking_budget |= value.all("budget_tokens").next().is_some(),
             (_, "context_management") => self.found.has_hidden_pass |= !only_clears(value),
             (_, name) if PAID_OPTIONS.contains(&name) => {
@@ -116,7 +116,7 @@ impl Scan<'_> {
             "system" => self.parts(value),
             "thread" => self.stored_content(),
             "compaction" => self.found.has_hidden_pass = true,
-            "speed" => self.ask_for_tier(name, value),
+            "speed" => self.record_tier(name, value),
             "inference_geo" => self.found.region = value.text().map(|name| InferenceRegion::named(&name)),
             "mcp_servers" if value.is_set() => self.hosted(HostedTool::Mcp, value, name.to_owned()),
             // Containers are billed by time, and fallbacks at the prices of other models.
@@ -134,12 +134,12 @@ impl Scan<'_> {
         } else if is("cachedContent") || is("continuationToken") {
             self.stored_content();
         } else if is("serviceTier") {
-            self.ask_for_tier(name, value);
+            self.record_tier(name, value);
         } else if is("generationConfig") {
             for modalities in google_values(value, "responseModalities") {
                 self.modalities(modalities, "generationConfig.responseModalities");
             }
-            // Vertex AI may then serve the request with a dearer model.
+            // Vertex AI may then serve the request with a more expensive model.
             if google_values(value, "routingConfig").next().is_some() {
                 self.no_bound(Unbounded::PaidExtras, "generationConfig.routingConfig");
             }
@@ -157,8 +157,8 @@ impl Scan<'_> {
         }
     }
 
-    /// Records a tier, unless its name stands for the ordinary prices or for lower ones.
-    fn ask_for_tier(&mut self, field: &str, tier: Node<'_>) {
+    /// Records a tier, unless it costs the ordinary price or less.
+    fn record_tier(&mut self, field: &str, tier: Node<'_>) {
         let name = tier.text().unwrap_or_else(|| tier.raw().into()).to_ascii_lowercase();
         let name = name.trim_start_matches("service_tier_");
         if !matches!(ServiceTier::named(name), ServiceTier::Ordinary | ServiceTier::Batch | ServiceTier::Flex)

@@ -33,10 +33,11 @@ pub(crate) struct HostedUse {
     pub(crate) field: String,
 }
 
-/// What limits the calls of a hosted tool.
+/// The limit on the calls of a hosted tool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Calls {
-    /// `max_uses` or `max_tool_calls`, with the client's value if it set one. The gateway may add or lower it.
+    /// `max_uses` or `max_tool_calls`, with the client's value if it set one. The gateway may add or lower
+    /// it.
     Adjustable(Option<u32>),
     /// A limit that the gateway cannot change, such as the vendor's own.
     Fixed(u32),
@@ -55,7 +56,7 @@ enum Kind {
 }
 
 impl Scan<'_> {
-    /// Scans a list of tools that stands in `field`.
+    /// Scans the list of tools in `field`.
     pub(super) fn tools(&mut self, tools: Node<'_>, field: &str) {
         for tool in tools.items() {
             self.found.tools = self.found.tools.saturating_add(1);
@@ -95,7 +96,7 @@ impl Scan<'_> {
             (ClientApi::Anthropic, false) => Calls::Fixed(ANTHROPIC_ROUNDS_MAX),
             _ => Calls::Adjustable(None),
         };
-        // A count leaves out the deferred tools that a search loads.
+        // A counting endpoint omits the deferred tools that a search loads.
         self.found.is_uncountable |= tool == HostedTool::ToolSearch;
         self.found.hosted.push(HostedUse { tool, calls, field });
     }

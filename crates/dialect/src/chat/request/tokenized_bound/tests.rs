@@ -22,70 +22,74 @@ fn chat(body: &Value) -> ChatRequest {
     ChatRequest::parse(&Bytes::from(body.to_string())).unwrap()
 }
 
-/// The tokens of the prompt besides request and messages.
+/// Returns the prompt's tokens without the overhead of the request, its messages and its tools.
 fn tokens(body: &Value) -> u64 {
     let request = chat(body);
-    let around = 3 + 4 * u64::from(request.n_messages) + 32 * u64::from(request.n_tools);
-    request.tokenized_prompt_bound(&BOUNDS, &quarter).unwrap().get() - around
+    let overhead = 3 + 4 * u64::from(request.n_messages) + 32 * u64::from(request.n_tools);
+    request.tokenized_prompt_bound(&BOUNDS, &quarter).unwrap().get() - overhead
 }
 
-fn said(content: &Value) -> Value {
+fn user_request(content: &Value) -> Value {
     json!({"model": "m", "max_tokens": 64, "messages": [{"role": "user", "content": content}]})
 }
 
 #[test]
-fn a_text_costs_its_tokens_and_what_no_model_sees_costs_nothing() {
-    assert_eq!(tokens(&said(&json!("12345678"))), 2);
-    assert_eq!(tokens(&said(&json!("\u{1F389}\u{1F389}\n\""))), 3, "as it reads, not as it is written");
-    assert_eq!(tokens(&said(&json!([{"type": "text", "text": "12345678"}]))), 2);
-    assert_eq!(tokens(&said(&json!(["12345678"]))), 2);
-    assert_eq!(tokens(&said(&Value::Null)), 0);
-    let mut more = said(&json!("12345678"));
-    for name in OUTSIDE_THE_PROMPT.iter().filter(|name| more.get(**name).is_none()).collect::<Vec<_>>() {
+fn counts_text_and_skips_non_prompt_fields() {
+    assert_eq!(tokens(&user_request(&json!("12345678"))), 2);
+    assert_eq!(
+        tokens(&user_request(&json!("\u{1F389}\u{1F389}\n\""))),
+        3,
+        "escapes are decoded before counting"
+    );
+    assert_eq!(tokens(&user_request(&json!([{"type": "text", "text": "12345678"}]))), 2);
+    assert_eq!(tokens(&user_request(&json!(["12345678"]))), 2);
+    assert_eq!(tokens(&user_request(&Value::Null)), 0);
+    let mut more = user_request(&json!("12345678"));
+    for name in NON_PROMPT_FIELDS.iter().filter(|name| more.get(**name).is_none()).collect::<Vec<_>>() {
         more[*name] = Value::Null;
     }
     assert_eq!(tokens(&more), 2);
 }
 
 #[test]
-fn parts_are_counted_one_by_one_and_everything_else_as_its_json() {
+fn counts_parts_separately_and_other_fields_as_json() {
     let parts = json!([{"type": "text", "text": "1234"}, {"type": "text", "text": "5678"}]);
-    assert_eq!(tokens(&said(&parts)), 1 + BETWEEN_PARTS + 1);
-    let mut named = said(&json!("1234"));
+    assert_eq!(tokens(&user_request(&parts)), 1 + PART_SEPARATOR_TOKENS + 1);
+    let mut named = user_request(&json!("1234"));
     named["messages"][0]["name"] = json!("ann");
-    assert_eq!(tokens(&named), 1 + (1 + 2 + AROUND_A_FIELD));
-    let mut strange = said(&json!("1234"));
-    strange["messages"][0]["role"] = json!("oracle");
-    assert_eq!(tokens(&strange), 1 + (1 + 2 + AROUND_A_FIELD));
-    let mut tools = said(&json!("1234"));
+    assert_eq!(tokens(&named), 1 + (1 + 2 + FIELD_SYNTAX_TOKENS));
+    let mut unknown_role = user_request(&json!("1234"));
+    unknown_role["messages"][0]["role"] = json!("oracle");
+    assert_eq!(tokens(&unknown_role), 1 + (1 + 2 + FIELD_SYNTAX_TOKENS));
+    let mut tools = user_request(&json!("1234"));
     tools["tools"] = json!([{"type": "function", "function": {"name": "f"}}]);
-    assert_eq!(tokens(&tools), 1 + (2 + quarter(&tools["tools"].to_string()).get() + AROUND_A_FIELD));
+    assert_eq!(tokens(&tools), 1 + (2 + quarter(&tools["tools"].to_string()).get() + FIELD_SYNTAX_TOKENS));
 }
 
 #[test]
-fn a_field_that_is_there_twice_counts_twice_however_it_is_written() {
+fn duplicate_field_counts_twice_even_if_escaped() {
     let body = r#"{"model":"m","messages":[{"role":"user","content":"1234","cont\u0065nt":"12345678"}]}"#;
     let request = ChatRequest::parse(&Bytes::from_static(body.as_bytes())).unwrap();
     assert_eq!(request.tokenized_prompt_bound(&BOUNDS, &quarter).unwrap().get(), 3 + 4 + 3);
 }
 
 #[test]
-fn half_a_character_costs_its_bytes() {
+fn lone_surrogate_counts_as_its_bytes() {
     let body = r#"{"model":"m","messages":[{"role":"user","content":"\ud83c"}]}"#;
     let request = ChatRequest::parse(&Bytes::from_static(body.as_bytes())).unwrap();
     assert_eq!(request.tokenized_prompt_bound(&BOUNDS, &quarter).unwrap().get(), 3 + 4 + 8);
 }
 
 #[test]
-fn an_image_keeps_its_own_bound_beside_counted_text_and_what_has_none_has_none() {
-    let picture = json!({"type": "image_url", "image_url": {"url": "data:image/png,"}});
-    assert_eq!(tokens(&said(&json!([picture, "12345678"]))), 1_000 + BETWEEN_PARTS + 2);
-    let unbounded = chat(&said(&json!([{"type": "hologram"}])));
+fn images_keep_their_bound_and_unknown_parts_stay_unbounded() {
+    let image = json!({"type": "image_url", "image_url": {"url": "data:image/png,"}});
+    assert_eq!(tokens(&user_request(&json!([image, "12345678"]))), 1_000 + PART_SEPARATOR_TOKENS + 2);
+    let unbounded = chat(&user_request(&json!([{"type": "hologram"}])));
     assert_eq!(unbounded.tokenized_prompt_bound(&BOUNDS, &quarter), Err(Unbounded::UnknownPart));
 }
 
 #[test]
-fn inputs_of_embeddings_cost_their_tokens_and_two_each() {
+fn embedding_inputs_cost_their_tokens_plus_two() {
     let counted = |input: Value| {
         let body = Bytes::from(json!({"model": "e", "input": input, "dimensions": 3}).to_string());
         NonChatRequest::parse(Operation::Embeddings, &body)
@@ -126,19 +130,19 @@ fn message() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn counted_is_never_more_than_by_bytes(
+    fn tokenized_bound_never_exceeds_byte_bound(
         messages in prop::collection::vec(message(), 0..4),
         tools in prop::collection::vec(text().prop_map(|name| json!({"type": "function", "function": {"name": name}})), 0..3),
         temperature in 0..9,
     ) {
         let request = chat(&json!({"model": "m", "messages": messages, "tools": tools, "temperature": temperature}));
-        // The worst tokenizer there is: as many tokens as bytes.
+        // The worst case: one token per byte.
         let counted = request.tokenized_prompt_bound(&BOUNDS, &|text| Tokens::new(text.len() as u64)).unwrap();
         prop_assert!(counted <= request.prompt_bound(&BOUNDS).unwrap());
     }
 
     #[test]
-    fn counted_inputs_are_never_more_than_by_bytes(inputs in prop::collection::vec(text(), 1..5)) {
+    fn tokenized_embedding_bound_never_exceeds_byte_bound(inputs in prop::collection::vec(text(), 1..5)) {
         let body = Bytes::from(json!({"model": "e", "input": inputs}).to_string());
         let request = NonChatRequest::parse(Operation::Embeddings, &body).unwrap();
         let counted = request.tokenized_prompt_bound(&BOUNDS, &|text| Tokens::new(text.len() as u64)).unwrap();
