@@ -12,34 +12,35 @@ use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
 use differences::{FieldDifference, PathStyle};
 
-/// Somebody who serves models, or a program that does.
+/// A hosted model service or a self-hosted inference server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vendor {
-    /// What operators call it.
+    /// The name used in the configuration.
     pub name: &'static str,
-    /// Where it is reached. What stands in braces is for the operator to say.
+    /// The base URL. The operator fills in the placeholders in braces.
     pub address: &'static str,
-    /// The wire format it speaks there.
+    /// The wire format of its API.
     pub dialect: Dialect,
-    /// Where it takes requests, below its address.
+    /// The layout of its URL paths below the base URL.
     pub paths: PathStyle,
-    /// The header that carries a credential, and what stands before it, where they are not the dialect's.
+    /// The credential header and the prefix of its value, if they differ from the dialect's.
     pub credential: Option<(&'static str, &'static str)>,
-    /// What it is known to do. Others are asked of it as well: it may have learned them since.
+    /// The operations it is known to support. Others are still sent, as it may have added them since.
     pub operations: &'static [Operation],
-    /// Whether it has OpenAI's Responses API, and keeps responses, so that its clients can speak that to it themselves.
+    /// Whether it supports OpenAI's Responses API and stores responses, so that native requests can pass
+    /// through.
     pub has_responses: bool,
-    /// Where its requests are not those of the dialect.
+    /// The request fields in which it differs from the dialect.
     pub differences: &'static [FieldDifference],
-    /// Whether it stops working, and bills no more, when a stream is left.
+    /// Whether it stops generating and billing when the client disconnects from a stream.
     pub stops_when_left: bool,
-    /// What else an operator should know; empty for nothing.
+    /// A note for operators, or an empty string.
     pub remark: &'static str,
-    /// The vendor's own page that says so.
+    /// The URL of the vendor's documentation that this row is based on.
     pub page: &'static str,
 }
 
-/// A vendor that is in everything as OpenAI's dialect has it. Rows say what is different.
+/// The defaults of a fully OpenAI-compatible vendor. Each row overrides the fields that differ.
 const LIKE_OPENAI: Vendor = Vendor {
     name: "",
     address: "",
@@ -54,22 +55,22 @@ const LIKE_OPENAI: Vendor = Vendor {
     page: "",
 };
 
-/// The older name of the limit is the only one that many vendors have. A limit they do not know might not be obeyed.
+/// The difference of vendors that only know `max_tokens`. They might ignore a limit under its newer name.
 const LEGACY_MAX_TOKENS: FieldDifference = FieldDifference::Calls("max_completion_tokens", "max_tokens");
 
 impl Vendor {
-    /// Every vendor: services by their names, then programs for machines of one's own.
+    /// Returns all vendors: hosted services, then self-hosted servers, each sorted by name.
     pub fn all() -> impl Iterator<Item = &'static Self> {
         hosted::HOSTED.iter().chain(self_hosted::SELF_HOSTED)
     }
 
-    /// The vendor of this name.
+    /// Looks up a vendor by name.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         Self::all().find(|vendor| vendor.name == name)
     }
 
-    /// Where it is reached, unless the operator has to say it.
+    /// Returns the base URL, or `None` if it has placeholders that the operator must fill in.
     #[must_use]
     pub fn base_url(&self) -> Option<&'static str> {
         (!self.address.contains('{')).then_some(self.address)

@@ -1,4 +1,5 @@
-//! Byte-level formats that know nothing of chat: JSON, server-sent events, multipart forms and error bodies.
+//! Byte-level formats that are independent of chat: JSON, server-sent events, multipart forms and error
+//! bodies.
 
 pub(crate) mod aws_event_stream;
 mod body_fields;

@@ -1,6 +1,6 @@
 //! Tests of the vendor table: the request that each vendor receives, and that `docs/providers.md` is current.
 //!
-//! `UPDATE_EXPECT=1 cargo test -p quorate-dialect --test vendors` writes both anew.
+//! `UPDATE_EXPECT=1 cargo test -p quorate-dialect --test vendors` regenerates both.
 
 use bytes::Bytes;
 use expect_test::expect_file;
@@ -9,13 +9,13 @@ use quorate_dialect::{FieldDifference, Operation, TranslatedRequest, Untranslata
 use serde_json::Value;
 use std::fmt::Write;
 
-/// Says all that only hints, a limit, and what is so anyway.
+/// A request with hint fields, an output limit and fields at their default values.
 const REQUEST: &str = r#"{ "stream":true, "seed" : 7,"model":"m","messages":[{"role":"user","content":"hi"}],
 "max_completion_tokens":100,"frequency_penalty":0.5,"presence_penalty":0.5,"logit_bias":{"1":5},"n":1,"user":"ann",
 "metadata":{"a":"b"},"store":true,"stream_options":{"include_usage":true},"temperature":0.20 }"#;
 
-/// Each asks for another answer.
-const ASKS: [&str; 11] = [
+/// Fields that each change the response.
+const ESSENTIAL_FIELDS: [&str; 11] = [
     r#""n":2"#,
     r#""logprobs":true"#,
     r#""top_logprobs":3"#,
@@ -36,11 +36,11 @@ fn told(vendor: &Vendor, body: &str) -> Result<TranslatedRequest, Untranslatable
 
 fn refused(vendor: &Vendor) -> Vec<&'static str> {
     let body = |ask: &str| format!(r#"{{"model":"m","max_tokens":1,"messages":[],{ask}}}"#);
-    ASKS.into_iter().filter(|ask| told(vendor, &body(ask)).is_err()).collect()
+    ESSENTIAL_FIELDS.into_iter().filter(|ask| told(vendor, &body(ask)).is_err()).collect()
 }
 
 #[test]
-fn each_vendor_is_told_what_it_understands() {
+fn each_vendor_receives_only_supported_fields() {
     let mut all = format!("{REQUEST}\n");
     for vendor in Vendor::all() {
         let TranslatedRequest { path, body, ignored } = told(vendor, REQUEST).unwrap();
@@ -74,7 +74,7 @@ fn every_row_can_be_found_and_looked_up() {
 }
 
 #[test]
-fn a_limit_is_never_lost_with_its_name() {
+fn renaming_never_drops_the_output_limit() {
     let body = |limits: &str| format!(r#"{{{limits}"model":"m","messages":[]}}"#);
     let told = |limits| {
         let told = told(Vendor::named("deepseek").unwrap(), &body(limits)).unwrap();
@@ -89,9 +89,9 @@ fn a_limit_is_never_lost_with_its_name() {
 }
 
 proptest! {
-    /// Fields in any order and number, around a model: what is left is what a vendor has, as the client wrote it.
+    /// Checks that, for any selection and order of fields, those that the vendor supports keep their bytes.
     #[test]
-    fn what_stays_is_the_clients_own(
+    fn remaining_fields_keep_the_clients_bytes(
         fields in prop::sample::subsequence(vec!["seed", "user", "x", "stream_options", "store", "y", "logit_bias"], 0..=7)
             .prop_shuffle(),
         model in 0_usize..8,
@@ -110,7 +110,7 @@ proptest! {
 }
 
 #[test]
-fn the_documentation_shows_the_table_as_it_is() {
+fn the_documented_table_is_current() {
     const MARKS: [&str; 2] =
         ["<!-- vendors: written by crates/dialect/tests/vendors.rs -->\n", "<!-- /vendors -->"];
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/providers.md");
@@ -123,7 +123,7 @@ fn the_documentation_shows_the_table_as_it_is() {
 
 fn matrix() -> String {
     let mut rows =
-        "| vendor | base URL | known to do | differences | a stream that is left |\n|---|---|---|---|---|\n"
+        "| vendor | base URL | known operations | differences | on client disconnect |\n|---|---|---|---|---|\n"
             .to_owned();
     for vendor in Vendor::all() {
         let operations = vendor
@@ -145,7 +145,7 @@ fn matrix() -> String {
 fn differences(vendor: &Vendor) -> String {
     let mut said = Vec::new();
     if !vendor.dialect.is_openai() {
-        said.push("a dialect of its own".to_owned());
+        said.push("own dialect".to_owned());
     }
     said.extend(vendor.credential.map(|(header, _)| format!("key in `{header}`")));
     let mut lacks = Vec::new();

@@ -17,26 +17,27 @@ use serde_json::value::RawValue;
 
 /// The call that creates a batch (<https://platform.openai.com/docs/api-reference/batch/create>).
 ///
-/// It and the lines of its file are read strictly: an unknown field might name another model, or more requests.
+/// The call and the lines of its file are parsed strictly, because an unknown field might name another model
+/// or more requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch {
-    /// The id of its file.
+    /// The id of the input file.
     pub file: String,
     /// The API of its requests.
     pub surface: ClientApi,
-    /// What they ask for.
+    /// The operation of its requests.
     pub operation: Operation,
 }
 
 impl Batch {
-    /// Reads the call.
+    /// Parses the request that creates a batch.
     ///
     /// # Errors
-    /// A field is missing, unknown or given twice, or the endpoint is none that this gateway serves in JSON.
+    /// A field is missing, unknown or duplicated, or the endpoint is not a JSON endpoint of this gateway.
     pub fn parse(body: &[u8]) -> Result<Self, InvalidRequest> {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
-        struct Call {
+        struct CreateBatch {
             input_file_id: Option<String>,
             endpoint: Option<String>,
             #[serde(default, rename = "completion_window")]
@@ -46,7 +47,7 @@ impl Batch {
             #[serde(default, rename = "output_expires_after")]
             _expiry: IgnoredAny,
         }
-        let call: Call = object(body, "the batch")?;
+        let call: CreateBatch = object(body, "the batch")?;
         let file = call.input_file_id.ok_or(InvalidRequest::Missing { field: "input_file_id" })?;
         let unknown = InvalidRequest::WrongType {
             field: "endpoint",
@@ -56,8 +57,8 @@ impl Batch {
         Ok(Self { file, surface, operation })
     }
 
-    /// The request in each line of its file; an error for a line that is for another endpoint, can be read in two ways, or has a field that the
-    /// vendor knows by another name.
+    /// Returns the request body in each line of the input file. A line yields an error if it targets another
+    /// endpoint, is ambiguous, or has a field for which the vendor uses another name.
     pub fn bodies(
         &self,
         file: &Bytes,
@@ -69,7 +70,8 @@ impl Batch {
         })
     }
 
-    /// Nothing is renamed in a file, and a limit that is not heeded is no bound.
+    /// Rejects fields for which the vendor uses another name. Fields in a file are not renamed, and a limit
+    /// that the vendor ignores would not bound the cost.
     fn check_names(body: &[u8], vendor: Option<&Vendor>) -> Result<(), InvalidRequest> {
         let has = |name| {
             body.starts_with(b"{")
@@ -97,10 +99,10 @@ impl Batch {
             #[serde(default, rename = "method")]
             _method: IgnoredAny,
         }
-        // To JSON it is a space. A reader that ends lines there would find requests inside this one.
+        // JSON treats a CR as whitespace, but a parser that splits lines at it could find more requests here.
         if line.trim_ascii().contains(&b'\r') {
             return Err(InvalidRequest::NotJson {
-                reason: "a line of the file has a carriage return inside".to_owned(),
+                reason: "a line of the file contains a carriage return".to_owned(),
             });
         }
         let line: Line<'_> = object(line, "a line of the file")?;
@@ -111,7 +113,7 @@ impl Batch {
     }
 }
 
-/// What is asked for at a path. Azure writes them without the version.
+/// Returns the client API and operation served at a path. Azure omits the version prefix.
 fn served_at(path: &str) -> Option<(ClientApi, Operation)> {
     let path = path.strip_prefix("/v1/").or_else(|| path.strip_prefix('/'))?;
     if path == "responses" {
@@ -121,55 +123,55 @@ fn served_at(path: &str) -> Option<(ClientApi, Operation)> {
     Some((operation.client_api(), operation))
 }
 
-/// Reads an object; `serde` alone would take an array for one, too.
-fn object<'a, T: Deserialize<'a>>(text: &'a [u8], what: &str) -> Result<T, InvalidRequest> {
+/// Parses a JSON object. Serde alone would also accept an array.
+fn object<'a, T: Deserialize<'a>>(text: &'a [u8], context: &str) -> Result<T, InvalidRequest> {
     if !text.trim_ascii_start().starts_with(b"{") {
         return Err(InvalidRequest::NotAnObject);
     }
     serde_json::from_slice(text)
-        .map_err(|error| InvalidRequest::NotJson { reason: format!("{what}: {error}") })
+        .map_err(|error| InvalidRequest::NotJson { reason: format!("{context}: {error}") })
 }
 
 fn lines(file: &[u8]) -> impl Iterator<Item = &[u8]> + Send {
     file.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty())
 }
 
-/// Why a file of requests is not taken.
+/// The reason why a batch input file is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BatchLineError<E> {
-    /// A line cannot be read.
+    /// A line is malformed or references an unknown id.
     Unreadable(UnsealError),
-    /// Its model is refused.
+    /// The model of a line is rejected.
     Model(E),
 }
 
-/// The requests in a file, each for the model that `rename` gives in the place of its own, and with the ids that `open` gives.
+/// Rewrites each request in a batch input file, mapping its model with `rename` and its ids with `unseal`.
 ///
 /// # Errors
-/// A line is no request, or is refused.
+/// A line is not a valid request, or its model or one of its ids is rejected.
 pub fn rewrite_batch_file<E>(
     file: &[u8],
     mut rename: impl FnMut(&str) -> Result<String, E>,
-    mut open: impl FnMut(&str) -> Option<String>,
+    mut unseal: impl FnMut(&str) -> Option<String>,
 ) -> Result<Vec<u8>, BatchLineError<E>> {
-    let mut told = Vec::with_capacity(file.len() + file.len() / 8);
+    let mut rewritten = Vec::with_capacity(file.len() + file.len() / 8);
     for line in lines(file) {
         let invalid = |error| BatchLineError::Unreadable(UnsealError::Invalid(error));
         let body = body_of(line).map_err(invalid)?;
         let request = Bytes::copy_from_slice(&line[body.clone()]);
         let request =
-            unseal_ids(ClientApi::OpenAi, &request, &mut open).map_err(BatchLineError::Unreadable)?;
-        let words = NativeBody::parse(ClientApi::OpenAi, &request).map_err(invalid)?;
-        let model = rename(words.model()).map_err(BatchLineError::Model)?;
-        told.extend_from_slice(&line[..body.start]);
-        told.extend_from_slice(&words.rewrite(&model, None));
-        told.extend_from_slice(&line[body.end..]);
-        told.push(b'\n');
+            unseal_ids(ClientApi::OpenAi, &request, &mut unseal).map_err(BatchLineError::Unreadable)?;
+        let native = NativeBody::parse(ClientApi::OpenAi, &request).map_err(invalid)?;
+        let model = rename(native.model()).map_err(BatchLineError::Model)?;
+        rewritten.extend_from_slice(&line[..body.start]);
+        rewritten.extend_from_slice(&native.rewrite(&model, None));
+        rewritten.extend_from_slice(&line[body.end..]);
+        rewritten.push(b'\n');
     }
-    Ok(told)
+    Ok(rewritten)
 }
 
-/// Where the request stands in a line.
+/// Returns the byte range of the request body in a line.
 fn body_of(line: &[u8]) -> Result<std::ops::Range<usize>, InvalidRequest> {
     #[derive(Deserialize)]
     struct Line<'a> {
@@ -183,18 +185,20 @@ fn body_of(line: &[u8]) -> Result<std::ops::Range<usize>, InvalidRequest> {
     Ok(json::span_of(line.body.get(), text))
 }
 
-/// The call with one more entry in its `metadata`, by which its batch is found again.
+/// Adds an entry to the `metadata` of a batch creation request, so that the batch can be found later.
 #[must_use]
 pub fn add_batch_metadata(body: &Bytes, name: &str, value: &str) -> Bytes {
     let fields = json::fields(body);
     let metadata = fields.iter().find(|field| json::text(&body[field.name.clone()]) == "metadata");
-    let (place, text) = match metadata.map(|field| (field, body[field.value.clone()].trim_ascii())) {
+    let (span, text) = match metadata.map(|field| (field, body[field.value.clone()].trim_ascii())) {
         None => {
             let inside = body.len() - body.trim_ascii_start().len() + 1;
             let comma = if fields.is_empty() { "" } else { "," };
             (inside..inside, format!(r#""metadata":{{"{name}":"{value}"}}{comma}"#))
         }
-        Some((field, said)) if !said.starts_with(b"{") || said[1..].trim_ascii_start().starts_with(b"}") => {
+        Some((field, existing))
+            if !existing.starts_with(b"{") || existing[1..].trim_ascii_start().starts_with(b"}") =>
+        {
             (field.value.clone(), format!(r#"{{"{name}":"{value}"}}"#))
         }
         Some((field, _)) => {
@@ -202,48 +206,52 @@ pub fn add_batch_metadata(body: &Bytes, name: &str, value: &str) -> Bytes {
             (inside..inside, format!(r#""{name}":"{value}","#))
         }
     };
-    apply_edits(body, vec![(place, Insert::Owned(text))])
+    apply_edits(body, vec![(span, Insert::Owned(text))])
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn told(file: &str) -> Result<String, BatchLineError<String>> {
+    fn rewritten(file: &str) -> Result<String, BatchLineError<String>> {
         let rename = |model: &str| if model == "m" { Ok("big".to_owned()) } else { Err(model.to_owned()) };
-        let open = |id: &str| id.strip_prefix("mine:").map(str::to_owned);
-        rewrite_batch_file(file.as_bytes(), rename, open).map(|told| String::from_utf8(told).unwrap())
+        let unseal = |id: &str| id.strip_prefix("mine:").map(str::to_owned);
+        rewrite_batch_file(file.as_bytes(), rename, unseal)
+            .map(|rewritten| String::from_utf8(rewritten).unwrap())
     }
 
     #[test]
-    fn each_request_is_for_the_providers_model_and_the_rest_of_its_line_stays() {
+    fn only_the_model_and_ids_of_each_line_are_rewritten() {
         let line = r#"{"custom_id" : "1","method":"POST","url":"/v1/chat/completions","body":{"messages":[{"file_id":"mine:f"}],"model":"m"},"x":1e0}"#;
         let file = format!("{line}\r\n\n{line}");
         let one = r#"{"custom_id" : "1","method":"POST","url":"/v1/chat/completions","body":{"messages":[{"file_id":"f"}],"model":"big"},"x":1e0}"#;
-        assert_eq!(told(&file), Ok(format!("{one}\r\n{one}\n")));
+        assert_eq!(rewritten(&file), Ok(format!("{one}\r\n{one}\n")));
     }
 
     #[test]
-    fn a_line_that_asks_for_what_is_not_the_clients_refuses_the_file() {
-        assert_eq!(told(r#"{"body":{"model":"n"}}"#), Err(BatchLineError::Model("n".to_owned())));
+    fn a_forbidden_or_malformed_line_rejects_the_file() {
+        assert_eq!(rewritten(r#"{"body":{"model":"n"}}"#), Err(BatchLineError::Model("n".to_owned())));
         let unknown = Err(BatchLineError::Unreadable(UnsealError::Unknown("f".to_owned())));
-        assert_eq!(told(r#"{"body":{"model":"m","file_id":"f"}}"#), unknown);
+        assert_eq!(rewritten(r#"{"body":{"model":"m","file_id":"f"}}"#), unknown);
         for line in
             ["hello", "{}", r#"{"body":3}"#, r#"{"body":{}}"#, r#"{"body":{"model":"m","model":"n"}}"#]
         {
-            assert!(matches!(told(line), Err(BatchLineError::Unreadable(UnsealError::Invalid(_)))), "{line}");
+            assert!(
+                matches!(rewritten(line), Err(BatchLineError::Unreadable(UnsealError::Invalid(_)))),
+                "{line}"
+            );
         }
     }
 
     #[test]
-    fn a_mark_is_added_to_whatever_metadata_there_is() {
-        let marked = |body: &'static str| {
+    fn an_entry_is_added_to_absent_empty_or_existing_metadata() {
+        let with_metadata = |body: &'static str| {
             String::from_utf8(add_batch_metadata(&Bytes::from(body), "q", "1").to_vec()).unwrap()
         };
-        assert_eq!(marked(r#"{"a":1}"#), r#"{"metadata":{"q":"1"},"a":1}"#);
-        assert_eq!(marked("{}"), r#"{"metadata":{"q":"1"}}"#);
-        assert_eq!(marked(r#"{"a":1,"metadata":null}"#), r#"{"a":1,"metadata":{"q":"1"}}"#);
-        assert_eq!(marked(r#"{"metadata":{ }}"#), r#"{"metadata":{"q":"1"}}"#);
-        assert_eq!(marked(r#"{"metadata":{"b":"2"}}"#), r#"{"metadata":{"q":"1","b":"2"}}"#);
+        assert_eq!(with_metadata(r#"{"a":1}"#), r#"{"metadata":{"q":"1"},"a":1}"#);
+        assert_eq!(with_metadata("{}"), r#"{"metadata":{"q":"1"}}"#);
+        assert_eq!(with_metadata(r#"{"a":1,"metadata":null}"#), r#"{"a":1,"metadata":{"q":"1"}}"#);
+        assert_eq!(with_metadata(r#"{"metadata":{ }}"#), r#"{"metadata":{"q":"1"}}"#);
+        assert_eq!(with_metadata(r#"{"metadata":{"b":"2"}}"#), r#"{"metadata":{"q":"1","b":"2"}}"#);
     }
 }

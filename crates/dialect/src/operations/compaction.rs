@@ -17,16 +17,16 @@ impl Compaction {
     /// Parses a request. Also returns the Responses request that has the same cost.
     ///
     /// # Errors
-    /// The body has no model, or sets an output limit. The endpoint has no such parameter, so a bound based on
-    /// it would not hold.
+    /// The body has no model, or sets an output limit. The endpoint has no such parameter, so a bound based
+    /// on it would not hold.
     pub fn parse(body: &Bytes) -> Result<(Bytes, Self), InvalidRequest> {
         let request = NativeBody::parse(ClientApi::Responses, body)?;
         let fields =
-            ObjectReader::of(body).map_err(|twice| InvalidRequest::Duplicate { field: twice.field() })?;
+            ObjectReader::of(body).map_err(|error| InvalidRequest::Duplicate { field: error.field() })?;
         if fields.remaining().any(|field| field == "max_output_tokens") {
             return Err(InvalidRequest::WrongType {
                 field: "max_output_tokens",
-                expected: "left out of a compaction",
+                expected: "omitted from a compaction request",
             });
         }
         Ok((body.clone(), Self(request)))

@@ -15,7 +15,8 @@ pub(crate) const GEMINI_WRAPPER: &str = "generateContentRequest";
 pub struct CountRequest {
     /// The path and the body.
     pub upstream: UpstreamBody,
-    /// The bytes of the fields that the endpoint does not take. Some reach the prompt, as `output_format` does.
+    /// The size of the fields that the endpoint does not accept. Some of them, such as `output_format`, add
+    /// to the prompt.
     pub omitted_bytes: u64,
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+const BASE64_ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 #[derive(Deserialize)]
 #[serde(untagged)]
@@ -16,9 +16,9 @@ enum Input {
     Several(Vec<String>),
 }
 
-/// What of a request decides how its answer is written.
+/// The request fields that determine how the response is encoded.
 #[derive(Deserialize)]
-struct Asked<'a> {
+struct ResponseOptions<'a> {
     #[serde(borrow)]
     model: Cow<'a, str>,
     #[serde(default)]
@@ -38,20 +38,20 @@ struct List<'a, U> {
 struct Vector<'a> {
     object: &'static str,
     index: u64,
-    embedding: Written<'a>,
+    embedding: EncodedVector<'a>,
 }
 
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Written<'a> {
+enum EncodedVector<'a> {
     Numbers(&'a RawValue),
     Base64(String),
 }
 
-/// Takes the texts out of a request, and the form of their vectors, which is for [`build_response`].
+/// Removes the input texts from a request. Also consumes `encoding_format`, which [`build_response`] applies.
 ///
 /// # Errors
-/// Its inputs are tokens, which are OpenAI's, or more than the provider takes at once.
+/// The input is missing, consists of token ids, which are specific to OpenAI, or has more than `n_max` texts.
 pub(crate) fn take_texts(rest: &mut ObjectReader<'_>, n_max: usize) -> Result<Vec<String>, Untranslatable> {
     rest.take::<&RawValue>("encoding_format")?;
     let unsupported = Untranslatable::Unsupported { field: "input" };
@@ -63,33 +63,38 @@ pub(crate) fn take_texts(rest: &mut ObjectReader<'_>, n_max: usize) -> Result<Ve
     }
 }
 
-/// The answer with these vectors, each a list of numbers, written as the request wants them; `None` if that cannot be read.
+/// Builds the response from vectors, each a JSON array of numbers, in the encoding that `request` selects.
+/// Returns `None` if parsing fails.
 pub(crate) fn build_response<'a>(
     request: &[u8],
     vectors: impl IntoIterator<Item = &'a RawValue>,
     usage: Option<impl Serialize>,
 ) -> Option<Bytes> {
-    let asked: Asked<'_> = serde_json::from_slice(request).ok()?;
-    let is_base64 = asked.encoding_format.as_deref() == Some("base64");
-    let written = |values: &'a RawValue| {
-        if is_base64 { packed(values).map(Written::Base64) } else { Some(Written::Numbers(values)) }
+    let options: ResponseOptions<'_> = serde_json::from_slice(request).ok()?;
+    let is_base64 = options.encoding_format.as_deref() == Some("base64");
+    let encode = |values: &'a RawValue| {
+        if is_base64 {
+            encode_base64(values).map(EncodedVector::Base64)
+        } else {
+            Some(EncodedVector::Numbers(values))
+        }
     };
-    let vector = |(index, values)| Some(Vector { object: "embedding", index, embedding: written(values)? });
+    let vector = |(index, values)| Some(Vector { object: "embedding", index, embedding: encode(values)? });
     let data = (0..).zip(vectors).map(vector).collect::<Option<_>>()?;
-    serde_json::to_vec(&List { object: "list", data, model: &asked.model, usage }).ok().map(Bytes::from)
+    serde_json::to_vec(&List { object: "list", data, model: &options.model, usage }).ok().map(Bytes::from)
 }
 
-/// Numbers of 32 bits, the least byte first, in base64.
-fn packed(values: &RawValue) -> Option<String> {
+/// Encodes a vector as little-endian 32-bit floats in base64.
+fn encode_base64(values: &RawValue) -> Option<String> {
     let values: Vec<f32> = serde_json::from_str(values.get()).ok()?;
     let bytes: Vec<u8> = values.into_iter().flat_map(f32::to_le_bytes).collect();
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for three in bytes.chunks(3) {
-        let group = three.iter().fold(0_usize, |group, byte| group << 8 | usize::from(*byte));
-        let group = group << (8 * (3 - three.len()));
-        let digits = [18, 12, 6, 0].map(|shift| char::from(DIGITS[group >> shift & 63]));
-        text.extend(&digits[..=three.len()]);
-        text.extend(&['='; 2][three.len() - 1..]);
+    for triple in bytes.chunks(3) {
+        let group = triple.iter().fold(0_usize, |group, byte| group << 8 | usize::from(*byte));
+        let group = group << (8 * (3 - triple.len()));
+        let digits = [18, 12, 6, 0].map(|shift| char::from(BASE64_ALPHABET[group >> shift & 63]));
+        text.extend(&digits[..=triple.len()]);
+        text.extend(&['='; 2][triple.len() - 1..]);
     }
     Some(text)
 }

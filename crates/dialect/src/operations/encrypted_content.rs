@@ -51,8 +51,8 @@ impl Fingerprint {
 }
 
 impl ProviderError {
-    /// Whether the provider could not decrypt an item of the request. OpenAI and Azure have a code for it, xAI a
-    /// message.
+    /// Checks whether the provider failed to decrypt an item of the request. OpenAI and Azure report this
+    /// with a code, xAI with a message.
     #[must_use]
     pub fn is_undecryptable(&self) -> bool {
         self.code.as_deref() == Some("invalid_encrypted_content")

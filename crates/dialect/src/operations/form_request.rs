@@ -14,7 +14,7 @@ use bytes::Bytes;
 use quorate_domain::Tokens;
 use std::ops::Range;
 
-/// A form that is sent to a model: its body as it came, and what decides route and cost.
+/// A multipart request: its original body and the fields that affect routing and cost.
 #[derive(Clone, Debug)]
 pub struct FormRequest {
     operation: Operation,
@@ -28,10 +28,10 @@ pub struct FormRequest {
 }
 
 impl FormRequest {
-    /// Reads the body of a request with this `content-type`.
+    /// Parses a request body with the given `content-type`.
     ///
     /// # Errors
-    /// It is no form, or what decides route or cost is missing, doubled or a file.
+    /// The body is not a form, or a field that affects routing or cost is missing, duplicated or invalid.
     pub fn parse(operation: Operation, content_type: &str, body: &Bytes) -> Result<Self, InvalidRequest> {
         let form = Form::parse(content_type, body)?;
         let model = form.text_span("model")?.filter(|model| !model.is_empty());
@@ -47,7 +47,7 @@ impl FormRequest {
         Ok(Self {
             operation,
             model: model.ok_or(InvalidRequest::Missing { field: "model" })?,
-            end_user: end_users.into_iter().flatten().find(|place| !place.is_empty()),
+            end_user: end_users.into_iter().flatten().find(|span| !span.is_empty()),
             stream,
             n_files: form.files().count() as u64,
             files_bytes: form.files().map(|file| file.content.len() as u64).sum(),
@@ -62,37 +62,37 @@ impl FormRequest {
         self.workload
     }
 
-    /// What is asked.
+    /// Returns the requested operation.
     #[must_use]
     pub const fn operation(&self) -> Operation {
         self.operation
     }
 
-    /// The body as it came.
+    /// Returns the original body.
     #[must_use]
     pub const fn body(&self) -> &Bytes {
         &self.body
     }
 
-    /// The model the client named.
+    /// Returns the model that the client requested.
     #[must_use]
     pub fn model(&self) -> &str {
         text_at(&self.body, self.model.clone())
     }
 
-    /// Whom it is for in the end, if it says so.
+    /// Returns the end user, if the request names one.
     #[must_use]
     pub fn end_user(&self) -> Option<&str> {
-        self.end_user.clone().map(|place| text_at(&self.body, place))
+        self.end_user.clone().map(|span| text_at(&self.body, span))
     }
 
-    /// Whether the client wants events as they come.
+    /// Returns whether the client requested a stream.
     #[must_use]
     pub const fn stream(&self) -> bool {
         self.stream
     }
 
-    /// The body with another model name, in pieces of which none was copied.
+    /// Replaces the model name. Returns chunks that share all other bytes with the original body.
     #[must_use]
     pub fn with_model(&self, model: &str) -> Vec<Bytes> {
         if model == self.model() {
@@ -101,14 +101,14 @@ impl FormRequest {
         replace_ranges(&self.body, [(self.model.clone(), Bytes::copy_from_slice(model.as_bytes()))])
     }
 
-    /// The most tokens the provider can bill for what it is given. What is said costs at most as much as the model says of a clip; one that bills
-    /// seconds has a token for each.
+    /// Returns the most input tokens that the provider can bill. Each audio file counts as the model's audio
+    /// bound. For a model that bills by duration, a second counts as one token.
     ///
     /// # Errors
-    /// Nobody said what a clip costs at most, or it is pictures that are billed.
+    /// The model has no audio bound, or the operation is not billed by tokens.
     pub fn prompt_bound(&self, model: &ModelBounds) -> Result<Tokens, Unbounded> {
-        let texts = (self.body.len() as u64).saturating_sub(self.files_bytes);
-        let sound = match self.operation {
+        let text_bytes = (self.body.len() as u64).saturating_sub(self.files_bytes);
+        let audio_tokens = match self.operation {
             Operation::Transcriptions | Operation::Translations => {
                 model.media.audio.ok_or(Unbounded::Audio)?
             }
@@ -122,11 +122,11 @@ impl FormRequest {
             | Operation::Images
             | Operation::Speech => return Err(Unbounded::NotByTokens),
         };
-        let sound = sound.saturating_mul(self.n_files);
-        Ok(Tokens::new(texts).saturating_add(model.overhead.request).saturating_add(sound))
+        let audio_tokens = audio_tokens.saturating_mul(self.n_files);
+        Ok(Tokens::new(text_bytes).saturating_add(model.overhead.request).saturating_add(audio_tokens))
     }
 
-    /// The most tokens of the prompt that may be billed as sound; nothing if that has no bound.
+    /// Returns the most prompt tokens that may be billed as audio, or zero if the model has no audio bound.
     #[must_use]
     pub fn audio_bound(&self, model: &ModelBounds) -> Tokens {
         model.media.audio.unwrap_or_default().saturating_mul(self.n_files)
@@ -151,20 +151,20 @@ mod tests {
     #[test]
     fn only_the_model_changes_and_nothing_is_copied() {
         let request = parse(Operation::Transcriptions, &[("prompt", "a"), ("model", "m")]).unwrap();
-        let pieces = request.with_model("whisper-1");
-        let whole = String::from_utf8(pieces.concat()).unwrap();
+        let chunks = request.with_model("whisper-1");
+        let joined = String::from_utf8(chunks.concat()).unwrap();
         assert_eq!(
-            whole,
+            joined,
             std::str::from_utf8(request.body()).unwrap().replace("\r\nm\r\n", "\r\nwhisper-1\r\n")
         );
-        let (first, last) = (&pieces[0], &pieces[2]);
+        let (first, last) = (&chunks[0], &chunks[2]);
         assert_eq!(first.as_ptr(), request.body().as_ptr());
         assert!(request.body().as_ptr_range().contains(&last.as_ptr()));
         assert_eq!(request.with_model("m").len(), 1);
     }
 
     #[test]
-    fn what_decides_route_and_cost_is_read() {
+    fn routing_and_cost_fields_are_parsed() {
         let of = |fields: &[_]| parse(Operation::Transcriptions, fields);
         let request = of(&[("model", "m"), ("stream", "True"), ("user", "ann")]).unwrap();
         assert_eq!((request.model(), request.stream(), request.end_user()), ("m", true, Some("ann")));
@@ -181,15 +181,15 @@ mod tests {
     }
 
     #[test]
-    fn sound_is_bounded_by_what_the_model_says_of_it_and_pictures_not_at_all() {
+    fn audio_uses_the_models_bound_and_images_have_no_token_bound() {
         let bounds = |audio| {
             let media = MediaBounds { audio, ..MediaBounds::default() };
             ModelBounds { media, ..ModelBounds::default() }
         };
         let request = parse(Operation::Transcriptions, &[("model", "m")]).unwrap();
-        let texts = request.body().len() as u64 - 9 + 32;
+        let text_bytes = request.body().len() as u64 - 9 + 32;
         let thousand = Some(Tokens::new(1_000));
-        assert_eq!(request.prompt_bound(&bounds(thousand)), Ok(Tokens::new(texts + 1_000)));
+        assert_eq!(request.prompt_bound(&bounds(thousand)), Ok(Tokens::new(text_bytes + 1_000)));
         assert_eq!(request.audio_bound(&bounds(thousand)), Tokens::new(1_000));
         assert_eq!(request.prompt_bound(&bounds(None)), Err(Unbounded::Audio));
         let edit = parse(Operation::ImageEdits, &[("model", "m")]).unwrap();

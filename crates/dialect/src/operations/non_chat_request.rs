@@ -16,11 +16,12 @@ use bytes::Bytes;
 use quorate_domain::Tokens;
 use serde_json::value::RawValue;
 
-/// A stream that broke after its first picture would pass for a whole one. OpenAI refuses it, too.
+/// The error for a stream of several images, which would look complete if it failed after the first. OpenAI
+/// rejects such requests too.
 pub(super) const MULTIPLE_IMAGES_IN_STREAM: InvalidRequest =
-    InvalidRequest::WrongType { field: "n", expected: "1 in a stream" };
+    InvalidRequest::WrongType { field: "n", expected: "1 when streaming" };
 
-/// A request for anything but an answer in words: its body as it came, and what decides route and cost.
+/// A non-chat JSON request: its original body and the fields that affect routing and cost.
 #[derive(Clone, Debug)]
 pub struct NonChatRequest {
     operation: Operation,
@@ -33,7 +34,7 @@ pub struct NonChatRequest {
     preferences: Option<Box<RoutingPreferences>>,
 }
 
-/// What a request gives to work on, as far as its cost goes.
+/// The kind of input, as far as it affects cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Input {
     /// Text or tokens.
@@ -41,30 +42,31 @@ pub(super) enum Input {
     /// Objects, which may be images, audio or video, beside any text.
     Objects {
         count: u64,
-        /// The bytes of all objects together.
+        /// The total size of the objects.
         bytes: u64,
     },
-    /// Whatever it is: pictures are billed, or seconds, or searches.
+    /// Input of an operation that is billed by images, seconds or searches.
     NotByTokens,
 }
 
 impl NonChatRequest {
-    /// Reads a request body. The body is kept, not copied.
+    /// Parses a request body. The body is shared, not copied.
     ///
     /// # Errors
-    /// When the body is no JSON object, or `model` or what is needed beside it is missing, doubled or ill-typed; when it wants a stream, whose end nobody
-    /// could tell.
+    /// The body is not a JSON object, or a required field is missing, duplicated or of the wrong type.
+    /// `stream` is rejected except for a single image, because the end of such a stream could not be
+    /// detected.
     pub fn parse(operation: Operation, body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
         let fields = top_level_fields::read(text)?;
         if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse(operation, &rest)? });
         }
-        let says_stream = optional_bool(fields.stream, "stream")?;
-        if says_stream && operation != Operation::Images {
-            return Err(InvalidRequest::WrongType { field: "stream", expected: "false here" });
+        let stream_flag = optional_bool(fields.stream, "stream")?;
+        if stream_flag && operation != Operation::Images {
+            return Err(InvalidRequest::WrongType { field: "stream", expected: "false for this endpoint" });
         }
-        if says_stream && optional_count(fields.n, "n")?.is_some_and(|n| n > 1) {
+        if stream_flag && optional_count(fields.n, "n")?.is_some_and(|n| n > 1) {
             return Err(MULTIPLE_IMAGES_IN_STREAM);
         }
         let input = match operation {
@@ -72,7 +74,7 @@ impl NonChatRequest {
                 input(fields.input.ok_or(InvalidRequest::Missing { field: "input" })?)?
             }
             Operation::Rerank | Operation::Images | Operation::Speech => Input::NotByTokens,
-            // Those are read as conversations are, or as forms.
+            // These are parsed as `ChatRequest` or `FormRequest` instead.
             Operation::Chat
             | Operation::Completions
             | Operation::Transcriptions
@@ -80,10 +82,10 @@ impl NonChatRequest {
             | Operation::ImageEdits
             | Operation::ImageVariations => Input::NotByTokens,
         };
-        // Speech by itself comes as bytes. Nobody else has this field.
-        let is_of_events =
+        // Speech is returned as raw audio by default. No other operation has this field.
+        let is_sse =
             non_null(fields.stream_format).and_then(json::string_value).is_some_and(|form| form == "sse");
-        let stream = says_stream || (operation == Operation::Speech && is_of_events);
+        let stream = stream_flag || (operation == Operation::Speech && is_sse);
         let (model, end_user) =
             (required_string(fields.model, "model", text)?, top_level_fields::end_user(&fields, text)?);
         let workload = Workload::of_json(operation, text)?;
@@ -99,7 +101,7 @@ impl NonChatRequest {
         })
     }
 
-    /// Whether the client wants events as they come.
+    /// Returns whether the client requested a stream.
     #[must_use]
     pub const fn stream(&self) -> bool {
         self.stream
@@ -111,37 +113,37 @@ impl NonChatRequest {
         self.workload
     }
 
-    /// What is asked.
+    /// Returns the requested operation.
     #[must_use]
     pub const fn operation(&self) -> Operation {
         self.operation
     }
 
-    /// The body as it came, without its preferences.
+    /// Returns the original body, without the routing preferences.
     #[must_use]
     pub const fn body(&self) -> &Bytes {
         &self.body
     }
 
-    /// Where the client wants it to be sent.
+    /// Returns the client's routing preferences.
     #[must_use]
     pub fn preferences(&self) -> Option<&RoutingPreferences> {
         self.preferences.as_deref()
     }
 
-    /// The model the client named.
+    /// Returns the model that the client requested.
     #[must_use]
     pub fn model(&self) -> &str {
         self.model.read(&self.body)
     }
 
-    /// Whom it is for in the end, if it says so.
+    /// Returns the end user, if the request names one.
     #[must_use]
     pub fn end_user(&self) -> Option<&str> {
         self.end_user.as_ref().map(|text| text.read(&self.body))
     }
 
-    /// The body with another model name; the same bytes where the name is the same.
+    /// Replaces the model name. The body is not copied if the name is unchanged.
     #[must_use]
     pub fn with_model(&self, model: &str) -> Bytes {
         splice::apply_edits(&self.body, self.model.edit_to(model, &self.body).into_iter().collect())
@@ -149,29 +151,29 @@ impl NonChatRequest {
 }
 
 fn input(input: &RawValue) -> Result<Input, InvalidRequest> {
-    let refused = InvalidRequest::WrongType { field: "input", expected: "a string or a list" };
+    let wrong_type = InvalidRequest::WrongType { field: "input", expected: "a string or a list" };
     match input.get().as_bytes().first() {
         Some(b'"') => Ok(Input::Text),
         Some(b'[') if memchr::memchr(b'{', input.get().as_bytes()).is_none() => Ok(Input::Text),
         Some(b'[') => {
-            let inputs: Vec<&RawValue> = serde_json::from_str(input.get()).map_err(|_| refused)?;
+            let inputs: Vec<&RawValue> = serde_json::from_str(input.get()).map_err(|_| wrong_type)?;
             let objects = inputs.iter().map(|input| input.get()).filter(|input| input.starts_with('{'));
             let (count, bytes) =
                 objects.fold((0, 0), |(count, bytes), one| (count + 1, bytes + one.len() as u64));
             Ok(if count == 0 { Input::Text } else { Input::Objects { count, bytes } })
         }
-        Some(_) | None => Err(refused),
+        Some(_) | None => Err(wrong_type),
     }
 }
 
 impl NonChatRequest {
-    /// The most tokens the provider can bill. There is no output.
+    /// Returns the most tokens that the provider can bill. These requests have no output tokens.
     ///
-    /// Tokenizers that mark the beginning and the end of each input add two tokens to it; the quotes and the comma
-    /// around it are three bytes.
+    /// Some tokenizers add a start and an end token to each input. The three bytes of its quotes and comma
+    /// cover them.
     ///
     /// # Errors
-    /// An input is an object and the context window is not known, or something else than tokens is billed.
+    /// An input is an object and the context window is unknown, or the operation is not billed by tokens.
     pub fn prompt_bound(&self, model: &ModelBounds) -> Result<Tokens, Unbounded> {
         let object_bytes = match self.input {
             Input::Text => 0,
@@ -183,7 +185,8 @@ impl NonChatRequest {
         Ok(Tokens::new(text).saturating_add(self.objects_bound(model)).saturating_add(model.overhead.request))
     }
 
-    /// Returns the most tokens of the inputs that are objects. Each may fill the context window, with any medium.
+    /// Returns the most tokens of the inputs that are objects. Each may fill the context window, with any
+    /// medium.
     #[must_use]
     pub const fn objects_bound(&self, model: &ModelBounds) -> Tokens {
         match self.input {
@@ -194,7 +197,7 @@ impl NonChatRequest {
 }
 
 impl NonChatRequest {
-    /// The most tokens the provider can bill, the inputs that are texts counted; never more than by bytes.
+    /// Returns the prompt bound with text inputs counted by a tokenizer. It never exceeds the bound by bytes.
     ///
     /// # Errors
     /// As [`NonChatRequest::prompt_bound`].
@@ -255,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_user_is_whom_the_newer_field_names() {
+    fn safety_identifier_takes_precedence_over_user() {
         let of = |fields: &str| {
             let body = Bytes::from(format!(r#"{{"model":"e","input":"x",{fields}}}"#));
             NonChatRequest::parse(Operation::Embeddings, &body)
@@ -276,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_billed_by_tokens_has_no_bound() {
+    fn operations_not_billed_by_tokens_have_no_token_bound() {
         for (operation, body) in [
             (Operation::Images, r#"{"model":"p","prompt":"a cat"}"#),
             (Operation::Speech, r#"{"model":"p","input":"Hi","voice":"v"}"#),
@@ -288,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_of_one_picture() {
+    fn only_a_single_image_can_be_streamed() {
         let several = Bytes::from_static(br#"{"model":"p","prompt":"a cat","stream":true,"n":2}"#);
         assert_eq!(
             NonChatRequest::parse(Operation::Images, &several).unwrap_err(),

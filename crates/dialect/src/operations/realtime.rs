@@ -20,10 +20,11 @@ use serde::Deserialize;
 use serde_json::json;
 use std::borrow::Cow;
 
-/// Where the API is, below a provider's base URL.
+/// The path of the API below a provider's base URL.
 pub const PATH: &str = "realtime";
 
-/// What every event has. One that names its type twice has none: two readers could each believe another one.
+/// The fields common to all events. A duplicate `type` fails to parse, because two parsers could each use a
+/// different value.
 #[derive(Deserialize)]
 struct EventHeader<'e> {
     #[serde(borrow, rename = "type")]
@@ -32,21 +33,21 @@ struct EventHeader<'e> {
     event_id: Option<Cow<'e, str>>,
 }
 
-/// An error as an event, for the client. It names the client's event that it is about, if that had a name.
+/// Builds an `error` event for the client. `client_event_id` identifies the client event that caused it.
 #[must_use]
-pub fn error_event(error: &ErrorBody, about: Option<&str>) -> String {
+pub fn error_event(error: &ErrorBody, client_event_id: Option<&str>) -> String {
     let mut body = serde_json::to_value(error).unwrap_or_default();
-    body["event_id"] = about.into();
+    body["event_id"] = client_event_id.into();
     json!({ "type": "error", "event_id": "event_of_the_gateway", "error": body }).to_string()
 }
 
-/// An event that has the provider end its answer.
+/// Builds the event that cancels the provider's current response.
 #[must_use]
 pub fn cancel_event() -> String {
     r#"{"type":"response.cancel"}"#.to_owned()
 }
 
-/// What the client calls an event, if it says so.
+/// Returns the `event_id` of a client event, if it has one.
 #[must_use]
 pub fn event_id(event: &str) -> Option<String> {
     serde_json::from_str::<EventHeader<'_>>(event).ok()?.event_id.map(Cow::into_owned)

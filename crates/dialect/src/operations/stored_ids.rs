@@ -17,34 +17,34 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// Gives clients ids of their own.
+/// A mapping from a provider's ids to the sealed ids that clients see.
 pub trait IdSealer: fmt::Debug + Send + Sync {
-    /// The client's id for one of the provider's, which stands under this name; `None` if it has none.
+    /// Returns the sealed form of the provider's `id` found in `field`, or `None` to leave it unchanged.
     fn seal(&self, field: &str, id: &str) -> Option<String>;
 
-    /// Called with each `encrypted_content` of a response, which is passed on unchanged.
+    /// Observes each `encrypted_content` of a response, which is forwarded unchanged.
     fn saw_encrypted(&self, _content: &str) {}
 }
 
-/// Why a request is not sent on.
+/// The reason why a request's ids cannot be unsealed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UnsealError {
-    /// Nothing that the client may use has this id.
+    /// No object that the client may use has this id.
     Unknown(String),
-    /// It could not be read.
+    /// The request is invalid.
     Invalid(InvalidRequest),
 }
 
-/// What the requests of an API are made of, as far as they name what is not in them.
-struct Words {
-    /// What names something that a provider keeps.
-    kept: &'static [&'static str],
-    /// What clients and models say in their own words is left alone.
-    own: &'static [&'static str],
+/// The field names that matter when searching an API's requests for ids.
+struct IdFields {
+    /// The fields that reference a stored object.
+    references: &'static [&'static str],
+    /// The fields with free-form content from the client or the model, which are not searched.
+    free_form: &'static [&'static str],
 }
 
-const OPENAIS: Words = Words {
-    kept: &[
+const OPENAI_FIELDS: IdFields = IdFields {
+    references: &[
         "previous_response_id",
         "file_id",
         "file_ids",
@@ -54,15 +54,17 @@ const OPENAIS: Words = Words {
         "container_id",
         "vector_store_ids",
     ],
-    own: &["metadata", "parameters", "schema", "arguments"],
+    free_form: &["metadata", "parameters", "schema", "arguments"],
 };
 
-const ANTHROPICS: Words =
-    Words { kept: &["file_id", "container"], own: &["metadata", "input", "input_schema", "schema"] };
+const ANTHROPIC_FIELDS: IdFields = IdFields {
+    references: &["file_id", "container"],
+    free_form: &["metadata", "input", "input_schema", "schema"],
+};
 
-/// Its fields have two names each.
-const GEMINIS: Words = Words {
-    kept: &[
+/// Gemini accepts each field name in both camel case and snake case.
+const GEMINI_FIELDS: IdFields = IdFields {
+    references: &[
         "cachedContent",
         "cached_content",
         "datastore",
@@ -72,7 +74,7 @@ const GEMINIS: Words = Words {
         "ragCorpus",
         "rag_corpus",
     ],
-    own: &[
+    free_form: &[
         "args",
         "labels",
         "parameters",
@@ -87,87 +89,88 @@ const GEMINIS: Words = Words {
     ],
 };
 
-impl Words {
-    const fn of(surface: ClientApi) -> &'static Self {
-        match surface {
+impl IdFields {
+    const fn of(api: ClientApi) -> &'static Self {
+        match api {
             ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions | ClientApi::Responses => {
-                &OPENAIS
+                &OPENAI_FIELDS
             }
-            ClientApi::Anthropic => &ANTHROPICS,
-            ClientApi::Gemini => &GEMINIS,
+            ClientApi::Anthropic => &ANTHROPIC_FIELDS,
+            ClientApi::Gemini => &GEMINI_FIELDS,
         }
     }
 }
 
-/// Where Google keeps files that were given to it, all of those of an account.
-const GOOGLES_FILES: &str = "generativelanguage.googleapis.com";
+/// The host of Google's Files API, which serves all files of an account.
+const GOOGLE_FILES_HOST: &str = "generativelanguage.googleapis.com";
 
-/// What in answers names something that a provider keeps. Other names that end so, as `call_id`, are chosen by clients, who would be given ids for what is
-/// others'.
-const TOLD: [&str; 6] =
+/// The response fields that reference a stored object. Other id fields, such as `call_id`, are chosen by
+/// clients. Sealing those would give a client access to other clients' objects.
+const RESPONSE_ID_FIELDS: [&str; 6] =
     ["previous_response_id", "file_id", "file_ids", "input_file_id", "output_file_id", "error_file_id"];
 
-/// Where the `id` is that of the answer, or of an entry of a list: at its top, and in these.
-const WHOLE: [&str; 3] = ["", "response", "data"];
+/// The parents whose `id` identifies the response or a list entry. The empty name is the top level.
+const ID_PARENTS: [&str; 3] = ["", "response", "data"];
 
-/// What begins so in an answer is the id of something that can be asked for again.
-const KEPT: [&str; 4] = ["resp_", "file-", "file_", "batch_"];
+/// The prefixes of ids whose objects can be retrieved later.
+const STORED_ID_PREFIXES: [&str; 4] = ["resp_", "file-", "file_", "batch_"];
 
-/// A text that stands under a name.
-struct Found<'a> {
+/// A string value and the field that holds it.
+struct StringValue<'a> {
     field: &'a str,
-    /// The name of the object that it is in; none at the top.
-    within: &'a str,
+    /// The name of the enclosing object, which is empty at the top level.
+    parent: &'a str,
     text: Cow<'a, str>,
-    /// Quotes excluded; `None` where it is written with escapes.
-    place: Option<Range<usize>>,
+    /// The byte range without the quotes, or `None` if the string has escapes.
+    span: Option<Range<usize>>,
 }
 
-/// Whether a request might name something that a provider keeps, or that lies elsewhere. One that is asked to continue a conversation seldom does.
+/// Checks cheaply whether a request might reference a stored object or a URL. Most chat requests do not.
 #[must_use]
-pub fn may_reference_stored_objects(surface: ClientApi, body: &[u8]) -> bool {
+pub fn may_reference_stored_objects(api: ClientApi, body: &[u8]) -> bool {
     static FINDERS: LazyLock<[Finder<'static>; 5]> =
         LazyLock::new(|| ["file_id", "container", ":/", r":\/", r"\u00"].map(Finder::new));
     let [file_id, container, scheme, escaped_scheme, escape] = &*FINDERS;
     let has = |finder: &Finder<'_>| finder.find(body).is_some();
-    // Nobody needs escapes for these characters, but for hiding them.
-    let is_plain = |at: usize| matches!(body.get(at + 4), Some(b'2'..=b'7'));
-    let may_name = match surface {
+    // Printable ASCII needs no escapes, so an escape may be hiding a field name.
+    let is_printable = |at: usize| matches!(body.get(at + 4), Some(b'2'..=b'7'));
+    let may_have_id = match api {
         ClientApi::OpenAi | ClientApi::Completions => has(file_id),
         ClientApi::Anthropic => has(file_id) || has(container),
         ClientApi::Responses | ClientApi::Gemini => true,
-        // Those have words and files in them, and no names.
+        // These requests contain text and files, but no ids.
         ClientApi::OpenAiEvents => return false,
     };
-    may_name || has(scheme) || has(escaped_scheme) || escape.find_iter(body).any(is_plain)
+    may_have_id || has(scheme) || has(escaped_scheme) || escape.find_iter(body).any(is_printable)
 }
 
-/// The request with the provider's own ids, as `open` gives them.
+/// Replaces the sealed ids in a request with the provider's ids, which `unseal` returns.
 ///
 /// # Errors
-/// One of them is not for this client, something is at an address that only our account can read, or the body is no JSON.
+/// An id does not belong to this client, a URL is readable only by the gateway's account, or the body is not
+/// JSON.
 pub fn unseal_ids(
-    surface: ClientApi,
+    api: ClientApi,
     body: &Bytes,
-    mut open: impl FnMut(&str) -> Option<String>,
+    mut unseal: impl FnMut(&str) -> Option<String>,
 ) -> Result<Bytes, UnsealError> {
-    let (text, words) = (body_as_str(body).map_err(UnsealError::Invalid)?, Words::of(surface));
+    let (text, id_fields) = (body_as_str(body).map_err(UnsealError::Invalid)?, IdFields::of(api));
     let mut edits = Vec::new();
-    let mut refused = None;
-    let read = each_text(text, words, &mut |found| {
-        if refused.is_none() && found.is_address() {
-            refused = refusal_of_address(&found);
+    let mut rejection = None;
+    let read = for_each_string(text, id_fields, &mut |found| {
+        if rejection.is_none() && found.is_url() {
+            rejection = url_error(&found);
         }
-        if refused.is_some() || !found.is_id(words) {
+        if rejection.is_some() || !found.is_id(id_fields) {
             return;
         }
-        match (open(&found.text), found.place) {
-            (Some(id), Some(place)) => edits.push((place, Insert::Owned(id))),
-            (_, _) => refused = Some(UnsealError::Unknown(found.text.into_owned())),
+        match (unseal(&found.text), found.span) {
+            (Some(id), Some(span)) => edits.push((span, Insert::Owned(id))),
+            (_, _) => rejection = Some(UnsealError::Unknown(found.text.into_owned())),
         }
     });
-    match (read, refused) {
-        (_, Some(refused)) => Err(refused),
+    match (read, rejection) {
+        (_, Some(rejection)) => Err(rejection),
         (Err(error), None) => {
             Err(UnsealError::Invalid(InvalidRequest::NotJson { reason: error.to_string() }))
         }
@@ -175,100 +178,102 @@ pub fn unseal_ids(
     }
 }
 
-impl Found<'_> {
-    /// Whether it names something that a provider keeps.
-    fn is_id(&self, words: &Words) -> bool {
+impl StringValue<'_> {
+    /// Checks whether the value references a stored object.
+    fn is_id(&self, id_fields: &IdFields) -> bool {
         let is_reference = self.field == "type" && self.text == "item_reference";
-        // Anthropic's own skills are there for everybody, and called by words.
+        // Anthropic's built-in skills are public and have plain names.
         let is_skill = self.field == "skill_id" && self.text.starts_with("skill_");
-        is_reference || is_skill || words.kept.contains(&self.field)
+        is_reference || is_skill || id_fields.references.contains(&self.field)
     }
 
-    /// Whether it says where a picture or a file is.
-    fn is_address(&self) -> bool {
+    /// Checks whether the value is the URL of an image or a file.
+    fn is_url(&self) -> bool {
         match self.field {
             "image_url" | "file_url" | "file_data" | "fileUri" | "file_uri" => true,
-            "url" => self.within == "source" || self.within.ends_with("_url"),
+            "url" => self.parent == "source" || self.parent.ends_with("_url"),
             _ => false,
         }
     }
 }
 
-/// Why a provider is not sent to an address, if it is not: in its own storage, or on its own disk, it would read whatever our account may, for whoever
-/// asks.
-fn refusal_of_address(found: &Found<'_>) -> Option<UnsealError> {
+/// Returns an error for a URL that must not reach the provider. From its own storage or disk, the provider
+/// would read anything that the gateway's account can access, for any client.
+fn url_error(found: &StringValue<'_>) -> Option<UnsealError> {
     const EXPECTED: &str = "at an address that begins with https:, http: or data:";
-    // Whoever reads an address leaves out what stands before it, and breaks of lines anywhere.
-    let address = found.text.trim_start_matches(|letter: char| letter <= ' ').replace(['\t', '\r', '\n'], "");
-    let is_word =
+    // URL parsers ignore leading control characters and spaces, and tabs and line breaks anywhere.
+    let url = found.text.trim_start_matches(|letter: char| letter <= ' ').replace(['\t', '\r', '\n'], "");
+    let is_scheme =
         |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
-    let scheme = address.split_once(':').map(|(scheme, _)| scheme).filter(|scheme| is_word(scheme));
+    let scheme = url.split_once(':').map(|(scheme, _)| scheme).filter(|scheme| is_scheme(scheme));
     match scheme.map(str::to_ascii_lowercase).as_deref() {
         Some("data") => None,
         Some("http" | "https") => {
-            let is_googles = address.to_ascii_lowercase().contains(GOOGLES_FILES);
-            is_googles.then(|| UnsealError::Unknown(address.clone()))
+            let is_google_file = url.to_ascii_lowercase().contains(GOOGLE_FILES_HOST);
+            is_google_file.then(|| UnsealError::Unknown(url.clone()))
         }
         Some(_) => Some(UnsealError::Invalid(InvalidRequest::WrongType { field: "url", expected: EXPECTED })),
-        // Google knows its files by their names, too. Elsewhere it is the thing itself.
-        None if matches!(found.field, "fileUri" | "file_uri") => Some(UnsealError::Unknown(address)),
+        // Google also accepts a bare file name. In other fields, a value without a scheme is inline data.
+        None if matches!(found.field, "fileUri" | "file_uri") => Some(UnsealError::Unknown(url)),
         None => None,
     }
 }
 
-/// The answer with the client's ids; what is no JSON stays as it is.
+/// Replaces the provider's ids in a response with sealed ids. A body that is not JSON is returned unchanged.
 #[must_use]
 pub fn seal_ids(body: &Bytes, seal: &dyn IdSealer) -> Bytes {
     let Ok(text) = std::str::from_utf8(body) else { return body.clone() };
     let mut edits = Vec::new();
-    let read = each_text(text, &OPENAIS, &mut |found| {
+    let read = for_each_string(text, &OPENAI_FIELDS, &mut |found| {
         if found.field == ENCRYPTED_CONTENT {
             seal.saw_encrypted(&found.text);
         }
-        let is_id = TOLD.contains(&found.field) || found.field == "id" && WHOLE.contains(&found.within);
+        let is_id = RESPONSE_ID_FIELDS.contains(&found.field)
+            || found.field == "id" && ID_PARENTS.contains(&found.parent);
         if is_id
-            && KEPT.iter().any(|prefix| found.text.starts_with(prefix))
-            && let (Some(place), Some(id)) = (found.place, seal.seal(found.field, &found.text))
+            && STORED_ID_PREFIXES.iter().any(|prefix| found.text.starts_with(prefix))
+            && let (Some(span), Some(id)) = (found.span, seal.seal(found.field, &found.text))
         {
-            edits.push((place, Insert::Owned(id)));
+            edits.push((span, Insert::Owned(id)));
         }
     });
     if read.is_ok() { apply_edits(body, edits) } else { body.clone() }
 }
 
-/// An event of a stream with the client's ids.
+/// Seals the ids in one stream event.
 pub(crate) fn seal_event_ids(event: &[u8], seal: &dyn IdSealer) -> Vec<u8> {
-    let mut told = Vec::with_capacity(event.len() + 128);
+    let mut sealed = Vec::with_capacity(event.len() + 128);
     for line in event.split_inclusive(|byte| *byte == b'\n') {
         let json = line.strip_prefix(b"data:").filter(|_| memchr::memmem::find(line, b"_").is_some());
         match json {
             Some(json) => {
-                told.extend_from_slice(b"data:");
-                told.extend_from_slice(&seal_ids(&Bytes::copy_from_slice(json), seal));
+                sealed.extend_from_slice(b"data:");
+                sealed.extend_from_slice(&seal_ids(&Bytes::copy_from_slice(json), seal));
             }
-            None => told.extend_from_slice(line),
+            None => sealed.extend_from_slice(line),
         }
     }
-    told
+    sealed
 }
 
-/// Looks at every text of a JSON document with the name that it stands under.
-fn each_text(
+/// Calls `visit` for each string in a JSON document, except inside free-form fields.
+fn for_each_string(
     text: &str,
-    words: &'static Words,
-    look: &mut dyn FnMut(Found<'_>),
+    id_fields: &'static IdFields,
+    visit: &mut dyn FnMut(StringValue<'_>),
 ) -> Result<(), serde_json::Error> {
     let mut json = serde_json::Deserializer::from_str(text);
-    Walk { whole: text, own_words: words.own, within: "", field: "", look }.deserialize(&mut json)?;
+    Walk { document: text, free_form: id_fields.free_form, parent: "", field: "", visit }
+        .deserialize(&mut json)?;
     json.end()
 }
 
 struct Walk<'w, 'f> {
-    whole: &'w str,
-    own_words: &'static [&'static str],
-    within: &'f str,
+    document: &'w str,
+    free_form: &'static [&'static str],
+    parent: &'f str,
     field: &'f str,
-    look: &'f mut dyn FnMut(Found<'_>),
+    visit: &'f mut dyn FnMut(StringValue<'_>),
 }
 
 impl<'a> DeserializeSeed<'a> for Walk<'a, '_> {
@@ -287,36 +292,37 @@ impl<'a> Visitor<'a> for Walk<'a, '_> {
     }
 
     fn visit_borrowed_str<E: Error>(self, text: &'a str) -> Result<(), E> {
-        let start = text.as_ptr() as usize - self.whole.as_ptr() as usize;
-        let place = Some(start..start + text.len());
-        (self.look)(Found { field: self.field, within: self.within, text: text.into(), place });
+        let start = text.as_ptr() as usize - self.document.as_ptr() as usize;
+        let span = Some(start..start + text.len());
+        (self.visit)(StringValue { field: self.field, parent: self.parent, text: text.into(), span });
         Ok(())
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<(), E> {
-        (self.look)(Found { field: self.field, within: self.within, text: text.into(), place: None });
+        (self.visit)(StringValue { field: self.field, parent: self.parent, text: text.into(), span: None });
         Ok(())
     }
 
     fn visit_seq<A: SeqAccess<'a>>(self, mut entries: A) -> Result<(), A::Error> {
-        let Self { whole, own_words, within, field, look } = self;
-        while entries.next_element_seed(Walk { whole, own_words, within, field, look: &mut *look })?.is_some()
-        {
-        }
+        let Self { document, free_form, parent, field, visit } = self;
+        while entries
+            .next_element_seed(Walk { document, free_form, parent, field, visit: &mut *visit })?
+            .is_some()
+        {}
         Ok(())
     }
 
     fn visit_map<A: MapAccess<'a>>(self, mut fields: A) -> Result<(), A::Error> {
-        let Self { whole, own_words, within: _, field: outer, look } = self;
+        let Self { document, free_form, parent: _, field: outer, visit } = self;
         while let Some(name) = fields.next_key::<String>()? {
-            if own_words.contains(&name.as_str()) {
+            if free_form.contains(&name.as_str()) {
                 fields.next_value::<serde::de::IgnoredAny>()?;
                 continue;
             }
             // `{"conversation": {"id": …}}` is a conversation, too.
-            let is_its_id = name == "id" && matches!(outer, "conversation" | "container");
-            let field = if is_its_id { outer } else { &name };
-            fields.next_value_seed(Walk { whole, own_words, within: outer, field, look: &mut *look })?;
+            let is_parent_id = name == "id" && matches!(outer, "conversation" | "container");
+            let field = if is_parent_id { outer } else { &name };
+            fields.next_value_seed(Walk { document, free_form, parent: outer, field, visit: &mut *visit })?;
         }
         Ok(())
     }

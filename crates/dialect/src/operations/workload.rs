@@ -22,7 +22,7 @@ const CHUNKS_PER_SEARCH: u64 = 100;
 /// The most tokens that a reranker's template adds to a query and a document.
 const PAIR_OVERHEAD: u64 = 96;
 
-/// What a non-chat request asks a model to process or produce.
+/// The size of a non-chat request's input or output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Workload {
     /// Embeddings or moderation: input tokens and no output.
@@ -178,8 +178,8 @@ mod tests {
     #[test]
     fn speech_is_measured_in_characters_however_they_are_escaped() {
         let body = r#"{"input":"Grüße\n","speed":0.5}"#;
-        let spoken = Workload::Speech { characters: 6, slowed_bytes: 16, text_bytes: body.len() as u64 };
-        assert_eq!(Workload::of_json(Operation::Speech, body), Ok(spoken));
+        let expected = Workload::Speech { characters: 6, slowed_bytes: 16, text_bytes: body.len() as u64 };
+        assert_eq!(Workload::of_json(Operation::Speech, body), Ok(expected));
     }
 
     #[test]

@@ -13,14 +13,15 @@ use crate::wire::request_error::{InvalidRequest, Untranslatable};
 use bytes::Bytes;
 
 impl ClientApi {
-    /// Hears a request to continue a conversation, of which some may stand in its address. Gives it in OpenAI's dialect, and as it came if that is another.
+    /// Decodes a chat request, parts of which may be in its URL. Returns it in the internal format, together
+    /// with the native request if the client uses another API.
     ///
     /// # Errors
-    /// It is no such request.
+    /// The body is not a valid request of this API.
     pub fn decode_request(
         self,
         body: &Bytes,
-        address: &UrlParams,
+        url_params: &UrlParams,
     ) -> Result<(ChatRequest, Option<NativeRequest>), InvalidRequest> {
         let request = match self {
             Self::OpenAi | Self::OpenAiEvents => return Ok((ChatRequest::parse(body)?, None)),
@@ -28,55 +29,60 @@ impl ClientApi {
             Self::Responses | Self::Anthropic => NativeBody::parse(self, body)?,
             Self::Gemini => NativeBody::parse_gemini(body)?,
         };
-        let (heard, untranslatable) = self.read_for_accounting(body, address).map_err(|refused| {
-            InvalidRequest::WrongType { field: refused.field(), expected: "as this API has it" }
+        let (decoded, untranslatable) = self.decode_for_accounting(body, url_params).map_err(|error| {
+            InvalidRequest::WrongType { field: error.field(), expected: "as this API has it" }
         })?;
-        let kept = if self == Self::Responses { StoredState::of(body) } else { StoredState::default() };
-        let mut ours = ChatRequest::parse_translation(&heard.body, self, body)?;
-        ours.set_uses_stored_context(kept.is_recalled);
-        let (address, ignored) = (address.clone(), heard.ignored);
-        let foreign = NativeRequest {
-            surface: self,
+        let stored_state =
+            if self == Self::Responses { StoredState::of(body) } else { StoredState::default() };
+        let mut internal = ChatRequest::parse_translation(&decoded.body, self, body)?;
+        internal.set_uses_stored_context(stored_state.is_recalled);
+        let (url_params, ignored) = (url_params.clone(), decoded.ignored);
+        let native = NativeRequest {
+            api: self,
             request,
-            address,
-            kept,
+            url_params,
+            stored_state,
             ignored,
             untranslatable,
             has_responses: false,
         };
-        Ok((ours, Some(foreign)))
+        Ok((internal, Some(native)))
     }
 
     /// Decodes a request into the internal format.
     ///
     /// If only its conversation or tools have a shape that the decoder does not know, the request is decoded
-    /// without them and the error is returned beside it. A provider of the client's own API can still serve it.
-    fn read_for_accounting(
+    /// without them and the error is returned beside it. A provider of the client's own API can still serve
+    /// it.
+    fn decode_for_accounting(
         self,
         body: &Bytes,
-        address: &UrlParams,
+        url_params: &UrlParams,
     ) -> Result<(DecodedRequest, Option<Untranslatable>), Untranslatable> {
-        self.decode_for(body, address, DecodeTarget::Gateway).map(|heard| (heard, None)).or_else(|error| {
-            // The Messages API has no item without a known role.
-            let has_known_roles = error.field() != "messages.role";
-            let outline = strip_conversation::strip(self, body).filter(|_| has_known_roles).ok_or(error)?;
-            Ok((self.decode_for(&outline, address, DecodeTarget::Gateway)?, Some(error)))
-        })
+        self.decode_for(body, url_params, DecodeTarget::Gateway).map(|decoded| (decoded, None)).or_else(
+            |error| {
+                // The Messages API has no item without a known role.
+                let has_known_roles = error.field() != "messages.role";
+                let stripped =
+                    strip_conversation::strip(self, body).filter(|_| has_known_roles).ok_or(error)?;
+                Ok((self.decode_for(&stripped, url_params, DecodeTarget::Gateway)?, Some(error)))
+            },
+        )
     }
 
     pub(super) fn decode_for(
         self,
         body: &Bytes,
-        address: &UrlParams,
-        reader: DecodeTarget,
+        url_params: &UrlParams,
+        target: DecodeTarget,
     ) -> Result<DecodedRequest, Untranslatable> {
         match self {
             Self::OpenAi | Self::OpenAiEvents | Self::Completions => {
                 Ok(DecodedRequest { body: body.clone(), ignored: Vec::new() })
             }
-            Self::Responses => responses::request::decode(body, reader),
-            Self::Anthropic => anthropic::request::decode(body, reader),
-            Self::Gemini => gemini::request::decode(body, address, reader),
+            Self::Responses => responses::request::decode(body, target),
+            Self::Anthropic => anthropic::request::decode(body, target),
+            Self::Gemini => gemini::request::decode(body, url_params, target),
         }
     }
 }

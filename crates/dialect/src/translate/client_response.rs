@@ -6,7 +6,8 @@ use crate::wire::native_response;
 use bytes::Bytes;
 
 impl ClientApi {
-    /// A whole answer or refusal for the client, of which this is the one in OpenAI's dialect. An answer that cannot be read stays as it is.
+    /// Encodes a buffered response or error from the internal format. A response that cannot be parsed is
+    /// returned unchanged.
     #[must_use]
     pub fn encode_response(self, status: u16, body: Bytes) -> Bytes {
         if let Some(original) = native_response::extract_body(&body) {

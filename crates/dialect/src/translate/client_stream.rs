@@ -6,18 +6,18 @@ use crate::wire::native_response;
 use crate::wire::sse::Splitter;
 use bytes::{Bytes, BytesMut};
 
-/// Tells a client a stream in its own dialect.
+/// An encoder that converts a stream of chat chunks into the client's API.
 #[derive(Debug)]
 pub struct StreamEncoder {
     splitter: Splitter,
-    held: BytesMut,
-    voice: ApiEncoder,
+    buffer: BytesMut,
+    encoder: ApiEncoder,
 }
 
 #[derive(Debug)]
 enum ApiEncoder {
-    /// Who hears nothing but the provider's own words, and ends of ours.
-    Own,
+    /// Forwards only the provider's native events and the gateway's own errors.
+    Native,
     Completions,
     Responses(Box<responses::stream::Encoder>),
     Anthropic(Box<anthropic::stream::Encoder>),
@@ -26,53 +26,54 @@ enum ApiEncoder {
 }
 
 impl StreamEncoder {
-    /// One at the beginning of a stream; `None` for clients who hear it as it is.
+    /// Creates an encoder for a new stream. Returns `None` if the client uses the internal format.
     #[must_use]
-    pub fn new(surface: ClientApi) -> Option<Self> {
-        let voice = match surface {
+    pub fn new(api: ClientApi) -> Option<Self> {
+        let encoder = match api {
             ClientApi::OpenAi => return None,
-            ClientApi::OpenAiEvents => ApiEncoder::Own,
+            ClientApi::OpenAiEvents => ApiEncoder::Native,
             ClientApi::Completions => ApiEncoder::Completions,
             ClientApi::Responses => ApiEncoder::Responses(Box::default()),
             ClientApi::Anthropic => ApiEncoder::Anthropic(Box::default()),
             ClientApi::Gemini => ApiEncoder::Gemini(Box::default()),
         };
-        Some(Self { splitter: Splitter::default(), held: BytesMut::new(), voice })
+        Some(Self { splitter: Splitter::default(), buffer: BytesMut::new(), encoder })
     }
 
     /// Creates an encoder that frames a stream of server-sent events as one JSON array.
     #[must_use]
     pub fn json_array() -> Self {
-        let voice = ApiEncoder::JsonArray(gemini::json_array_stream::JsonArray::default());
-        Self { splitter: Splitter::default(), held: BytesMut::new(), voice }
+        let encoder = ApiEncoder::JsonArray(gemini::json_array_stream::JsonArray::default());
+        Self { splitter: Splitter::default(), buffer: BytesMut::new(), encoder }
     }
 
-    /// Takes the next piece of the stream in OpenAI's dialect, and gives what the client hears of it.
-    pub fn feed(&mut self, piece: &[u8]) -> Bytes {
-        let mut told = Vec::new();
-        let mut rest = piece;
+    /// Consumes the next chunk of the internal stream and returns the bytes for the client.
+    pub fn feed(&mut self, chunk: &[u8]) -> Bytes {
+        let mut output = Vec::new();
+        let mut rest = chunk;
         while let Some(end) = self.splitter.find_end(rest) {
-            self.held.extend_from_slice(&rest[..end]);
-            let event = self.held.split();
-            match &mut self.voice {
-                ApiEncoder::Own => native_response::forward_event(&event, &mut told),
-                ApiEncoder::Completions => completions::stream::encode(&event, &mut told),
-                ApiEncoder::Responses(voice) => voice.encode(&event, &mut told),
-                ApiEncoder::Anthropic(voice) => voice.encode(&event, &mut told),
-                ApiEncoder::Gemini(voice) => voice.encode(&event, &mut told),
-                ApiEncoder::JsonArray(array) => array.push(&event, &mut told),
+            self.buffer.extend_from_slice(&rest[..end]);
+            let event = self.buffer.split();
+            match &mut self.encoder {
+                ApiEncoder::Native => native_response::forward_event(&event, &mut output),
+                ApiEncoder::Completions => completions::stream::encode(&event, &mut output),
+                ApiEncoder::Responses(encoder) => encoder.encode(&event, &mut output),
+                ApiEncoder::Anthropic(encoder) => encoder.encode(&event, &mut output),
+                ApiEncoder::Gemini(encoder) => encoder.encode(&event, &mut output),
+                ApiEncoder::JsonArray(array) => array.push(&event, &mut output),
             }
             rest = &rest[end..];
         }
-        self.held.extend_from_slice(rest);
-        told.into()
+        self.buffer.extend_from_slice(rest);
+        output.into()
     }
 
-    /// Says that no more comes, and gives the event that ended with a CR: it has waited for an LF that might have belonged to it.
+    /// Ends the stream and returns the remaining output: the end of a JSON array, or an event that ended with
+    /// a CR and was awaiting a possible LF.
     pub fn close(&mut self) -> Bytes {
-        if let ApiEncoder::JsonArray(array) = &mut self.voice {
+        if let ApiEncoder::JsonArray(array) = &mut self.encoder {
             let mut last = Vec::new();
-            array.close(&self.held, &mut last);
+            array.close(&self.buffer, &mut last);
             return last.into();
         }
         if self.splitter.is_at_an_end() { self.feed(b"\n") } else { Bytes::new() }

@@ -10,7 +10,7 @@ use crate::wire::json::node::Node;
 use crate::wire::translated_request::TranslatedRequest;
 use crate::wire::upstream_body::UpstreamBody;
 
-/// The fields that each endpoint takes. It rejects the others.
+/// The fields that each endpoint accepts. It rejects the others.
 const MESSAGES_FIELDS: &str =
     "cache_control context_management messages model output_config system thinking tool_choice tools";
 
@@ -20,7 +20,8 @@ const RESPONSES_FIELDS: &str = "conversation input instructions model parallel_t
 const VERTEX_FIELDS: &str = "contents generationConfig systemInstruction tools";
 
 impl UpstreamBody {
-    /// Undoes [`unwrap_count_request`] for this provider. Only a body that was wrapped names a model.
+    /// Undoes [`crate::operations::unwrap_count_request`] for this provider. Only a body that was wrapped
+    /// names a model.
     #[must_use]
     pub fn rewrap_count_request(self, dialect: Dialect, vendor: Option<&Vendor>) -> Self {
         let was_wrapped = dialect == Dialect::Gemini && Node::of(&self.body).get("model").is_some();
@@ -43,8 +44,9 @@ impl UpstreamBody {
             None => return None,
         };
         let (request, all_bytes) = (Node::of(&body), body.len());
-        let listed =
-            |fields: &str| object(request, |name| fields.split(' ').any(|own| is_google_name(name, own)));
+        let listed = |fields: &str| {
+            object(request, |name| fields.split(' ').any(|accepted| is_google_name(name, accepted)))
+        };
         let (path, body) = match (dialect, vendor) {
             (Dialect::Anthropic, _) => {
                 ("messages/count_tokens".to_owned(), format!("{{{}}}", listed(MESSAGES_FIELDS)))
@@ -74,6 +76,6 @@ impl UpstreamBody {
 /// Writes the fields that `keeps` selects, without braces.
 fn object(request: Node<'_>, keeps: impl Fn(&str) -> bool) -> String {
     let kept = request.fields().filter(|(name, _)| keeps(name));
-    let written = kept.map(|(name, value)| format!("{}:{}", serde_json::Value::from(name), value.raw()));
-    written.collect::<Vec<_>>().join(",")
+    let entries = kept.map(|(name, value)| format!("{}:{}", serde_json::Value::from(name), value.raw()));
+    entries.collect::<Vec<_>>().join(",")
 }

@@ -17,25 +17,25 @@ use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
 use std::borrow::Cow;
 
-/// A request of a client that does not speak OpenAI's dialect, as it came.
+/// The original request of a client whose API differs from the internal format.
 #[derive(Clone, Debug)]
 pub struct NativeRequest {
-    pub(super) surface: ClientApi,
+    pub(super) api: ClientApi,
     pub(super) request: NativeBody,
-    pub(super) address: UrlParams,
-    pub(super) kept: StoredState,
-    /// Fields that no provider has a word for but one that speaks as the client does.
+    pub(super) url_params: UrlParams,
+    pub(super) stored_state: StoredState,
+    /// The fields that only a provider of the client's own API supports.
     pub(super) ignored: Vec<String>,
-    /// Why only a provider of the client's own API can serve it, if the decoder did not know its shape.
+    /// The decoding error, if any. Only a provider of the client's own API can then serve the request.
     pub(super) untranslatable: Option<Untranslatable>,
-    /// Whether the provider that is asked has OpenAI's Responses API itself.
+    /// Whether the selected provider supports the Responses API natively.
     pub(super) has_responses: bool,
 }
 
 impl ClientApi {
-    /// Where a provider of this dialect is asked to continue a conversation, if it speaks as these clients do.
-    fn path_at(self, dialect: Dialect, address: &UrlParams, model: &str) -> Option<Cow<'static, str>> {
-        let method = if address.is_stream { "streamGenerateContent?alt=sse" } else { "generateContent" };
+    /// Returns the chat path of a provider of `dialect`, if that dialect matches this client API.
+    fn path_at(self, dialect: Dialect, url_params: &UrlParams, model: &str) -> Option<Cow<'static, str>> {
+        let method = if url_params.is_stream { "streamGenerateContent?alt=sse" } else { "generateContent" };
         match (self, dialect) {
             (Self::OpenAi, Dialect::OpenAi) => Some("chat/completions".into()),
             (Self::Anthropic, Dialect::Anthropic) => Some("messages".into()),
@@ -54,81 +54,82 @@ impl ClientApi {
 }
 
 impl NativeRequest {
-    /// The body as its client wrote it.
+    /// Returns the body as the client sent it.
     #[must_use]
     pub const fn body(&self) -> &Bytes {
         self.request.body()
     }
 
-    /// From now on it is for a provider that has OpenAI's Responses API itself, or for one that does not.
+    /// Records whether the selected provider supports the Responses API natively.
     pub const fn set_has_responses_api(&mut self, has_responses: bool) {
         self.has_responses = has_responses;
     }
 
-    /// Whether that provider keeps the answer, or may be the only one that can read what it said before: thoughts are encrypted for the account
-    /// that had them.
+    /// Checks whether the selected provider stores the response, or may be the only one that can read its
+    /// earlier output. Reasoning is encrypted for the account that produced it.
     #[must_use]
     pub fn is_stored_by_provider(&self) -> bool {
-        self.surface == ClientApi::Responses && self.has_responses
+        self.api == ClientApi::Responses && self.has_responses
     }
 
     fn path_at(&self, dialect: Dialect, model: &str) -> Option<Cow<'static, str>> {
-        if self.surface == ClientApi::Responses && self.has_responses {
+        if self.api == ClientApi::Responses && self.has_responses {
             return Some("responses".into());
         }
-        self.surface.path_at(dialect, &self.address, model)
+        self.api.path_at(dialect, &self.url_params, model)
     }
 
-    /// How many bytes a provider of this dialect gets, if it gets the client's own.
+    /// Returns the length of the native body, if a provider of `dialect` would receive it.
     #[must_use]
     pub fn native_len(&self, dialect: Dialect) -> Option<usize> {
         self.path_at(dialect, "").map(|_| self.request.body().len())
     }
 
-    /// The request for a provider of this dialect, changed as `changes` say: in the client's own words if the provider speaks as the client does; else in OpenAI's,
-    /// as `ours` has it for whoever is to translate it.
+    /// Builds the body for a provider of `dialect`, with `changes` applied. A provider of the client's own
+    /// API gets the native body. For any other, the result is in the internal format and may need
+    /// translating.
     ///
     /// # Errors
-    /// It asks for something that OpenAI's dialect does not have.
+    /// The request uses a feature that the internal format cannot express.
     pub fn upstream_body(
         &self,
         dialect: Dialect,
-        ours: &ChatRequest,
+        chat_request: &ChatRequest,
         changes: &Rewrite<'_>,
         limit_field: OutputLimitField,
     ) -> Result<UpstreamBody, Untranslatable> {
-        let model = changes.model.unwrap_or(ours.model());
+        let model = changes.model.unwrap_or(chat_request.model());
         if let Some(path) = self.path_at(dialect, model) {
             let limit = changes.output_limit.map(|(_, limit)| limit);
-            return Ok(
-                ours.with_reserved_calls(UpstreamBody::native(self.request.rewrite(model, limit), path))
-            );
+            return Ok(chat_request
+                .with_reserved_calls(UpstreamBody::native(self.request.rewrite(model, limit), path)));
         }
         if let Some(error) = self.untranslatable {
             return Err(error);
         }
-        if let Some(field) = self.kept.field {
+        if let Some(field) = self.stored_state.field {
             return Err(Untranslatable::Unsupported { field });
         }
         if !dialect.is_openai() {
             return Ok(UpstreamBody {
                 ignored: self.ignored.clone(),
-                ..UpstreamBody::internal(ours.rewrite(changes))
+                ..UpstreamBody::internal(chat_request.rewrite(changes))
             });
         }
         let DecodedRequest { body, ignored } =
-            self.surface.decode_for(self.request.body(), &self.address, DecodeTarget::OpenAi(limit_field))?;
-        let plain = ChatRequest::parse(&body)
-            .map_err(|refused| Untranslatable::Unreadable { field: refused.param().unwrap_or_default() })?;
-        Ok(UpstreamBody { ignored, ..UpstreamBody::internal(plain.rewrite(changes)) })
+            self.api.decode_for(self.request.body(), &self.url_params, DecodeTarget::OpenAi(limit_field))?;
+        let decoded = ChatRequest::parse(&body)
+            .map_err(|error| Untranslatable::Unreadable { field: error.param().unwrap_or_default() })?;
+        Ok(UpstreamBody { ignored, ..UpstreamBody::internal(decoded.rewrite(changes)) })
     }
 }
 
 impl NativeRequest {
-    /// The question how many tokens the request has, for a provider that speaks as the client does and answers it; its name for the model is `model`.
+    /// Builds a token counting request, if the provider supports one in the client's own API. `model` is the
+    /// provider's name for the model.
     #[must_use]
     pub fn count_tokens_body(&self, dialect: Dialect, model: &str) -> Option<UpstreamBody> {
-        let path = match (self.surface, dialect) {
+        let path = match (self.api, dialect) {
             (ClientApi::Anthropic, Dialect::Anthropic) => "messages/count_tokens".into(),
             (ClientApi::Gemini, Dialect::Gemini) => {
                 gemini::url_path::method_path(model, "countTokens").into()

@@ -9,10 +9,10 @@ use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 
 impl Dialect {
-    /// A request, which is valid in OpenAI's dialect, in this one.
+    /// Encodes a valid request of the internal format in this dialect.
     ///
     /// # Errors
-    /// It asks for something that the provider does not have.
+    /// The request uses a feature that the provider lacks.
     pub fn encode_request(
         self,
         operation: Operation,

@@ -11,27 +11,27 @@ use bytes::Bytes;
 use quorate_domain::Tokens;
 
 impl Dialect {
-    /// A whole chat answer of this dialect in OpenAI's. One that cannot be read stays as it is.
+    /// Decodes a buffered chat response. A body that cannot be parsed is returned unchanged.
     #[must_use]
     pub fn decode_response(
         self,
         body: Bytes,
-        words: BodyFormat,
-        heading: impl Into<ResponseMetadata>,
+        format: BodyFormat,
+        metadata: impl Into<ResponseMetadata>,
     ) -> Bytes {
-        let heading = heading.into();
-        let answer = match self {
+        let metadata = metadata.into();
+        let response = match self {
             Self::OpenAi => None,
-            Self::Anthropic => anthropic::response::decode(&body, heading.created),
-            Self::Gemini => gemini::response::decode(&body, heading.created),
-            Self::Bedrock => bedrock::response::decode(&body, &heading),
-            Self::Cohere => cohere::response::decode(&body, heading),
+            Self::Anthropic => anthropic::response::decode(&body, metadata.created),
+            Self::Gemini => gemini::response::decode(&body, metadata.created),
+            Self::Bedrock => bedrock::response::decode(&body, &metadata),
+            Self::Cohere => cohere::response::decode(&body, metadata),
         };
-        spoken(answer, body, words)
+        select_body(response, body, format)
     }
 
-    /// The vectors that answer an embeddings request, which is as it came, in OpenAI's dialect. What cannot be read stays as it is.
-    /// `billed` is what [`Dialect::input_tokens_header`] said.
+    /// Decodes the response to the embeddings `request`. A body that cannot be parsed is returned unchanged.
+    /// `billed` is the value of the [`Dialect::input_tokens_header`].
     #[must_use]
     pub fn decode_embeddings(self, request: &Bytes, body: Bytes, billed: Option<Tokens>) -> Bytes {
         match self {
@@ -42,7 +42,8 @@ impl Dialect {
         }
     }
 
-    /// The ranking that answers a request, which is as it came, in the words that most providers have. What cannot be read stays as it is.
+    /// Decodes the response to the rerank `request` into the format that most providers use. A body that
+    /// cannot be parsed is returned unchanged.
     #[must_use]
     pub fn decode_rerank(self, request: &Bytes, body: Bytes) -> Bytes {
         match self {
@@ -51,20 +52,21 @@ impl Dialect {
         }
     }
 
-    /// The body of a refusal of this dialect, which had this status, in OpenAI's. One that cannot be read stays as it is.
+    /// Decodes the body of an error response with this `status`. A body that cannot be parsed is returned
+    /// unchanged.
     #[must_use]
-    pub fn decode_error(self, status: u16, body: Bytes, words: BodyFormat) -> Bytes {
-        let refusal = match self {
+    pub fn decode_error(self, status: u16, body: Bytes, format: BodyFormat) -> Bytes {
+        let decoded = match self {
             Self::OpenAi => None,
             Self::Anthropic => anthropic::error::decode(&body),
             Self::Gemini => gemini::error::decode(&body),
             Self::Bedrock => bedrock::error::decode(status, &body),
             Self::Cohere => cohere::error::decode(status, &body),
         };
-        spoken(refusal, body, words)
+        select_body(decoded, body, format)
     }
 
-    /// What the body of a refusal of this dialect says beyond its words.
+    /// Extracts the hints in an error body that help to classify the error and to schedule a retry.
     #[must_use]
     pub fn error_hints(self, body: &[u8]) -> ErrorHints {
         let hints = match self {
@@ -78,9 +80,9 @@ impl Dialect {
     }
 }
 
-/// What a provider said, as everything here reads it.
-fn spoken(translated: Option<Bytes>, body: Bytes, words: BodyFormat) -> Bytes {
-    match (translated, words) {
+/// Selects the original body, the translation, or the translation with the original attached.
+fn select_body(translated: Option<Bytes>, body: Bytes, format: BodyFormat) -> Bytes {
+    match (translated, format) {
         (None, _) | (_, BodyFormat::Unread) => body,
         (Some(translated), BodyFormat::OpenAis) => translated,
         (Some(translated), BodyFormat::Providers) => native_response::attach_body(translated, &body),

@@ -13,25 +13,25 @@ use serde::de::IgnoredAny;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// An event of a provider's stream longer than any that it should send.
+/// The error for a provider's stream event that exceeds the size limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("an event of the stream has more than {bytes_max} bytes")]
 pub struct EventTooLong {
-    /// The limit.
+    /// The limit in bytes.
     pub bytes_max: usize,
 }
 
-/// A stream of another dialect, translated event by event as it comes.
+/// A decoder that converts a provider's stream into chat chunks as its events arrive.
 #[derive(Debug)]
 pub struct StreamDecoder {
     splitter: Splitter,
-    held: BytesMut,
-    events: DialectDecoder,
-    words: BodyFormat,
-    seal: Option<Arc<dyn IdSealer>>,
+    buffer: BytesMut,
+    decoder: DialectDecoder,
+    format: BodyFormat,
+    sealer: Option<Arc<dyn IdSealer>>,
 }
 
-/// What is known of a stream of each dialect.
+/// The decoding state of each dialect.
 #[derive(Debug)]
 enum DialectDecoder {
     OpenAi(openai::stream::Decoder),
@@ -44,16 +44,16 @@ enum DialectDecoder {
 impl DialectDecoder {
     fn decode(&mut self, event: &[u8], into: &mut Vec<u8>) {
         match self {
-            Self::OpenAi(events) => events.decode(&Event::read(event), into),
-            Self::Anthropic(events) => events.decode(&Event::read(event), into),
-            Self::Gemini(events) => events.decode(&Event::read(event), into),
-            Self::Bedrock(events) => events.decode(event, into),
-            Self::Cohere(events) => events.decode(&Event::read(event), into),
+            Self::OpenAi(decoder) => decoder.decode(&Event::read(event), into),
+            Self::Anthropic(decoder) => decoder.decode(&Event::read(event), into),
+            Self::Gemini(decoder) => decoder.decode(&Event::read(event), into),
+            Self::Bedrock(decoder) => decoder.decode(event, into),
+            Self::Cohere(decoder) => decoder.decode(&Event::read(event), into),
         }
     }
 }
 
-/// Finds where events end.
+/// The scanner for a dialect's event framing.
 #[derive(Debug)]
 enum Splitter {
     Lines(sse::Splitter),
@@ -70,81 +70,84 @@ impl Splitter {
 }
 
 impl StreamDecoder {
-    /// A provider's event may be this long: one may hold a whole picture in base64, also in a conversation.
+    /// The largest event accepted. Even a chat event may hold an entire image in base64.
     pub const EVENT_BYTES_MAX: usize = 32 << 20;
 
-    /// One at the beginning of a stream; `None` where there is nothing to translate. Its client may want the provider's words beside ours.
+    /// Creates a decoder for a new stream. Returns `None` if the stream needs no decoding. With
+    /// [`BodyFormat::Providers`], native events are attached to their translations.
     #[must_use]
-    pub fn new(dialect: Dialect, words: BodyFormat, heading: impl Into<ResponseMetadata>) -> Option<Self> {
-        if words == BodyFormat::Unread {
+    pub fn new(dialect: Dialect, format: BodyFormat, metadata: impl Into<ResponseMetadata>) -> Option<Self> {
+        if format == BodyFormat::Unread {
             return None;
         }
-        let heading = heading.into();
+        let metadata = metadata.into();
         let lines = Splitter::Lines(sse::Splitter::default());
-        let (splitter, events) = match dialect {
-            Dialect::OpenAi if words == BodyFormat::OpenAis => return None,
+        let (splitter, decoder) = match dialect {
+            Dialect::OpenAi if format == BodyFormat::OpenAis => return None,
             Dialect::OpenAi => (lines, DialectDecoder::OpenAi(openai::stream::Decoder)),
             Dialect::Anthropic => {
-                (lines, DialectDecoder::Anthropic(anthropic::stream::Decoder::new(heading)))
+                (lines, DialectDecoder::Anthropic(anthropic::stream::Decoder::new(metadata)))
             }
-            Dialect::Gemini => (lines, DialectDecoder::Gemini(gemini::stream::Decoder::new(heading.created))),
-            Dialect::Cohere => (lines, DialectDecoder::Cohere(cohere::stream::Decoder::new(heading))),
+            Dialect::Gemini => {
+                (lines, DialectDecoder::Gemini(gemini::stream::Decoder::new(metadata.created)))
+            }
+            Dialect::Cohere => (lines, DialectDecoder::Cohere(cohere::stream::Decoder::new(metadata))),
             Dialect::Bedrock => {
                 let frames = Splitter::Frames(aws_event_stream::Splitter::default());
-                (frames, DialectDecoder::Bedrock(bedrock::stream::Decoder::new(heading)))
+                (frames, DialectDecoder::Bedrock(bedrock::stream::Decoder::new(metadata)))
             }
         };
-        Some(Self { splitter, held: BytesMut::new(), events, words, seal: None })
+        Some(Self { splitter, buffer: BytesMut::new(), decoder, format, sealer: None })
     }
 
-    /// The same for a client that gets ids of its own in the provider's words.
+    /// Sets the sealer for the ids in attached native events.
     #[must_use]
-    pub fn with_sealer(self, seal: Option<Arc<dyn IdSealer>>) -> Self {
-        Self { seal, ..self }
+    pub fn with_sealer(self, sealer: Option<Arc<dyn IdSealer>>) -> Self {
+        Self { sealer, ..self }
     }
 
-    /// Takes the next piece of the stream, and gives the events that it completes.
+    /// Consumes the next chunk of the stream and returns the events that it completes, decoded.
     ///
     /// # Errors
-    /// An event does not end.
-    pub fn feed(&mut self, piece: &[u8]) -> Result<Bytes, EventTooLong> {
-        let mut said = Vec::new();
-        let mut rest = piece;
+    /// An incomplete event exceeds [`Self::EVENT_BYTES_MAX`].
+    pub fn feed(&mut self, chunk: &[u8]) -> Result<Bytes, EventTooLong> {
+        let mut output = Vec::new();
+        let mut rest = chunk;
         while let Some(end) = self.splitter.find_end(rest) {
-            self.held.extend_from_slice(&rest[..end]);
-            let (event, begun) = (self.held.split(), said.len());
-            self.events.decode(&event, &mut said);
-            if self.words == BodyFormat::Providers {
-                // The client may understand what we do not.
-                if said[begun..] == *unreadable_event() {
-                    said.truncate(begun);
-                    said.extend_from_slice(b": unknown\n\n");
+            self.buffer.extend_from_slice(&rest[..end]);
+            let (event, start) = (self.buffer.split(), output.len());
+            self.decoder.decode(&event, &mut output);
+            if self.format == BodyFormat::Providers {
+                // The client may understand an event that the gateway does not.
+                if output[start..] == *unreadable_event() {
+                    output.truncate(start);
+                    output.extend_from_slice(b": unknown\n\n");
                 }
-                match &self.seal {
-                    None => native_response::attach_event(&event, &mut said, begun),
-                    Some(seal) => {
+                match &self.sealer {
+                    None => native_response::attach_event(&event, &mut output, start),
+                    Some(sealer) => {
                         native_response::attach_event(
-                            &stored_ids::seal_event_ids(&event, &**seal),
-                            &mut said,
-                            begun,
+                            &stored_ids::seal_event_ids(&event, &**sealer),
+                            &mut output,
+                            start,
                         );
                     }
                 }
             }
             rest = &rest[end..];
         }
-        if self.held.len() + rest.len() > Self::EVENT_BYTES_MAX {
+        if self.buffer.len() + rest.len() > Self::EVENT_BYTES_MAX {
             return Err(EventTooLong { bytes_max: Self::EVENT_BYTES_MAX });
         }
-        self.held.extend_from_slice(rest);
-        Ok(said.into())
+        self.buffer.extend_from_slice(rest);
+        Ok(output.into())
     }
 
-    /// Says that the provider closed the stream in good order. An event that lacks only its blank line still counts.
+    /// Ends a stream that the provider closed cleanly. Decodes a final event that lacks only its blank line.
     pub fn close(&mut self) -> Bytes {
         let is_json = |data: Cow<'_, [u8]>| serde_json::from_slice::<IgnoredAny>(&data).is_ok();
-        let is_whole =
-            matches!(self.splitter, Splitter::Lines(_)) && Event::read(&self.held).data.is_some_and(is_json);
-        if is_whole { self.feed(b"\n\n").unwrap_or_default() } else { Bytes::new() }
+        let is_complete = matches!(self.splitter, Splitter::Lines(_))
+            && Event::read(&self.buffer).data.is_some_and(is_json);
+        if is_complete { self.feed(b"\n\n").unwrap_or_default() } else { Bytes::new() }
     }
 }

@@ -7,11 +7,11 @@ use crate::wire::json::node::Node;
 use crate::wire::splice::{Insert, apply_edits};
 use bytes::Bytes;
 
-/// Fields that the outline leaves out, besides the conversation.
+/// The fields that are cleared in addition to the conversation.
 const CONTENT_FIELDS: &[&str] =
     &["instructions", "system", "systemInstruction", "text", "toolChoice", "toolConfig", "tools"];
 
-/// Fields by which a Responses request needs no `input`.
+/// The fields that make `input` optional in a Responses request.
 const STORED_INPUTS: &[&str] = &["conversation", "previous_response_id", "prompt"];
 
 /// Empties the conversation and the tools of a request. Returns `None` if it has no conversation.
@@ -23,9 +23,9 @@ pub(super) fn strip(api: ClientApi, body: &Bytes) -> Option<Bytes> {
         ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => return None,
     };
     let request = Node::of(body);
-    let left_out =
-        request.fields().filter(|(name, _)| CONTENT_FIELDS.iter().any(|own| is_google_name(name, own)));
-    let mut edits: Vec<_> = left_out.map(|(_, value)| (value.span(body), Insert::Literal("null"))).collect();
+    let cleared =
+        request.fields().filter(|(name, _)| CONTENT_FIELDS.iter().any(|field| is_google_name(name, field)));
+    let mut edits: Vec<_> = cleared.map(|(_, value)| (value.span(body), Insert::Literal("null"))).collect();
     let is_stored = || STORED_INPUTS.iter().any(|name| request.get(name).is_some());
     let is_conversation = |value: Node<'_>| match api {
         ClientApi::Responses => value.is_list() || value.text().is_some(),

@@ -10,17 +10,17 @@ use crate::wire::splice::{Edit, Insert, apply_edits};
 use crate::wire::translated_request::TranslatedRequest;
 use std::borrow::Cow;
 
-/// What is lost with a field that a vendor does not have.
+/// The effect of dropping a field that a vendor lacks.
 enum Loss {
     Nothing,
-    /// How to answer.
+    /// Only a hint is lost.
     Hint,
-    /// What was asked for.
-    Answer,
+    /// The response would not be the one requested.
+    Essential,
 }
 
-/// Without these the answer would be another one. All other fields only hint at how to answer.
-const OF_THE_ANSWER: [&str; 13] = [
+/// The fields that cannot be dropped without changing the response. All others are hints.
+const ESSENTIAL_FIELDS: [&str; 13] = [
     "audio",
     "dimensions",
     "function_call",
@@ -37,7 +37,7 @@ const OF_THE_ANSWER: [&str; 13] = [
 ];
 
 impl FieldDifference {
-    /// The field, as the dialect calls it.
+    /// Returns the dialect's name for the field.
     const fn field(self) -> &'static str {
         match self {
             Self::Calls(field, _) | Self::Lacks(field) | Self::LacksWord(field, _) => field,
@@ -46,10 +46,10 @@ impl FieldDifference {
 }
 
 impl TranslatedRequest {
-    /// The same for a vendor that differs so from the dialect; the very same bytes where that changes nothing.
+    /// Applies a vendor's field differences. The body is not copied if none applies.
     ///
     /// # Errors
-    /// It asks for something that the vendor does not have.
+    /// The request uses a feature that the vendor lacks.
     pub fn with_vendor_fields(mut self, differences: &[FieldDifference]) -> Result<Self, Untranslatable> {
         if differences.is_empty() {
             return Ok(self);
@@ -57,21 +57,21 @@ impl TranslatedRequest {
         let body = self.body.clone();
         let fields = Fields::of(&body);
         let mut edits = Vec::new();
-        for (place, name) in fields.names.iter().enumerate() {
+        for (index, name) in fields.names.iter().enumerate() {
             let Some(difference) = differences.iter().find(|difference| difference.field() == name) else {
                 continue;
             };
             match *difference {
-                FieldDifference::Calls(_, other) => edits.extend(fields.renamed(place, other)),
+                FieldDifference::Calls(_, other) => edits.extend(fields.renamed(index, other)),
                 FieldDifference::Lacks(field) => {
-                    match loss(field, fields.value(place)) {
-                        Loss::Answer => return Err(Untranslatable::Unsupported { field }),
+                    match loss(field, fields.value(index)) {
+                        Loss::Essential => return Err(Untranslatable::Unsupported { field }),
                         Loss::Hint => self.ignored.push(field.to_owned()),
                         Loss::Nothing => {}
                     }
-                    edits.extend(fields.removed(place));
+                    edits.extend(fields.removed(index));
                 }
-                FieldDifference::LacksWord(field, word) if fields.says(place, word) => {
+                FieldDifference::LacksWord(field, word) if fields.contains_string(index, word) => {
                     return Err(Untranslatable::Unsupported { field });
                 }
                 FieldDifference::LacksWord(_, _) => {}
@@ -83,7 +83,7 @@ impl TranslatedRequest {
 }
 
 fn loss(field: &str, value: &str) -> Loss {
-    let says_nothing = match field {
+    let has_no_effect = match field {
         // Usage is reported anyway.
         "stream_options" => true,
         "service_tier" => matches!(value, r#""auto""# | r#""default""# | r#""flex""#),
@@ -93,21 +93,21 @@ fn loss(field: &str, value: &str) -> Loss {
         "seed" => false,
         _ => matches!(value, "false" | "[]" | "{}" | "0" | "0.0"),
     };
-    if says_nothing || value == "null" {
+    if has_no_effect || value == "null" {
         Loss::Nothing
-    } else if OF_THE_ANSWER.contains(&field) {
-        Loss::Answer
+    } else if ESSENTIAL_FIELDS.contains(&field) {
+        Loss::Essential
     } else {
         Loss::Hint
     }
 }
 
-/// The fields of a body, by their places.
+/// The top-level fields of a body, by index.
 struct Fields<'a> {
     body: &'a [u8],
     spans: Vec<Field>,
     names: Vec<Cow<'a, str>>,
-    /// The place of the model: a field that every request has, and that stays.
+    /// The index of `model`, which every request has and which is never removed.
     model: usize,
 }
 
@@ -119,32 +119,34 @@ impl<'a> Fields<'a> {
         Self { body, spans, names, model }
     }
 
-    fn value(&self, place: usize) -> &'a str {
-        std::str::from_utf8(&self.body[self.spans[place].value.clone()]).unwrap_or_default()
+    fn value(&self, index: usize) -> &'a str {
+        std::str::from_utf8(&self.body[self.spans[index].value.clone()]).unwrap_or_default()
     }
 
-    /// Whether a text of the value is this word.
-    fn says(&self, place: usize, word: &str) -> bool {
-        self.value(place).split('"').any(|part| part == word)
+    /// Checks whether the value contains the string `word`.
+    fn contains_string(&self, index: usize, word: &str) -> bool {
+        self.value(index).split('"').any(|part| part == word)
     }
 
-    /// Of two fields that would have the same name, the one that is named so already counts, unless it is `null`.
-    fn renamed(&self, place: usize, other: &'static str) -> impl Iterator<Item = Edit<'static>> {
-        let renamed = (self.spans[place].name.clone(), Insert::Text(other));
+    /// Returns the edits that rename a field. If a field with the new name exists, it wins unless it is
+    /// `null`.
+    fn renamed(&self, index: usize, other: &'static str) -> impl Iterator<Item = Edit<'static>> {
+        let renamed = (self.spans[index].name.clone(), Insert::Text(other));
         let (removed, renamed) = match self.names.iter().position(|name| name == other) {
             None => (None, Some(renamed)),
-            Some(there) if self.value(there) == "null" => (self.removed(there), Some(renamed)),
-            Some(_) => (self.removed(place), None),
+            Some(existing) if self.value(existing) == "null" => (self.removed(existing), Some(renamed)),
+            Some(_) => (self.removed(index), None),
         };
         removed.into_iter().chain(renamed)
     }
 
-    /// What stands before the model goes with the comma behind it, what stands after it with the one before: so no two overlap.
-    fn removed(&self, place: usize) -> Option<Edit<'static>> {
-        let span = if place < self.model {
-            self.spans[place].name.start..self.spans[place + 1].name.start
+    /// Returns the edit that removes a field. A field before `model` takes its trailing comma and one after
+    /// it takes its leading comma, so removals never overlap.
+    fn removed(&self, index: usize) -> Option<Edit<'static>> {
+        let span = if index < self.model {
+            self.spans[index].name.start..self.spans[index + 1].name.start
         } else {
-            self.spans[place.checked_sub(1)?].value.end..self.spans[place].value.end
+            self.spans[index.checked_sub(1)?].value.end..self.spans[index].value.end
         };
         Some((span, Insert::Literal("")))
     }

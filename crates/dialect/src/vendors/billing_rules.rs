@@ -1,4 +1,4 @@
-//! What vendors and model families bill beyond a request's text and output limit.
+//! The charges that vendors and model families add beyond a request's text and output limit.
 //!
 //! A family's rules follow its name, so they hold at every reseller.
 
@@ -24,10 +24,11 @@ pub struct BillingRules {
     pub ignores_call_limit: bool,
 }
 
-/// Tokens around tools, by a part of the model's name. Each is above the most that the family was seen to bill.
+/// The template tokens added for tools, by substring of the model name. Each value exceeds the most that the
+/// family has been observed to bill.
 const TOOL_TEMPLATES: &[(&str, u64)] = &[("claude", 1_060), ("llama", 1_000), ("nova", 1_000)];
 
-/// Searches that a model runs by itself, by a part of its name. The first match counts.
+/// The searches that a model runs on its own, by substring of its name. The first match applies.
 const UNASKED_SEARCHES: &[(&str, u32)] = &[
     ("groq/compound-mini", 1),
     ("groq/compound", 10),

@@ -1,25 +1,25 @@
 //! The ways in which a vendor can differ from its dialect: request fields and URL paths.
 
-/// One thing about a field.
+/// A difference between a vendor and its dialect in one request field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldDifference {
-    /// The vendor calls the first field by the second name.
+    /// The vendor uses the second name for the first field.
     Calls(&'static str, &'static str),
-    /// It does not have the field, or pays no heed to it.
+    /// The vendor rejects or ignores the field.
     Lacks(&'static str),
-    /// It has the field, but not with this word in its value.
+    /// The vendor supports the field, but not with this string in its value.
     LacksWord(&'static str, &'static str),
 }
 
-/// Where a vendor takes requests, below its address.
+/// The layout of a vendor's URL paths below its base URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PathStyle {
-    /// Where the dialect has them.
+    /// The dialect's own paths.
     OfDialect,
-    /// Below the model, which is a deployment of the operator's there, with the version behind.
+    /// Azure's deployments: `deployments/{model}/` precedes the path, and `api-version` is in the query.
     Deployments,
-    /// At the model; that the body is for this cloud stands in the place of the model's name.
+    /// Claude on Vertex AI: the model is in the path, and `anthropic_version` replaces it in the body.
     RawPredict,
-    /// Where the dialect has them, but for embeddings, which are predictions there.
+    /// Gemini on Vertex AI: the dialect's paths, except that embeddings use `:predict`.
     Predict,
 }

@@ -261,7 +261,7 @@ pub(super) const HOSTED: &[Vendor] = &[
     Vendor {
         name: "openrouter",
         address: "https://openrouter.ai/api/v1",
-        remark: "whoever serves the model may go on when a stream is left, and bill it",
+        remark: "the upstream provider may keep generating and billing after the client disconnects",
         page: "https://openrouter.ai/docs/api_reference/streaming",
         ..LIKE_OPENAI
     },
@@ -348,7 +348,7 @@ pub(super) const HOSTED: &[Vendor] = &[
         address: "https://{location}-aiplatform.googleapis.com/v1/projects/{project}/locations/{location}/publishers/google",
         dialect: Dialect::Gemini,
         paths: PathStyle::Predict,
-        remark: "wants `auth = \"google\"`",
+        remark: "requires `auth = \"google\"`",
         page: "https://cloud.google.com/vertex-ai/generative-ai/docs/model-reference/inference",
         ..LIKE_OPENAI
     },
@@ -358,7 +358,7 @@ pub(super) const HOSTED: &[Vendor] = &[
         dialect: Dialect::Anthropic,
         paths: PathStyle::RawPredict,
         operations: &[Chat],
-        remark: "wants `auth = \"google\"`",
+        remark: "requires `auth = \"google\"`",
         page: "https://cloud.google.com/vertex-ai/generative-ai/docs/partner-models/claude/use-claude",
         ..LIKE_OPENAI
     },
@@ -366,7 +366,7 @@ pub(super) const HOSTED: &[Vendor] = &[
         name: "vertex-openai",
         address: "https://{location}-aiplatform.googleapis.com/v1/projects/{project}/locations/{location}/endpoints/openapi",
         operations: &[Chat],
-        remark: "wants `auth = \"google\"`",
+        remark: "requires `auth = \"google\"`",
         page: "https://cloud.google.com/vertex-ai/generative-ai/docs/migrate/openai/overview",
         ..LIKE_OPENAI
     },
@@ -375,7 +375,7 @@ pub(super) const HOSTED: &[Vendor] = &[
         address: "https://api.x.ai/v1",
         operations: &[Chat],
         stops_when_left: true,
-        remark: "tells what was thought in the total of its usage alone; it is charged as output",
+        remark: "reports reasoning tokens only in the usage total; they are charged as output",
         has_responses: true,
         page: "https://docs.x.ai/docs/api-reference",
         ..LIKE_OPENAI

@@ -39,7 +39,7 @@ pub(super) const SELF_HOSTED: &[Vendor] = &[
         page: "https://docs.ollama.com/api/openai-compatibility",
         ..LIKE_OPENAI
     },
-    // Any other that would take a client's `max_completion_tokens` for no limit at all.
+    // Any other server that would ignore `max_completion_tokens` and generate without a limit.
     Vendor {
         name: "older-openai",
         address: "http://{host}/v1",

@@ -3,106 +3,107 @@
 //! Each message holds an event or an error. It consists of its total length, the length of its headers and a
 //! checksum of both (four bytes each), then the headers, the payload and a checksum of everything before.
 
-/// What stands before the headers.
+/// The length of the prelude, which precedes the headers.
 const PRELUDE: usize = 12;
 
 const CHECKSUM: usize = 4;
 
-/// Finds the ends of messages in a stream that arrives in arbitrary pieces.
+/// A scanner that finds message boundaries in a stream that arrives in arbitrary chunks.
 #[derive(Debug, Default)]
 pub(crate) struct Splitter {
-    at: At,
+    at: State,
     prelude: [u8; PRELUDE],
 }
 
 #[derive(Clone, Copy, Debug)]
-enum At {
-    /// So much of the prelude has come.
+enum State {
+    /// Inside the prelude, of which `read` bytes have arrived.
     Prelude { read: usize },
-    /// So much of the message is still to come.
+    /// Inside a message, of which `left` bytes are outstanding.
     Message { left: usize },
-    /// Where a length cannot be believed, nobody knows where the next message begins.
-    Lost,
+    /// After a corrupt prelude. The start of the next message cannot be found.
+    Corrupt,
 }
 
-impl Default for At {
+impl Default for State {
     fn default() -> Self {
         Self::Prelude { read: 0 }
     }
 }
 
 impl Splitter {
-    /// The end of the first message in `bytes`, which go on where the last call stopped: after the end it gave, or after all its bytes when it gave
-    /// none. What follows a broken prelude is given as it comes, and is no message.
+    /// Returns the end offset of the first message in `bytes`. The input must continue where the last call
+    /// stopped: at the offset it returned, or after all its bytes if it returned `None`. After a corrupt
+    /// prelude, each chunk is returned in full and is not a valid message.
     pub(crate) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
         let mut at = 0;
-        if let At::Prelude { read } = self.at {
+        if let State::Prelude { read } = self.at {
             at = bytes.len().min(PRELUDE - read);
             self.prelude[read..read + at].copy_from_slice(&bytes[..at]);
             self.at = match length_of(&self.prelude) {
-                _ if read + at < PRELUDE => At::Prelude { read: read + at },
-                Some(length) => At::Message { left: length - PRELUDE },
-                None => At::Lost,
+                _ if read + at < PRELUDE => State::Prelude { read: read + at },
+                Some(length) => State::Message { left: length - PRELUDE },
+                None => State::Corrupt,
             };
         }
         match self.at {
-            At::Message { left } if bytes.len() - at >= left => {
-                self.at = At::default();
+            State::Message { left } if bytes.len() - at >= left => {
+                self.at = State::default();
                 Some(at + left)
             }
-            At::Message { left } => {
-                self.at = At::Message { left: left - (bytes.len() - at) };
+            State::Message { left } => {
+                self.at = State::Message { left: left - (bytes.len() - at) };
                 None
             }
-            At::Lost if !bytes.is_empty() => Some(bytes.len()),
-            At::Prelude { .. } | At::Lost => None,
+            State::Corrupt if !bytes.is_empty() => Some(bytes.len()),
+            State::Prelude { .. } | State::Corrupt => None,
         }
     }
 }
 
-/// The length of a message with this prelude, if its checksum is right.
+/// Returns the message length in a prelude, or `None` if the checksum or the length is invalid.
 fn length_of(prelude: &[u8; PRELUDE]) -> Option<usize> {
     let (lengths, checksum) = prelude.split_at(PRELUDE - CHECKSUM);
-    let length = usize::try_from(number(&lengths[..4])).ok()?;
-    (number(checksum) == crc32fast::hash(lengths) && length >= PRELUDE + CHECKSUM).then_some(length)
+    let length = usize::try_from(read_be(&lengths[..4])).ok()?;
+    (read_be(checksum) == crc32fast::hash(lengths) && length >= PRELUDE + CHECKSUM).then_some(length)
 }
 
-/// A number, its highest byte first.
-fn number(bytes: &[u8]) -> u32 {
-    bytes.iter().fold(0, |number, byte| number << 8 | u32::from(*byte))
+/// Decodes a big-endian integer.
+fn read_be(bytes: &[u8]) -> u32 {
+    bytes.iter().fold(0, |read_be, byte| read_be << 8 | u32::from(*byte))
 }
 
-/// What a message tells.
+/// A decoded message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Message<'a> {
-    /// Something that belongs to the answer.
-    Event { name: &'a str, said: &'a [u8] },
-    /// That there will be no more of it.
-    Exception { name: &'a str, said: &'a [u8] },
-    /// The same, by somebody on the way to whom the API is not known.
+    /// An event of the response.
+    Event { name: &'a str, payload: &'a [u8] },
+    /// An exception defined by the API, which ends the response.
+    Exception { name: &'a str, payload: &'a [u8] },
+    /// An error that the API does not define, such as one from an intermediary. It also ends the response.
     Error { code: &'a str, message: &'a str },
 }
 
 impl<'a> Message<'a> {
-    /// Reads a whole message; `None` if it was broken on the way.
+    /// Decodes a complete message. Returns `None` if it is corrupt.
     pub(crate) fn read(bytes: &'a [u8]) -> Option<Self> {
         let length = length_of(bytes.first_chunk()?)?;
         let (checked, checksum) = bytes.split_at_checked(bytes.len().checked_sub(CHECKSUM)?)?;
-        if length != bytes.len() || number(checksum) != crc32fast::hash(checked) {
+        if length != bytes.len() || read_be(checksum) != crc32fast::hash(checked) {
             return None;
         }
-        let headers_length = usize::try_from(number(&bytes[4..8])).ok()?;
-        let (headers, said) = checked[PRELUDE..].split_at_checked(headers_length)?;
+        let headers_length = usize::try_from(read_be(&bytes[4..8])).ok()?;
+        let (headers, payload) = checked[PRELUDE..].split_at_checked(headers_length)?;
         let headers = Headers::read(headers)?;
         Some(match headers.message_type {
-            "exception" => Self::Exception { name: headers.exception_type, said },
+            "exception" => Self::Exception { name: headers.exception_type, payload },
             "error" => Self::Error { code: headers.error_code, message: headers.error_message },
-            _ => Self::Event { name: headers.event_type, said },
+            _ => Self::Event { name: headers.event_type, payload },
         })
     }
 }
 
-/// Those headers of a message that say what it is.
+/// The headers that identify a message's type.
 #[derive(Default)]
 struct Headers<'a> {
     message_type: &'a str,
@@ -134,19 +135,19 @@ impl<'a> Headers<'a> {
     }
 }
 
-/// The value of a header of this kind, and what follows it.
+/// Splits `bytes` into a header value of type `kind` and the remainder.
 fn value(kind: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let length = match kind {
-        // Yes and no.
+        // Booleans.
         0 | 1 => 0,
-        // Numbers, of one to eight bytes.
+        // Integers of one to eight bytes.
         2..=5 => 1 << (kind - 2),
-        // Bytes and texts, with their length before them.
+        // Byte arrays and strings, with a length prefix.
         6 | 7 => {
             let (length, rest) = bytes.split_at_checked(2)?;
-            return rest.split_at_checked(usize::try_from(number(length)).ok()?);
+            return rest.split_at_checked(usize::try_from(read_be(length)).ok()?);
         }
-        // A time, and what is unique.
+        // A timestamp and a UUID.
         8 => 8,
         9 => 16,
         _ => return None,
@@ -158,28 +159,29 @@ fn value(kind: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 mod tests {
     use super::*;
 
-    /// The message of an event as it is written in Amazon's own tests of the format: a header of a text, and `{'foo':'bar'}`.
+    /// A message from Amazon's test suite for the format, with one string header and the payload
+    /// `{'foo':'bar'}`.
     const KNOWN: &[u8] = b"\x00\x00\x00\x3d\x00\x00\x00\x20\x07\xfd\x83\x96\x0ccontent-type\x07\x00\x10application/json{'foo':'bar'}\x8d\x9c\x08\xb1";
 
-    fn message(headers: &[u8], said: &[u8]) -> Vec<u8> {
+    fn message(headers: &[u8], payload: &[u8]) -> Vec<u8> {
         let length = |length: usize| u32::try_from(length).unwrap().to_be_bytes();
-        let mut bytes = length(PRELUDE + headers.len() + said.len() + CHECKSUM).to_vec();
+        let mut bytes = length(PRELUDE + headers.len() + payload.len() + CHECKSUM).to_vec();
         bytes.extend(length(headers.len()));
         bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
-        bytes.extend([headers, said].concat());
+        bytes.extend([headers, payload].concat());
         bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
         bytes
     }
 
     #[test]
-    fn a_message_is_read_with_headers_of_every_kind_before_its_own() {
-        assert_eq!(Message::read(KNOWN), Some(Message::Event { name: "", said: b"{'foo':'bar'}" }));
+    fn a_message_decodes_with_headers_of_every_type() {
+        assert_eq!(Message::read(KNOWN), Some(Message::Event { name: "", payload: b"{'foo':'bar'}" }));
         let sized = [(0, 0), (1, 0), (2, 1), (3, 2), (4, 4), (5, 8), (8, 8), (9, 16)];
         let mut headers: Vec<u8> =
             sized.iter().flat_map(|(kind, size)| [&[1, b'x', *kind][..], &vec![7; *size]].concat()).collect();
         headers.extend(b"\x01b\x06\x00\x02\xff\xff\x0d:message-type\x07\x00\x09exception\x0f:exception-type\x07\x00\x03odd");
         let read = message(&headers, b"{}");
-        assert_eq!(Message::read(&read), Some(Message::Exception { name: "odd", said: b"{}" }));
+        assert_eq!(Message::read(&read), Some(Message::Exception { name: "odd", payload: b"{}" }));
         let error = message(
             b"\x0d:message-type\x07\x00\x05error\x0b:error-code\x07\x00\x01c\x0e:error-message\x07\x00\x01m",
             b"",
@@ -188,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_with_any_byte_changed_or_missing_is_none() {
+    fn a_corrupt_or_truncated_message_is_rejected() {
         for at in 0..KNOWN.len() {
             let mut broken = KNOWN.to_vec();
             broken[at] ^= 4;
@@ -196,21 +198,21 @@ mod tests {
             assert_eq!(Message::read(&KNOWN[..at]), None, "cut at {at}");
         }
         assert_eq!(Message::read(&message(b"\x01x\x0a", b"")), None, "a header of an unknown kind");
-        assert_eq!(Message::read(&message(b"\x09x", b"")), None, "a header that does not end");
+        assert_eq!(Message::read(&message(b"\x09x", b"")), None, "a truncated header");
     }
 
     #[test]
-    fn ends_are_found_wherever_the_stream_is_cut_and_none_after_a_broken_length() {
+    fn boundaries_are_found_at_any_split_but_not_after_a_corrupt_prelude() {
         let stream = [KNOWN, KNOWN].concat();
         for at in 0..=stream.len() {
-            let (mut splitter, mut ends, mut begun) = (Splitter::default(), Vec::new(), 0);
-            for piece in [&stream[..at], &stream[at..]] {
-                let mut rest = piece;
+            let (mut splitter, mut ends, mut offset) = (Splitter::default(), Vec::new(), 0);
+            for chunk in [&stream[..at], &stream[at..]] {
+                let mut rest = chunk;
                 while let Some(end) = splitter.find_end(rest) {
-                    ends.push(begun + piece.len() - rest.len() + end);
+                    ends.push(offset + chunk.len() - rest.len() + end);
                     rest = &rest[end..];
                 }
-                begun += piece.len();
+                offset += chunk.len();
             }
             assert_eq!(ends, [KNOWN.len(), stream.len()], "cut at {at}");
         }

@@ -4,19 +4,19 @@ use super::json::string_value;
 use super::object_reader::ObjectReader;
 use std::borrow::Cow;
 
-/// The fields of a body. Reading them is a pass over all of it.
+/// The top-level fields of a body. Parsing them scans the entire body.
 #[derive(Debug, Default)]
 pub struct BodyFields<'a>(ObjectReader<'a>);
 
 impl<'a> BodyFields<'a> {
-    /// Those of a JSON object. One in which a field stands twice has none, and neither has what is no object.
+    /// Parses a JSON object. The result is empty if the body is not an object or has a duplicate field.
     #[must_use]
     pub fn read(body: &'a [u8]) -> Self {
         Self(ObjectReader::of(body).unwrap_or_default())
     }
 
-    /// What the field says that is found by these names, from the outermost object on: a text, or a number or truth value as it is written.
-    /// `None` of anything else.
+    /// Returns the value at a path of field names, outermost first. A string is decoded, and a number or
+    /// boolean is returned as written. Any other value yields `None`.
     #[must_use]
     pub fn scalar_at<'n>(&self, mut names: impl Iterator<Item = &'n str>) -> Option<Cow<'a, str>> {
         let mut value = self.0.get(names.next()?)?;
@@ -35,25 +35,25 @@ impl<'a> BodyFields<'a> {
 mod tests {
     use super::*;
 
-    fn said(body: &'static str, path: &str) -> Option<Cow<'static, str>> {
+    fn scalar(body: &'static str, path: &str) -> Option<Cow<'static, str>> {
         BodyFields::read(body.as_bytes()).scalar_at(path.split('.'))
     }
 
     #[test]
-    fn texts_numbers_and_truth_values_are_told_wherever_they_stand() {
+    fn strings_numbers_and_booleans_are_found_at_any_depth() {
         let body = r#"{"a":"x\u0079","b":{"c":1.50,"d":{"e":true}},"f":null,"g":["x"],"h":{}}"#;
         for (path, expected) in [("a", "xy"), ("b.c", "1.50"), ("b.d.e", "true")] {
-            assert_eq!(said(body, path).as_deref(), Some(expected), "{path}");
+            assert_eq!(scalar(body, path).as_deref(), Some(expected), "{path}");
         }
         for path in ["b", "f", "g", "g.0", "h", "h.a", "a.b", "z"] {
-            assert_eq!(said(body, path), None, "{path}");
+            assert_eq!(scalar(body, path), None, "{path}");
         }
     }
 
     #[test]
-    fn what_could_be_read_in_two_ways_says_nothing() {
-        assert_eq!(said(r#"{"a":"x","a":"y"}"#, "a"), None);
-        assert_eq!(said(r#"{"a":{"b":"x","\u0062":"y"}}"#, "a.b"), None);
-        assert_eq!(said("--form--", "a"), None);
+    fn an_ambiguous_body_has_no_fields() {
+        assert_eq!(scalar(r#"{"a":"x","a":"y"}"#, "a"), None);
+        assert_eq!(scalar(r#"{"a":{"b":"x","\u0062":"y"}}"#, "a.b"), None);
+        assert_eq!(scalar("--form--", "a"), None);
     }
 }

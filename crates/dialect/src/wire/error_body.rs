@@ -9,78 +9,78 @@ use std::borrow::Cow;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ErrorKind {
-    /// The request is at fault: sent again as it is, it fails again.
+    /// The request is invalid and would fail again if retried unchanged.
     InvalidRequestError,
-    /// Too much at this moment: later it may pass.
+    /// A rate limit was exceeded. A later retry may succeed.
     RateLimitExceeded,
-    /// A budget or an account is used up.
+    /// A budget or an account is exhausted.
     InsufficientQuota,
-    /// The gateway or the provider is at fault.
+    /// The gateway or the provider failed.
     ServerError,
-    /// The time given to the request is over.
+    /// The request timed out.
     TimeoutError,
 }
 
 impl ErrorKind {
-    /// The class of errors that have this status, for providers that say it in no other way.
+    /// Derives the class from an HTTP status, for providers whose errors have no type.
     #[must_use]
     pub const fn of_status(status: u16) -> Self {
         match status {
             402 => Self::InsufficientQuota,
             429 => Self::RateLimitExceeded,
             408 | 504 => Self::TimeoutError,
-            // A model of Bedrock's that failed says 424.
+            // Bedrock returns 424 when the model fails.
             424 | 500.. => Self::ServerError,
             _ => Self::InvalidRequestError,
         }
     }
 }
 
-/// An error as a client sees it. `param` and `code` are written as `null` where there is none.
+/// An error as sent to a client. An absent `param` or `code` is serialised as `null`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ErrorBody {
-    /// What went wrong and what to do, for people.
+    /// A human-readable description of the problem and its remedy.
     pub message: Cow<'static, str>,
     /// The class of the error.
     pub kind: ErrorKind,
-    /// The field of the request that is at fault.
+    /// The request field that caused the error.
     pub param: Option<Cow<'static, str>>,
-    /// The exact cause, for programs.
+    /// The machine-readable error code.
     pub code: Option<Cow<'static, str>>,
 }
 
 impl ErrorBody {
-    /// An error of this kind with neither `param` nor `code`.
+    /// Creates an error without `param` or `code`.
     pub fn new(kind: ErrorKind, message: impl Into<Cow<'static, str>>) -> Self {
         Self { message: message.into(), kind, param: None, code: None }
     }
 
-    /// The same error, with the field of the request that is at fault.
+    /// Sets the request field that caused the error.
     #[must_use]
     pub fn with_param(mut self, param: impl Into<Cow<'static, str>>) -> Self {
         self.param = Some(param.into());
         self
     }
 
-    /// The same error, with its exact cause.
+    /// Sets the error code.
     #[must_use]
     pub fn with_code(mut self, code: impl Into<Cow<'static, str>>) -> Self {
         self.code = Some(code.into());
         self
     }
 
-    /// The whole response body.
+    /// Serialises the complete response body.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         #[derive(Serialize)]
         struct Body<'a> {
             error: &'a ErrorBody,
         }
-        serde_json::to_vec(&Body { error: self }).expect("texts always serialise").into()
+        serde_json::to_vec(&Body { error: self }).expect("strings always serialise").into()
     }
 }
 
-/// Writes the object that stands under `error`.
+/// Serialises the value of the `error` field.
 impl Serialize for ErrorBody {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut error = serializer.serialize_struct("error", 4)?;

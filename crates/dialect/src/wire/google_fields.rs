@@ -3,8 +3,8 @@
 use super::json::node::Node;
 
 /// Checks a field of Google's API, which takes `fileData` and `file_data` alike, against its camel-case name.
-pub(crate) fn is_google_name(written: &str, camel_case: &str) -> bool {
-    let letters = written.bytes().filter(|letter| *letter != b'_');
+pub(crate) fn is_google_name(key: &str, camel_case: &str) -> bool {
+    let letters = key.bytes().filter(|letter| *letter != b'_');
     letters
         .map(|letter| letter.to_ascii_lowercase())
         .eq(camel_case.bytes().map(|letter| letter.to_ascii_lowercase()))

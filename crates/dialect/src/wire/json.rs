@@ -6,12 +6,13 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// A text that a provider's parser may refuse, or worse, accept differently from ours, ends here.
+/// The deepest nesting accepted. A provider's parser may reject deeper JSON, or read it differently.
 const DEPTH_MAX: usize = 128;
 
-/// Whether the text, which must be valid JSON, nests deeper than any request needs to.
+/// Checks whether `text`, which must be valid JSON, nests deeper than [`DEPTH_MAX`].
 pub(crate) fn nests_too_deep(text: &str) -> bool {
-    // Most texts have fewer brackets than the limit; counting them costs a fraction of telling strings apart.
+    // Most bodies have fewer brackets than the limit, and counting them is much cheaper than skipping
+    // strings.
     memchr::memchr2_iter(b'[', b'{', text.as_bytes()).count() > DEPTH_MAX
         && depth_of(text.as_bytes()) > DEPTH_MAX
 }
@@ -31,7 +32,7 @@ fn depth_of(bytes: &[u8]) -> usize {
     deepest
 }
 
-/// The place of the quote that closes the string opened at `open`.
+/// Returns the offset of the quote that closes the string opened at `open`.
 fn end_of_string(bytes: &[u8], open: usize) -> usize {
     let mut at = open + 1;
     while let Some(found) = bytes.get(at..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
@@ -44,19 +45,19 @@ fn end_of_string(bytes: &[u8], open: usize) -> usize {
     bytes.len()
 }
 
-/// Where a field of an object stands: its name, quotes included, and its value.
+/// The byte ranges of an object field: its name, including the quotes, and its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Field {
     pub(crate) name: Range<usize>,
     pub(crate) value: Range<usize>,
 }
 
-/// The fields of an object, which must be valid JSON, in their order.
+/// Returns the fields of an object, which must be valid JSON, in order.
 pub(crate) fn fields(object: &[u8]) -> Vec<Field> {
     let (mut fields, mut at) = (Vec::new(), 0);
-    // Between two fields there is nothing else with a quote.
+    // After a value, the next quote always opens a field name.
     while let Some(found) = object.get(at..).and_then(|rest| memchr::memchr(b'"', rest)) {
-        let name = at + found..past(end_of_string(object, at + found), object);
+        let name = at + found..next_offset(end_of_string(object, at + found), object);
         let is_between = |byte: &u8| byte.is_ascii_whitespace() || *byte == b':';
         let value = name.end + object[name.end..].iter().take_while(|byte| is_between(byte)).count();
         at = end_of_value(object, value);
@@ -65,18 +66,18 @@ pub(crate) fn fields(object: &[u8]) -> Vec<Field> {
     fields
 }
 
-/// What a string says, quotes included in `string`.
+/// Decodes a JSON string literal, given with its quotes. Returns an empty string if it is invalid.
 pub(crate) fn text(string: &[u8]) -> Cow<'_, str> {
-    let plain = serde_json::from_slice(string).map(Cow::Borrowed);
-    plain.or_else(|_| serde_json::from_slice(string).map(Cow::Owned)).unwrap_or_default()
+    let borrowed = serde_json::from_slice(string).map(Cow::Borrowed);
+    borrowed.or_else(|_| serde_json::from_slice(string).map(Cow::Owned)).unwrap_or_default()
 }
 
-/// A number of tokens, which may be written as `37.0`.
+/// Parses a token count, which may be written as `37.0`.
 pub(crate) fn token_count(number: &RawValue) -> Option<u64> {
     number.get().split('.').next()?.parse().ok()
 }
 
-/// The place behind the value that begins at `start`.
+/// Returns the offset just past the value that begins at `start`.
 fn end_of_value(bytes: &[u8], start: usize) -> usize {
     let (mut depth, mut at) = (0_usize, start);
     while let Some(&byte) = bytes.get(at) {
@@ -88,7 +89,7 @@ fn end_of_value(bytes: &[u8], start: usize) -> usize {
             _ if depth == 0 && byte.is_ascii_whitespace() => return at,
             _ => {}
         }
-        at = past(at, bytes);
+        at = next_offset(at, bytes);
         if depth == 0 && matches!(byte, b'"' | b']' | b'}') {
             return at;
         }
@@ -96,12 +97,12 @@ fn end_of_value(bytes: &[u8], start: usize) -> usize {
     at
 }
 
-/// The next place, at most the end.
-fn past(at: usize, bytes: &[u8]) -> usize {
+/// Returns the next offset, clamped to the end of `bytes`.
+fn next_offset(at: usize, bytes: &[u8]) -> usize {
     (at + 1).min(bytes.len())
 }
 
-/// Where `part`, which must be borrowed from `whole`, stands in it.
+/// Returns the byte range of `part` within `whole`, from which it must be borrowed.
 pub(crate) fn span_of(part: &str, whole: &(impl AsRef<[u8]> + ?Sized)) -> Range<usize> {
     let whole = whole.as_ref();
     let start = part.as_ptr() as usize - whole.as_ptr() as usize;
@@ -109,12 +110,12 @@ pub(crate) fn span_of(part: &str, whole: &(impl AsRef<[u8]> + ?Sized)) -> Range<
     start..start + part.len()
 }
 
-/// Whether a value is the literal `null`.
+/// Checks whether a value is the literal `null`.
 pub(crate) fn is_null(value: &RawValue) -> bool {
     value.get() == "null"
 }
 
-/// The text of a value that is one. It is copied only if it has escapes.
+/// Decodes a value if it is a string. Allocates only if the string has escapes.
 pub(crate) fn string_value(value: &RawValue) -> Option<Cow<'_, str>> {
     let inner = value.get().strip_prefix('"')?.strip_suffix('"')?;
     if memchr::memchr(b'\\', inner.as_bytes()).is_none() {
@@ -135,21 +136,21 @@ mod tests {
     }
 
     #[test]
-    fn depth_is_refused_past_the_limit_and_not_at_it() {
+    fn depth_is_rejected_only_past_the_limit() {
         let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
         assert!(!nests_too_deep(&nested(DEPTH_MAX)));
         assert!(nests_too_deep(&nested(DEPTH_MAX + 1)));
     }
 
     #[test]
-    fn fields_are_found_where_they_stand() {
+    fn field_ranges_cover_names_and_values() {
         let object = br#" { "a\u0062" : "x\"}," ,"n":-1.5e3
             ,"l": [ {"a":"]"} , 2 ], "o":{},"last":null } "#;
-        let said = |field: &Field| {
+        let decode = |field: &Field| {
             let value = String::from_utf8_lossy(&object[field.value.clone()]).into_owned();
             (text(&object[field.name.clone()]).into_owned(), value)
         };
-        let fields: Vec<_> = fields(object).iter().map(said).collect();
+        let fields: Vec<_> = fields(object).iter().map(decode).collect();
         let expected = [
             ("ab", r#""x\"},""#),
             ("n", "-1.5e3"),
@@ -161,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_copied_only_if_it_has_escapes() {
+    fn a_string_is_copied_only_if_it_has_escapes() {
         let raw = |text: &'static str| serde_json::from_str::<&'static RawValue>(text).expect("JSON");
         assert!(matches!(string_value(raw(r#""plain""#)), Some(Cow::Borrowed("plain"))));
         assert_eq!(string_value(raw(r#""a\nb""#)).as_deref(), Some("a\nb"));

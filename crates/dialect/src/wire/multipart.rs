@@ -8,97 +8,101 @@ use bytes::Bytes;
 use memchr::memmem::Finder;
 use std::ops::Range;
 
-/// More than any of these requests has; each is looked at whenever one is looked for.
+/// The most parts accepted. No supported request needs more, and each lookup scans them all.
 const PARTS_MAX: usize = 256;
 
-/// A body of parts that have names.
+/// A parsed multipart body.
 #[derive(Clone, Debug)]
 pub struct Form {
     body: Bytes,
     parts: Vec<Part>,
 }
 
-/// One of them.
+/// The byte ranges of one part.
 #[derive(Clone, Debug)]
 struct Part {
-    /// All of it, with its head.
+    /// The entire part, including its headers.
     whole: Range<usize>,
     name: Range<usize>,
     content: Range<usize>,
-    /// What the file is called, if it is one.
+    /// The file name, if the part is a file.
     filename: Option<Range<usize>>,
 }
 
 /// A file in a form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormFile {
-    /// Where its name stands.
+    /// The byte range of the file name.
     pub name: Range<usize>,
-    /// Where what is in it stands.
+    /// The byte range of the file's content.
     pub content: Range<usize>,
 }
 
 impl Form {
-    /// Reads a body of this `content-type`. The body is kept, not copied.
+    /// Parses a body with the given `content-type`. The body is shared, not copied.
     ///
     /// # Errors
-    /// It is no form, or not every reader would find the same parts in it.
+    /// The body is not a form, or another parser could find different parts in it.
     pub fn parse(content_type: &str, body: &Bytes) -> Result<Self, InvalidRequest> {
         let delimiter = format!("\r\n--{}", boundary(content_type)?);
         let finder = Finder::new(&delimiter);
         if !body.starts_with(&delimiter.as_bytes()[2..]) {
-            return Err(refused("it does not begin with its boundary"));
+            return Err(invalid_form("the body does not start with the boundary"));
         }
         let (mut parts, mut at) = (Vec::new(), delimiter.len() - 2);
         while !matches!(&body[at..], b"--" | b"--\r\n") {
             if !body[at..].starts_with(b"\r\n") || parts.len() == PARTS_MAX {
-                return Err(refused("something else follows a boundary than a part, or there are too many"));
+                return Err(invalid_form(
+                    "a boundary is not followed by a part, or there are too many parts",
+                ));
             }
             at += 2;
-            let length = finder.find(&body[at..]).ok_or_else(|| refused("it breaks off"))?;
+            let length =
+                finder.find(&body[at..]).ok_or_else(|| invalid_form("the closing boundary is missing"))?;
             parts.push(Part::read(body, at..at + length)?);
             at += length + delimiter.len();
         }
         Ok(Self { body: body.clone(), parts })
     }
 
-    /// The whole of it.
+    /// Returns the entire body.
     #[must_use]
     pub const fn body(&self) -> &Bytes {
         &self.body
     }
 
-    /// Its parts, each with its head: all but the boundary, which is another one whenever the same is sent again.
+    /// Returns each part with its headers. The boundary is excluded, because it changes when a client resends
+    /// the same form.
     pub fn parts(&self) -> impl Iterator<Item = &[u8]> {
         self.parts.iter().map(|part| &self.body[part.whole.clone()])
     }
 
-    /// Where the text of this name stands, if there is one.
+    /// Returns the byte range of a text field, if present.
     ///
     /// # Errors
-    /// It is there twice, is a file or no text.
+    /// The field is duplicated, is a file or is not UTF-8.
     pub(crate) fn text_span(&self, field: &'static str) -> Result<Option<Range<usize>>, InvalidRequest> {
         let mut named = self.parts.iter().filter(|part| self.body[part.name.clone()] == *field.as_bytes());
         let (Some(part), None) = (named.next(), named.next()) else {
-            let is_there = self.parts.iter().any(|part| self.body[part.name.clone()] == *field.as_bytes());
-            return if is_there { Err(InvalidRequest::Duplicate { field }) } else { Ok(None) };
+            let is_present = self.parts.iter().any(|part| self.body[part.name.clone()] == *field.as_bytes());
+            return if is_present { Err(InvalidRequest::Duplicate { field }) } else { Ok(None) };
         };
         let is_text = std::str::from_utf8(&self.body[part.content.clone()]).is_ok();
         if part.filename.is_some() || !is_text {
-            return Err(InvalidRequest::WrongType { field, expected: "a text" });
+            return Err(InvalidRequest::WrongType { field, expected: "a UTF-8 text field" });
         }
         Ok(Some(part.content.clone()))
     }
 
-    /// The text of this name, if there is one.
+    /// Returns the value of a text field, if present.
     ///
     /// # Errors
-    /// It is there twice, is a file or no text.
+    /// The field is duplicated, is a file or is not UTF-8.
     pub fn text(&self, field: &'static str) -> Result<Option<&str>, InvalidRequest> {
-        Ok(self.text_span(field)?.map(|place| text_at(&self.body, place)))
+        Ok(self.text_span(field)?.map(|span| text_at(&self.body, span)))
     }
 
-    /// All files.
+    /// Returns all uploaded files.
     pub fn files(&self) -> impl Iterator<Item = FormFile> {
         let file =
             |part: &Part| Some(FormFile { name: part.filename.clone()?, content: part.content.clone() });
@@ -106,63 +110,65 @@ impl Form {
     }
 }
 
-/// A text whose place is known.
-pub(crate) fn text_at(body: &Bytes, place: Range<usize>) -> &str {
-    std::str::from_utf8(&body[place]).expect("it was text when its place was found")
+/// Returns the text in a range that [`Form::text_span`] has validated.
+pub(crate) fn text_at(body: &Bytes, span: Range<usize>) -> &str {
+    std::str::from_utf8(&body[span]).expect("the range was validated as UTF-8")
 }
 
 impl Part {
     fn read(body: &[u8], part: Range<usize>) -> Result<Self, InvalidRequest> {
         let bytes = &body[part.clone()];
-        let length = memchr::memmem::find(bytes, b"\r\n\r\n").ok_or_else(|| refused("a part has no head"))?;
-        let head =
-            std::str::from_utf8(&bytes[..length]).map_err(|_| refused("the head of a part is no text"))?;
+        let length =
+            memchr::memmem::find(bytes, b"\r\n\r\n").ok_or_else(|| invalid_form("a part has no headers"))?;
+        let headers = std::str::from_utf8(&bytes[..length])
+            .map_err(|_| invalid_form("the headers of a part are not valid UTF-8"))?;
         let parameters =
-            disposition(head).and_then(parameters).ok_or_else(|| refused("a part has no name"))?;
+            disposition(headers).and_then(parameters).ok_or_else(|| invalid_form("a part has no name"))?;
         let mut names = parameters.iter().filter(|(name, _)| name.eq_ignore_ascii_case("name"));
         let (Some((_, name)), None) = (names.next(), names.next()) else {
-            return Err(refused("a part has no name, or two"));
+            return Err(invalid_form("a part must have exactly one name"));
         };
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.[]".contains(&byte);
+        let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.[]".contains(&byte);
         let is_starred = parameters.iter().any(|(name, _)| name.eq_ignore_ascii_case("name*"));
-        if is_starred || !name.bytes().all(is_plain) {
-            return Err(refused("the name of a part is written in a way of its own"));
+        if is_starred || !name.bytes().all(is_name_byte) {
+            return Err(invalid_form("the name of a part has unsupported characters or encoding"));
         }
-        let place = |text: &str| {
+        let span = |text: &str| {
             let at = part.start + (text.as_ptr() as usize - bytes.as_ptr() as usize);
             at..at + text.len()
         };
         let mut filenames =
             parameters.iter().filter(|(name, _)| name.to_ascii_lowercase().starts_with("filename"));
-        let filename = filenames.next().map(|(_, filename)| place(filename));
-        Ok(Self { name: place(name), content: part.start + length + 4..part.end, filename, whole: part })
+        let filename = filenames.next().map(|(_, filename)| span(filename));
+        Ok(Self { name: span(name), content: part.start + length + 4..part.end, filename, whole: part })
     }
 }
 
-/// What the one line of a head says that names its part.
-fn disposition(head: &str) -> Option<&str> {
-    let mut said = None;
-    for line in head.split("\r\n") {
+/// Returns the parameters of a part's only `Content-Disposition` header, or `None` if the headers are
+/// malformed or ambiguous.
+fn disposition(headers: &str) -> Option<&str> {
+    let mut found = None;
+    for line in headers.split("\r\n") {
         let (name, value) = line.split_once(':')?;
         if name.is_empty() || name.contains(|c: char| c.is_ascii_whitespace()) || value.contains(['\r', '\n'])
         {
             return None;
         }
-        // Others would read something else in it than is written here.
+        // A parser that applies the transfer encoding would see different content.
         let is_encoded = name.eq_ignore_ascii_case("content-transfer-encoding")
-            && !["7bit", "8bit", "binary"].iter().any(|plain| value.trim().eq_ignore_ascii_case(plain));
+            && !["7bit", "8bit", "binary"].iter().any(|identity| value.trim().eq_ignore_ascii_case(identity));
         if is_encoded {
             return None;
         }
-        if name.eq_ignore_ascii_case("content-disposition") && said.replace(value.trim()).is_some() {
+        if name.eq_ignore_ascii_case("content-disposition") && found.replace(value.trim()).is_some() {
             return None;
         }
     }
-    let rest = said?.get("form-data".len()..)?;
-    said?.to_ascii_lowercase().starts_with("form-data").then_some(rest)
+    let rest = found?.get("form-data".len()..)?;
+    found?.to_ascii_lowercase().starts_with("form-data").then_some(rest)
 }
 
-/// The parameters of a header, `None` if they can be read in two ways.
+/// Parses the parameters of a header. Returns `None` if they are malformed or ambiguous.
 fn parameters(mut rest: &str) -> Option<Vec<(&str, &str)>> {
     let mut parameters = Vec::new();
     while !rest.trim_start().is_empty() {
@@ -170,7 +176,7 @@ fn parameters(mut rest: &str) -> Option<Vec<(&str, &str)>> {
         let value = if let Some(quoted) = value.strip_prefix('"') {
             let (value, after) = quoted.split_once('"')?;
             rest = after;
-            // Some take it for a quote that belongs to the value, and read on.
+            // Some parsers treat this as an escaped quote and continue the value.
             (!value.ends_with('\\')).then_some(value)?
         } else {
             let end = value.find(';').unwrap_or(value.len());
@@ -185,22 +191,22 @@ fn parameters(mut rest: &str) -> Option<Vec<(&str, &str)>> {
 fn boundary(content_type: &str) -> Result<&str, InvalidRequest> {
     let mut parts = content_type.split(';').map(str::trim);
     let is_form = parts.next().is_some_and(|kind| kind.eq_ignore_ascii_case("multipart/form-data"));
-    let mut said = parts
+    let mut found = parts
         .filter_map(|part| part.split_once('='))
         .filter(|(name, _)| name.eq_ignore_ascii_case("boundary"));
-    let boundary = match (said.next(), said.next()) {
+    let boundary = match (found.next(), found.next()) {
         (Some((_, boundary)), None) if is_form => boundary.trim_matches('"'),
         _ => "",
     };
-    let is_good = |byte: u8| byte.is_ascii_alphanumeric() || b"'()+_,-./:=? ".contains(&byte);
-    if (1..=70).contains(&boundary.len()) && boundary.bytes().all(is_good) {
+    let is_boundary_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"'()+_,-./:=? ".contains(&byte);
+    if (1..=70).contains(&boundary.len()) && boundary.bytes().all(is_boundary_byte) {
         Ok(boundary)
     } else {
-        Err(refused("its content-type is not multipart/form-data with a boundary"))
+        Err(invalid_form("the content-type is not multipart/form-data with a boundary"))
     }
 }
 
-const fn refused(reason: &'static str) -> InvalidRequest {
+const fn invalid_form(reason: &'static str) -> InvalidRequest {
     InvalidRequest::NotAForm { reason }
 }
 
@@ -221,9 +227,9 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_found_by_their_names_and_files_are_not_taken_for_them() {
-        let sound = "Content-Type: audio/mpeg\r\ncontent-disposition: form-data; name=\"file\"; filename=\"a;name=b.mp3\"\r\n\r\n\r\n--x\r\n";
-        let form = form(&[&part("name=\"model\"", "m"), sound, &part("name=empty", "")]).unwrap();
+    fn text_fields_are_found_by_name_and_files_are_not_text() {
+        let audio = "Content-Type: audio/mpeg\r\ncontent-disposition: form-data; name=\"file\"; filename=\"a;name=b.mp3\"\r\n\r\n\r\n--x\r\n";
+        let form = form(&[&part("name=\"model\"", "m"), audio, &part("name=empty", "")]).unwrap();
         assert_eq!(
             (form.text("model"), form.text("empty"), form.text("b.mp3")),
             (Ok(Some("m")), Ok(Some("")), Ok(None))
@@ -234,13 +240,13 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_twice_is_refused() {
+    fn a_duplicate_field_is_rejected() {
         let twice = form(&[&part("name=\"model\"", "a"), &part("name=model", "b")]).unwrap();
         assert_eq!(twice.text("model"), Err(InvalidRequest::Duplicate { field: "model" }));
     }
 
     #[test]
-    fn what_others_might_read_differently_is_refused() {
+    fn an_ambiguous_form_is_rejected() {
         for part in [
             part(r#"name="mod\el""#, "m"),
             part("name*=utf-8''model", "m"),
@@ -270,7 +276,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_break_the_reader(body: Vec<u8>, cut in 0_usize..200) {
+        fn arbitrary_bytes_do_not_panic(body: Vec<u8>, cut in 0_usize..200) {
             let whole = format!("--xx\r\n{}\r\n--xx--\r\n", part("name=\"model\"", "m"));
             let cut = &whole.as_bytes()[..cut.min(whole.len())];
             drop(Form::parse(TYPE, &Bytes::from([cut, &body].concat())));

@@ -16,16 +16,17 @@ const NAME: &[u8] = b"original:";
 
 const FIELD: &[u8] = br#","original":"#;
 
-/// Adds an event of a provider to the last one that it was translated into since `begun`, or to an empty one of its own.
-pub(crate) fn attach_event(event: &[u8], translated: &mut Vec<u8>, begun: usize) {
+/// Attaches a native event to the last translated event after offset `start`. If there is none, appends an
+/// event that carries only the native one.
+pub(crate) fn attach_event(event: &[u8], translated: &mut Vec<u8>, start: usize) {
     let lines = event.split(|byte| *byte == b'\n' || *byte == b'\r').filter(|line| !line.is_empty());
     let mut lines = lines.peekable();
     if lines.peek().is_none() {
         return;
     }
-    if translated.len() > begun {
-        leave_to_the_last(translated, begun);
-        // The blank line, which ends it.
+    if translated.len() > start {
+        mark_all_but_last(translated, start);
+        // Remove the blank line that ends the event.
         translated.pop();
     }
     for line in lines {
@@ -37,10 +38,10 @@ pub(crate) fn attach_event(event: &[u8], translated: &mut Vec<u8>, begun: usize)
     translated.push(b'\n');
 }
 
-/// Marks all events since `begun` but the last: what they say the client hears in its original.
-fn leave_to_the_last(translated: &mut Vec<u8>, begun: usize) {
+/// Adds an empty `original` line to each event after `start` except the last, which carries their content.
+fn mark_all_but_last(translated: &mut Vec<u8>, start: usize) {
     const END: &[u8] = b"\n\n";
-    let events = translated.split_off(begun);
+    let events = translated.split_off(start);
     let mut rest = &*events;
     while let Some(end) = memchr::memmem::find(rest, END).filter(|end| end + END.len() < rest.len()) {
         translated.extend_from_slice(&rest[..=end]);
@@ -51,7 +52,7 @@ fn leave_to_the_last(translated: &mut Vec<u8>, begun: usize) {
     translated.extend_from_slice(rest);
 }
 
-/// The provider's event that one of ours carries, if it does; nothing, if a later one carries it.
+/// Returns the native event attached to a translated one. The result is empty if a later event carries it.
 pub(crate) fn extract_event(event: &[u8]) -> Option<Vec<u8>> {
     let mut original = Vec::new();
     let mut lines = event.split(|byte| *byte == b'\n').filter_map(|line| line.strip_prefix(NAME)).peekable();
@@ -64,7 +65,8 @@ pub(crate) fn extract_event(event: &[u8]) -> Option<Vec<u8>> {
     Some(original)
 }
 
-/// Tells a client the provider's own words. Of events that carry none only errors are for it, which the gateway wrote itself: others are translations.
+/// Writes the attached native event for the client. An event without one is dropped, unless it is an error
+/// that the gateway generated.
 pub(crate) fn forward_event(event: &[u8], into: &mut Vec<u8>) {
     match extract_event(event) {
         Some(original) => into.extend_from_slice(&original),
@@ -73,7 +75,7 @@ pub(crate) fn forward_event(event: &[u8], into: &mut Vec<u8>) {
     }
 }
 
-/// A translated answer with the provider's own in it, where both are JSON objects.
+/// Attaches the native body to a translated response, if both are JSON. Otherwise returns `translated`.
 pub(crate) fn attach_body(translated: Bytes, original: &[u8]) -> Bytes {
     let is_json = serde_json::from_slice::<&RawValue>(original).is_ok();
     match translated.strip_suffix(b"}") {
@@ -82,19 +84,19 @@ pub(crate) fn attach_body(translated: Bytes, original: &[u8]) -> Bytes {
     }
 }
 
-/// The provider's own answer that a translated one carries, if it does.
-pub(crate) fn extract_body(answer: &[u8]) -> Option<&[u8]> {
+/// Returns the native body attached to a translated response, if any.
+pub(crate) fn extract_body(response: &[u8]) -> Option<&[u8]> {
     #[derive(Deserialize)]
-    struct Carrying<'a> {
+    struct Envelope<'a> {
         #[serde(borrow)]
         original: &'a RawValue,
     }
-    // What is read into fields may also be a list of their values.
-    let is_object = answer.trim_ascii_start().starts_with(b"{");
-    serde_json::from_slice::<Carrying<'_>>(answer)
+    // Serde would also deserialise the struct from an array.
+    let is_object = response.trim_ascii_start().starts_with(b"{");
+    serde_json::from_slice::<Envelope<'_>>(response)
         .ok()
         .filter(|_| is_object)
-        .map(|carrying| carrying.original.get().as_bytes())
+        .map(|envelope| envelope.original.get().as_bytes())
 }
 
 #[cfg(test)]
@@ -103,7 +105,7 @@ mod tests {
     use crate::wire::sse::Event;
 
     #[test]
-    fn an_event_carries_another_one_unseen() {
+    fn an_attached_event_is_invisible_to_sse_readers() {
         let mut translated = b"data: {}\n\n".to_vec();
         attach_event(b"event: ping\r\ndata: {\"a\":1}\r\n\r\n", &mut translated, 0);
         let text = String::from_utf8(translated.clone()).unwrap();
@@ -114,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn of_several_events_the_last_one_carries_it() {
+    fn the_last_translated_event_carries_the_native_one() {
         let mut translated = b"data: 0\n\ndata: 1\n\ndata: 2\n\n".to_vec();
         attach_event(b"data: a\n\n", &mut translated, 9);
         assert_eq!(translated, b"data: 0\n\ndata: 1\noriginal:\n\ndata: 2\noriginal: data: a\n\n");
@@ -122,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_without_a_translation_travels_alone_and_a_blank_one_not_at_all() {
+    fn an_untranslated_event_is_attached_alone_and_a_blank_one_is_dropped() {
         let mut translated = b"data: 1\n\n".to_vec();
         attach_event(b": hm\n\n", &mut translated, 9);
         attach_event(b"\n", &mut translated, 9);
@@ -130,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_carries_another_one_as_it_was_written() {
+    fn an_attached_body_keeps_its_bytes() {
         let both = attach_body(Bytes::from_static(br#"{"a":1}"#), br#"{ "b" : 1e0 }"#);
         assert_eq!(both, r#"{"a":1,"original":{ "b" : 1e0 }}"#);
         assert_eq!(extract_body(&both).unwrap(), br#"{ "b" : 1e0 }"#);

@@ -7,13 +7,13 @@ use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fmt;
 
-const TWICE: Untranslatable = Untranslatable::Unreadable { field: "(one that stands twice)" };
+const DUPLICATE_FIELD: Untranslatable = Untranslatable::Unreadable { field: "(duplicate field)" };
 
-/// What is left of an object.
+/// The unread fields of a JSON object.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct ObjectReader<'a>(BTreeMap<String, &'a RawValue>);
 
-/// Reads an object in which no field stands twice: of two, this reader could believe one and a provider the other.
+/// Rejects duplicate fields, because the gateway and the provider could each use a different value.
 impl<'a> Deserialize<'a> for ObjectReader<'a> {
     fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
         struct Fields;
@@ -28,7 +28,7 @@ impl<'a> Deserialize<'a> for ObjectReader<'a> {
                 let mut fields = BTreeMap::new();
                 while let Some((name, value)) = map.next_entry::<String, &'a RawValue>()? {
                     if fields.insert(name, value).is_some() {
-                        return Err(M::Error::custom("a field stands twice"));
+                        return Err(M::Error::custom("duplicate field"));
                     }
                 }
                 Ok(ObjectReader(fields))
@@ -39,32 +39,32 @@ impl<'a> Deserialize<'a> for ObjectReader<'a> {
 }
 
 impl<'a> ObjectReader<'a> {
-    /// All fields of an object.
+    /// Parses an object.
     ///
     /// # Errors
-    /// It is none, or a field stands twice.
+    /// The input is not an object, or has a duplicate field.
     pub(crate) fn of(object: &'a [u8]) -> Result<Self, Untranslatable> {
-        serde_json::from_slice(object).map_err(|_| TWICE)
+        serde_json::from_slice(object).map_err(|_| DUPLICATE_FIELD)
     }
 
-    /// The same with names as Google writes them: its API takes `max_tokens` for `maxTokens`.
+    /// Converts the field names to camel case. Google's API accepts `max_tokens` for `maxTokens`.
     ///
     /// # Errors
-    /// A field stands there under both names.
+    /// A field is present in both spellings.
     pub(crate) fn in_camel_case(self) -> Result<Self, Untranslatable> {
         let mut fields = BTreeMap::new();
         for (name, value) in self.0 {
             if fields.insert(camel_case(&name), value).is_some() {
-                return Err(TWICE);
+                return Err(DUPLICATE_FIELD);
             }
         }
         Ok(Self(fields))
     }
 
-    /// The value of a field, if it is there and not `null`.
+    /// Removes and decodes a field. Returns `None` if it is absent or `null`.
     ///
     /// # Errors
-    /// It is of another type.
+    /// The value has the wrong type.
     pub(crate) fn take<T: Deserialize<'a>>(
         &mut self,
         field: &'static str,
@@ -73,12 +73,12 @@ impl<'a> ObjectReader<'a> {
         serde_json::from_str(value.get()).map_err(|_| Untranslatable::Unreadable { field })
     }
 
-    /// The value of a field, as it is written.
+    /// Returns the raw value of a field without removing it.
     pub(crate) fn get(&self, field: &str) -> Option<&'a RawValue> {
         self.0.get(field).copied()
     }
 
-    /// The names of all that is left and says something.
+    /// Returns the names of the unread fields that are not `null`.
     pub(crate) fn remaining(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter(|(_, value)| value.get() != "null").map(|(name, _)| name.as_str())
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-/// A model's name as a part of a path.
+/// Encodes a model name as one path segment.
 pub(crate) fn encode_segment(model: &str) -> String {
     let mut escaped = String::with_capacity(model.len());
     for byte in model.bytes() {
@@ -20,7 +20,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_models_name_cannot_lead_elsewhere() {
+    fn a_model_name_cannot_escape_its_path_segment() {
         assert_eq!(encode_segment("gemini-3.8-flash"), "gemini-3.8-flash");
         assert_eq!(encode_segment("../a?b#é:0"), "..%2Fa%3Fb%23%C3%A9%3A0");
     }

@@ -5,54 +5,54 @@ use super::error_body::{ErrorBody, ErrorKind};
 /// A request body that the gateway does not forward. Nothing was sent and nothing is charged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRequest {
-    /// Not UTF-8, which JSON must be.
+    /// The body is not UTF-8, which JSON requires.
     #[error("the body is not valid UTF-8 (byte {at})")]
     NotUtf8 {
-        /// How many bytes are good.
+        /// The length of the valid prefix in bytes.
         at: usize,
     },
-    /// Not JSON.
+    /// The body is not JSON.
     #[error("the body is not valid JSON: {reason}")]
     NotJson {
-        /// What the parser says, with line and column.
+        /// The parser's message, with line and column.
         reason: String,
     },
-    /// JSON, but no object.
+    /// The body is JSON, but not an object.
     #[error("the body must be a JSON object")]
     NotAnObject,
-    /// Not the form that is sent where files are, or one that can be read in two ways.
+    /// The body is not a multipart form, or is ambiguous.
     #[error("the body cannot be read as a form: {reason}")]
     NotAForm {
-        /// What is wrong with it.
+        /// The defect of the form.
         reason: &'static str,
     },
-    /// Nested deeper than any request needs.
+    /// The body nests deeper than any request needs.
     #[error("the body nests more than 128 levels deep")]
     TooDeep,
-    /// A field that decides cost or route is there twice: two readers could each believe another one.
+    /// A field that affects cost or routing is duplicated. Two parsers could each use a different value.
     #[error("the field '{field}' is given more than once")]
     Duplicate {
         /// The field.
         field: &'static str,
     },
-    /// A field that is needed is not there.
+    /// A required field is missing.
     #[error("you must provide the field '{field}'")]
     Missing {
         /// The field.
         field: &'static str,
     },
-    /// A field that decides cost or route does not have the right type or range.
+    /// A field that affects cost or routing has the wrong type or is out of range.
     #[error("the field '{field}' must be {expected}")]
     WrongType {
         /// The field.
         field: &'static str,
-        /// What it must be.
+        /// A description of the accepted values.
         expected: &'static str,
     },
 }
 
 impl InvalidRequest {
-    /// The field at fault, where one is.
+    /// Returns the field that caused the error, if any.
     #[must_use]
     pub const fn param(&self) -> Option<&'static str> {
         match self {
@@ -67,7 +67,7 @@ impl InvalidRequest {
         }
     }
 
-    /// The exact cause, for programs.
+    /// Returns the machine-readable error code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -81,7 +81,7 @@ impl InvalidRequest {
         }
     }
 
-    /// The body of the 400 that answers it.
+    /// Returns the body of the 400 response.
     #[must_use]
     pub fn body(&self) -> ErrorBody {
         let body = ErrorBody::new(ErrorKind::InvalidRequestError, self.to_string()).with_code(self.code());
@@ -92,22 +92,22 @@ impl InvalidRequest {
     }
 }
 
-/// Why a request cannot be said in another dialect. Another target may take it.
+/// The reason why a request cannot be translated into a dialect. Another target may still accept it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Untranslatable {
-    /// The provider has no word for it, and the answer would not be what was asked for.
+    /// The provider has no equivalent of the field, and dropping it would change the response.
     #[error("the provider has nothing like '{field}'")]
     Unsupported {
         /// The field.
         field: &'static str,
     },
-    /// The provider wants it, and nobody has said it.
-    #[error("the provider wants '{field}', which neither the request nor the model says")]
+    /// The provider requires a field that neither the request nor the model's configuration sets.
+    #[error("the provider requires '{field}', which neither the request nor the model sets")]
     Missing {
         /// The field.
         field: &'static str,
     },
-    /// It is not what OpenAI's dialect has there.
+    /// The field does not have the expected shape.
     #[error("the field '{field}' cannot be read")]
     Unreadable {
         /// The field.
@@ -116,7 +116,7 @@ pub enum Untranslatable {
 }
 
 impl Untranslatable {
-    /// The field at fault.
+    /// Returns the field that caused the error.
     #[must_use]
     pub const fn field(self) -> &'static str {
         match self {

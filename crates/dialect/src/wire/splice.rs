@@ -4,36 +4,40 @@ use bytes::Bytes;
 use std::io::Write;
 use std::ops::Range;
 
-/// Room for what is inserted besides a model name, so that the body is copied once.
+/// Spare capacity for insertions and a longer model name, so that the body is copied only once.
 const INSERTS_BYTES: usize = 128;
 
-/// The body with something else in these places, which stand in their order, in pieces: what stays is not copied.
+/// Replaces byte ranges, which must be in ascending order. Returns chunks that share the unchanged bytes with
+/// `body`.
 #[must_use]
-pub fn replace_ranges(body: &Bytes, places: impl IntoIterator<Item = (Range<usize>, Bytes)>) -> Vec<Bytes> {
-    let (mut pieces, mut at) = (Vec::new(), 0);
-    for (place, with) in places {
-        pieces.extend([body.slice(at..place.start), with]);
-        at = place.end;
+pub fn replace_ranges(
+    body: &Bytes,
+    replacements: impl IntoIterator<Item = (Range<usize>, Bytes)>,
+) -> Vec<Bytes> {
+    let (mut chunks, mut at) = (Vec::new(), 0);
+    for (range, replacement) in replacements {
+        chunks.extend([body.slice(at..range.start), replacement]);
+        at = range.end;
     }
-    pieces.push(body.slice(at..));
-    pieces
+    chunks.push(body.slice(at..));
+    chunks
 }
 
-/// A piece of JSON to put into a body.
+/// A JSON fragment to insert into a body.
 #[derive(Clone, Debug)]
 pub(crate) enum Insert<'a> {
     Text(&'a str),
     Number(u64),
-    /// A field with its comma, for the front of an object that has others.
+    /// A field with a trailing comma, for the start of a non-empty object.
     Field(&'static str, u64),
     Literal(&'static str),
     Owned(String),
 }
 
-/// The place to replace, and what with.
+/// A byte range and its replacement.
 pub(crate) type Edit<'a> = (Range<usize>, Insert<'a>);
 
-/// The body with each place replaced; the very same bytes where there is none. Places do not overlap.
+/// Applies edits, which must not overlap. Without edits, the body is not copied.
 pub(crate) fn apply_edits(body: &Bytes, mut edits: Vec<Edit<'_>>) -> Bytes {
     if edits.is_empty() {
         return body.clone();

@@ -8,15 +8,16 @@ pub const DONE: &[u8] = b"data: [DONE]\n\n";
 
 const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 
-/// Finds the ends of events in a stream that arrives in arbitrary pieces. Lines end with LF, CRLF or CR.
+/// A scanner that finds event boundaries in a stream that arrives in arbitrary chunks. Lines end with LF,
+/// CRLF or CR.
 #[derive(Debug, Default)]
 pub(crate) struct Splitter {
-    at: At,
+    at: State,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-enum At {
-    /// Where a line terminator would make a blank line and so end the event.
+enum State {
+    /// At the start of a line, where a line terminator ends the event.
     #[default]
     LineStart,
     InLine,
@@ -27,48 +28,50 @@ enum At {
 }
 
 impl Splitter {
-    /// The end of the first event in `bytes`, which go on where the last call stopped: after the end it gave, or
-    /// after all its bytes when it gave none.
+    /// Returns the end offset of the first event in `bytes`. The input must continue where the last call
+    /// stopped: at the offset it returned, or after all its bytes if it returned `None`.
     pub(crate) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
         let mut at = 0;
         loop {
             let rest = &bytes[at..];
             let first = *rest.first()?;
             match (self.at, first) {
-                (At::AfterCr { blank }, _) => {
+                (State::AfterCr { blank }, _) => {
                     at += usize::from(first == b'\n');
-                    self.at = At::LineStart;
+                    self.at = State::LineStart;
                     if blank {
                         return Some(at);
                     }
                 }
-                (At::LineStart, b'\n') => return Some(at + 1),
-                (At::LineStart, b'\r') => {
+                (State::LineStart, b'\n') => return Some(at + 1),
+                (State::LineStart, b'\r') => {
                     at += 1;
-                    self.at = At::AfterCr { blank: true };
+                    self.at = State::AfterCr { blank: true };
                 }
-                (At::LineStart | At::InLine, _) => {
-                    self.at = At::InLine;
+                (State::LineStart | State::InLine, _) => {
+                    self.at = State::InLine;
                     let end = memchr::memchr2(b'\n', b'\r', rest)?;
-                    self.at = if rest[end] == b'\n' { At::LineStart } else { At::AfterCr { blank: false } };
+                    self.at =
+                        if rest[end] == b'\n' { State::LineStart } else { State::AfterCr { blank: false } };
                     at += end + 1;
                 }
             }
         }
     }
 
-    /// Whether an event is whole, and [`Self::find_end`] only waits to see whether an LF follows its last CR.
+    /// Checks whether an event is complete, and [`Self::find_end`] only awaits a possible LF after its last
+    /// CR.
     pub(crate) const fn is_at_an_end(&self) -> bool {
-        matches!(self.at, At::AfterCr { blank: true })
+        matches!(self.at, State::AfterCr { blank: true })
     }
 }
 
-/// What one event says.
+/// A parsed event.
 #[derive(Debug, Default)]
 pub(crate) struct Event<'a> {
-    /// Its `data` lines, joined; `None` for a comment or a blank.
+    /// The joined `data` lines, or `None` if there are none.
     pub(crate) data: Option<Cow<'a, [u8]>>,
-    /// Whether it calls itself an error.
+    /// Whether the event's type is `error`.
     pub(crate) is_error: bool,
 }
 
@@ -99,27 +102,27 @@ impl<'a> Event<'a> {
     }
 }
 
-/// Writes a `data` line without its end.
+/// Writes a `data` line without a line terminator.
 pub(crate) fn write_data(data: &impl Serialize, into: &mut Vec<u8>) {
     into.extend_from_slice(b"data: ");
     let start = into.len();
-    serde_json::to_writer(&mut *into, data).expect("texts and numbers always serialise");
+    serde_json::to_writer(&mut *into, data).expect("strings and numbers always serialise");
     join_lines(&mut into[start..]);
 }
 
-/// Makes one line of JSON. Raw values keep the line breaks of their authors, which can only stand between tokens.
+/// Replaces line breaks with spaces. Raw JSON values may contain them, but only between tokens.
 fn join_lines(json: &mut [u8]) {
     for byte in json.iter_mut().filter(|byte| matches!(byte, b'\n' | b'\r')) {
         *byte = b' ';
     }
 }
 
-/// Whether an event says nothing but that somebody is there.
+/// Checks whether an event consists only of comments and blank lines, as a keep-alive does.
 pub(crate) fn is_comment(block: &[u8]) -> bool {
     block.split(|byte| matches!(byte, b'\n' | b'\r')).all(|line| line.is_empty() || line.starts_with(b":"))
 }
 
-/// The value of a line if it is of this field; one space after the colon is not part of it.
+/// Returns the value of `line` if its field is `name`, without the optional space after the colon.
 fn field<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     let rest = line.strip_prefix(name)?;
     if rest.is_empty() {
@@ -129,13 +132,13 @@ fn field<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     Some(value.strip_prefix(b" ").unwrap_or(value))
 }
 
-/// Writes an event with this for data.
+/// Writes an event with `data` serialised as JSON.
 pub(crate) fn write_event(data: &impl Serialize, into: &mut Vec<u8>) {
     write_data(data, into);
     into.extend_from_slice(b"\n\n");
 }
 
-/// Writes an event with this JSON for data.
+/// Writes an event whose `data` is already JSON.
 pub(crate) fn write_json_event(data: &[u8], into: &mut Vec<u8>) {
     into.extend_from_slice(b"data: ");
     let start = into.len();
@@ -144,7 +147,7 @@ pub(crate) fn write_json_event(data: &[u8], into: &mut Vec<u8>) {
     into.extend_from_slice(b"\n\n");
 }
 
-/// Writes an event that says nothing, but keeps the connection alive.
+/// Writes a comment that keeps the connection alive.
 pub(crate) fn write_keep_alive(into: &mut Vec<u8>) {
     into.extend_from_slice(b": waiting\n\n");
 }
@@ -172,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn data_lines_are_joined_and_comments_passed_over() {
+    fn data_lines_are_joined_and_comments_skipped() {
         let data = |block: &'static str| Event::read(block.as_bytes()).data.map(Cow::into_owned);
         assert_eq!(data(": waiting\n\n"), None);
         assert_eq!(data("data: a\n: b\ndata:c\r\nid: 1\n\n").unwrap(), b"a\nc");

@@ -6,10 +6,10 @@ use std::borrow::Cow;
 /// A request in its provider's dialect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TranslatedRequest {
-    /// Where the provider takes it, below its base URL; with a query, if it needs one.
+    /// The path below the provider's base URL, including any query.
     pub path: Cow<'static, str>,
-    /// Its body.
+    /// The request body.
     pub body: Bytes,
-    /// Fields that the provider has no word for, and that only hint at how to answer.
+    /// The fields that were dropped because the provider lacks them and they are only hints.
     pub ignored: Vec<String>,
 }

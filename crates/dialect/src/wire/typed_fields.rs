@@ -8,11 +8,11 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use std::ops::Range;
 
-/// A text of the body: where its value, quotes included, stands and what it says.
+/// A string field of a body: the byte range of its value, including the quotes, and its text.
 #[derive(Clone, Debug)]
 pub(crate) struct StringField {
     pub(super) span: Range<usize>,
-    /// Only when the value has escapes; else the text is the body's own.
+    /// The decoded text if the value has escapes. Otherwise the text is borrowed from the body.
     decoded: Option<Box<str>>,
 }
 
@@ -28,12 +28,12 @@ impl StringField {
     }
 }
 
-/// The body as text, which JSON must be.
+/// Validates that the body is UTF-8, which JSON requires.
 pub(crate) fn body_as_str(body: &Bytes) -> Result<&str, InvalidRequest> {
     std::str::from_utf8(body).map_err(|error| InvalidRequest::NotUtf8 { at: error.valid_up_to() })
 }
 
-/// The text of a field that must be there.
+/// Reads a required string field.
 pub(crate) fn required_string(
     value: Option<&RawValue>,
     field: &'static str,
@@ -42,28 +42,28 @@ pub(crate) fn required_string(
     optional_string(value, field, body)?.ok_or(InvalidRequest::Missing { field })
 }
 
-/// The text of a field, if it is there and not `null`.
+/// Reads a string field. Returns `None` if it is absent or `null`.
 pub(crate) fn optional_string(
     value: Option<&RawValue>,
     field: &'static str,
     body: &str,
 ) -> Result<Option<StringField>, InvalidRequest> {
     let Some(value) = non_null(value) else { return Ok(None) };
-    let refused = || InvalidRequest::WrongType { field, expected: "a string" };
+    let wrong_type = || InvalidRequest::WrongType { field, expected: "a string" };
     if !value.get().starts_with('"') {
-        return Err(refused());
+        return Err(wrong_type());
     }
     let escaped = memchr::memchr(b'\\', value.get().as_bytes()).is_some();
-    let decoded = escaped.then(|| serde_json::from_str(value.get()).map_err(|_| refused())).transpose()?;
+    let decoded = escaped.then(|| serde_json::from_str(value.get()).map_err(|_| wrong_type())).transpose()?;
     Ok(Some(StringField { span: json::span_of(value.get(), body), decoded }))
 }
 
-/// The value of a field unless it is `null`, which means the same as not there.
+/// Treats a `null` value as absent.
 pub(crate) fn non_null(value: Option<&RawValue>) -> Option<&RawValue> {
     value.filter(|value| !json::is_null(value))
 }
 
-/// Whether a field says `true`.
+/// Reads a boolean field, which defaults to `false`.
 pub(crate) fn optional_bool(value: Option<&RawValue>, field: &'static str) -> Result<bool, InvalidRequest> {
     match non_null(value).map(RawValue::get) {
         None | Some("false") => Ok(false),
@@ -72,26 +72,26 @@ pub(crate) fn optional_bool(value: Option<&RawValue>, field: &'static str) -> Re
     }
 }
 
-/// A whole number of at least one, as it is written: `1.0` and `1e0` are refused, as OpenAI does.
+/// Reads a positive integer. Rejects `1.0` and `1e0`, as OpenAI does.
 pub(crate) fn optional_count(
     value: Option<&RawValue>,
     field: &'static str,
 ) -> Result<Option<u64>, InvalidRequest> {
-    let refused = InvalidRequest::WrongType { field, expected: "a whole number of at least 1" };
+    let wrong_type = InvalidRequest::WrongType { field, expected: "a whole number of at least 1" };
     let Some(value) = non_null(value) else { return Ok(None) };
     match value.get().parse() {
-        Ok(0) | Err(_) => Err(refused),
+        Ok(0) | Err(_) => Err(wrong_type),
         Ok(count) => Ok(Some(count)),
     }
 }
 
-/// Keeps a `null` as a value with a place, where serde would take it for nothing.
+/// Deserialises `null` as `Some`, so that its byte range is known. Serde would return `None`.
 pub(crate) fn keep_null<'a, D: Deserializer<'a>>(deserializer: D) -> Result<Option<&'a RawValue>, D::Error> {
     <&RawValue>::deserialize(deserializer).map(Some)
 }
 
 impl StringField {
-    /// What makes it say something else; nothing, if it says that already.
+    /// Returns the edit that sets the field to `new`, or `None` if it already has that value.
     pub(crate) fn edit_to<'a>(&self, new: &'a str, body: &[u8]) -> Option<Edit<'a>> {
         (new != self.read(body)).then(|| (self.span.clone(), Insert::Text(new)))
     }

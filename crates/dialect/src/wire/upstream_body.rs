@@ -6,33 +6,33 @@ use std::borrow::Cow;
 /// The body of a request for one provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpstreamBody {
-    /// As it is to be sent, or to be translated.
+    /// The bytes to send, or to translate first.
     pub body: Bytes,
-    /// Where it goes below the provider's base URL, if it is in the provider's own words, because its client speaks as the provider does.
+    /// The path below the provider's base URL. Set only if the body is already in the provider's format.
     pub own_path: Option<Cow<'static, str>>,
-    /// Fields that the provider has no word for.
+    /// The fields that were dropped because the provider lacks them.
     pub ignored: Vec<String>,
-    /// Whether nobody here reads the answer.
+    /// Whether the gateway relays the response without decoding it.
     pub is_unread: bool,
-    /// What follows the body, if it is in pieces because it is too long to be copied.
+    /// The chunks that follow `body`, if the request is too large to copy into one buffer.
     pub rest: Vec<Bytes>,
-    /// The model that the body names, if that is a form: some vendors want it in the path.
+    /// The model of a multipart body. Some vendors need it in the path.
     pub form_model: Option<String>,
 }
 
-/// Whose words a client and its provider have in common.
+/// The format that a client and its provider share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyFormat {
-    /// OpenAI's, which everything here speaks.
+    /// The internal format, which is OpenAI's.
     OpenAis,
-    /// The provider's own, because its client speaks as it does. The client wants its answer in them, too.
+    /// The provider's native format. The client uses it too, and expects the response in it.
     Providers,
-    /// The same, and nobody between the two reads them.
+    /// The provider's native format, relayed without decoding.
     Unread,
 }
 
 impl UpstreamBody {
-    /// In the words that everything here speaks.
+    /// Creates a body in the internal format.
     #[must_use]
     pub const fn internal(body: Bytes) -> Self {
         Self {
@@ -45,7 +45,7 @@ impl UpstreamBody {
         }
     }
 
-    /// In the provider's own words, for this path.
+    /// Creates a body in the provider's native format, to be sent to `path`.
     #[must_use]
     pub const fn native(body: Bytes, path: Cow<'static, str>) -> Self {
         Self {
@@ -58,21 +58,21 @@ impl UpstreamBody {
         }
     }
 
-    /// The same in pieces.
+    /// Creates a native body from chunks, without copying them.
     #[must_use]
-    pub fn native_chunks(pieces: Vec<Bytes>, path: Cow<'static, str>) -> Self {
-        let mut pieces = pieces.into_iter();
-        let first = pieces.next().unwrap_or_default();
-        Self { rest: pieces.collect(), ..Self::native(first, path) }
+    pub fn native_chunks(chunks: Vec<Bytes>, path: Cow<'static, str>) -> Self {
+        let mut chunks = chunks.into_iter();
+        let first = chunks.next().unwrap_or_default();
+        Self { rest: chunks.collect(), ..Self::native(first, path) }
     }
 
-    /// The same of a request whose answer nobody here reads.
+    /// Marks the response as one that the gateway relays without decoding.
     #[must_use]
     pub fn opaque(self) -> Self {
         Self { is_unread: true, ..self }
     }
 
-    /// Whose words it has.
+    /// Returns the format of the body.
     #[must_use]
     pub const fn format(&self) -> BodyFormat {
         match (&self.own_path, self.is_unread) {

@@ -10,22 +10,22 @@ use quorate_domain::Tokens;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 
-/// What a client's event is.
+/// A validated client event.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ClientEvent<'e> {
-    /// Something for the provider, in these words.
+    /// An event to forward to the provider as this text.
     Plain(Cow<'e, str>),
-    /// It wants an answer, which costs something.
+    /// A request for a response, which is billed.
     Answer(ResponseRequest),
 }
 
-/// An event that the provider does not get.
+/// The reason why a client event is not forwarded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClientEventError {
-    /// It is no event of this API.
+    /// The event is not valid in this API.
     #[error(transparent)]
     Invalid(#[from] InvalidRequest),
-    /// What it costs has no bound, and a budget counts it.
+    /// The event's cost has no bound, and a budget applies.
     #[error(transparent)]
     Unbounded(#[from] Unbounded),
 }
@@ -37,23 +37,27 @@ const RESPONSE: &str = "response";
 const ITEM: &str = "item";
 
 impl Conversation {
-    /// Takes an event of the client.
+    /// Validates a client event and updates the prompt bound.
     ///
     /// # Errors
-    /// The provider must not get it. The session goes on.
+    /// The event must not be forwarded. The session continues.
     pub fn on_client_event<'e>(&mut self, event: &'e str) -> Result<ClientEvent<'e>, ClientEventError> {
-        let head: EventHeader<'_> = serde_json::from_str(event).map_err(not_json)?;
-        // Serde reads a list as the fields of a struct, in their order.
+        let header: EventHeader<'_> = serde_json::from_str(event).map_err(not_json)?;
+        // Serde would also deserialise the struct from an array.
         if !event.trim_start().starts_with('{') {
             return Err(InvalidRequest::Missing { field: "type" }.into());
         }
-        if head.event_id.is_some_and(|id| id.starts_with(Self::EVENT_ID_PREFIX)) {
-            return Err(
-                InvalidRequest::WrongType { field: "event_id", expected: "a name of your own" }.into()
-            );
+        if header.event_id.is_some_and(|id| id.starts_with(Self::EVENT_ID_PREFIX)) {
+            return Err(InvalidRequest::WrongType {
+                field: "event_id",
+                expected: "an id without the reserved prefix 'quorate_'",
+            }
+            .into());
         }
-        match &*head.kind {
-            "input_audio_buffer.append" => self.heard = self.heard.saturating_add(event.len() as u64),
+        match &*header.kind {
+            "input_audio_buffer.append" => {
+                self.input_audio_chars = self.input_audio_chars.saturating_add(event.len() as u64)
+            }
             "input_audio_buffer.commit"
             | "input_audio_buffer.clear"
             | "output_audio_buffer.clear"
@@ -61,128 +65,130 @@ impl Conversation {
             | "conversation.item.truncate"
             | "conversation.item.delete"
             | "response.cancel" => {}
-            // What decides about cost is sent as it was read: a field that is there twice could mean something else to the provider.
+            // Events that affect cost are serialised again, because the provider could read a duplicate field
+            // differently.
             "conversation.item.create" => {
                 let event = read(event)?;
-                self.weigh(&event[ITEM])?;
-                return Ok(ClientEvent::Plain(self.grown_by(&event).into()));
+                self.check_item(&event[ITEM])?;
+                return Ok(ClientEvent::Plain(self.serialize_and_count(&event).into()));
             }
             "session.update" => {
                 let mut event = read(event)?;
-                self.settle_on(&mut event)?;
-                return Ok(ClientEvent::Plain(self.grown_by(&event).into()));
+                self.apply_session_update(&mut event)?;
+                return Ok(ClientEvent::Plain(self.serialize_and_count(&event).into()));
             }
             "response.create" => {
                 let event = read(event)?;
-                let limit = self.weigh_answer(&event[RESPONSE])?;
-                let _ = self.grown_by(&event);
+                let limit = self.check_response(&event[RESPONSE])?;
+                let _ = self.serialize_and_count(&event);
                 return Ok(ClientEvent::Answer(ResponseRequest::new(event, limit.or(self.limit))));
             }
-            // What it costs nobody knows.
+            // The cost of an unknown event cannot be bounded.
             _ => {
-                let expected = "that of an event which this gateway knows";
+                let expected = "an event type that this gateway supports";
                 return Err(InvalidRequest::WrongType { field: "type", expected }.into());
             }
         }
         Ok(ClientEvent::Plain(event.into()))
     }
 
-    fn grown_by(&mut self, event: &Value) -> String {
+    fn serialize_and_count(&mut self, event: &Value) -> String {
         let text = event.to_string();
         self.add_item(text.len());
         text
     }
 
-    /// Looks at an item for what is no text: it may cost more than its bytes.
-    fn weigh(&mut self, item: &Value) -> Result<(), ClientEventError> {
+    /// Checks an item for non-text content, which may cost more tokens than it has bytes.
+    fn check_item(&mut self, item: &Value) -> Result<(), ClientEventError> {
         let kind = item["type"].as_str().unwrap_or_default();
         let parts = item["content"].as_array().map(Vec::as_slice).unwrap_or_default();
-        let has = |what: &str| parts.iter().any(|part| part["type"] == what);
+        let has = |part_type: &str| parts.iter().any(|part| part["type"] == part_type);
         if has("input_image") {
-            // It has a price of its own, which models do not say.
-            self.refuse(Unbounded::Image)?;
+            // Images have a separate price, which the model's configuration does not give.
+            self.on_unbounded(Unbounded::Image)?;
         }
         let is_text =
             |part: &Value| matches!(part["type"].as_str(), Some("input_text" | "output_text" | "text"));
-        let is_plain =
+        let is_text_only =
             matches!(kind, "message" | "function_call" | "function_call_output") && parts.iter().all(is_text);
-        self.is_full |= !is_plain;
+        self.may_fill_context |= !is_text_only;
         Ok(())
     }
 
-    /// Looks at what an answer is wanted for. Says how long it may be.
-    fn weigh_answer(&mut self, response: &Value) -> Result<Option<Tokens>, ClientEventError> {
-        self.weigh_tools(response)?;
+    /// Checks the tools and input of a `response.create` event, and returns its output limit.
+    fn check_response(&mut self, response: &Value) -> Result<Option<Tokens>, ClientEventError> {
+        self.check_tools(response)?;
         for item in response["input"].as_array().into_iter().flatten() {
-            self.weigh(item)?;
+            self.check_item(item)?;
         }
         limit(response, "response.max_output_tokens")
     }
 
-    fn weigh_tools(&mut self, settings: &Value) -> Result<(), ClientEventError> {
+    fn check_tools(&mut self, settings: &Value) -> Result<(), ClientEventError> {
         let mut tools = settings["tools"].as_array().into_iter().flatten();
         if tools.any(|tool| tool["type"] != "function") {
-            self.refuse(Unbounded::UnknownPart)?;
+            self.on_unbounded(Unbounded::UnknownPart)?;
         }
         if !settings["prompt"].is_null() {
-            self.refuse(Unbounded::StoredPrompt)?;
+            self.on_unbounded(Unbounded::StoredPrompt)?;
         }
         Ok(())
     }
 
-    fn refuse(&mut self, why: Unbounded) -> Result<(), ClientEventError> {
-        self.is_full = true;
-        match self.extras {
+    fn on_unbounded(&mut self, reason: Unbounded) -> Result<(), ClientEventError> {
+        self.may_fill_context = true;
+        match self.unbounded_policy {
             UnboundedPolicy::Allowed => Ok(()),
-            UnboundedPolicy::Refused => Err(why.into()),
+            UnboundedPolicy::Refused => Err(reason.into()),
         }
     }
 
-    /// Takes new settings of the session. The provider is never told to answer by itself.
-    fn settle_on(&mut self, event: &mut Value) -> Result<(), ClientEventError> {
+    /// Applies a `session.update` event, and rewrites it so that the provider never starts a response itself.
+    fn apply_session_update(&mut self, event: &mut Value) -> Result<(), ClientEventError> {
         let session = event[SESSION].as_object_mut().ok_or(InvalidRequest::Missing { field: SESSION })?;
-        refuse_the_old(session)?;
-        // It is the name of a route, and cannot change.
+        reject_legacy_settings(session)?;
+        // The client's model is the name of a route, and cannot change during a session.
         session.remove("model");
-        self.weigh_tools(&event[SESSION])?;
+        self.check_tools(&event[SESSION])?;
         let limit = limit(&event[SESSION], "session.max_output_tokens")?;
-        let says_limit = event[SESSION].get("max_output_tokens").is_some();
+        let sets_limit = event[SESSION].get("max_output_tokens").is_some();
         if let Some(input) = audio_input(event) {
-            if input.get("transcription").is_some_and(|said| !said.is_null()) {
-                self.refuse(Unbounded::Transcription)?;
+            if input.get("transcription").is_some_and(|value| !value.is_null()) {
+                self.on_unbounded(Unbounded::Transcription)?;
             }
-            self.listen(input)?;
+            self.apply_turn_detection(input)?;
         }
-        if says_limit {
+        if sets_limit {
             self.limit = limit;
         }
         Ok(())
     }
 
-    fn listen(&mut self, input: &mut Map<String, Value>) -> Result<(), ClientEventError> {
+    fn apply_turn_detection(&mut self, input: &mut Map<String, Value>) -> Result<(), ClientEventError> {
         match input.get_mut("turn_detection") {
             None => {}
             Some(Value::Object(detection)) => {
-                if detection.get("idle_timeout_ms").is_some_and(|said| !said.is_null()) {
-                    let expected = "null: this gateway asks for every answer itself";
+                if detection.get("idle_timeout_ms").is_some_and(|value| !value.is_null()) {
+                    let expected = "null, because this gateway requests every response itself";
                     return Err(InvalidRequest::WrongType { field: "idle_timeout_ms", expected }.into());
                 }
-                self.answers_speech = detection.get("create_response") != Some(&false.into());
+                self.responds_to_speech = detection.get("create_response") != Some(&false.into());
                 disable_auto_response(detection);
             }
-            Some(_) => self.answers_speech = false,
+            Some(_) => self.responds_to_speech = false,
         }
         Ok(())
     }
 }
 
-/// The settings of the API's first version stood elsewhere. A provider that still heeds them would answer by itself.
-fn refuse_the_old(session: &Map<String, Value>) -> Result<(), ClientEventError> {
+/// Rejects the beta API's settings and other session types. A provider that still honours those settings
+/// could start responses itself.
+fn reject_legacy_settings(session: &Map<String, Value>) -> Result<(), ClientEventError> {
     for field in ["turn_detection", "input_audio_transcription", "max_response_output_tokens"] {
         if session.contains_key(field) {
             return Err(InvalidRequest::WrongType {
                 field,
-                expected: "where the API has it now: see session.audio",
+                expected: "replaced by its current equivalent: see session.audio",
             }
             .into());
         }
@@ -194,13 +200,14 @@ fn refuse_the_old(session: &Map<String, Value>) -> Result<(), ClientEventError> 
 }
 
 fn limit(settings: &Value, field: &'static str) -> Result<Option<Tokens>, ClientEventError> {
-    let said = &settings["max_output_tokens"];
-    if said.is_null() || said == "inf" {
+    let value = &settings["max_output_tokens"];
+    if value.is_null() || value == "inf" {
         return Ok(None);
     }
-    let refused = InvalidRequest::WrongType { field, expected: "a whole number of at least 1, or \"inf\"" };
-    let limit = said.as_u64().filter(|limit| *limit > 0);
-    limit.map(|limit| Some(Tokens::new(limit))).ok_or_else(|| refused.into())
+    let wrong_type =
+        InvalidRequest::WrongType { field, expected: "a whole number of at least 1, or \"inf\"" };
+    let limit = value.as_u64().filter(|limit| *limit > 0);
+    limit.map(|limit| Some(Tokens::new(limit))).ok_or_else(|| wrong_type.into())
 }
 
 fn read(event: &str) -> Result<Value, ClientEventError> {
@@ -210,7 +217,7 @@ fn read(event: &str) -> Result<Value, ClientEventError> {
     serde_json::from_str(event).map_err(not_json)
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "as map_err gives it")]
+#[expect(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
 fn not_json(error: serde_json::Error) -> ClientEventError {
     InvalidRequest::NotJson { reason: error.to_string() }.into()
 }

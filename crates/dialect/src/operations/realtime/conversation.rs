@@ -4,99 +4,102 @@ use super::session_settings::{disable_auto_response, is_supported_session, turn_
 use quorate_domain::Tokens;
 use serde_json::{Value, json};
 
-/// What a provider adds to a prompt, and to each item of it, unseen: more than any that is known.
-const AROUND_PROMPT: u64 = 64;
+/// The hidden tokens that a provider adds to a prompt, and to each item. Both exceed all known values.
+const PROMPT_OVERHEAD: u64 = 64;
 
-const AROUND_ITEM: u64 = 16;
+const ITEM_OVERHEAD: u64 = 16;
 
-/// Of sound, one token is at least so many characters of base64. Sound of 8 kB a second, the leanest that the API takes, is then counted as 41
-/// tokens a second; OpenAI bills 10, and nobody more than 32.
+/// The fewest base64 characters of audio per token. At 8 kB a second, the API's lowest bit rate, this gives
+/// 41 tokens a second. OpenAI bills 10, and no known provider more than 32.
 const CHARACTERS_PER_TOKEN: u64 = 256;
 
-/// Whether a session may have what costs something beside its answers, or begins answers that nobody asked for.
+/// The policy for session features whose cost has no bound, such as transcription and hosted tools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnboundedPolicy {
-    /// No budget counts what it costs.
+    /// The features are allowed, because no budget applies.
     Allowed,
-    /// They have no bound.
+    /// The features are rejected.
     Refused,
 }
 
-/// The most tokens that the next prompt can have, whatever the model's context is.
+/// An upper bound on the tokens of the next prompt, not capped by the model's context window.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PromptBound {
-    /// Those that are no sound.
+    /// The tokens that are not audio.
     pub text: Tokens,
-    /// Those that may be sound.
+    /// The tokens that may be audio.
     pub sound: Tokens,
 }
 
-/// A session with a provider. It only ever grows: what is deleted, cut or summed up counts on, up to the model's context.
+/// The state of a realtime session. Its prompt bound only grows: deleted, truncated and summarised items
+/// still count, up to the model's context window.
 #[derive(Clone, Debug)]
 pub struct Conversation {
-    /// What the client calls its model.
+    /// The client's name for the model.
     pub(super) model: String,
-    pub(super) extras: UnboundedPolicy,
-    /// Whatever its bytes are, it may fill the model's context.
-    pub(super) is_full: bool,
+    pub(super) unbounded_policy: UnboundedPolicy,
+    /// Whether the prompt may fill the context window, regardless of its size in bytes.
+    pub(super) may_fill_context: bool,
     pub(super) text: u64,
-    /// Characters of sound that were sent.
-    pub(super) heard: u64,
-    pub(super) spoken: u64,
-    /// The longest answer by the session's settings.
+    /// The characters of input audio events sent so far.
+    pub(super) input_audio_chars: u64,
+    pub(super) output_audio_tokens: u64,
+    /// The output limit in the session's settings.
     pub(super) limit: Option<Tokens>,
-    /// Whether the client wants an answer whenever somebody has stopped speaking.
-    pub(super) answers_speech: bool,
-    /// Somebody has, and what he said is about to be part of the conversation.
+    /// Whether the client wants a response each time the user stops speaking.
+    pub(super) responds_to_speech: bool,
+    /// Whether the user has stopped speaking and the audio is about to be committed.
     pub(super) speech_ended: bool,
-    /// Whether the answer that is under way has brought anything.
+    /// Whether the current response has produced any content.
     pub(super) has_content: bool,
-    /// The answer that was asked for last, if it has not begun.
-    pub(super) asked: Option<PendingResponse>,
-    n_asked: u64,
+    /// The last requested response, until it starts.
+    pub(super) pending: Option<PendingResponse>,
+    n_requested: u64,
 }
 
-/// An answer that was asked for.
+/// A response that has been requested and has not started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PendingResponse {
-    /// What we call the event.
-    pub(super) ours: String,
-    /// What the client calls it.
-    pub(super) clients: Option<String>,
+    /// The event id that the gateway sent to the provider.
+    pub(super) gateway_event_id: String,
+    /// The event id that the client chose.
+    pub(super) client_event_id: Option<String>,
 }
 
 impl Conversation {
-    /// What names our events. No client may use it: a provider's complaint about another event would pass for one about an answer.
+    /// The prefix of the gateway's event ids. Clients may not use it, or a provider's error about their event
+    /// could be mistaken for the rejection of a response.
     pub(super) const EVENT_ID_PREFIX: &'static str = "quorate_";
 
-    /// A session that has just begun, by the provider's first event; `None` if that is not how a session of this API begins. `model` is what the client calls
-    /// its model.
+    /// Starts a session from the provider's first event. Returns `None` unless that is a supported
+    /// `session.created` event. `model` is the client's name for the model.
     #[must_use]
-    pub fn open(created: &str, model: &str, extras: UnboundedPolicy) -> Option<Self> {
+    pub fn open(created: &str, model: &str, unbounded_policy: UnboundedPolicy) -> Option<Self> {
         let mut event: Value = serde_json::from_str(created).ok()?;
         if event["type"] != "session.created" || !is_supported_session(&event["session"]) {
             return None;
         }
-        let answers_speech = turn_detection(&mut event)
+        let responds_to_speech = turn_detection(&mut event)
             .is_some_and(|found| found.get("create_response") != Some(&false.into()));
         Some(Self {
             model: model.to_owned(),
-            extras,
-            is_full: false,
-            // The provider's own instructions are in it.
+            unbounded_policy,
+            may_fill_context: false,
+            // The event includes the provider's default instructions.
             text: created.len() as u64,
-            heard: 0,
-            spoken: 0,
+            input_audio_chars: 0,
+            output_audio_tokens: 0,
             limit: None,
-            answers_speech,
+            responds_to_speech,
             speech_ended: false,
             has_content: false,
-            asked: None,
-            n_asked: 0,
+            pending: None,
+            n_requested: 0,
         })
     }
 
-    /// What the provider is told first, before anything of the client's: not to answer by itself.
+    /// Builds the `session.update` event that disables automatic responses. It must precede all client
+    /// events. Returns `None` if the session has no turn detection.
     #[must_use]
     pub fn initial_update(&self, created: &str) -> Option<String> {
         let mut event: Value = serde_json::from_str(created).ok()?;
@@ -106,7 +109,7 @@ impl Conversation {
         Some(json!({ "type": "session.update", "session": { "type": "realtime", "audio": { "input": input } } }).to_string())
     }
 
-    /// Whether the provider says that it will not answer by itself.
+    /// Checks whether a `session.updated` event confirms that automatic responses are disabled.
     #[must_use]
     pub fn confirms_update(&self, updated: &str) -> bool {
         let Ok(mut event) = serde_json::from_str::<Value>(updated) else { return false };
@@ -118,59 +121,64 @@ impl Conversation {
             })
     }
 
-    /// The most tokens that the next prompt can have.
+    /// Returns the most tokens that the next prompt can have.
     #[must_use]
     pub fn bound(&self) -> PromptBound {
-        if self.is_full {
+        if self.may_fill_context {
             return PromptBound { text: Tokens::ZERO, sound: Tokens::new(u64::MAX) };
         }
         PromptBound {
-            text: Tokens::new(self.text.saturating_add(AROUND_PROMPT)),
-            sound: Tokens::new(self.heard.div_ceil(CHARACTERS_PER_TOKEN).saturating_add(self.spoken)),
+            text: Tokens::new(self.text.saturating_add(PROMPT_OVERHEAD)),
+            sound: Tokens::new(
+                self.input_audio_chars
+                    .div_ceil(CHARACTERS_PER_TOKEN)
+                    .saturating_add(self.output_audio_tokens),
+            ),
         }
     }
 
-    /// Whether it may have what no budget can count.
+    /// Returns the policy for features whose cost has no bound.
     #[must_use]
     pub const fn unbounded_policy(&self) -> UnboundedPolicy {
-        self.extras
+        self.unbounded_policy
     }
 
-    /// The wish for an answer to what was just spoken.
+    /// Creates the request for a response to the user's latest speech.
     #[must_use]
     pub fn response_to_speech(&self) -> ResponseRequest {
         ResponseRequest::new(json!({ "type": "response.create" }), self.limit)
     }
 
-    /// The event that asks for an answer, for the provider. One that has a limit is told it, whoever said it.
+    /// Builds the `response.create` event for the provider. Any output limit is set explicitly, and `cut_to`
+    /// overrides the request's own.
     #[must_use]
-    pub fn request_response(&mut self, wish: ResponseRequest, cut_to: Option<Tokens>) -> String {
-        let ResponseRequest { mut event, limit } = wish;
-        self.n_asked += 1;
-        let ours = format!("{}{}", Self::EVENT_ID_PREFIX, self.n_asked);
-        let clients = event["event_id"].as_str().map(str::to_owned);
-        event["event_id"] = ours.clone().into();
+    pub fn request_response(&mut self, request: ResponseRequest, cut_to: Option<Tokens>) -> String {
+        let ResponseRequest { mut event, limit } = request;
+        self.n_requested += 1;
+        let gateway_event_id = format!("{}{}", Self::EVENT_ID_PREFIX, self.n_requested);
+        let client_event_id = event["event_id"].as_str().map(str::to_owned);
+        event["event_id"] = gateway_event_id.clone().into();
         if let Some(limit) = cut_to.or(limit) {
             if !event["response"].is_object() {
                 event["response"] = json!({});
             }
             event["response"]["max_output_tokens"] = limit.get().into();
         }
-        self.asked = Some(PendingResponse { ours, clients });
+        self.pending = Some(PendingResponse { gateway_event_id, client_event_id });
         event.to_string()
     }
 
-    /// An item is part of the conversation.
+    /// Adds an item of `bytes` to the prompt bound.
     pub(super) fn add_item(&mut self, bytes: usize) {
-        self.text = self.text.saturating_add(bytes as u64).saturating_add(AROUND_ITEM);
+        self.text = self.text.saturating_add(bytes as u64).saturating_add(ITEM_OVERHEAD);
     }
 }
 
-/// A wish for an answer.
+/// A request for a response.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResponseRequest {
     pub(super) event: Value,
-    /// The longest answer it wants.
+    /// The requested output limit.
     pub limit: Option<Tokens>,
 }
 
@@ -179,7 +187,7 @@ impl ResponseRequest {
         Self { event, limit }
     }
 
-    /// What the client calls its event.
+    /// Returns the client's id for the event.
     #[must_use]
     pub fn event_id(&self) -> Option<&str> {
         self.event["event_id"].as_str()

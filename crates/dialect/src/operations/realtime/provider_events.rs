@@ -1,4 +1,4 @@
-//! Reads the events that a provider sends, and decides what the client receives of each.
+//! Reads provider events and decides how each is forwarded to the client.
 
 use super::conversation::Conversation;
 use super::session_settings::{object_at, turn_detection};
@@ -7,104 +7,107 @@ use crate::chat::response::usage::ReportedUsage;
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// An event of a provider.
+/// A processed provider event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProviderEvent<'e> {
-    /// As the client sees it; `None` if it is none of its business.
+    /// The event to send to the client, or `None` if it is withheld.
     pub forward: Option<Cow<'e, str>>,
-    /// What it means for the gateway.
+    /// The effect on the current turn.
     pub news: TurnEvent,
 }
 
-/// What an event means for what is charged.
+/// The effect of a provider event on billing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TurnEvent {
-    /// Nothing.
+    /// No effect.
     Nothing,
-    /// Somebody has stopped speaking, and the client wants an answer.
+    /// The user has stopped speaking, and the client wants a response.
     Spoken,
-    /// An answer has begun.
+    /// A response has started.
     Begun,
-    /// An answer has ended, and cost this.
+    /// A response has ended with this usage.
     Ended(ReportedUsage),
-    /// The provider could not give anything of the answer.
+    /// A response failed before producing any content.
     Failed(ReportedUsage),
-    /// The answer that was asked for last does not begin.
+    /// The provider rejected the last requested response.
     NotBegun,
 }
 
 impl Conversation {
-    /// Takes an event of the provider.
+    /// Updates the session with a provider event.
     #[must_use]
     pub fn on_provider_event<'e>(&mut self, event: &'e str) -> ProviderEvent<'e> {
-        let as_it_is = |news| ProviderEvent { forward: Some(event.into()), news };
-        let Ok(head) = serde_json::from_str::<EventHeader<'_>>(event) else {
-            return as_it_is(TurnEvent::Nothing);
+        let unchanged = |news| ProviderEvent { forward: Some(event.into()), news };
+        let Ok(header) = serde_json::from_str::<EventHeader<'_>>(event) else {
+            return unchanged(TurnEvent::Nothing);
         };
-        match &*head.kind {
-            // How much the provider still lets this gateway ask.
+        match &*header.kind {
+            // These are the limits of the gateway's account, not the client's.
             "rate_limits.updated" => ProviderEvent { forward: None, news: TurnEvent::Nothing },
             "session.created" | "session.updated" => {
-                ProviderEvent { forward: Some(self.shown(event)), news: TurnEvent::Nothing }
+                ProviderEvent { forward: Some(self.restore_client_settings(event)), news: TurnEvent::Nothing }
             }
             "input_audio_buffer.speech_stopped" => {
                 self.speech_ended = true;
-                as_it_is(TurnEvent::Nothing)
+                unchanged(TurnEvent::Nothing)
             }
             "input_audio_buffer.committed" => {
                 self.add_item(0);
-                // One that the client commits itself is answered when it asks.
-                let is_spoken = std::mem::take(&mut self.speech_ended) && self.answers_speech;
-                as_it_is(if is_spoken { TurnEvent::Spoken } else { TurnEvent::Nothing })
+                // If the client committed the audio itself, it also requests the response itself.
+                let needs_response = std::mem::take(&mut self.speech_ended) && self.responds_to_speech;
+                unchanged(if needs_response { TurnEvent::Spoken } else { TurnEvent::Nothing })
             }
             "response.created" => {
-                self.asked = None;
-                as_it_is(TurnEvent::Begun)
+                self.pending = None;
+                unchanged(TurnEvent::Begun)
             }
-            "response.done" => as_it_is(self.ended(event)),
-            "error" => self.complained(event),
+            "response.done" => unchanged(self.on_response_done(event)),
+            "error" => self.on_error(event),
             kind => {
                 self.has_content |= kind.starts_with("response.") && kind.rsplit('.').next() == Some("delta");
-                as_it_is(TurnEvent::Nothing)
+                unchanged(TurnEvent::Nothing)
             }
         }
     }
 
-    /// The session as the client has set it.
-    fn shown<'e>(&self, event: &'e str) -> Cow<'e, str> {
+    /// Rewrites a session event to show the client's model name and `create_response` setting.
+    fn restore_client_settings<'e>(&self, event: &'e str) -> Cow<'e, str> {
         let Ok(mut value) = serde_json::from_str::<Value>(event) else { return event.into() };
         if let Some(session) = object_at(&mut value, &["session"]) {
             session.insert("model".to_owned(), self.model.clone().into());
         }
         if let Some(detection) = turn_detection(&mut value) {
-            detection.insert("create_response".to_owned(), self.answers_speech.into());
+            detection.insert("create_response".to_owned(), self.responds_to_speech.into());
         }
         value.to_string().into()
     }
 
-    /// What was said is part of the next prompt.
-    fn ended(&mut self, event: &str) -> TurnEvent {
+    /// Handles `response.done`, adding the response's output to the next prompt.
+    fn on_response_done(&mut self, event: &str) -> TurnEvent {
         let (usage, has_failed) = usage::read(event);
         match usage.found() {
             Some(found) => {
                 self.add_item(0);
                 self.text =
                     self.text.saturating_add(found.completion.saturating_sub(found.audio_completion).get());
-                self.spoken = self.spoken.saturating_add(found.audio_completion.get());
+                self.output_audio_tokens =
+                    self.output_audio_tokens.saturating_add(found.audio_completion.get());
             }
-            None => self.is_full = true,
+            None => self.may_fill_context = true,
         }
         let has_content = std::mem::take(&mut self.has_content);
         if has_failed && !has_content { TurnEvent::Failed(usage) } else { TurnEvent::Ended(usage) }
     }
 
-    /// A complaint about the wish for an answer names it as the client did.
-    fn complained<'e>(&mut self, event: &'e str) -> ProviderEvent<'e> {
-        let as_it_is = ProviderEvent { forward: Some(event.into()), news: TurnEvent::Nothing };
-        let Ok(mut value) = serde_json::from_str::<Value>(event) else { return as_it_is };
-        let is_about = |ours: &str| value["error"]["event_id"] == ours;
-        let Some(asked) = self.asked.take_if(|asked| is_about(&asked.ours)) else { return as_it_is };
-        value["error"]["event_id"] = asked.clients.into();
+    /// Handles an `error` event. If it rejects the pending response, restores the client's event id.
+    fn on_error<'e>(&mut self, event: &'e str) -> ProviderEvent<'e> {
+        let unchanged = ProviderEvent { forward: Some(event.into()), news: TurnEvent::Nothing };
+        let Ok(mut value) = serde_json::from_str::<Value>(event) else { return unchanged };
+        let is_about = |gateway_event_id: &str| value["error"]["event_id"] == gateway_event_id;
+        let Some(pending) = self.pending.take_if(|pending| is_about(&pending.gateway_event_id)) else {
+            return unchanged;
+        };
+        value["error"]["event_id"] = pending.client_event_id.into();
         ProviderEvent { forward: Some(value.to_string().into()), news: TurnEvent::NotBegun }
     }
 }

@@ -14,12 +14,12 @@ struct Response {
     #[serde(default)]
     status: Option<String>,
     #[serde(default)]
-    usage: Option<Written>,
+    usage: Option<RealtimeUsage>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Written {
+struct RealtimeUsage {
     input_tokens: Option<u64>,
     output_tokens: Option<u64>,
     total_tokens: Option<u64>,
@@ -43,39 +43,42 @@ struct Cached {
     audio_tokens: Option<u64>,
 }
 
-/// The usage in a `response.done`, and whether the provider says that it failed.
+/// Returns the usage in a `response.done` event, and whether the response failed.
 pub(super) fn read(event: &str) -> (ReportedUsage, bool) {
     let Ok(Done { response }) = serde_json::from_str::<Done>(event) else {
         return (ReportedUsage::Unreadable, false);
     };
     let has_failed = response.status.as_deref() == Some("failed");
-    (response.usage.map_or(ReportedUsage::Absent, Written::usage), has_failed)
+    (response.usage.map_or(ReportedUsage::Absent, RealtimeUsage::usage), has_failed)
 }
 
-impl Written {
+impl RealtimeUsage {
     fn usage(self) -> ReportedUsage {
         let (Some(prompt), Some(output)) = (self.input_tokens, self.output_tokens) else {
             return ReportedUsage::Unreadable;
         };
-        // What is in neither part is output: it costs more.
+        // Tokens that appear only in the total count as output, which costs more.
         let completion = output.max(self.total_tokens.unwrap_or(0).saturating_sub(prompt));
-        let (heard, said) =
+        let (input_details, output_details) =
             (self.input_token_details.unwrap_or_default(), self.output_token_details.unwrap_or_default());
-        let part = |part: Option<u64>, whole: u64| part.unwrap_or(0).min(whole);
-        let audio_prompt = part(heard.audio_tokens, prompt);
-        let cached = part(heard.cached_tokens, prompt);
-        let of_cached = heard.cached_tokens_details.unwrap_or_default();
-        let cached_audio = part(of_cached.audio_tokens, cached.min(audio_prompt));
-        let image_prompt = part(heard.image_tokens, prompt);
+        let part = |part: Option<u64>, total: u64| part.unwrap_or(0).min(total);
+        let audio_prompt = part(input_details.audio_tokens, prompt);
+        let cached = part(input_details.cached_tokens, prompt);
+        let cached_details = input_details.cached_tokens_details.unwrap_or_default();
+        let cached_audio = part(cached_details.audio_tokens, cached.min(audio_prompt));
+        let image_prompt = part(input_details.image_tokens, prompt);
         ReportedUsage::of(Usage {
             prompt: Tokens::new(prompt),
             cached: Tokens::new(cached - cached_audio),
             audio_prompt: Tokens::new(audio_prompt),
             cached_audio: Tokens::new(cached_audio),
             image_prompt: Tokens::new(image_prompt),
-            cached_image: Tokens::new(part(of_cached.image_tokens, image_prompt.min(cached - cached_audio))),
+            cached_image: Tokens::new(part(
+                cached_details.image_tokens,
+                image_prompt.min(cached - cached_audio),
+            )),
             completion: Tokens::new(completion),
-            audio_completion: Tokens::new(part(said.audio_tokens, completion)),
+            audio_completion: Tokens::new(part(output_details.audio_tokens, completion)),
             ..Usage::default()
         })
     }

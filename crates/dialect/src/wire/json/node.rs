@@ -21,7 +21,7 @@ impl<'a> Node<'a> {
         self.0
     }
 
-    /// Returns where the value stands in the body it was read from.
+    /// Returns the byte range of the value in the body it was read from.
     pub(crate) fn span(self, body: &[u8]) -> Range<usize> {
         span_of(self.0, body)
     }
@@ -53,12 +53,12 @@ impl<'a> Node<'a> {
     ///
     /// Parsers differ in which of two duplicates they take, so callers consider all of them.
     pub(crate) fn all(self, name: &str) -> impl Iterator<Item = Self> {
-        self.fields().filter(move |(own, value)| own == name && !value.is_null()).map(|(_, value)| value)
+        self.fields().filter(move |(key, value)| key == name && !value.is_null()).map(|(_, value)| value)
     }
 
     /// Returns the value of the field `name` if the object has it exactly once and it is not `null`.
     pub(crate) fn get(self, name: &str) -> Option<Self> {
-        let mut values = self.fields().filter(|(own, _)| own == name);
+        let mut values = self.fields().filter(|(key, _)| key == name);
         values.next().map(|(_, value)| value).filter(|value| !value.is_null() && values.next().is_none())
     }
 
@@ -85,7 +85,7 @@ impl<'a> Node<'a> {
         self.get(name)?.text()
     }
 
-    /// Decodes a whole number that is not negative.
+    /// Decodes a non-negative integer.
     pub(crate) fn count(self) -> Option<u64> {
         self.0.parse().ok()
     }
