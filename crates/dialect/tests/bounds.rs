@@ -104,7 +104,7 @@ fn gemini_part(part: &Value) -> Value {
 }
 
 #[test]
-fn what_the_client_runs_or_only_describes_is_bounded_by_its_bytes() {
+fn client_side_tools_are_bounded_by_their_bytes() {
     let function = json!({"type": "function", "name": "peek", "parameters": {}});
     let call = json!({"type": "custom_tool_call", "call_id": "c", "name": "patch", "input": "x"});
     let search =
@@ -209,7 +209,7 @@ fn audio_of_any_api_takes_the_models_own_bound_and_not_its_bytes() {
 }
 
 #[test]
-fn a_refusal_names_the_field_that_the_client_sent() {
+fn a_rejection_names_the_field_that_the_client_sent() {
     let mcp = json!({"type": "namespace", "name": "n", "tools": [{"type": "image_generation"}]});
     let late = json!({"type": "tool_addition", "tool": {"definition": {"type": "web_search_20250305"}}});
     for (api, fields, field) in [
@@ -231,7 +231,7 @@ fn a_refusal_names_the_field_that_the_client_sent() {
 }
 
 #[test]
-fn an_unknown_field_is_refused_only_where_the_key_says_so() {
+fn an_unknown_field_is_rejected_only_if_the_key_requires_it() {
     let strict = BoundOptions { refuses_unknown_fields: true, ..budget_terms() };
     for api in [ClientApi::OpenAi, ClientApi::Responses, ClientApi::Anthropic, ClientApi::Gemini] {
         assert!(native(api, &json!({})).with(strict).prompt() < 200);
@@ -320,7 +320,7 @@ fn output_that_the_limit_does_not_cover_is_bounded_by_the_models_maximum() {
 }
 
 #[test]
-fn a_cut_request_stays_valid() {
+fn a_request_with_a_lowered_limit_stays_valid() {
     let thinking =
         native(ClientApi::Anthropic, &json!({"thinking": {"type": "enabled", "budget_tokens": 8_000}}));
     let shortest = thinking.request.output_limit_min().get();

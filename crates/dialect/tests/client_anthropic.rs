@@ -61,7 +61,7 @@ fn check(fields: &str, expected: &Expect) {
 }
 
 #[test]
-fn texts_and_hints_are_heard_and_a_provider_of_openais_dialect_is_told_what_it_knows() {
+fn text_and_hints_are_decoded_and_openai_gets_the_supported_fields() {
     check(
         r#""system":[{"type":"text","text":"Be brief.","cache_control":{"type":"ephemeral"}}],"stream":true,
            "messages":[{"role":"user","content":"Hi"}],"top_k":5,"temperature":0.5,"stop_sequences":["END"],
@@ -75,7 +75,7 @@ fn texts_and_hints_are_heard_and_a_provider_of_openais_dialect_is_told_what_it_k
 }
 
 #[test]
-fn tools_their_calls_and_their_results_are_messages_of_openais() {
+fn tools_calls_and_results_are_translated_to_openai() {
     check(
         r#""messages":[{"role":"user","content":[{"type":"text","text":"Weather?"}]},
             {"role":"assistant","content":[{"type":"thinking","thinking":"Hm","signature":"S"},{"type":"text","text":"Let me see."},
@@ -94,7 +94,7 @@ fn tools_their_calls_and_their_results_are_messages_of_openais() {
 }
 
 #[test]
-fn images_files_and_schemas_are_told_in_openais_words() {
+fn images_files_and_schemas_are_translated_to_openai() {
     check(
         r#""messages":[{"role":"user","content":[{"type":"image","source":{"type":"url","url":"https://a/b.png"}},
             {"type":"document","title":"a.pdf","source":{"type":"base64","media_type":"application/pdf","data":"aGk="}},
@@ -109,7 +109,7 @@ fn images_files_and_schemas_are_told_in_openais_words() {
 }
 
 #[test]
-fn what_anthropic_alone_has_is_kept_for_it_and_refused_elsewhere() {
+fn anthropic_only_features_are_rejected_for_other_providers() {
     for (fields, field) in [
         (r#""messages":[],"tools":[{"type":"web_search_20250305","name":"web_search"}]"#, "tools"),
         (r#""messages":[{"role":"user","content":[{"type":"search_result"}]}]"#, "messages.content"),
@@ -124,7 +124,7 @@ fn what_anthropic_alone_has_is_kept_for_it_and_refused_elsewhere() {
 }
 
 #[test]
-fn an_anthropic_provider_gets_the_clients_own_bytes_but_for_the_model_and_the_limit() {
+fn anthropic_gets_the_native_body_with_model_and_limit_replaced() {
     let own =
         wording(r#""messages" : [ {"role":"user","content":"Hi"}],"new_field":1e0"#, Dialect::Anthropic);
     let own = own.expect("it is its own");
@@ -136,7 +136,7 @@ fn an_anthropic_provider_gets_the_clients_own_bytes_but_for_the_model_and_the_li
 }
 
 #[test]
-fn what_has_a_price_of_its_own_has_no_bound() {
+fn separately_priced_features_have_no_bound() {
     let image = Some(Tokens::new(100));
     let model =
         ModelBounds { media: MediaBounds { image, ..MediaBounds::default() }, ..ModelBounds::default() };
@@ -162,7 +162,7 @@ fn what_has_a_price_of_its_own_has_no_bound() {
 }
 
 #[test]
-fn what_only_the_provider_reads_counts_for_the_bound() {
+fn native_only_content_counts_towards_the_bound() {
     let hidden = "of which OpenAI's dialect knows nothing ".repeat(50);
     let block = format!(
         r#"{{"type":"document","source":{{"type":"text","media_type":"text/plain","data":"a"}},"context":"{hidden}"}}"#
@@ -192,7 +192,7 @@ fn what_only_the_provider_reads_counts_for_the_bound() {
 }
 
 #[test]
-fn streams_of_openais_dialect_are_told_as_expected_however_they_are_cut() {
+fn openai_streams_are_encoded_at_any_split() {
     for (name, stream) in OPENAIS {
         let whole = told([*stream]);
         expect_file![format!("golden/surface/{name}.anthropic")].assert_eq(&String::from_utf8_lossy(&whole));
@@ -202,7 +202,7 @@ fn streams_of_openais_dialect_are_told_as_expected_however_they_are_cut() {
     }
 }
 
-/// As a stream passes through the gateway: translated, read, and told again.
+/// Relays a stream as the gateway does: decodes, reads and encodes it.
 fn passed<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
     let mut translator =
         StreamDecoder::new(Dialect::Anthropic, BodyFormat::Providers, 0).expect("it is translated");
@@ -216,9 +216,9 @@ fn passed<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
 }
 
 #[test]
-fn whoever_speaks_as_the_provider_does_gets_its_very_words_however_they_are_cut() {
+fn native_streams_pass_through_at_any_split() {
     for (name, stream) in ANTHROPICS {
-        // Lines end as ours do: an event means the same however its lines end.
+        // Line endings are normalised to LF, which does not change an event's meaning.
         let words = Bytes::from(String::from_utf8_lossy(stream).replace('\r', ""));
         assert_eq!(passed([*stream]), words, "{name}");
         for at in 0..stream.len() {
@@ -228,7 +228,7 @@ fn whoever_speaks_as_the_provider_does_gets_its_very_words_however_they_are_cut(
 }
 
 #[test]
-fn an_end_of_the_gateways_own_closes_what_the_provider_had_opened() {
+fn a_gateway_ending_closes_the_providers_open_blocks() {
     let (_, stream) = ANTHROPICS[1];
     let until = memchr::memmem::find(stream, b"\n\nevent: content_block_stop").expect("a block ends") + 2;
     let mut translator =
@@ -250,7 +250,7 @@ fn an_end_of_the_gateways_own_closes_what_the_provider_had_opened() {
 }
 
 #[test]
-fn a_whole_answer_is_a_message_and_the_providers_own_where_there_is_one() {
+fn a_buffered_response_is_encoded_or_passed_through() {
     let answer =
         |body: &'static str| ClientApi::Anthropic.encode_response(200, Bytes::from_static(body.as_bytes()));
     let text = |answer: Bytes| String::from_utf8(answer.to_vec()).unwrap();
@@ -264,7 +264,7 @@ fn a_whole_answer_is_a_message_and_the_providers_own_where_there_is_one() {
 }
 
 #[test]
-fn a_refusal_is_one_of_anthropics_by_its_status() {
+fn an_error_gets_the_anthropic_type_of_its_status() {
     let refusal = |status, kind: &str| {
         let body = format!(r#"{{"error":{{"message":"No.","type":"{kind}","param":null,"code":"why"}}}}"#);
         String::from_utf8(ClientApi::Anthropic.encode_response(status, body.into()).to_vec()).unwrap()

@@ -34,7 +34,7 @@ fn check(body: &str, expected: &Expect) {
 }
 
 #[test]
-fn what_is_said_and_how_to_answer_is_told_in_openais_words() {
+fn contents_and_generation_parameters_are_translated_to_openai() {
     check(
         r#"{"systemInstruction":{"parts":[{"text":"Be brief."}]},"contents":[{"role":"user","parts":[{"text":"Hi"},
             {"inlineData":{"mimeType":"image/png","data":"aGk="}},{"inlineData":{"mimeType":"application/pdf","data":"aGk="}}]},
@@ -49,7 +49,7 @@ fn what_is_said_and_how_to_answer_is_told_in_openais_words() {
 }
 
 #[test]
-fn results_belong_to_the_first_call_of_their_name_that_has_none() {
+fn a_tool_result_matches_the_first_open_call_of_its_name() {
     check(
         r#"{"contents":[{"role":"user","parts":[{"text":"Weather?"}]},
             {"role":"model","parts":[{"functionCall":{"name":"w","args":{"city":"Rome"}},"thoughtSignature":"x"},{"functionCall":{"name":"w","args":{"city":"Paris"}}},
@@ -67,7 +67,7 @@ fn results_belong_to_the_first_call_of_their_name_that_has_none() {
 }
 
 #[test]
-fn an_answer_can_have_a_schema() {
+fn a_response_schema_is_translated() {
     let of = |manner: &str| {
         format!(r#"{{"contents":[],"generationConfig":{{"responseMimeType":"application/json"{manner}}}}}"#)
     };
@@ -95,7 +95,7 @@ fn an_answer_can_have_a_schema() {
 }
 
 #[test]
-fn what_google_alone_has_is_kept_for_it() {
+fn gemini_only_features_are_kept_for_gemini() {
     for body in [
         r#"{"contents":[],"tools":[{"googleSearch":{}}]}"#,
         r#"{"contents":[{"parts":[{"inlineData":{"mimeType":"audio/wav","data":"aGk="}}]}]}"#,
@@ -109,14 +109,14 @@ fn what_google_alone_has_is_kept_for_it() {
 }
 
 #[test]
-fn a_gemini_provider_gets_the_clients_own_bytes_at_its_models_address() {
+fn gemini_gets_the_native_body_at_its_models_path() {
     let own = wording(r#"{ "contents" : [],"newField":1e0}"#, Dialect::Gemini).expect("it is its own");
     assert_eq!(own.body, r#"{"generationConfig":{"maxOutputTokens":9}, "contents" : [],"newField":1e0}"#);
     assert_eq!(own.own_path.as_deref(), Some("models/big%2Fer:streamGenerateContent?alt=sse"));
 }
 
 #[test]
-fn streams_of_openais_dialect_are_told_as_expected_however_they_are_cut() {
+fn openai_streams_are_encoded_at_any_split() {
     let told = |pieces: &[&[u8]]| {
         let mut teller = StreamEncoder::new(ClientApi::Gemini).expect("there is much to tell");
         pieces.iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat()
@@ -124,7 +124,7 @@ fn streams_of_openais_dialect_are_told_as_expected_however_they_are_cut() {
     for (name, stream) in STREAMS {
         let whole = told(&[stream]);
         expect_file![format!("golden/surface/{name}.gemini")]
-            // Files are compared without the returns that Google ends its lines with.
+            // Google ends lines with CRLF. The comparison ignores the CRs.
             .assert_eq(&String::from_utf8_lossy(&whole).replace('\r', ""));
         for at in 0..stream.len() {
             assert_eq!(told(&[&stream[..at], &stream[at..]]), whole, "{name} cut at {at}");
@@ -133,7 +133,7 @@ fn streams_of_openais_dialect_are_told_as_expected_however_they_are_cut() {
 }
 
 #[test]
-fn whoever_speaks_as_the_provider_does_gets_its_very_words() {
+fn native_streams_pass_through() {
     for stream in [
         &include_bytes!("golden/gemini/text.sse")[..],
         include_bytes!("golden/gemini/thoughts_and_tools.sse"),
@@ -153,7 +153,7 @@ fn whoever_speaks_as_the_provider_does_gets_its_very_words() {
 }
 
 #[test]
-fn whole_answers_and_refusals_are_googles() {
+fn buffered_responses_and_errors_use_the_gemini_format() {
     let answer = |status, body: &'static str| {
         let told = ClientApi::Gemini.encode_response(status, Bytes::from_static(body.as_bytes()));
         String::from_utf8(told.to_vec()).unwrap()

@@ -38,7 +38,7 @@ fn check(fields: &str, expected: &Expect) {
 }
 
 #[test]
-fn an_input_may_be_one_text() {
+fn the_input_may_be_a_string() {
     check(
         r#""input":"Hi","instructions":"Be brief.","max_output_tokens":9,"stream":true,"store":true,"reasoning":{"effort":"low","summary":"auto"},
            "text":{"format":{"type":"text"},"verbosity":"low"},"temperature":0.2,"include":["reasoning.encrypted_content"]"#,
@@ -50,7 +50,7 @@ fn an_input_may_be_one_text() {
 }
 
 #[test]
-fn items_are_messages_and_calls_belong_to_what_was_said_before_them() {
+fn items_become_messages_and_calls_join_the_preceding_message() {
     check(
         r#""input":[{"role":"developer","content":"Be brief."},{"role":"user","content":[{"type":"input_text","text":"Weather?"},
             {"type":"input_image","image_url":"https://a/b.png","detail":"low"},{"type":"input_file","filename":"a.pdf","file_data":"data:application/pdf;base64,aGk="}]},
@@ -69,7 +69,7 @@ fn items_are_messages_and_calls_belong_to_what_was_said_before_them() {
 }
 
 #[test]
-fn a_schema_is_one_in_both() {
+fn a_response_schema_is_translated() {
     check(
         r#""input":"Hi","text":{"format":{"type":"json_schema","name":"n","strict":true,"schema":{"type":"object"}}}"#,
         &expect![[r#"
@@ -87,7 +87,7 @@ fn a_schema_is_one_in_both() {
 }
 
 #[test]
-fn what_only_this_api_has_is_refused_elsewhere_and_is_not_bounded_by_its_bytes() {
+fn responses_only_features_are_rejected_elsewhere_and_not_bounded_by_bytes() {
     for fields in [
         r#""input":"Hi","conversation":"conv_1""#,
         r#""input":"Hi","tools":[{"type":"web_search"}]"#,
@@ -109,7 +109,7 @@ fn what_only_this_api_has_is_refused_elsewhere_and_is_not_bounded_by_its_bytes()
     assert_eq!(refused.param(), Some("input"));
 }
 
-/// The request for a provider that has this API itself.
+/// Builds the request for a provider that supports the Responses API natively.
 fn natively(fields: &str, limit: Option<u64>) -> (String, Result<u64, Unbounded>) {
     let body = Bytes::from(format!(r#"{{"model":"m",{fields}}}"#));
     let (mut ours, foreign) = ClientApi::Responses.decode_request(&body, &UrlParams::default()).unwrap();
@@ -127,7 +127,7 @@ fn natively(fields: &str, limit: Option<u64>) -> (String, Result<u64, Unbounded>
 }
 
 #[test]
-fn a_provider_that_has_this_api_gets_the_clients_own_words() {
+fn a_responses_provider_gets_the_native_body() {
     let said = r#""input":"Hi","store" : true,"x":1e0"#;
     let (told, bound) = natively(said, None);
     assert_eq!(told, format!(r#"{{"model":"big",{said}}}"#));
@@ -139,7 +139,7 @@ fn a_provider_that_has_this_api_gets_the_clients_own_words() {
 }
 
 #[test]
-fn what_a_provider_adds_from_before_is_bounded_by_what_its_model_takes() {
+fn stored_context_is_bounded_by_the_context_window() {
     for fields in [
         r#""input":"Hi","previous_response_id":"resp_1""#,
         r#""input":[{"role":"user","content":"Hi"},{"type":"reasoning","id":"rs_1","summary":[]}]"#,
@@ -152,7 +152,7 @@ fn what_a_provider_adds_from_before_is_bounded_by_what_its_model_takes() {
 }
 
 #[test]
-fn a_native_stream_passes_as_it_is_and_is_read_for_its_cost() {
+fn a_native_stream_passes_through_and_its_usage_is_read() {
     let stream = "event: response.created\ndata: {\"type\":\"response.created\",\"response\":{\"id\":\"resp_1\"}}\n\n\
         event: response.output_text.delta\ndata: {\"type\":\"response.output_text.delta\",\"delta\":\"Hi\"}\n\n\
         event: response.completed\ndata: {\"type\":\"response.completed\",\"response\":{\"usage\":{\"input_tokens\":3,\"output_tokens\":1}}}\n\n";
@@ -173,7 +173,7 @@ fn a_native_stream_passes_as_it_is_and_is_read_for_its_cost() {
 }
 
 #[test]
-fn streams_are_told_as_expected_however_they_are_cut() {
+fn streams_are_encoded_at_any_split() {
     let told = |pieces: &[&[u8]]| {
         let mut teller = StreamEncoder::new(ClientApi::Responses).expect("there is much to tell");
         pieces.iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat()
@@ -188,7 +188,7 @@ fn streams_are_told_as_expected_however_they_are_cut() {
 }
 
 #[test]
-fn a_whole_answer_is_a_response_and_a_refusal_stays_as_it_is() {
+fn a_buffered_response_is_encoded_and_an_error_is_unchanged() {
     let answer = |status, body: &'static str| {
         let told = ClientApi::Responses.encode_response(status, Bytes::from_static(body.as_bytes()));
         String::from_utf8(told.to_vec()).unwrap()

@@ -33,7 +33,7 @@ fn told(fields: &str, expected: &Expect) {
 }
 
 #[test]
-fn what_the_system_says_stands_apart_and_texts_that_say_nothing_are_left_out() {
+fn system_messages_are_separated_and_empty_texts_omitted() {
     told(
         r#""messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":""},
             {"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]}],"temperature":1.7,"stop":"END","stream":true"#,
@@ -45,7 +45,7 @@ fn what_the_system_says_stands_apart_and_texts_that_say_nothing_are_left_out() {
 }
 
 #[test]
-fn results_of_tools_are_told_by_the_person_in_one_turn() {
+fn tool_results_are_merged_into_one_user_turn() {
     told(
         r#""messages":[{"role":"user","content":"Weather?"},
             {"role":"assistant","content":null,"thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"}],
@@ -63,7 +63,7 @@ fn results_of_tools_are_told_by_the_person_in_one_turn() {
 }
 
 #[test]
-fn images_and_files_are_sent_along_or_named() {
+fn images_and_files_are_sent_inline_or_by_reference() {
     told(
         r#""messages":[{"role":"user","content":[
             {"type":"image_url","image_url":{"url":"data:image/png;base64,aGk=","detail":"low"}},
@@ -77,7 +77,7 @@ fn images_and_files_are_sent_along_or_named() {
 }
 
 #[test]
-fn schemas_keep_their_order_and_what_has_no_word_is_named() {
+fn schemas_keep_their_order_and_ignored_fields_are_reported() {
     told(
         r#""messages":[{"role":"user","content":"x"}],"seed":7,"logit_bias":null,"frequency_penalty":0.5,"service_tier":"auto",
            "reasoning_effort":"high","safety_identifier":"ann","user":"old",
@@ -97,7 +97,7 @@ fn schemas_keep_their_order_and_what_has_no_word_is_named() {
 }
 
 #[test]
-fn what_would_make_another_answer_is_refused_by_name() {
+fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     let refused = |fields: &str| {
         let body = Bytes::from(format!(r#"{{"model":"m","max_tokens":1,{fields}}}"#));
         Dialect::Anthropic
@@ -136,7 +136,7 @@ fn recorded_streams_are_translated_as_expected() {
 }
 
 #[test]
-fn no_way_of_cutting_a_stream_matters() {
+fn decoding_is_independent_of_chunk_boundaries() {
     for (name, stream) in STREAMS {
         let whole = translated([*stream]);
         for at in 0..stream.len() {
@@ -147,7 +147,7 @@ fn no_way_of_cutting_a_stream_matters() {
 }
 
 #[test]
-fn what_reads_openais_streams_reads_these() {
+fn the_stream_reader_accepts_decoded_streams() {
     let read = |name: &str| {
         let (_, stream) = STREAMS.iter().find(|(other, _)| *other == name).expect("a stream");
         let mut reader = StreamReader::new(UsageChunk::Hide, 1, 4_096);
@@ -171,7 +171,7 @@ fn what_reads_openais_streams_reads_these() {
 }
 
 #[test]
-fn a_whole_answer_is_translated_with_all_that_the_next_request_needs() {
+fn a_buffered_response_keeps_the_state_for_the_next_request() {
     let body = br#"{"id":"msg_1","type":"message","role":"assistant","model":"claude-x","content":[
         {"type":"thinking","thinking":"Hm","signature":"S"},{"type":"text","text":"It "},{"type":"text","text":"rains."},
         {"type":"tool_use","id":"a","name":"w","input":{"z":1,"a":2}}],
@@ -182,7 +182,7 @@ fn a_whole_answer_is_translated_with_all_that_the_next_request_needs() {
 }
 
 #[test]
-fn a_refusal_is_one_that_sdks_understand_and_what_is_none_stays_as_it_is() {
+fn errors_are_translated_and_other_bodies_are_unchanged() {
     let refusal = |body: &'static str| {
         Dialect::Anthropic.decode_error(400, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis)
     };

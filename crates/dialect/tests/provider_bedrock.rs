@@ -29,8 +29,8 @@ fn told(fields: &str, expected: &Expect) {
     expected.assert_eq(&shown(chat(fields)));
 }
 
-/// Only what the request says beyond its only text.
-fn manner(fields: &str) -> String {
+/// Returns the encoded request without its single message.
+fn encoded_params(fields: &str) -> String {
     let told = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
         .expect("it has a word for it");
     let body = String::from_utf8_lossy(&told.body).into_owned();
@@ -39,7 +39,7 @@ fn manner(fields: &str) -> String {
 }
 
 #[test]
-fn what_the_system_says_stands_apart_turns_alternate_and_marks_of_the_cache_follow_what_they_mark() {
+fn system_messages_are_separated_turns_alternate_and_cache_points_follow_their_content() {
     told(
         r#""messages":[{"role":"system","content":[{"type":"text","text":"Be brief.","cache_control":{"type":"ephemeral","ttl":"1h"}}]},
             {"role":"user","content":[{"type":"text","text":" \n"},{"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]},
@@ -63,7 +63,7 @@ fn what_the_system_says_stands_apart_turns_alternate_and_marks_of_the_cache_foll
 }
 
 #[test]
-fn calls_their_results_and_signed_thoughts_are_told_as_they_were() {
+fn tool_calls_results_and_signed_reasoning_are_preserved() {
     told(
         r#""messages":[{"role":"user","content":"Weather?"},
             {"role":"assistant","content":"I look.","thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"},
@@ -85,7 +85,7 @@ fn calls_their_results_and_signed_thoughts_are_told_as_they_were() {
 }
 
 #[test]
-fn images_sound_and_files_are_sent_along() {
+fn images_audio_and_files_are_sent_inline() {
     told(
         r#""messages":[{"role":"user","content":[
             {"type":"image_url","image_url":{"url":"data:image/png;base64,aGk=","detail":"low"}},
@@ -101,7 +101,7 @@ fn images_sound_and_files_are_sent_along() {
 }
 
 #[test]
-fn wishes_have_their_fields() {
+fn generation_parameters_are_mapped() {
     let said = [
         r#""temperature":1.7,"top_p":0.5,"top_k":40"#,
         r#""stop":"END""#,
@@ -114,7 +114,7 @@ fn wishes_have_their_fields() {
         r#""service_tier":"flex","seed":7,"user":"ann","metadata":null"#,
         r#""service_tier":"auto","parallel_tool_calls":false,"stream_options":{"include_usage":true}"#,
     ];
-    let lines = said.map(|fields| format!("{fields}\n    {}\n", manner(fields)));
+    let lines = said.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
     expect![[r#"
         "temperature":1.7,"top_p":0.5,"top_k":40
             {"inferenceConfig":{"maxTokens":64,"temperature":1.0,"topP":0.5},"additionalModelRequestFields":{"top_k":40}}
@@ -147,11 +147,11 @@ fn wishes_have_their_fields() {
 }
 
 #[test]
-fn a_tool_must_or_may_or_must_not_be_called() {
+fn tool_choice_is_mapped() {
     let tool = r#"{"type":"function","function":{"name":"f"}}"#;
     let choices = ["null", r#""auto""#, r#""none""#, r#""required""#, tool];
     let lines = choices.map(|choice| {
-        manner(&format!(r#""tools":[{tool}],"tool_choice":{choice},"parallel_tool_calls":false"#))
+        encoded_params(&format!(r#""tools":[{tool}],"tool_choice":{choice},"parallel_tool_calls":false"#))
     });
     expect![[r#"
         {"inferenceConfig":{"maxTokens":64},"toolConfig":{"tools":[{"toolSpec":{"name":"f","inputSchema":{"json":{"type":"object","properties":{}}}}}]}} parallel_tool_calls
@@ -162,7 +162,7 @@ fn a_tool_must_or_may_or_must_not_be_called() {
 }
 
 #[test]
-fn what_would_make_another_answer_is_refused_by_name() {
+fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     let refused = |fields: &str| chat(fields).expect_err("it has no such thing").to_string();
     let message = |part: &str| refused(&format!(r#""messages":[{{"role":"user","content":[{part}]}}]"#));
     let call = r#"{"role":"assistant","tool_calls":[{"id":"a","function":{"name":"f","arguments":"{}"}}]}"#;
@@ -224,7 +224,7 @@ const THOUGHTS_AND_TOOLS: &[(&str, &str)] = &[
     ("metadata", r#"{"usage":{"inputTokens":20,"outputTokens":7,"totalTokens":27}}"#),
 ];
 
-/// Each with what it shows.
+/// Returns the test streams, each with a description.
 fn streams() -> Vec<(&'static str, Vec<u8>)> {
     let begun = stream(&TEXT[..3]);
     let broken =
@@ -262,7 +262,7 @@ fn streams_are_translated_message_by_message() {
     let said = |name: &str| {
         let stream = streams().into_iter().find(|(other, _)| *other == name).expect("a stream").1;
         let said = String::from_utf8_lossy(&translated([&stream[..]])).into_owned();
-        // What all chunks have in common.
+        // Omit the fields that all chunks share.
         said.replace(r#""id":"c","object":"chat.completion.chunk","created":1700000000,"model":"m","#, "")
     };
     expect![[r#"
@@ -328,7 +328,7 @@ fn streams_are_translated_message_by_message() {
 }
 
 #[test]
-fn no_way_of_cutting_a_stream_matters() {
+fn decoding_is_independent_of_chunk_boundaries() {
     for (name, stream) in streams() {
         let whole = translated([&stream[..]]);
         for at in 0..stream.len() {
@@ -339,7 +339,7 @@ fn no_way_of_cutting_a_stream_matters() {
 }
 
 #[test]
-fn what_reads_openais_streams_reads_these() {
+fn the_stream_reader_accepts_decoded_streams() {
     let read = |name: &str| {
         let stream = streams().into_iter().find(|(other, _)| *other == name).expect("a stream").1;
         let mut reader = StreamReader::new(UsageChunk::Hide, 1, 4_096);
@@ -372,7 +372,7 @@ fn answer(body: &str) -> String {
 }
 
 #[test]
-fn a_whole_answer_is_translated_with_all_that_the_next_request_needs() {
+fn a_buffered_response_keeps_the_state_for_the_next_request() {
     let answer = answer(
         r#"{"metrics":{"latencyMs":1},"output":{"message":{"content":[{"reasoningContent":{"reasoningText":{"signature":"S","text":"Hm"}}},
             {"reasoningContent":{"redactedContent":"R"}},{"text":"It "},{"text":"rains."},{"toolUse":{"input":{"z": 1,"a":2},"name":"w","toolUseId":"a"}}],
@@ -393,7 +393,7 @@ fn a_whole_answer_is_translated_with_all_that_the_next_request_needs() {
 }
 
 #[test]
-fn an_answer_ends_as_openais_do() {
+fn finish_reasons_are_mapped() {
     let ended = |reason: &str| {
         let output = r#""output":{"message":{"role":"assistant","content":[{"text":"a"}]}}"#;
         let answer = answer(&format!(r#"{{{output},"stopReason":"{reason}"}}"#));
@@ -425,7 +425,7 @@ fn an_answer_ends_as_openais_do() {
 }
 
 #[test]
-fn a_refusal_is_of_the_kind_that_its_status_says() {
+fn the_error_type_follows_the_status() {
     let told = |status, body: &'static str| {
         let told =
             Dialect::Bedrock.decode_error(status, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis);

@@ -27,8 +27,8 @@ fn told(fields: &str, expected: &Expect) {
     expected.assert_eq(&shown(chat(fields)));
 }
 
-/// Only what the request says beyond its only text.
-fn manner(fields: &str) -> String {
+/// Returns the encoded request without its single message.
+fn encoded_params(fields: &str) -> String {
     let told = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
         .expect("it has a word for it");
     let body = String::from_utf8_lossy(&told.body).into_owned();
@@ -38,7 +38,7 @@ fn manner(fields: &str) -> String {
 }
 
 #[test]
-fn a_conversation_stays_as_it_is_but_for_plans() {
+fn messages_are_unchanged_except_for_tool_plans() {
     told(
         r#""messages":[{"role":"developer","content":"Be brief."},{"role":"user","content":[{"type":"text","text":""},
             {"type":"text","text":"See","cache_control":{"type":"ephemeral"}},{"type":"image_url","image_url":{"url":"data:image/png;base64,aGk="}},
@@ -56,7 +56,7 @@ fn a_conversation_stays_as_it_is_but_for_plans() {
 }
 
 #[test]
-fn wishes_have_their_fields() {
+fn generation_parameters_are_mapped() {
     let said = [
         r#""temperature":1.7,"top_p":1,"top_k":40,"seed":-1"#,
         r#""top_p":0.5,"stop":["a","b"]"#,
@@ -69,7 +69,7 @@ fn wishes_have_their_fields() {
         r#""reasoning_effort":"high""#,
         r#""logit_bias":{"1":2},"user":"ann","service_tier":"flex","parallel_tool_calls":false"#,
     ];
-    let lines = said.map(|fields| format!("{fields}\n    {}\n", manner(fields)));
+    let lines = said.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
     expect![[r#"
         "temperature":1.7,"top_p":1,"top_k":40,"seed":-1
             {"max_tokens":64,"temperature":1.0,"p":0.99,"k":40,"seed":18446744073709551615,"stream":false}
@@ -95,12 +95,12 @@ fn wishes_have_their_fields() {
 }
 
 #[test]
-fn tools_are_strict_together_and_the_only_one_that_must_be_called_is_the_only_one_known() {
+fn strictness_covers_all_tools_and_a_forced_tool_is_sent_alone() {
     let tool =
         |name: &str, more: &str| format!(r#"{{"type":"function","function":{{"name":"{name}"{more}}}}}"#);
     let strict = r#","parameters":{"required":["a"]},"strict":true"#;
     let choose = |tools: &[String], choice: &str| {
-        manner(&format!(r#""tools":[{}],"tool_choice":{choice}"#, tools.join(",")))
+        encoded_params(&format!(r#""tools":[{}],"tool_choice":{choice}"#, tools.join(",")))
     };
     let lines = [
         choose(&[tool("f", "")], "null"),
@@ -120,7 +120,7 @@ fn tools_are_strict_together_and_the_only_one_that_must_be_called_is_the_only_on
 }
 
 #[test]
-fn what_would_make_another_answer_is_refused_by_name() {
+fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     let refused = |part: &str| {
         let fields = format!(r#""messages":[{{"role":"user","content":[{part}]}}]"#);
         chat(&fields).expect_err("it has no such thing").field()
@@ -274,7 +274,7 @@ fn streams_are_translated_event_by_event() {
 }
 
 #[test]
-fn no_way_of_cutting_a_stream_matters() {
+fn decoding_is_independent_of_chunk_boundaries() {
     for (name, stream) in STREAMS {
         let (stream, whole) = (stream.as_bytes(), translated([stream.as_bytes()]));
         for at in 0..stream.len() {
@@ -285,7 +285,7 @@ fn no_way_of_cutting_a_stream_matters() {
 }
 
 #[test]
-fn what_reads_openais_streams_reads_these() {
+fn the_stream_reader_accepts_decoded_streams() {
     let read = |stream: &str| {
         let mut reader = StreamReader::new(UsageChunk::Hide, 1, 4_096);
         reader.feed(&translated([stream.as_bytes()])).expect("events are short");
@@ -293,7 +293,7 @@ fn what_reads_openais_streams_reads_these() {
         let usage = reader.progress().usage.found();
         (reader.end(), usage.map(|usage| [usage.prompt, usage.cached, usage.completion].map(Tokens::get)))
     };
-    // Twelve were read anew, of which all may be billed: eight of the twenty came from the cache for sure.
+    // Twelve tokens were uncached and may all be billed, so at least eight of the twenty came from the cache.
     assert_eq!(read(TEXT), (StreamEnd::Done, Some([20, 8, 7])));
     assert_eq!(read(TOOLS), (StreamEnd::Done, None), "what was read is not what is billed");
     assert_eq!(read(FAILED), (StreamEnd::Failed, Some([20, 0, 1])), "it costs what it says");
@@ -308,7 +308,7 @@ fn answer(body: &str) -> String {
 }
 
 #[test]
-fn a_whole_answer_is_translated() {
+fn a_buffered_response_is_translated() {
     let usage = r#""usage":{"billed_units":{"input_tokens":10,"output_tokens":9}}"#;
     let said = [
         r#""finish_reason":"COMPLETE","message":{"role":"assistant","content":[{"type":"thinking","thinking":"Hm"},{"type":"text","text":"Hi"}]}"#,
@@ -329,7 +329,7 @@ fn a_whole_answer_is_translated() {
 }
 
 #[test]
-fn a_refusal_is_of_the_kind_that_its_status_says() {
+fn the_error_type_follows_the_status() {
     let told = |status, body: &'static str| {
         let told =
             Dialect::Cohere.decode_error(status, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis);
@@ -357,7 +357,7 @@ fn asked(operation: Operation, fields: &str) -> (String, Bytes) {
 }
 
 #[test]
-fn embeddings_are_for_documents_unless_said_otherwise_and_never_of_half_a_text() {
+fn embeddings_default_to_documents_and_are_never_truncated() {
     let (one, numbers) = asked(Operation::Embeddings, r#""input":"a\"b","user":"ann""#);
     let own = r#""input":["a","b"],"dimensions":256,"encoding_format":"base64","input_type":"search_query","truncate":"END""#;
     let (several, packed) = asked(Operation::Embeddings, own);
@@ -386,7 +386,7 @@ fn embeddings_are_for_documents_unless_said_otherwise_and_never_of_half_a_text()
 }
 
 #[test]
-fn a_ranking_has_the_texts_if_they_are_wanted() {
+fn a_rerank_response_includes_documents_on_request() {
     let documents = r#""query":"q","documents":["a",{"text":"b\"c"}],"top_n":2"#;
     let (plain, without) = asked(Operation::Rerank, documents);
     let (shown, with) =

@@ -41,8 +41,8 @@ fn told(fields: &str, expected: &Expect) {
     expected.assert_eq(&shown(chat(fields)));
 }
 
-/// Only what the request says beyond its only text.
-fn manner(fields: &str) -> String {
+/// Returns the encoded request without its single message.
+fn encoded_params(fields: &str) -> String {
     let told = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
         .expect("it has a word for it");
     let body = String::from_utf8_lossy(&told.body).into_owned();
@@ -52,7 +52,7 @@ fn manner(fields: &str) -> String {
 }
 
 #[test]
-fn what_the_system_says_stands_apart_and_turns_alternate() {
+fn system_messages_are_separated_and_turns_alternate() {
     told(
         r#""messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":""},
             {"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]},{"role":"developer","content":"And kind."},
@@ -67,7 +67,7 @@ fn what_the_system_says_stands_apart_and_turns_alternate() {
 }
 
 #[test]
-fn where_only_the_system_speaks_it_is_answered() {
+fn a_request_with_only_system_messages_is_accepted() {
     told(
         r#""messages":[{"role":"system","content":"Say hello."}]"#,
         &expect![[r#"
@@ -79,7 +79,7 @@ fn where_only_the_system_speaks_it_is_answered() {
 }
 
 #[test]
-fn results_of_tools_stand_in_a_turn_of_their_own_and_calls_keep_their_signatures() {
+fn tool_results_get_their_own_turn_and_calls_keep_their_signatures() {
     told(
         r#""messages":[{"role":"user","content":"Weather?"},
             {"role":"assistant","content":"I look.","tool_calls":[
@@ -99,7 +99,7 @@ fn results_of_tools_stand_in_a_turn_of_their_own_and_calls_keep_their_signatures
 }
 
 #[test]
-fn the_first_of_the_calls_that_another_model_made_is_said_to_have_no_signature() {
+fn the_first_call_from_another_model_gets_a_placeholder_signature() {
     told(
         r#""messages":[{"role":"user","content":"x"},
             {"role":"assistant","content":"a","extra_content":{"google":{"thought_signature":"T"}}},{"role":"user","content":"y"},
@@ -117,7 +117,7 @@ fn the_first_of_the_calls_that_another_model_made_is_said_to_have_no_signature()
 }
 
 #[test]
-fn images_sound_and_files_are_sent_along_or_named() {
+fn images_audio_and_files_are_sent_inline_or_by_reference() {
     told(
         r#""messages":[{"role":"user","content":[
             {"type":"image_url","image_url":{"url":"data:image/png;base64,aGk=","detail":"low"}},
@@ -134,7 +134,7 @@ fn images_sound_and_files_are_sent_along_or_named() {
 }
 
 #[test]
-fn wishes_have_their_fields() {
+fn generation_parameters_are_mapped() {
     let said = [
         r#""temperature":1.7,"top_p":0.5,"top_k":40"#,
         r#""stop":"END""#,
@@ -152,7 +152,7 @@ fn wishes_have_their_fields() {
         r#""parallel_tool_calls":false"#,
         r#""modalities":["text","image"]"#,
     ];
-    let lines = said.map(|fields| format!("{fields}\n    {}\n", manner(fields)));
+    let lines = said.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
     expect![[r#"
         "temperature":1.7,"top_p":0.5,"top_k":40
             {"generationConfig":{"temperature":1.7,"topP":0.5,"topK":40}}
@@ -189,10 +189,11 @@ fn wishes_have_their_fields() {
 }
 
 #[test]
-fn effort_is_a_level_that_every_model_knows_or_what_the_client_says_in_googles_words() {
+fn reasoning_effort_maps_to_a_common_level_unless_set_natively() {
     let efforts = ["none", "minimal", "low", "medium", "high", "xhigh", "heroic"];
-    let lines =
-        efforts.map(|effort| format!("{effort}: {}\n", manner(&format!(r#""reasoning_effort":"{effort}""#))));
+    let lines = efforts.map(|effort| {
+        format!("{effort}: {}\n", encoded_params(&format!(r#""reasoning_effort":"{effort}""#)))
+    });
     expect![[r#"
         none: {"generationConfig":{"thinkingConfig":{"includeThoughts":true,"thinkingLevel":"LOW"}}} reasoning_effort
         minimal: {"generationConfig":{"thinkingConfig":{"includeThoughts":true,"thinkingLevel":"LOW"}}}
@@ -206,14 +207,14 @@ fn effort_is_a_level_that_every_model_knows_or_what_the_client_says_in_googles_w
     expect![[
         r#"{"safetySettings":[{"category":"c"}],"generationConfig":{"thinkingConfig":{"thinking_budget":0}}}"#
     ]]
-    .assert_eq(&manner(own));
+    .assert_eq(&encoded_params(own));
 }
 
 #[test]
-fn a_tool_must_or_may_or_must_not_be_called() {
+fn tool_choice_is_mapped() {
     let choose = |choice: &str, strict: &str| {
         let tool = format!(r#"{{"type":"function","function":{{"name":"f"{strict}}}}}"#);
-        manner(&format!(r#""tools":[{tool}],"tool_choice":{choice},"parallel_tool_calls":true"#))
+        encoded_params(&format!(r#""tools":[{tool}],"tool_choice":{choice},"parallel_tool_calls":true"#))
     };
     let only = r#"{"type":"function","function":{"name":"f"}}"#;
     let lines = [
@@ -225,7 +226,7 @@ fn a_tool_must_or_may_or_must_not_be_called() {
         choose("null", r#","strict":true"#),
         choose(r#""auto""#, r#","strict":false"#),
         choose(r#""required""#, r#","strict":true"#),
-        manner(r#""tools":[],"tool_choice":"auto""#),
+        encoded_params(r#""tools":[],"tool_choice":"auto""#),
     ];
     expect![[r#"
         {"tools":[{"functionDeclarations":[{"name":"f"}]}],"generationConfig":{}}
@@ -240,7 +241,7 @@ fn a_tool_must_or_may_or_must_not_be_called() {
 }
 
 #[test]
-fn what_would_make_another_answer_is_refused_by_name() {
+fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     let refused = |fields: &str| chat(fields).expect_err("it has no such thing").to_string();
     let message = |part: &str| refused(&format!(r#""messages":[{{"role":"user","content":[{part}]}}]"#));
     for (said, field) in [
@@ -266,7 +267,7 @@ fn recorded_streams_are_translated_as_expected() {
 }
 
 #[test]
-fn no_way_of_cutting_a_stream_matters() {
+fn decoding_is_independent_of_chunk_boundaries() {
     for (name, stream) in STREAMS {
         let whole = translated([*stream]);
         for at in 0..stream.len() {
@@ -284,7 +285,7 @@ fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
 }
 
 #[test]
-fn what_reads_openais_streams_reads_these() {
+fn the_stream_reader_accepts_decoded_streams() {
     let read = |name: &str| {
         let (_, stream) = STREAMS.iter().find(|(other, _)| *other == name).expect("a stream");
         let mut reader = StreamReader::new(UsageChunk::Hide, 1, 4_096);
@@ -318,7 +319,7 @@ const CALLS: &str = r#"{"candidates":[{"content":{"role":"model","parts":[{"text
     "usageMetadata":{"promptTokenCount":10,"candidatesTokenCount":4,"thoughtsTokenCount":5,"totalTokenCount":19},"modelVersion":"gemini-x","responseId":"r"}"#;
 
 #[test]
-fn a_whole_answer_is_translated_with_all_that_the_next_request_needs() {
+fn a_buffered_response_keeps_the_state_for_the_next_request() {
     let answer = answer(CALLS);
     expect![[r#"{"id":"r","object":"chat.completion","created":1700000000,"model":"gemini-x","choices":[{"index":0,"message":{"role":"assistant","content":"It rains.","reasoning_content":"Hm","tool_calls":[{"id":"call_r_0","type":"function","function":{"name":"w","arguments":"{\"z\": 1,\"a\":2}"},"extra_content":{"google":{"thought_signature":"EqQB"}}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":5,"audio_tokens":0}}}"#]].assert_eq(&answer);
     let completion: serde_json::Value = serde_json::from_str(&answer).expect("it is JSON");
@@ -335,7 +336,7 @@ fn a_whole_answer_is_translated_with_all_that_the_next_request_needs() {
 }
 
 #[test]
-fn an_answer_ends_as_openais_do() {
+fn finish_reasons_are_mapped() {
     let ended = |reason: &str| {
         let part = r#"{"content":{"parts":[{"text":"a"}]},"finishMessage":"so","finishReason""#;
         let answer = answer(&format!(r#"{{"candidates":[{part}:"{reason}"}}]}}"#));
@@ -365,7 +366,7 @@ fn an_answer_ends_as_openais_do() {
 }
 
 #[test]
-fn a_prompt_that_was_blocked_has_an_answer_that_says_so_and_costs_what_it_says() {
+fn a_blocked_prompt_is_reported_with_its_usage() {
     let usage = r#""usageMetadata":{"promptTokenCount":9,"totalTokenCount":9}"#;
     let blocked =
         answer(&format!(r#"{{"promptFeedback":{{"blockReason":"SAFETY"}},{usage},"responseId":"r"}}"#));
@@ -399,12 +400,12 @@ fn every_token_is_charged_once_and_in_its_class() {
             r#""promptTokenCount":10,"candidatesTokenCount":4,"thoughtsTokenCount":5,"totalTokenCount":19"#,
             "10 (0 cached, 0 sound) + 9 (5 thoughts), Ordinary",
         ),
-        // Thoughts that are counted among what was said.
+        // The reasoning tokens are included in the candidate count.
         (
             r#""promptTokenCount":10,"candidatesTokenCount":9,"thoughtsTokenCount":5,"totalTokenCount":19"#,
             "10 (0 cached, 0 sound) + 9 (5 thoughts), Ordinary",
         ),
-        // All of the limit was thought.
+        // Reasoning used the entire output limit.
         (
             r#""promptTokenCount":10,"thoughtsTokenCount":64,"totalTokenCount":74"#,
             "10 (0 cached, 0 sound) + 64 (64 thoughts), Ordinary",
@@ -417,7 +418,7 @@ fn every_token_is_charged_once_and_in_its_class() {
             r#""promptTokenCount":99,"cachedContentTokenCount":60,"promptTokensDetails":[{"modality":"TEXT","tokenCount":67},{"modality":"AUDIO","tokenCount":32}]"#,
             "99 (60 cached, 32 sound) + 0 (0 thoughts), Ordinary",
         ),
-        // What nobody explains is output.
+        // Tokens that appear only in the total count as output.
         (
             r#""promptTokenCount":10,"candidatesTokenCount":4,"totalTokenCount":50"#,
             "10 (0 cached, 0 sound) + 40 (0 thoughts), Ordinary",
@@ -438,7 +439,7 @@ fn refusal(status: &str, details: &str) -> String {
 }
 
 #[test]
-fn a_refusal_is_one_that_sdks_understand_and_what_is_none_stays_as_it_is() {
+fn errors_are_translated_and_other_bodies_are_unchanged() {
     let kind = |status: &str| {
         let told = Dialect::Gemini.decode_error(400, Bytes::from(refusal(status, "")), BodyFormat::OpenAis);
         let told: serde_json::Value = serde_json::from_slice(&told).expect("it is JSON");
@@ -463,7 +464,7 @@ fn a_refusal_is_one_that_sdks_understand_and_what_is_none_stays_as_it_is() {
 }
 
 #[test]
-fn whom_it_refuses_and_for_how_long_is_read_where_google_says_it() {
+fn account_errors_and_retry_delays_are_read_from_the_error() {
     let hints =
         |status: &str, details: &str| Dialect::Gemini.error_hints(refusal(status, details).as_bytes());
     let retry = r#"{"@type":"type.googleapis.com/google.rpc.QuotaFailure","violations":[{}]},{"@type":"type.googleapis.com/google.rpc.RetryInfo","retryDelay":"34.5s"}"#;
@@ -477,7 +478,7 @@ fn whom_it_refuses_and_for_how_long_is_read_where_google_says_it() {
 }
 
 #[test]
-fn embeddings_are_a_batch_and_come_back_as_they_are_wanted() {
+fn embeddings_are_batched_and_returned_in_the_requested_encoding() {
     let ask = |fields: &str| {
         let body = Bytes::from(format!(r#"{{"model":"e/1",{fields}}}"#));
         (shown(Dialect::Gemini.encode_request(Operation::Embeddings, &body)), body)

@@ -37,7 +37,7 @@ fn wish(conversation: &mut Conversation, event: &str) -> ResponseRequest {
 }
 
 #[test]
-fn a_provider_is_told_not_to_answer_by_itself_and_the_client_sees_what_it_wanted() {
+fn automatic_responses_are_disabled_but_the_client_sees_its_own_settings() {
     let mut conversation = strict();
     let opening: Value = serde_json::from_str(&conversation.initial_update(CREATED).unwrap()).unwrap();
     assert_eq!(opening["session"]["audio"]["input"]["turn_detection"]["create_response"], false);
@@ -55,7 +55,7 @@ fn a_provider_is_told_not_to_answer_by_itself_and_the_client_sees_what_it_wanted
 }
 
 #[test]
-fn sessions_that_begin_otherwise_are_none_of_this_api() {
+fn an_unsupported_first_event_opens_no_session() {
     for event in
         ["", "{}", r#"{"type":"session.created","session":{"turn_detection":{"type":"server_vad"}}}"#]
     {
@@ -64,7 +64,7 @@ fn sessions_that_begin_otherwise_are_none_of_this_api() {
 }
 
 #[test]
-fn speech_is_answered_when_it_is_part_of_the_conversation_unless_the_client_does_that_itself() {
+fn committed_speech_triggers_a_response_unless_the_client_requests_it() {
     let mut conversation = strict();
     let news = |conversation: &mut Conversation, kind: &str| {
         conversation
@@ -81,7 +81,7 @@ fn speech_is_answered_when_it_is_part_of_the_conversation_unless_the_client_does
 }
 
 #[test]
-fn an_answer_has_the_shortest_of_the_limits_that_are_said() {
+fn a_response_gets_the_applicable_output_limit() {
     let mut conversation = strict();
     let limit_of = |event: String| {
         serde_json::from_str::<Value>(&event).unwrap()["response"]["max_output_tokens"].clone()
@@ -101,7 +101,7 @@ fn an_answer_has_the_shortest_of_the_limits_that_are_said() {
 }
 
 #[test]
-fn a_complaint_about_an_answer_names_it_as_the_client_did_and_no_other_passes_for_one() {
+fn only_an_error_about_the_pending_response_rejects_it_with_the_clients_id() {
     let mut conversation = strict();
     let wish = wish(&mut conversation, r#"{"type":"response.create","event_id":"mine"}"#);
     let sent: Value = serde_json::from_str(&conversation.request_response(wish, None)).unwrap();
@@ -118,7 +118,7 @@ fn a_complaint_about_an_answer_names_it_as_the_client_did_and_no_other_passes_fo
 }
 
 #[test]
-fn what_has_no_bound_is_refused_where_a_budget_counts_it_alone() {
+fn unbounded_features_are_rejected_only_under_a_budget() {
     let cases = [
         (
             r#"{"type":"session.update","session":{"audio":{"input":{"transcription":{"model":"whisper-1"}}}}}"#,
@@ -139,7 +139,7 @@ fn what_has_no_bound_is_refused_where_a_budget_counts_it_alone() {
 }
 
 #[test]
-fn what_the_gateway_does_not_know_or_two_readers_may_read_differently_is_refused() {
+fn unknown_or_ambiguous_events_are_rejected() {
     for event in [
         "hello",
         r#"{"type":"response.create_many"}"#,
@@ -153,7 +153,7 @@ fn what_the_gateway_does_not_know_or_two_readers_may_read_differently_is_refused
 }
 
 #[test]
-fn no_event_panics_whatever_stands_in_the_place_of_an_object() {
+fn a_non_object_in_place_of_an_object_does_not_panic() {
     let odd = ["null", "7", r#""a""#, "[]", r#"[{"type":"message"}]"#, "{}"];
     let paths = [
         "session",
@@ -194,7 +194,7 @@ fn no_event_panics_whatever_stands_in_the_place_of_an_object() {
 }
 
 #[test]
-fn the_bound_grows_with_all_that_was_said_on_either_side() {
+fn the_bound_grows_with_input_and_output() {
     let mut conversation = strict();
     let begun = conversation.bound();
     assert!(begun.text.get() > CREATED.len() as u64 && begun.sound == Tokens::ZERO);
@@ -220,7 +220,7 @@ fn passed_as_it_is(conversation: &mut Conversation, event: &str) {
 }
 
 #[test]
-fn usage_tells_text_sound_and_what_was_cached_of_each() {
+fn usage_separates_text_audio_and_their_cached_tokens() {
     let usage = |response: &str| {
         strict().on_provider_event(&format!(r#"{{"type":"response.done","response":{response}}}"#)).news
     };
@@ -246,7 +246,7 @@ fn usage_tells_text_sound_and_what_was_cached_of_each() {
 }
 
 #[test]
-fn an_answer_that_fails_after_content_was_worked_on() {
+fn a_response_that_fails_after_content_counts_as_ended() {
     let mut conversation = strict();
     let failed = r#"{"type":"response.done","response":{"status":"failed","usage":null}}"#;
     assert_eq!(
@@ -262,7 +262,7 @@ fn an_answer_that_fails_after_content_was_worked_on() {
 }
 
 #[test]
-fn what_a_provider_still_lets_us_ask_is_not_told_on() {
+fn provider_rate_limits_are_not_forwarded() {
     assert_eq!(
         strict().on_provider_event(r#"{"type":"rate_limits.updated","rate_limits":[]}"#).forward,
         None
@@ -275,7 +275,7 @@ fn what_a_provider_still_lets_us_ask_is_not_told_on() {
 }
 
 #[test]
-fn an_error_event_is_as_openais() {
+fn an_error_event_has_the_openai_format() {
     let error = ErrorBody::new(ErrorKind::InsufficientQuota, "spent").with_code("credit_balance_exhausted");
     let event: Value = serde_json::from_str(&error_event(&error, Some("mine"))).unwrap();
     assert_eq!(

@@ -26,7 +26,7 @@ fn any_value() -> impl Strategy<Value = String> {
     })
 }
 
-/// Bodies in three parts, so that a test knows what stands around the model's name.
+/// Generates the text before and after the model name in a body.
 fn any_body() -> impl Strategy<Value = (String, String)> {
     let extra = || prop::collection::vec(("x[a-z_]{0,8}", any_value()), 0..5);
     (extra(), extra(), any::<bool>()).prop_map(|(before, after, stream)| {
@@ -48,7 +48,7 @@ proptest! {
     }
 
     #[test]
-    fn a_rewritten_body_says_what_was_asked_and_nothing_else(parts in any_body(), limit in 1..u64::MAX) {
+    fn a_rewrite_makes_only_the_requested_changes(parts in any_body(), limit in 1..u64::MAX) {
         let (head, tail) = parts;
         let request = ChatRequest::parse(&Bytes::from(format!("{head}\"old\"{tail}"))).unwrap();
         let output_limit = Some((OutputLimitField::MaxTokens, Tokens::new(limit)));
@@ -58,7 +58,7 @@ proptest! {
         prop_assert_eq!(again.output_limit().map(|limit| limit.0), Some(Tokens::new(limit)));
         prop_assert_eq!(again.wants_usage_chunk(), request.stream());
         prop_assert_eq!(again.model(), "old");
-        // What was added stands at the front; the rest is the client's.
+        // Added fields are at the front, and the rest is unchanged.
         prop_assert!(body.ends_with(&request.body()[2..]));
     }
 

@@ -81,20 +81,20 @@ fn a_client_that_asked_for_usage_gets_every_byte() {
 }
 
 #[test]
-fn a_piece_of_whole_events_is_passed_on_without_a_copy() {
+fn a_chunk_of_complete_events_is_forwarded_without_a_copy() {
     let piece = Bytes::from_static(STREAMS[0].1);
     let passed = StreamReader::new(UsageChunk::Hide, 1, EVENT_BYTES_MAX).feed(&piece).unwrap();
     assert_eq!(passed.forward.as_ptr(), piece.as_ptr());
 }
 
 #[test]
-fn an_event_without_end_is_refused_before_it_fills_the_memory() {
+fn an_unterminated_event_is_rejected_at_the_size_limit() {
     let mut reader = StreamReader::new(UsageChunk::Hide, 1, EVENT_BYTES_MAX);
     let fed = (0..=EVENT_BYTES_MAX / 64).map(|_| reader.feed(&Bytes::from_static(&[b'x'; 64])));
     assert!(fed.last().unwrap().is_err());
 }
 
-/// A stream of two choices, chunk by chunk, and whether what it says of its usage by then is all of it.
+/// Reads the chunks of a two-choice stream. Returns whether its usage is final, and how it ended.
 fn is_usage_final_after(chunks: &[&str]) -> (bool, StreamEnd) {
     let mut reader = StreamReader::new(UsageChunk::Hide, 2, EVENT_BYTES_MAX);
     for chunk in chunks {
@@ -104,7 +104,7 @@ fn is_usage_final_after(chunks: &[&str]) -> (bool, StreamEnd) {
 }
 
 #[test]
-fn of_several_choices_all_must_have_ended_before_usage_is_final_or_the_stream_is_whole() {
+fn usage_and_stream_are_final_only_after_all_choices_finish() {
     const FIRST_ENDS: &str =
         r#"{"choices":[{"index":0,"delta":{},"finish_reason":"stop"}],"usage":{"prompt_tokens":1}}"#;
     const SECOND_GROWS: &str = r#"{"choices":[{"index":1,"delta":{"content":"a"},"finish_reason":null}],"usage":{"prompt_tokens":1}}"#;
@@ -123,7 +123,7 @@ fn of_several_choices_all_must_have_ended_before_usage_is_final_or_the_stream_is
 }
 
 #[test]
-fn each_chunk_but_roles_and_reasons_to_finish_is_a_token_at_the_least() {
+fn each_content_chunk_counts_as_at_least_one_token() {
     for (name, stream) in STREAMS {
         let seen = play(std::iter::once(*stream), UsageChunk::Hide).seen;
         assert!(seen.n_chunks_without_tokens <= seen.n_chunks, "{name}");
@@ -133,7 +133,7 @@ fn each_chunk_but_roles_and_reasons_to_finish_is_a_token_at_the_least() {
 }
 
 #[test]
-fn content_begins_with_the_first_part_of_an_answer_or_its_end() {
+fn content_starts_at_the_first_delta_or_finish_reason() {
     const ROLE: &str =
         r#"{"choices":[{"index":0,"delta":{"role":"assistant","content":""},"finish_reason":null}]}"#;
     const FILTERS: &str = r#"{"choices":[],"prompt_filter_results":[{"prompt_index":0}]}"#;
@@ -152,7 +152,7 @@ fn content_begins_with_the_first_part_of_an_answer_or_its_end() {
 }
 
 #[test]
-fn comments_are_left_out_and_nothing_else() {
+fn only_comments_are_removed() {
     let events = Bytes::from_static(b": a\n\ndata: 1\n\n:b\r\n\r\ndata: 2\n: c\n\n: d\n\n");
     assert_eq!(without_comments(&events), "data: 1\n\ndata: 2\n: c\n\n");
     assert_eq!(without_comments(&Bytes::from_static(b": a\n\n: b\n\n")), "");
@@ -160,7 +160,7 @@ fn comments_are_left_out_and_nothing_else() {
 
 proptest! {
     #[test]
-    fn how_a_stream_is_cut_into_pieces_does_not_matter(
+    fn reading_is_independent_of_chunk_boundaries(
         which in 0..STREAMS.len(),
         hide in any::<bool>(),
         mut cuts in prop::collection::vec(0_usize..2_000, 0..40),
@@ -175,7 +175,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_the_reader_fail_or_lose_whole_events(pieces in prop::collection::vec(
+    fn arbitrary_bytes_neither_fail_the_reader_nor_lose_complete_events(pieces in prop::collection::vec(
         prop_oneof![
             prop::collection::vec(any::<u8>(), 0..20),
             Just(b"data: ".to_vec()), Just(b"\n\n".to_vec()), Just(b"\r".to_vec()), Just(b"\n".to_vec()),

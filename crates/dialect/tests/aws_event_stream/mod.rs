@@ -2,7 +2,7 @@
 //!
 //! An event that is named as an exception is framed as one. A line that begins with `|` holds raw bytes.
 
-/// All headers of a message: whether it is an event or an exception, and which.
+/// Encodes the headers of an event or exception with this name.
 pub(crate) fn headers(name: &str) -> Vec<u8> {
     let kind = if name.ends_with("Exception") { "exception" } else { "event" };
     let headers =
@@ -14,21 +14,21 @@ pub(crate) fn headers(name: &str) -> Vec<u8> {
     headers.into_iter().flat_map(header).collect()
 }
 
-/// A message with checksums that are right, whatever it says.
-pub(crate) fn message(headers: &[u8], said: &[u8]) -> Vec<u8> {
+/// Frames any headers and payload as a message with valid checksums.
+pub(crate) fn message(headers: &[u8], payload: &[u8]) -> Vec<u8> {
     let length = |length: usize| u32::try_from(length).expect("it is short").to_be_bytes();
-    let mut message = [length(headers.len() + said.len() + 16), length(headers.len())].concat();
+    let mut message = [length(headers.len() + payload.len() + 16), length(headers.len())].concat();
     message.extend(crc32fast::hash(&message).to_be_bytes());
-    message.extend([headers, said].concat());
+    message.extend([headers, payload].concat());
     message.extend(crc32fast::hash(&message).to_be_bytes());
     message
 }
 
-/// The bytes of a stream that was written down.
+/// Converts the text form of a stream into its bytes.
 pub(crate) fn stream(written: &str) -> Vec<u8> {
     let framed = |line: &str| match (line.strip_prefix('|'), line.split_once(' ')) {
         (Some(bytes), _) => bytes.as_bytes().to_vec(),
-        (None, Some((name, said))) => message(&headers(name), said.as_bytes()),
+        (None, Some((name, payload))) => message(&headers(name), payload.as_bytes()),
         (None, None) => message(&headers(line), b""),
     };
     written.lines().filter(|line| !line.is_empty()).flat_map(framed).collect()

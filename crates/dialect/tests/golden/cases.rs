@@ -1,22 +1,25 @@
 //! Reads and writes the case files. Each has a theme and several scenes: a client request that is sent to
 //! every dialect, or a provider response that is returned in every client API.
 
-use crate::round_trip::{DIALECTS, Heard, MODEL, SURFACES, Streamed, answered, refused, streamed};
-use crate::text_format::{Frame, events, laid_out};
+use crate::round_trip::{
+    CLIENT_APIS, DIALECTS, DecodedRequest, MODEL, RelayedStream, relay_error, relay_response, relay_stream,
+};
+use crate::text_format::{Frame, events, wrap_json};
 use bytes::Bytes;
 use quorate_dialect::chat::{BoundOptions, ModelBounds, StreamEnd, Usage, read_response};
 use quorate_dialect::{ClientApi, Dialect, ErrorHints, Vendor};
 use quorate_domain::{ServiceTier, Tokens};
 use std::path::PathBuf;
 
-/// How far apart the cuts of a stream are that is cut everywhere. Each place has its turn.
-const BETWEEN_CUTS: usize = 47;
+/// The distance between split points. Every starting offset is tried, so each byte position is covered.
+const SPLIT_STRIDE: usize = 47;
 
-/// How every response ends in the words of that API. It is not shown.
-const OF_EVERY_RESPONSE: &str =
+/// The fields that end every Responses API object. They are omitted from the case files.
+const RESPONSE_SUFFIX: &str =
     r#","tools":[],"tool_choice":"auto","parallel_tool_calls":true,"metadata":null,"store":false}"#;
-/// What that API says of an item besides what grows, and again when it is whole. All of it is shown by `client_responses`.
-const SAID_AGAIN: [&str; 8] = [
+/// The Responses API events that repeat an item's deltas. They are omitted here and tested in
+/// `client_responses`.
+const REDUNDANT_EVENTS: [&str; 8] = [
     "content_part.added",
     "content_part.done",
     "function_call_arguments.done",
@@ -26,10 +29,10 @@ const SAID_AGAIN: [&str; 8] = [
     "reasoning_summary_part.done",
     "reasoning_summary_text.done",
 ];
-/// Nor is what only keeps a connection alive.
-const WAITING: &str = ": waiting\n\n";
+/// The keep-alive comment, which is omitted from the case files.
+const KEEP_ALIVE: &str = ": waiting\n\n";
 
-/// Every file, and what it says.
+/// Returns the path and text of every case file.
 pub(crate) fn files() -> impl Iterator<Item = (PathBuf, String)> {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden/cases");
     let entries = folder.read_dir().expect("there are cases");
@@ -41,30 +44,30 @@ pub(crate) fn files() -> impl Iterator<Item = (PathBuf, String)> {
     })
 }
 
-/// What one file holds.
+/// The contents of one case file.
 pub(crate) struct Theme {
     title: String,
     pub(crate) scenes: Vec<Scene>,
 }
 
-/// One thing that was said.
+/// One request or response.
 pub(crate) enum Scene {
-    Said(Said),
-    Answered(Answered),
+    Request(RequestCase),
+    Response(ResponseCase),
 }
 
-/// By a client.
-pub(crate) struct Said {
+/// A client request.
+pub(crate) struct RequestCase {
     client: &'static str,
-    pub(crate) surface: ClientApi,
+    pub(crate) api: ClientApi,
     pub(crate) wants_stream: bool,
     vendor: Option<&'static Vendor>,
     written: String,
     pub(crate) body: Bytes,
 }
 
-/// By a provider.
-pub(crate) struct Answered {
+/// A provider response.
+pub(crate) struct ResponseCase {
     provider: &'static str,
     pub(crate) dialect: Dialect,
     pub(crate) form: Form,
@@ -72,13 +75,13 @@ pub(crate) struct Answered {
     pub(crate) bytes: Bytes,
 }
 
-/// In which form.
+/// The kind of a provider response.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
-    Whole,
+    Buffered,
     Stream,
-    /// With this status.
-    Refusal(u16),
+    /// An error with this status.
+    Error(u16),
 }
 
 impl Theme {
@@ -93,22 +96,21 @@ impl Theme {
         Self { title, scenes: scenes.collect() }
     }
 
-    /// The same, and what becomes of it.
-    pub(crate) fn told(&self) -> String {
+    /// Renders the file: each input followed by its translations.
+    pub(crate) fn render(&self) -> String {
         let mut text = self.title.clone();
-        // What every dialect was told, and by whose client.
-        let mut told_before = [const { Vec::new() }; DIALECTS.len()];
-        // What the clients of every API got, and when.
-        let mut got_before = [const { Vec::new() }; SURFACES.len()];
-        // Completions have nothing but text: their clients are shown in themes of their own.
-        let is_of_completions =
-            matches!(self.scenes.first(), Some(Scene::Said(said)) if said.surface == ClientApi::Completions);
-        let is_shown = |surface| (surface == ClientApi::Completions) == is_of_completions;
+        // The earlier requests sent to each dialect, with their clients.
+        let mut sent_before = [const { Vec::new() }; DIALECTS.len()];
+        // The earlier responses returned in each client API, with their scene headers.
+        let mut got_before = [const { Vec::new() }; CLIENT_APIS.len()];
+        // The completions API has only text, so its clients appear in separate themes.
+        let is_of_completions = matches!(self.scenes.first(), Some(Scene::Request(request)) if request.api == ClientApi::Completions);
+        let is_shown = |api| (api == ClientApi::Completions) == is_of_completions;
         for scene in &self.scenes {
             text += &format!("\n== {}\n{}", scene.header(), scene.written());
             match scene {
-                Scene::Said(said) => said.tell(&mut told_before, &mut text),
-                Scene::Answered(answer) => answer.tell(is_shown, &mut got_before, &mut text),
+                Scene::Request(request) => request.render(&mut sent_before, &mut text),
+                Scene::Response(response) => response.render(is_shown, &mut got_before, &mut text),
             }
             text.push('\n');
         }
@@ -120,13 +122,13 @@ impl Scene {
     fn read(header: &str, written: &str) -> Self {
         let (who, what) = header.split_once(' ').expect("somebody says it");
         if let Some(how) = what.strip_prefix("client says") {
-            let (client, surface) = named(&SURFACES, who);
+            let (client, api) = named(&CLIENT_APIS, who);
             let vendor = how.strip_prefix(" to ").map(|name| Vendor::named(name).expect("a vendor"));
             let wants_stream = how == ", and wants a stream";
             let body = Bytes::from(written.to_owned());
-            return Self::Said(Said {
+            return Self::Request(RequestCase {
                 client,
-                surface,
+                api,
                 wants_stream,
                 vendor,
                 written: written.to_owned(),
@@ -135,32 +137,32 @@ impl Scene {
         }
         let (provider, dialect) = named(&DIALECTS, who);
         let form = match what.strip_prefix("refuses with ") {
-            Some(status) => Form::Refusal(status.parse().expect("a status")),
+            Some(status) => Form::Error(status.parse().expect("a status")),
             None if what == "streams" => Form::Stream,
-            None => Form::Whole,
+            None => Form::Buffered,
         };
         let bytes = match form {
             Form::Stream => frame_of(dialect).stream(written).into(),
-            Form::Whole | Form::Refusal(_) => Bytes::from(written.to_owned()),
+            Form::Buffered | Form::Error(_) => Bytes::from(written.to_owned()),
         };
-        Self::Answered(Answered { provider, dialect, form, written: written.to_owned(), bytes })
+        Self::Response(ResponseCase { provider, dialect, form, written: written.to_owned(), bytes })
     }
 
     pub(crate) fn header(&self) -> String {
         match self {
-            Self::Said(said) => said.header(),
-            Self::Answered(answer) => answer.header(),
+            Self::Request(request) => request.header(),
+            Self::Response(response) => response.header(),
         }
     }
 
     fn written(&self) -> &str {
         match self {
-            Self::Said(said) => &said.written,
-            Self::Answered(answer) => &answer.written,
+            Self::Request(request) => &request.written,
+            Self::Response(response) => &response.written,
         }
     }
 
-    /// What makes it another scene than all others.
+    /// Returns the text that distinguishes this scene from all others.
     pub(crate) fn identity(&self) -> String {
         format!("{}\n{}", self.header(), self.written())
     }
@@ -170,7 +172,7 @@ fn named<T: Copy>(all: &[(&'static str, T)], name: &str) -> (&'static str, T) {
     *all.iter().find(|(other, _)| *other == name).expect("somebody speaks so")
 }
 
-/// The form of a provider's events.
+/// Returns the event framing of a dialect.
 pub(crate) fn frame_of(dialect: Dialect) -> Frame {
     match dialect {
         Dialect::OpenAi => Frame::Data,
@@ -180,7 +182,7 @@ pub(crate) fn frame_of(dialect: Dialect) -> Frame {
     }
 }
 
-impl Said {
+impl RequestCase {
     pub(crate) fn header(&self) -> String {
         let client = self.client;
         match self.vendor {
@@ -190,12 +192,12 @@ impl Said {
         }
     }
 
-    fn tell(&self, before: &mut [Vec<(String, &'static str)>; DIALECTS.len()], text: &mut String) {
-        let heard = match Heard::of(self.surface, &self.body, self.wants_stream) {
-            Ok(heard) => heard,
-            Err(refused) => return *text += &format!("\n-- it is refused: {refused}"),
+    fn render(&self, before: &mut [Vec<(String, &'static str)>; DIALECTS.len()], text: &mut String) {
+        let decoded = match DecodedRequest::of(self.api, &self.body, self.wants_stream) {
+            Ok(decoded) => decoded,
+            Err(error) => return *text += &format!("\n-- it is refused: {error}"),
         };
-        let mut budgeted = heard.ours.clone();
+        let mut budgeted = decoded.internal.clone();
         budgeted.set_bound_options(BoundOptions { default_calls: Some(1), ..BoundOptions::default() });
         let model = ModelBounds { context: Tokens::new(100_000), ..ModelBounds::default() };
         if let Err(unbounded) = budgeted.prompt_bound(&model) {
@@ -206,21 +208,21 @@ impl Said {
                 continue;
             }
             let name = self.vendor.map_or(name, |vendor| vendor.name);
-            let told = match heard.told(dialect, None, self.vendor) {
-                Ok((told, _)) => told,
-                Err(refused) => {
-                    *text += &format!("\n-- {name} is not asked: {refused}");
+            let sent = match decoded.encode(dialect, None, self.vendor) {
+                Ok((sent, _)) => sent,
+                Err(error) => {
+                    *text += &format!("\n-- {name} is not asked: {error}");
                     continue;
                 }
             };
-            let ignored = told.ignored.join(", ");
+            let ignored = sent.ignored.join(", ");
             let but = if ignored.is_empty() { ignored } else { format!(", but for {ignored}") };
-            if told.body == self.renamed() {
+            if sent.body == self.renamed() {
                 *text += &format!("\n-- {name} is told that{but}");
                 continue;
             }
-            let body = laid_out(std::str::from_utf8(&told.body).expect("JSON is text"));
-            let body = format!("{} {body}", told.path);
+            let body = wrap_json(std::str::from_utf8(&sent.body).expect("JSON is text"));
+            let body = format!("{} {body}", sent.path);
             if let Some((_, client)) = before.iter().find(|(other, _)| *other == body) {
                 *text += &format!("\n-- {name} is told what it was told by the {client} client{but}");
                 continue;
@@ -230,53 +232,53 @@ impl Said {
         }
     }
 
-    /// The client's own words with the provider's name for the model.
+    /// Returns the client's body with the provider's name for the model.
     fn renamed(&self) -> String {
         self.written.replacen(r#""model":"m""#, &format!(r#""model":"{MODEL}""#), 1)
     }
 }
 
-impl Answered {
+impl ResponseCase {
     pub(crate) fn header(&self) -> String {
         match self.form {
-            Form::Whole => format!("{} answers", self.provider),
+            Form::Buffered => format!("{} answers", self.provider),
             Form::Stream => format!("{} streams", self.provider),
-            Form::Refusal(status) => format!("{} refuses with {status}", self.provider),
+            Form::Error(status) => format!("{} refuses with {status}", self.provider),
         }
     }
 
-    /// Whether its bytes are no text, but for how they are written down.
+    /// Checks whether the response is binary, so that the case file holds a text form of it.
     pub(crate) fn is_framed(&self) -> bool {
         self.form == Form::Stream && frame_of(self.dialect) == Frame::Message
     }
 
-    /// What it says, as a text.
+    /// Returns the response as text.
     pub(crate) fn text(&self) -> Bytes {
         if self.is_framed() { Bytes::from(self.written.clone()) } else { self.bytes.clone() }
     }
 
-    fn tell(
+    fn render(
         &self,
         is_shown: impl Fn(ClientApi) -> bool,
-        before: &mut [Vec<(String, String)>; SURFACES.len()],
+        before: &mut [Vec<(String, String)>; CLIENT_APIS.len()],
         text: &mut String,
     ) {
         *text += &match self.form {
             Form::Stream => self.charged_stream(),
-            Form::Whole => charged(
-                read_response(&answered(ClientApi::OpenAi, self.dialect, &self.bytes).0).usage.found(),
+            Form::Buffered => charged(
+                read_response(&relay_response(ClientApi::OpenAi, self.dialect, &self.bytes).0).usage.found(),
             ),
-            Form::Refusal(status) => self.meaning(status),
+            Form::Error(status) => self.meaning(status),
         };
-        for ((name, surface), before) in
-            SURFACES.into_iter().zip(before).filter(|((_, surface), _)| is_shown(*surface))
+        for ((name, api), before) in
+            CLIENT_APIS.into_iter().zip(before).filter(|((_, api), _)| is_shown(*api))
         {
             *text += &format!("\n-- {name} client gets");
             let got = match self.form {
-                Form::Stream => self.told_stream(surface),
-                Form::Whole => self.told_whole(&answered(surface, self.dialect, &self.bytes).1),
-                Form::Refusal(status) => {
-                    self.told_whole(&refused(surface, self.dialect, status, &self.bytes).1)
+                Form::Stream => self.render_stream(api),
+                Form::Buffered => self.render_buffered(&relay_response(api, self.dialect, &self.bytes).1),
+                Form::Error(status) => {
+                    self.render_buffered(&relay_error(api, self.dialect, status, &self.bytes).1)
                 }
             };
             let got = got.trim_end();
@@ -288,51 +290,51 @@ impl Answered {
         }
     }
 
-    fn told_whole(&self, got: &Bytes) -> String {
+    fn render_buffered(&self, got: &Bytes) -> String {
         if *got == self.bytes {
             return " that".to_owned();
         }
-        format!("\n{}", laid_out(&String::from_utf8_lossy(got).replace(OF_EVERY_RESPONSE, "}")))
+        format!("\n{}", wrap_json(&String::from_utf8_lossy(got).replace(RESPONSE_SUFFIX, "}")))
     }
 
-    /// What goes into the bill of a stream, and how it ended.
+    /// Describes the billed usage of a stream and how it ended.
     fn charged_stream(&self) -> String {
-        let streamed = self.stream(ClientApi::OpenAi, [&*self.bytes].into_iter());
-        let end = match streamed.end {
+        let relayed = self.stream(ClientApi::OpenAi, [&*self.bytes].into_iter());
+        let end = match relayed.end {
             StreamEnd::Done => "",
             StreamEnd::Finished => "; it ends without a word",
             StreamEnd::Failed => "; it ends with an error",
             StreamEnd::Cut => "; it is cut",
         };
-        format!("{}{end}", charged(streamed.seen.usage.found()))
+        format!("{}{end}", charged(relayed.progress.usage.found()))
     }
 
-    /// What a refusal means for us, beyond its status.
+    /// Describes how the gateway classifies an error, beyond its status.
     fn meaning(&self, status: u16) -> String {
-        let (ours, _) = refused(ClientApi::OpenAi, self.dialect, status, &self.bytes);
+        let (internal, _) = relay_error(ClientApi::OpenAi, self.dialect, status, &self.bytes);
         let ErrorHints { retry_after, refuses_us } = self.dialect.error_hints(&self.bytes);
-        let objection = read_response(&ours).error.and_then(|error| error.rejection_reason());
-        let objection = objection.map(|objection| format!("\n-- another model may take it: {objection:?}"));
+        let reason = read_response(&internal).error.and_then(|error| error.rejection_reason());
+        let reason = reason.map(|reason| format!("\n-- another model may take it: {reason:?}"));
         let pause = retry_after.map(|pause| format!("\n-- we are to wait for {pause:?}"));
         let us = refuses_us.then(|| "\n-- it is we who are refused".to_owned());
-        [objection, pause, us].into_iter().flatten().collect()
+        [reason, pause, us].into_iter().flatten().collect()
     }
 
-    fn stream<'a>(&self, surface: ClientApi, pieces: impl Iterator<Item = &'a [u8]>) -> Streamed {
-        streamed(surface, self.dialect, pieces)
+    fn stream<'a>(&self, api: ClientApi, chunks: impl Iterator<Item = &'a [u8]>) -> RelayedStream {
+        relay_stream(api, self.dialect, chunks)
     }
 
-    fn told_stream(&self, surface: ClientApi) -> String {
-        let got = self.stream(surface, [&*self.bytes].into_iter()).got;
+    fn render_stream(&self, api: ClientApi) -> String {
+        let got = self.stream(api, [&*self.bytes].into_iter()).got;
         let got = String::from_utf8(got).expect("whole events are text");
         let came = String::from_utf8_lossy(&self.bytes);
         if got == came {
             return " that".to_owned();
         }
-        let frame = match surface {
+        let frame = match api {
             ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => Frame::Data,
             ClientApi::Responses | ClientApi::Anthropic => Frame::Named,
-            // Line ends are all that changes in a provider's own words.
+            // A native stream changes only in its line endings.
             ClientApi::Gemini if self.dialect == Dialect::Gemini => Frame::Data,
             ClientApi::Gemini => Frame::Crlf,
         };
@@ -341,50 +343,51 @@ impl Answered {
         if got == came_without && !got.is_empty() {
             return format!(" that, but for\n{}", frame.written(&left_out.concat()));
         }
-        let got = if surface == ClientApi::Responses { without_numbers(&got) } else { got };
-        format!("\n{}", frame.written(&got.replace(WAITING, "")))
+        let got = if api == ClientApi::Responses { without_numbers(&got) } else { got };
+        format!("\n{}", frame.written(&got.replace(KEEP_ALIVE, "")))
     }
 
-    /// Where a cut changes what a client gets.
-    pub(crate) fn depends_on_cuts(&self, surface: ClientApi) -> Option<String> {
+    /// Describes a split of the stream that changes the client's output, if there is one.
+    pub(crate) fn split_dependence(&self, api: ClientApi) -> Option<String> {
         if self.form != Form::Stream {
             return None;
         }
-        let whole = self.stream(surface, [&*self.bytes].into_iter());
-        if self.stream(surface, self.bytes.chunks(1)) != whole {
+        let whole = self.stream(api, [&*self.bytes].into_iter());
+        if self.stream(api, self.bytes.chunks(1)) != whole {
             return Some("byte by byte".to_owned());
         }
         let differs = |first: &usize| {
             let (begin, rest) = self.bytes.split_at((*first).min(self.bytes.len()));
-            self.stream(surface, std::iter::once(begin).chain(rest.chunks(BETWEEN_CUTS))) != whole
+            self.stream(api, std::iter::once(begin).chain(rest.chunks(SPLIT_STRIDE))) != whole
         };
-        (0..BETWEEN_CUTS)
+        (0..SPLIT_STRIDE)
             .find(differs)
-            .map(|first| format!("cut at {first} and each {BETWEEN_CUTS} bytes after"))
+            .map(|first| format!("cut at {first} and each {SPLIT_STRIDE} bytes after"))
     }
 }
 
-/// Events of the Responses API are numbered, which says nothing where they are all there in their order. With other things that every stream says.
+/// Removes boilerplate from a Responses stream, provided that its sequence numbers are complete and in order.
 fn without_numbers(stream: &str) -> String {
-    let mut told = events(stream).filter(|event| event.contains("data: ")).enumerate();
-    let numbered = told.all(|(place, event)| event.contains(&format!(r#","sequence_number":{place}"#)));
+    let mut sent = events(stream).filter(|event| event.contains("data: ")).enumerate();
+    let numbered = sent.all(|(place, event)| event.contains(&format!(r#","sequence_number":{place}"#)));
     if !numbered {
         return stream.to_owned();
     }
     let parts: Vec<_> = stream.split(r#","sequence_number":"#).collect();
     let rest = parts[1..].iter().map(|part| part.trim_start_matches(|digit: char| digit.is_ascii_digit()));
     let stream: String = std::iter::once(parts[0]).chain(rest).collect();
-    // What is said twice at the beginning is shown once.
+    // `response.in_progress` repeats `response.created`, so only one is shown.
     let created =
         events(&stream).find(|event| event.starts_with("event: response.created")).unwrap_or_default();
     let again = created.replace("response.created", "response.in_progress");
-    let stream = stream.replacen(&again, "", 1).replace(OF_EVERY_RESPONSE, "}");
-    let says_again =
-        |event: &&str| SAID_AGAIN.iter().any(|kind| event.starts_with(&format!("event: response.{kind}\n")));
-    events(&stream).filter(|event| !says_again(event)).collect()
+    let stream = stream.replacen(&again, "", 1).replace(RESPONSE_SUFFIX, "}");
+    let is_redundant = |event: &&str| {
+        REDUNDANT_EVENTS.iter().any(|kind| event.starts_with(&format!("event: response.{kind}\n")))
+    };
+    events(&stream).filter(|event| !is_redundant(event)).collect()
 }
 
-/// What an answer is charged by.
+/// Describes the usage that a response is charged for.
 fn charged(usage: Option<Usage>) -> String {
     let Some(usage) = usage else { return "\n-- what it cost is not said".to_owned() };
     let of = |tokens: Tokens, what: &str| match tokens.get() {

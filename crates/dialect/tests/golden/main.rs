@@ -16,20 +16,20 @@ use cases::{Scene, Theme};
 use std::collections::BTreeMap;
 use std::fs;
 
-/// Whether expectations are written anew, as those of `expect-test` are.
+/// Checks whether the golden files should be regenerated, using the same variable as `expect-test`.
 fn is_rewriting() -> bool {
     std::env::var_os("UPDATE_EXPECT").is_some()
 }
 
 #[test]
-fn every_case_is_as_it_was_read() {
+fn translations_match_the_golden_files() {
     let mut differences = String::new();
     for (path, text) in cases::files() {
-        let told = Theme::read(&text).told();
-        if told != text && is_rewriting() {
-            fs::write(&path, &told).expect("the file can be written");
-        } else if told != text {
-            differences += &format!("\n{}\n{}", path.display(), text_format::difference(&text, &told));
+        let rendered = Theme::read(&text).render();
+        if rendered != text && is_rewriting() {
+            fs::write(&path, &rendered).expect("the file can be written");
+        } else if rendered != text {
+            differences += &format!("\n{}\n{}", path.display(), text_format::difference(&text, &rendered));
         }
     }
     assert!(
@@ -39,7 +39,7 @@ fn every_case_is_as_it_was_read() {
 }
 
 #[test]
-fn no_case_says_what_another_one_says() {
+fn no_case_is_duplicated() {
     let mut seen = BTreeMap::new();
     for (path, text) in cases::files() {
         for scene in Theme::read(&text).scenes {
@@ -56,12 +56,12 @@ fn no_case_says_what_another_one_says() {
 }
 
 #[test]
-fn how_a_stream_is_cut_into_pieces_does_not_matter() {
+fn stream_output_is_independent_of_chunk_boundaries() {
     for (path, text) in cases::files() {
         for scene in Theme::read(&text).scenes {
-            let Scene::Answered(answer) = &scene else { continue };
-            for (name, surface) in round_trip::SURFACES {
-                if let Some(at) = answer.depends_on_cuts(surface) {
+            let Scene::Response(response) = &scene else { continue };
+            for (name, api) in round_trip::CLIENT_APIS {
+                if let Some(at) = response.split_dependence(api) {
                     panic!(
                         "{}: {}: a {name} client gets another stream, {at}",
                         path.display(),

@@ -6,9 +6,9 @@
 //! as a scene for a case file.
 
 use crate::aws_event_stream;
-use crate::cases::{self, Answered, Form, Said, Scene, Theme, frame_of};
-use crate::embeddings::{ASKED, EMBEDDERS};
-use crate::round_trip::{DIALECTS, Heard, SURFACES, answered, refused, streamed};
+use crate::cases::{self, Form, RequestCase, ResponseCase, Scene, Theme, frame_of};
+use crate::embeddings::{EMBEDDERS, REQUEST_FIELDS};
+use crate::round_trip::{CLIENT_APIS, DIALECTS, DecodedRequest, relay_error, relay_response, relay_stream};
 use crate::text_format::minified;
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -24,12 +24,12 @@ use std::ops::Range;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-/// So many cases are tried before the clock is looked at.
+/// The number of cases tried between checks of the clock.
 const ROUND: u32 = 400;
-/// What every answer is cut to.
+/// The output limit imposed on every request.
 const LIMIT: u64 = 7;
-/// What parsers stumble over.
-const STUMBLING_BLOCKS: [&str; 16] = [
+/// JSON values that parsers often mishandle.
+const EDGE_VALUES: [&str; 16] = [
     "null",
     "true",
     "0",
@@ -50,31 +50,31 @@ const STUMBLING_BLOCKS: [&str; 16] = [
 
 static CASES: LazyLock<Corpus> = LazyLock::new(Corpus::read);
 
-/// What mistakes are made in, and of.
+/// The cases to mutate, and the names and values to substitute.
 struct Corpus {
-    said: Vec<Said>,
-    answered: Vec<Answered>,
+    requests: Vec<RequestCase>,
+    responses: Vec<ResponseCase>,
     names: Vec<String>,
     values: Vec<String>,
 }
 
 impl Corpus {
     fn read() -> Self {
-        let (mut said, mut answered, mut names) = (Vec::new(), Vec::new(), Vec::new());
-        let mut values: Vec<_> = STUMBLING_BLOCKS.map(str::to_owned).into();
+        let (mut requests, mut responses, mut names) = (Vec::new(), Vec::new(), Vec::new());
+        let mut values: Vec<_> = EDGE_VALUES.map(str::to_owned).into();
         for (_, text) in cases::files() {
             for scene in Theme::read(&text).scenes {
                 let bytes = match &scene {
-                    Scene::Said(said) => said.body.clone(),
-                    Scene::Answered(answer) => answer.text(),
+                    Scene::Request(case) => case.body.clone(),
+                    Scene::Response(response) => response.text(),
                 };
                 let text = String::from_utf8(bytes.to_vec()).expect("cases are text");
                 let Parts { names: of_names, values: of_values } = Parts::of(&text);
                 names.extend(of_names.into_iter().map(|span| text[span].to_owned()));
                 values.extend(of_values.into_iter().map(|span| minified(&text[span])));
                 match scene {
-                    Scene::Said(case) => said.push(case),
-                    Scene::Answered(case) => answered.push(case),
+                    Scene::Request(case) => requests.push(case),
+                    Scene::Response(case) => responses.push(case),
                 }
             }
         }
@@ -82,11 +82,11 @@ impl Corpus {
             all.sort();
             all.dedup();
         }
-        Self { said, answered, names, values }
+        Self { requests, responses, names, values }
     }
 }
 
-/// Where the names of fields and the values of some JSON stand. It may be part of something else.
+/// The byte ranges of JSON field names and values in a text, which may also contain other data.
 struct Parts {
     names: Vec<Range<usize>>,
     values: Vec<Range<usize>>,
@@ -112,16 +112,16 @@ impl Parts {
     }
 }
 
-/// A mistake. Other than the last two they leave JSON what it is.
+/// A mutation. All but the last two variants keep JSON valid.
 #[derive(Clone, Debug)]
-enum Mistake {
+enum Mutation {
     OtherValue(Index, Index),
     OtherName(Index, Index),
     Byte(Index, u8),
-    Lost(Index, u8),
+    Delete(Index, u8),
 }
 
-impl Mistake {
+impl Mutation {
     fn of_json() -> impl Strategy<Value = Self> {
         let two = || (any::<Index>(), any::<Index>());
         prop_oneof![
@@ -135,14 +135,14 @@ impl Mistake {
         prop_oneof![
             2 => Self::of_json(),
             1 => (any::<Index>(), byte).prop_map(|(place, byte)| Self::Byte(place, byte)),
-            1 => (any::<Index>(), any::<u8>()).prop_map(|(place, length)| Self::Lost(place, length)),
+            1 => (any::<Index>(), any::<u8>()).prop_map(|(place, length)| Self::Delete(place, length)),
         ]
     }
 
     const fn is_of_json(&self) -> bool {
         match self {
             Self::OtherValue(..) | Self::OtherName(..) => true,
-            Self::Byte(..) | Self::Lost(..) => false,
+            Self::Byte(..) | Self::Delete(..) => false,
         }
     }
 
@@ -152,7 +152,7 @@ impl Mistake {
                 bytes.splice(place.get(&spans).clone(), with.bytes());
             }
         };
-        // What is no text any more gets no further mistakes in its JSON.
+        // JSON mutations are skipped once the bytes are no longer UTF-8.
         let text = std::str::from_utf8(bytes).unwrap_or_default();
         match self {
             Self::OtherValue(place, other) => {
@@ -165,35 +165,36 @@ impl Mistake {
                 let at = place.index(bytes.len());
                 bytes[at] = *byte;
             }
-            Self::Lost(place, length) if !bytes.is_empty() => {
+            Self::Delete(place, length) if !bytes.is_empty() => {
                 let at = place.index(bytes.len());
                 bytes.drain(at..(at + usize::from(*length)).min(bytes.len()));
             }
-            Self::Byte(..) | Self::Lost(..) => {}
+            Self::Byte(..) | Self::Delete(..) => {}
         }
     }
 }
 
-fn with(mistakes: &[Mistake], bytes: &Bytes) -> Bytes {
+fn with(mutations: &[Mutation], bytes: &Bytes) -> Bytes {
     let mut bytes = bytes.to_vec();
-    mistakes.iter().for_each(|mistake| mistake.make(&mut bytes));
+    mutations.iter().for_each(|mutation| mutation.make(&mut bytes));
     bytes.into()
 }
 
-/// A stream with mistakes, and how it is written down. Those in the JSON of Bedrock's messages are made before it is framed: afterwards no checksum would be right.
-fn broken(answer: &Answered, mistakes: &[Mistake]) -> (Bytes, String) {
-    if !answer.is_framed() {
-        let stream = with(mistakes, &answer.bytes);
-        let written = frame_of(answer.dialect).written(&String::from_utf8_lossy(&stream));
+/// Returns a mutated stream and its text form. Bedrock's JSON is mutated before framing, so that its
+/// checksums stay valid.
+fn mutate_stream(response: &ResponseCase, mutations: &[Mutation]) -> (Bytes, String) {
+    if !response.is_framed() {
+        let stream = with(mutations, &response.bytes);
+        let written = frame_of(response.dialect).written(&String::from_utf8_lossy(&stream));
         return (stream, written);
     }
-    let (of_json, of_bytes): (Vec<_>, Vec<_>) = mistakes.iter().cloned().partition(Mistake::is_of_json);
-    let written = String::from_utf8_lossy(&with(&of_json, &answer.text())).into_owned();
+    let (of_json, of_bytes): (Vec<_>, Vec<_>) = mutations.iter().cloned().partition(Mutation::is_of_json);
+    let written = String::from_utf8_lossy(&with(&of_json, &response.text())).into_owned();
     let stream = with(&of_bytes, &aws_event_stream::stream(&written).into());
     (stream, format!("{written}\n(its bytes with {of_bytes:?})"))
 }
 
-/// Tries cases: a round that is always the same, or new ones for as long as the environment says.
+/// Runs one deterministic round of cases, or random rounds for `QUORATE_FUZZ_SECONDS` if that is set.
 #[expect(
     clippy::disallowed_methods,
     reason = "how long to search is the clock's business, and changes nothing that is found"
@@ -218,19 +219,19 @@ fn search<S: Strategy>(cases: S, check: impl Fn(S::Value) -> Result<(), TestCase
     }
 }
 
-/// Says of a case that fails what it is, so that it can become one of the files'.
+/// Formats a failing case as a scene that can be added to a case file.
 fn fail(header: &str, bytes: &[u8], why: &str) -> TestCaseError {
     TestCaseError::fail(format!("{why}\n== {header}\n{}\n", String::from_utf8_lossy(bytes)))
 }
 
-/// Every limit and every number of answers that a provider of this dialect could find in a request.
-fn limits(told: &Value, dialect: Dialect) -> (Vec<&Value>, Vec<&Value>) {
+/// Returns every output limit and choice count that a provider of this dialect could read from a request.
+fn limits(sent: &Value, dialect: Dialect) -> (Vec<&Value>, Vec<&Value>) {
     let (objects, limits, choices): (Vec<_>, &[&str], &[&str]) = match dialect {
-        Dialect::OpenAi => (vec![told], &["max_tokens", "max_completion_tokens"], &["n"]),
-        Dialect::Anthropic | Dialect::Cohere => (vec![told], &["max_tokens"], &[]),
-        Dialect::Bedrock => (told.get("inferenceConfig").into_iter().collect(), &["maxTokens"], &[]),
+        Dialect::OpenAi => (vec![sent], &["max_tokens", "max_completion_tokens"], &["n"]),
+        Dialect::Anthropic | Dialect::Cohere => (vec![sent], &["max_tokens"], &[]),
+        Dialect::Bedrock => (sent.get("inferenceConfig").into_iter().collect(), &["maxTokens"], &[]),
         Dialect::Gemini => (
-            ["generationConfig", "generation_config"].iter().filter_map(|name| told.get(name)).collect(),
+            ["generationConfig", "generation_config"].iter().filter_map(|name| sent.get(name)).collect(),
             &["maxOutputTokens", "max_output_tokens"],
             &["candidateCount", "candidate_count"],
         ),
@@ -242,44 +243,49 @@ fn limits(told: &Value, dialect: Dialect) -> (Vec<&Value>, Vec<&Value>) {
     (of(limits), of(choices))
 }
 
-fn check_told(said: &Said, body: &Bytes, dialect: Dialect, heard: &Heard) -> Result<(), TestCaseError> {
-    let Ok((told, _)) = heard.told(dialect, Some(Tokens::new(LIMIT)), None) else { return Ok(()) };
+fn check_upstream_request(
+    case: &RequestCase,
+    body: &Bytes,
+    dialect: Dialect,
+    decoded: &DecodedRequest,
+) -> Result<(), TestCaseError> {
+    let Ok((sent, _)) = decoded.encode(dialect, Some(Tokens::new(LIMIT)), None) else { return Ok(()) };
     let fail =
-        |why: &str| fail(&said.header(), body, &format!("{why}: {}", String::from_utf8_lossy(&told.body)));
-    // Half a character is none to this parser, and the provider's business.
-    let is_json = serde_json::from_slice::<IgnoredAny>(&told.body).is_ok();
+        |why: &str| fail(&case.header(), body, &format!("{why}: {}", String::from_utf8_lossy(&sent.body)));
+    // `Value` rejects a lone surrogate, which is for the provider to handle.
+    let is_json = serde_json::from_slice::<IgnoredAny>(&sent.body).is_ok();
     if !is_json {
         return Err(fail("a provider is told what is no JSON"));
     }
-    let Ok(told) = serde_json::from_slice::<Value>(&told.body) else { return Ok(()) };
-    let (limits, choices) = limits(&told, dialect);
+    let Ok(sent) = serde_json::from_slice::<Value>(&sent.body) else { return Ok(()) };
+    let (limits, choices) = limits(&sent, dialect);
     // Only Anthropic reads a limit of 0 as no output. Its clients send that to fill the prompt cache.
-    let may_be_zero = (said.surface, dialect) == (ClientApi::Anthropic, Dialect::Anthropic);
+    let may_be_zero = (case.api, dialect) == (ClientApi::Anthropic, Dialect::Anthropic);
     let is_reserved = |limit: &&Value| **limit == LIMIT || (may_be_zero && **limit == 0);
     if limits.is_empty() || !limits.iter().all(is_reserved) {
         return Err(fail("a provider is told another limit than was reserved"));
     }
-    if choices.iter().any(|choices| choices.as_u64().is_none_or(|n| n > heard.ours.n_choices())) {
+    if choices.iter().any(|choices| choices.as_u64().is_none_or(|n| n > decoded.internal.n_choices())) {
         return Err(fail("a provider is asked for more answers than were reserved"));
     }
     Ok(())
 }
 
 #[test]
-fn whatever_a_client_says_its_providers_are_told_json_with_the_limit_that_was_reserved() {
-    let cases = (any::<Index>(), vec(Mistake::of_json(), 0..5));
-    search(cases, |(which, mistakes)| {
-        let said = which.get(&CASES.said);
-        let body = with(&mistakes, &said.body);
-        let Ok(heard) = Heard::of(said.surface, &body, said.wants_stream) else { return Ok(()) };
+fn mutated_requests_are_sent_as_json_with_the_reserved_limit() {
+    let cases = (any::<Index>(), vec(Mutation::of_json(), 0..5));
+    search(cases, |(which, mutations)| {
+        let case = which.get(&CASES.requests);
+        let body = with(&mutations, &case.body);
+        let Ok(decoded) = DecodedRequest::of(case.api, &body, case.wants_stream) else { return Ok(()) };
         for (_, dialect) in DIALECTS {
-            check_told(said, &body, dialect, &heard)?;
+            check_upstream_request(case, &body, dialect, &decoded)?;
         }
         Ok(())
     });
 }
 
-/// Bounds by bytes and by a count of tokens.
+/// Returns the prompt bounds by bytes and by tokenizer.
 fn bounds(request: &ChatRequest) -> Option<[Tokens; 2]> {
     let model = ModelBounds::default();
     let counted =
@@ -289,51 +295,53 @@ fn bounds(request: &ChatRequest) -> Option<[Tokens; 2]> {
 
 #[test]
 fn bounds_never_shrink_when_a_text_grows() {
-    let cases = (any::<Index>(), vec(Mistake::of_json(), 0..3), any::<Index>(), 1..40_usize);
-    search(cases, |(which, mistakes, place, longer)| {
-        let said = which.get(&CASES.said);
-        let body = with(&mistakes, &said.body);
+    let cases = (any::<Index>(), vec(Mutation::of_json(), 0..3), any::<Index>(), 1..40_usize);
+    search(cases, |(which, mutations, place, longer)| {
+        let case = which.get(&CASES.requests);
+        let body = with(&mutations, &case.body);
         let text = String::from_utf8(body.to_vec()).expect("these mistakes leave a text a text");
-        let is_spoken = |span: &Range<usize>| {
+        let is_prompt_text = |span: &Range<usize>| {
             let before = text[..span.start].trim_end();
             text.as_bytes()[span.start] == b'"'
                 && ["\"text\":", "\"content\":", "\"input\":", "\"output\":"]
                     .iter()
                     .any(|name| before.ends_with(name))
         };
-        let spoken: Vec<_> = Parts::of(&text).values.into_iter().filter(is_spoken).collect();
-        if spoken.is_empty() {
+        let prompt_texts: Vec<_> = Parts::of(&text).values.into_iter().filter(is_prompt_text).collect();
+        if prompt_texts.is_empty() {
             return Ok(());
         }
         let mut longer_text = text.clone();
-        longer_text.insert_str(place.get(&spoken).start + 1, &"é ".repeat(longer));
-        let heard =
-            |body: &str| Heard::of(said.surface, &Bytes::from(body.to_owned()), said.wants_stream).ok();
-        let (Some(one), Some(other)) = (heard(&text), heard(&longer_text)) else { return Ok(()) };
-        let (Some(one), Some(other)) = (bounds(&one.ours), bounds(&other.ours)) else { return Ok(()) };
+        longer_text.insert_str(place.get(&prompt_texts).start + 1, &"é ".repeat(longer));
+        let decoded =
+            |body: &str| DecodedRequest::of(case.api, &Bytes::from(body.to_owned()), case.wants_stream).ok();
+        let (Some(one), Some(other)) = (decoded(&text), decoded(&longer_text)) else { return Ok(()) };
+        let (Some(one), Some(other)) = (bounds(&one.internal), bounds(&other.internal)) else {
+            return Ok(());
+        };
         if one[0] > other[0] || one[1] > other[1] || one[1] > one[0] {
-            return Err(fail(&said.header(), &body, &format!("bounds of {one:?}, and {other:?} of more")));
+            return Err(fail(&case.header(), &body, &format!("bounds of {one:?}, and {other:?} of more")));
         }
         Ok(())
     });
 }
 
 #[test]
-fn whatever_a_provider_answers_its_client_gets_json() {
-    let cases = (any::<Index>(), vec(Mistake::of_json(), 0..5));
-    search(cases, |(which, mistakes)| {
-        let answer = which.get(&CASES.answered);
-        let body = with(&mistakes, &answer.bytes);
+fn mutated_responses_stay_json() {
+    let cases = (any::<Index>(), vec(Mutation::of_json(), 0..5));
+    search(cases, |(which, mutations)| {
+        let response = which.get(&CASES.responses);
+        let body = with(&mutations, &response.bytes);
         let is_json = |body: &[u8]| serde_json::from_slice::<IgnoredAny>(body).is_ok();
-        for (name, surface) in SURFACES {
-            let got = match answer.form {
+        for (name, api) in CLIENT_APIS {
+            let got = match response.form {
                 Form::Stream => return Ok(()),
-                Form::Whole => answered(surface, answer.dialect, &body).1,
-                Form::Refusal(status) => refused(surface, answer.dialect, status, &body).1,
+                Form::Buffered => relay_response(api, response.dialect, &body).1,
+                Form::Error(status) => relay_error(api, response.dialect, status, &body).1,
             };
             if is_json(&body) && !is_json(&got) {
                 let got = String::from_utf8_lossy(&got);
-                return Err(fail(&answer.header(), &body, &format!("a {name} client gets {got}")));
+                return Err(fail(&response.header(), &body, &format!("a {name} client gets {got}")));
             }
         }
         Ok(())
@@ -341,25 +349,25 @@ fn whatever_a_provider_answers_its_client_gets_json() {
 }
 
 #[test]
-fn whatever_a_provider_streams_cuts_do_not_matter_and_the_client_is_told_of_the_end() {
-    let cases = (any::<Index>(), vec(Mistake::of_bytes(), 0..5), vec(any::<Index>(), 0..6), any::<Index>());
-    let streams: Vec<_> = CASES.answered.iter().filter(|answer| answer.form == Form::Stream).collect();
-    search(cases, |(which, mistakes, cuts, surface)| {
-        let answer = which.get(&streams);
-        let (stream, written) = broken(answer, &mistakes);
+fn mutated_streams_terminate_and_are_independent_of_chunk_boundaries() {
+    let cases = (any::<Index>(), vec(Mutation::of_bytes(), 0..5), vec(any::<Index>(), 0..6), any::<Index>());
+    let streams: Vec<_> = CASES.responses.iter().filter(|response| response.form == Form::Stream).collect();
+    search(cases, |(which, mutations, cuts, api)| {
+        let response = which.get(&streams);
+        let (stream, written) = mutate_stream(response, &mutations);
         let mut cuts: Vec<_> =
             cuts.iter().map(|cut| cut.index(stream.len() + 1)).chain([0, stream.len()]).collect();
         cuts.sort_unstable();
-        let pieces = cuts.windows(2).map(|cut| &stream[cut[0]..cut[1]]);
-        let (name, surface) = *surface.get(&SURFACES);
-        let whole = streamed(surface, answer.dialect, std::iter::once(&*stream));
+        let chunks = cuts.windows(2).map(|cut| &stream[cut[0]..cut[1]]);
+        let (name, api) = *api.get(&CLIENT_APIS);
+        let whole = relay_stream(api, response.dialect, std::iter::once(&*stream));
         let fail =
-            |why: &str| Err(fail(&answer.header(), written.as_bytes(), &format!("a {name} client {why}")));
-        if streamed(surface, answer.dialect, pieces) != whole {
+            |why: &str| Err(fail(&response.header(), written.as_bytes(), &format!("a {name} client {why}")));
+        if relay_stream(api, response.dialect, chunks) != whole {
             return fail(&format!("gets another stream when it is cut at {cuts:?}"));
         }
         let got = String::from_utf8_lossy(&whole.got);
-        let last_words = [
+        let end_markers = [
             "[DONE]",
             "message_stop",
             "\"error\"",
@@ -368,7 +376,7 @@ fn whatever_a_provider_streams_cuts_do_not_matter_and_the_client_is_told_of_the_
             "blockReason",
             "finishReason",
         ];
-        if !last_words.iter().any(|last| got.contains(last)) {
+        if !end_markers.iter().any(|last| got.contains(last)) {
             return fail(&format!("is told of no end: {got}"));
         }
         Ok(())
@@ -376,43 +384,44 @@ fn whatever_a_provider_streams_cuts_do_not_matter_and_the_client_is_told_of_the_
 }
 
 #[test]
-fn whatever_a_message_of_bytes_holds_behind_sound_checksums_cuts_do_not_matter() {
+fn mutated_aws_messages_are_independent_of_chunk_boundaries() {
     let cases =
-        (any::<Index>(), any::<Index>(), vec(Mistake::of_bytes(), 1..5), vec(Mistake::of_bytes(), 0..2));
-    let streams: Vec<_> = CASES.answered.iter().filter(|answer| answer.is_framed()).collect();
-    search(cases, |(which, place, in_headers, in_words)| {
-        let answer = which.get(&streams);
-        let written = String::from_utf8(answer.text().to_vec()).expect("cases are text");
+        (any::<Index>(), any::<Index>(), vec(Mutation::of_bytes(), 1..5), vec(Mutation::of_bytes(), 0..2));
+    let streams: Vec<_> = CASES.responses.iter().filter(|response| response.is_framed()).collect();
+    search(cases, |(which, place, in_headers, in_payload)| {
+        let response = which.get(&streams);
+        let written = String::from_utf8(response.text().to_vec()).expect("cases are text");
         let lines: Vec<_> = written.lines().filter_map(|line| line.split_once(' ')).collect();
-        let (name, said) = place.get(&lines);
+        let (name, payload) = place.get(&lines);
         let headers = with(&in_headers, &aws_event_stream::headers(name).into());
-        let said = with(&in_words, &Bytes::copy_from_slice(said.as_bytes()));
-        let stream = [aws_event_stream::message(&headers, &said), answer.bytes.to_vec()].concat();
+        let payload = with(&in_payload, &Bytes::copy_from_slice(payload.as_bytes()));
+        let stream = [aws_event_stream::message(&headers, &payload), response.bytes.to_vec()].concat();
         let [whole, cut] = [stream.len(), 1].map(|length| {
-            let (_, surface) = SURFACES[0];
-            streamed(surface, answer.dialect, stream.chunks(length))
+            let (_, api) = CLIENT_APIS[0];
+            relay_stream(api, response.dialect, stream.chunks(length))
         });
         if whole != cut {
             let why = format!("another stream when it is cut, with headers {headers:?}");
-            return Err(fail(&answer.header(), &said, &why));
+            return Err(fail(&response.header(), &payload, &why));
         }
         Ok(())
     });
 }
 
 #[test]
-fn whatever_is_said_of_embeddings_stays_json() {
-    let mistakes = || vec(Mistake::of_json(), 0..3);
+fn mutated_embeddings_stay_json() {
+    let mutations = || vec(Mutation::of_json(), 0..3);
     search(
-        (any::<[Index; 3]>(), mistakes(), mistakes()),
-        |([who, asked, answered], in_request, in_answer)| {
+        (any::<[Index; 3]>(), mutations(), mutations()),
+        |([who, asked, which], in_request, in_response)| {
             let embedder = who.get(&EMBEDDERS);
-            let request = with(&in_request, &embedder.request(ASKED[asked.index(ASKED.len())]));
-            let answer = with(&in_answer, &Bytes::from(*answered.get(embedder.answers)));
-            let told = embedder.told(&request).map_or_else(|_| request.clone(), |told| told.body);
-            let got = embedder.got(&request, answer.clone());
+            let request =
+                with(&in_request, &embedder.request(REQUEST_FIELDS[asked.index(REQUEST_FIELDS.len())]));
+            let response = with(&in_response, &Bytes::from(*which.get(embedder.responses)));
+            let sent = embedder.encode(&request).map_or_else(|_| request.clone(), |sent| sent.body);
+            let got = embedder.got(&request, response.clone());
             let is_json = |body: &[u8]| serde_json::from_slice::<IgnoredAny>(body).is_ok();
-            for (before, after) in [(request, told), (answer, got)] {
+            for (before, after) in [(request, sent), (response, got)] {
                 if is_json(&before) && !is_json(&after) {
                     return Err(fail(embedder.vendor, &before, "it is JSON no more"));
                 }

@@ -12,8 +12,8 @@ use quorate_dialect::{
 };
 use quorate_domain::Tokens;
 
-/// What clients speak.
-pub(crate) const SURFACES: [(&str, ClientApi); 5] = [
+/// The client APIs, by their names in the case files.
+pub(crate) const CLIENT_APIS: [(&str, ClientApi); 5] = [
     ("openai", ClientApi::OpenAi),
     ("responses", ClientApi::Responses),
     ("anthropic", ClientApi::Anthropic),
@@ -21,7 +21,7 @@ pub(crate) const SURFACES: [(&str, ClientApi); 5] = [
     ("completions", ClientApi::Completions),
 ];
 
-/// What providers speak. Of a new dialect a line here writes every case.
+/// The provider dialects. Adding a line here generates every case for a new dialect.
 pub(crate) const DIALECTS: [(&str, Dialect); 5] = [
     ("openai", Dialect::OpenAi),
     ("anthropic", Dialect::Anthropic),
@@ -30,66 +30,74 @@ pub(crate) const DIALECTS: [(&str, Dialect); 5] = [
     ("cohere", Dialect::Cohere),
 ];
 
-/// When every answer begins, in seconds since 1970.
+/// The creation time of every response, in Unix seconds.
 const CREATED: u64 = 1_700_000_000;
-/// What a provider calls the model that clients call `m`.
+/// The provider's name for the model that clients call `m`.
 pub(crate) const MODEL: &str = "big";
-/// The same behind Bedrock, where it matters who made it.
-const MODEL_OF_BEDROCK: &str = "anthropic.big";
-/// The longest answer of the model, told to providers who want to know.
+/// The model's name at Bedrock, where the maker's prefix matters.
+const BEDROCK_MODEL: &str = "anthropic.big";
+/// The model's output maximum, sent to providers that require a limit.
 const OUTPUT_TOKENS_MAX: Tokens = Tokens::new(4_096);
 const EVENT_BYTES_MAX: usize = 4 << 20;
 
-/// A request that was heard.
-pub(crate) struct Heard {
-    pub(crate) ours: ChatRequest,
-    pub(crate) foreign: Option<NativeRequest>,
+/// A decoded client request.
+pub(crate) struct DecodedRequest {
+    pub(crate) internal: ChatRequest,
+    pub(crate) native: Option<NativeRequest>,
 }
 
-impl Heard {
-    pub(crate) fn of(surface: ClientApi, body: &Bytes, is_stream: bool) -> Result<Self, InvalidRequest> {
-        let address = UrlParams { model: "m".to_owned(), is_stream };
-        let (ours, foreign) = surface.decode_request(body, &address)?;
-        Ok(Self { ours, foreign })
+impl DecodedRequest {
+    pub(crate) fn of(api: ClientApi, body: &Bytes, is_stream: bool) -> Result<Self, InvalidRequest> {
+        let url_params = UrlParams { model: "m".to_owned(), is_stream };
+        let (internal, native) = api.decode_request(body, &url_params)?;
+        Ok(Self { internal, native })
     }
 
-    /// What a provider of this dialect is told, and in whose words. An answer that is cut has this limit.
-    pub(crate) fn told(
+    /// Returns the request for a provider of this dialect, and its format. `cut_to` overrides the output
+    /// limit.
+    pub(crate) fn encode(
         &self,
         dialect: Dialect,
         cut_to: Option<Tokens>,
         vendor: Option<&Vendor>,
     ) -> Result<(TranslatedRequest, BodyFormat), Untranslatable> {
-        let of_client = || self.ours.output_limit().map_or(OUTPUT_TOKENS_MAX, |limit| limit.0);
+        let of_client = || self.internal.output_limit().map_or(OUTPUT_TOKENS_MAX, |limit| limit.0);
         let field = OutputLimitField::MaxCompletionTokens;
         let changes = Rewrite {
-            model: Some(if dialect == Dialect::Bedrock { MODEL_OF_BEDROCK } else { MODEL }),
+            model: Some(if dialect == Dialect::Bedrock { BEDROCK_MODEL } else { MODEL }),
             output_limit: cut_to
                 .or_else(|| dialect.requires_output_limit().then(of_client))
                 .map(|limit| (field, limit)),
             include_usage: true,
         };
-        let Some(foreign) = &self.foreign else {
-            let told = dialect.encode_request(self.ours.operation(), &self.ours.rewrite(&changes))?;
+        let Some(native) = &self.native else {
+            let request =
+                dialect.encode_request(self.internal.operation(), &self.internal.rewrite(&changes))?;
             return Ok((
-                told.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?,
+                request.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?,
                 BodyFormat::OpenAis,
             ));
         };
-        let wording = foreign.upstream_body(dialect, &self.ours, &changes, field)?;
-        let words = wording.format();
-        if let Some(path) = wording.own_path {
-            return Ok((TranslatedRequest { path, body: wording.body, ignored: wording.ignored }, words));
+        let upstream = native.upstream_body(dialect, &self.internal, &changes, field)?;
+        let body_format = upstream.format();
+        if let Some(path) = upstream.own_path {
+            return Ok((
+                TranslatedRequest { path, body: upstream.body, ignored: upstream.ignored },
+                body_format,
+            ));
         }
-        let told = dialect.encode_request(Operation::Chat, &wording.body)?;
-        let told = told.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?;
-        Ok((TranslatedRequest { ignored: [wording.ignored, told.ignored].concat(), ..told }, words))
+        let request = dialect.encode_request(Operation::Chat, &upstream.body)?;
+        let request = request.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?;
+        Ok((
+            TranslatedRequest { ignored: [upstream.ignored, request.ignored].concat(), ..request },
+            body_format,
+        ))
     }
 }
 
-/// Whose words a client and a provider have in common.
-fn words(surface: ClientApi, dialect: Dialect) -> BodyFormat {
-    match (surface, dialect) {
+/// Returns the format that a client and a provider share.
+fn body_format(api: ClientApi, dialect: Dialect) -> BodyFormat {
+    match (api, dialect) {
         (ClientApi::Anthropic, Dialect::Anthropic) | (ClientApi::Gemini, Dialect::Gemini) => {
             BodyFormat::Providers
         }
@@ -105,86 +113,86 @@ fn words(surface: ClientApi, dialect: Dialect) -> BodyFormat {
     }
 }
 
-/// What those who do not say it are said to have answered with.
-fn heading() -> ResponseMetadata {
+/// Returns the metadata for providers whose responses lack it.
+fn metadata() -> ResponseMetadata {
     ResponseMetadata { id: "r".to_owned(), model: MODEL.to_owned(), created: CREATED }
 }
 
-/// A stream that was passed on to its end.
+/// A stream that was relayed to its end.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Streamed {
-    /// What the client got.
+pub(crate) struct RelayedStream {
+    /// The bytes that the client received.
     pub(crate) got: Vec<u8>,
-    pub(crate) seen: StreamProgress,
+    pub(crate) progress: StreamProgress,
     pub(crate) end: StreamEnd,
 }
 
-/// Passes on a stream that comes in these pieces.
-pub(crate) fn streamed<'a>(
-    surface: ClientApi,
+/// Relays a stream that arrives in these chunks.
+pub(crate) fn relay_stream<'a>(
+    api: ClientApi,
     dialect: Dialect,
-    pieces: impl Iterator<Item = &'a [u8]>,
-) -> Streamed {
-    let mut translator = StreamDecoder::new(dialect, words(surface, dialect), heading());
-    let usage_chunk = if matches!(surface, ClientApi::OpenAi | ClientApi::Completions) {
+    chunks: impl Iterator<Item = &'a [u8]>,
+) -> RelayedStream {
+    let mut decoder = StreamDecoder::new(dialect, body_format(api, dialect), metadata());
+    let usage_chunk = if matches!(api, ClientApi::OpenAi | ClientApi::Completions) {
         UsageChunk::Hide
     } else {
         UsageChunk::Show
     };
     let mut reader = StreamReader::new(usage_chunk, 1, EVENT_BYTES_MAX);
-    let mut teller = StreamEncoder::new(surface);
+    let mut encoder = StreamEncoder::new(api);
     let (mut got, mut last) = (Vec::new(), Bytes::new());
-    let mut tell = |piece: &[u8]| match &mut teller {
-        Some(teller) => got.extend_from_slice(&teller.feed(piece)),
-        None => got.extend_from_slice(piece),
+    let mut send = |chunk: &[u8]| match &mut encoder {
+        Some(encoder) => got.extend_from_slice(&encoder.feed(chunk)),
+        None => got.extend_from_slice(chunk),
     };
-    for piece in pieces {
-        let said = match &mut translator {
-            Some(translator) => translator.feed(piece).expect("events are short"),
-            None => Bytes::copy_from_slice(piece),
+    for chunk in chunks {
+        let events = match &mut decoder {
+            Some(decoder) => decoder.feed(chunk).expect("events are short"),
+            None => Bytes::copy_from_slice(chunk),
         };
-        let passed = reader.feed(&said).expect("events are short");
-        tell(&passed.forward);
+        let passed = reader.feed(&events).expect("events are short");
+        send(&passed.forward);
         last = passed.last;
         if !last.is_empty() || reader.progress().done {
             break;
         }
     }
-    if let Some(translator) = translator.as_mut().filter(|_| last.is_empty() && !reader.progress().done) {
-        let passed = reader.feed(&translator.close()).expect("events are short");
-        tell(&passed.forward);
+    if let Some(decoder) = decoder.as_mut().filter(|_| last.is_empty() && !reader.progress().done) {
+        let passed = reader.feed(&decoder.close()).expect("events are short");
+        send(&passed.forward);
         last = passed.last;
     }
     if last.is_empty() && !reader.progress().done {
         let passed = reader.close();
-        tell(&passed.forward);
+        send(&passed.forward);
         last = passed.last;
     }
-    tell(&last);
+    send(&last);
     match reader.end() {
         StreamEnd::Done => {}
-        StreamEnd::Failed | StreamEnd::Finished => tell(DONE),
+        StreamEnd::Failed | StreamEnd::Finished => send(DONE),
         StreamEnd::Cut => {
             let error = ErrorBody::new(ErrorKind::ServerError, "the provider went away").with_code("cut");
-            tell(&error_event(&reader.chunk_head().unwrap_or_default(), &error));
+            send(&error_event(&reader.chunk_head().unwrap_or_default(), &error));
         }
     }
-    if let Some(teller) = &mut teller {
-        got.extend_from_slice(&teller.close());
+    if let Some(encoder) = &mut encoder {
+        got.extend_from_slice(&encoder.close());
     }
-    Streamed { got, end: reader.end(), seen: reader.progress().clone() }
+    RelayedStream { got, end: reader.end(), progress: reader.progress().clone() }
 }
 
-/// A whole answer: as this gateway reads it, and as the client gets it.
-pub(crate) fn answered(surface: ClientApi, dialect: Dialect, body: &Bytes) -> (Bytes, Bytes) {
-    let ours = dialect.decode_response(body.clone(), words(surface, dialect), heading());
-    // An error under a good status is answered with its own, or with 502.
-    let status = read_response(&ours).error.map_or(200, |error| error.status().unwrap_or(502));
-    (ours.clone(), surface.encode_response(status, ours))
+/// Returns a buffered response in the internal format and as the client receives it.
+pub(crate) fn relay_response(api: ClientApi, dialect: Dialect, body: &Bytes) -> (Bytes, Bytes) {
+    let internal = dialect.decode_response(body.clone(), body_format(api, dialect), metadata());
+    // An error in a 200 response is returned with its own status, or with 502.
+    let status = read_response(&internal).error.map_or(200, |error| error.status().unwrap_or(502));
+    (internal.clone(), api.encode_response(status, internal))
 }
 
-/// The same of a refusal.
-pub(crate) fn refused(surface: ClientApi, dialect: Dialect, status: u16, body: &Bytes) -> (Bytes, Bytes) {
-    let ours = dialect.decode_error(status, body.clone(), words(surface, dialect));
-    (ours.clone(), surface.encode_response(status, ours))
+/// Returns an error in the internal format and as the client receives it.
+pub(crate) fn relay_error(api: ClientApi, dialect: Dialect, status: u16, body: &Bytes) -> (Bytes, Bytes) {
+    let internal = dialect.decode_error(status, body.clone(), body_format(api, dialect));
+    (internal.clone(), api.encode_response(status, internal))
 }

@@ -7,10 +7,10 @@ use crate::aws_event_stream;
 use std::fmt::Write;
 
 const WIDTH: usize = 140;
-/// Shorter beginnings are not left out.
+/// The shortest common prefix that is abbreviated.
 const LEFT_OUT_MIN: usize = 16;
 
-/// JSON without white space that says nothing; anything else as it is.
+/// Removes insignificant whitespace from JSON. Other text is unchanged.
 pub(crate) fn minified(json: &str) -> String {
     if serde_json::from_str::<serde::de::IgnoredAny>(json).is_err() {
         return json.to_owned();
@@ -26,8 +26,8 @@ pub(crate) fn minified(json: &str) -> String {
         .collect()
 }
 
-/// JSON in lines; anything else as it is.
-pub(crate) fn laid_out(json: &str) -> String {
+/// Wraps JSON into lines. Other text is unchanged.
+pub(crate) fn wrap_json(json: &str) -> String {
     let json = minified(json);
     let is_json = serde_json::from_str::<serde::de::IgnoredAny>(&json).is_ok();
     if is_json { indented(&json, 0) } else { json }
@@ -57,7 +57,7 @@ fn indented(json: &str, depth: usize) -> String {
     text + &json[json.len() - 1..]
 }
 
-/// The fields of an object or the values of a list.
+/// Splits an object into its fields, or an array into its values.
 fn entries(json: &str) -> Vec<&str> {
     let inner = &json[1..json.len() - 1];
     let (mut depth, mut is_text, mut is_escaped) = (0, false, false);
@@ -75,7 +75,7 @@ fn entries(json: &str) -> Vec<&str> {
         .collect()
 }
 
-/// What stands behind the name of a field, if there is one.
+/// Returns the value of an entry, without the field name if it has one.
 fn value_of(entry: &str) -> &str {
     let mut name = serde_json::Deserializer::from_str(entry).into_iter::<String>();
     if name.next().is_none_or(|name| name.is_err()) {
@@ -84,16 +84,16 @@ fn value_of(entry: &str) -> &str {
     entry[name.byte_offset()..].strip_prefix(':').unwrap_or(entry)
 }
 
-/// Whose streams have which form.
+/// The event framing of a stream.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Frame {
     /// `data: …`
     Data,
     /// `data: …` with CRLF.
     Crlf,
-    /// `event: …` with the type of what follows.
+    /// `event: …` with the payload's type, followed by `data: …`.
     Named,
-    /// Bytes, of which only Bedrock's are made. They are written down as [`frames`] has them.
+    /// Bedrock's binary messages, whose text form [`aws_event_stream`] defines.
     Message,
 }
 
@@ -107,7 +107,7 @@ impl Frame {
         }
     }
 
-    /// The bytes of a stream that was written down.
+    /// Converts the text form of a stream into its bytes.
     pub(crate) fn stream(self, written: &str) -> Vec<u8> {
         if self == Self::Message {
             return aws_event_stream::stream(written);
@@ -131,7 +131,7 @@ impl Frame {
         stream.into_bytes()
     }
 
-    /// A stream, written down.
+    /// Converts a stream into its text form.
     pub(crate) fn written(self, stream: &str) -> String {
         let (mut written, mut before) = (String::new(), "");
         for event in events(stream) {
@@ -147,19 +147,19 @@ impl Frame {
         written
     }
 
-    /// What an event of the usual form says.
+    /// Returns the data of an event, if it has the usual framing.
     fn inner(self, event: &str) -> Option<&str> {
         let inner = event.split_once("data: ")?.1.trim_end_matches(['\r', '\n']);
         (self.around(inner) == event).then_some(inner)
     }
 }
 
-/// Events with their ends.
+/// Splits a stream into events, including their terminators.
 pub(crate) fn events(stream: &str) -> impl Iterator<Item = &str> {
     stream.split_inclusive("\n\n").flat_map(|events| events.split_inclusive("\r\n\r\n"))
 }
 
-/// The name of the field that a text begins with, quotes included.
+/// Returns the field name at the start of `rest`, including the quotes.
 fn field(rest: &str) -> &str {
     let end = rest[1..].find('"').map_or(rest.len(), |end| end + 2);
     &rest[..end]
@@ -182,7 +182,7 @@ fn shortened(event: &str, before: &str) -> String {
     }
 }
 
-/// What differs between two texts of cases, section by section.
+/// Describes the differences between two case files, section by section.
 pub(crate) fn difference(old: &str, new: &str) -> String {
     let sections = |text: &str| -> Vec<Vec<String>> {
         let mut sections = vec![Vec::new()];
@@ -217,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stream_that_is_written_down_can_be_read_again() {
+    fn a_stream_round_trips_through_its_text_form() {
         let stream = "data: {\"id\":\"c\",\"n\":[{\"delta\":{\"a\":\"1\"}}]}\n\ndata: {\"id\":\"c\",\"n\":[{\"delta\":{\"a\":\"2\"}}]}\n\n: hm\r\n\r\ndata: [DONE]";
         let written = Frame::Data.written(stream);
         assert_eq!(
@@ -231,7 +231,7 @@ mod tests {
     fn long_json_is_broken_between_its_fields() {
         let long = "x".repeat(WIDTH);
         assert_eq!(
-            laid_out(&format!(r#"{{"a": 1,"b":[{{"c,":"{long}"}}, 2]}}"#)),
+            wrap_json(&format!(r#"{{"a": 1,"b":[{{"c,":"{long}"}}, 2]}}"#)),
             format!("{{\"a\":1,\n \"b\":[{{\"c,\":\"{long}\"}},\n  2]}}")
         );
     }
