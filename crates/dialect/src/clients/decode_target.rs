@@ -9,33 +9,33 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 
-/// Who is to read a request.
+/// The consumer of a decoded request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DecodeTarget {
-    /// This gateway, which also knows what other dialects have and OpenAI's lacks.
+    /// The gateway, which also understands features that only other dialects have.
     Gateway,
-    /// A provider of OpenAI's dialect, which knows this field as the limit of an answer.
+    /// A provider of OpenAI's dialect, with the field that it uses for the output limit.
     OpenAi(OutputLimitField),
 }
 
-/// What a client said, in OpenAI's words.
+/// A client's request, converted to OpenAI's chat format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DecodedRequest {
     pub(crate) body: Bytes,
-    /// What its reader has no word for, and only hints at how to answer.
+    /// The names of the optional hints that were dropped because the target does not support them.
     pub(crate) ignored: Vec<String>,
 }
 
-/// What a reader has no word for.
+/// The fields dropped so far because the target does not support them.
 #[derive(Debug)]
 pub(crate) struct IgnoredFields {
-    pub(crate) reader: DecodeTarget,
+    pub(crate) target: DecodeTarget,
     fields: BTreeSet<&'static str>,
 }
 
 impl DecodeTarget {
     pub(crate) const fn ignored_fields(self) -> IgnoredFields {
-        IgnoredFields { reader: self, fields: BTreeSet::new() }
+        IgnoredFields { target: self, fields: BTreeSet::new() }
     }
 
     pub(crate) const fn limit_field(self) -> OutputLimitField {
@@ -47,13 +47,13 @@ impl DecodeTarget {
 }
 
 impl IgnoredFields {
-    /// A hint that only this gateway hears.
+    /// Returns `value` if the target is the gateway. Otherwise drops it and records `field` as ignored.
     pub(crate) fn keep_for_gateway<'a>(
         &mut self,
         field: &'static str,
         value: Option<&'a RawValue>,
     ) -> Option<&'a RawValue> {
-        match self.reader {
+        match self.target {
             DecodeTarget::Gateway => value,
             DecodeTarget::OpenAi(_) => {
                 self.fields.extend(value.map(|_| field));
@@ -62,24 +62,25 @@ impl IgnoredFields {
         }
     }
 
-    /// A hint that nobody here has a word for.
-    pub(crate) fn add_if(&mut self, is_said: bool, field: &'static str) {
-        self.fields.extend(is_said.then_some(field));
+    /// Records `field` as ignored if it is present.
+    pub(crate) fn add_if(&mut self, is_present: bool, field: &'static str) {
+        self.fields.extend(is_present.then_some(field));
     }
 
-    /// What is left of a request but hints without a price: nobody has bounded what it costs.
+    /// Returns the remaining fields, whose cost has no known bound. Those in `free_fields` are recorded as
+    /// ignored instead.
     ///
     /// # Errors
-    /// The reader has no word for it, and the answer would be another one.
+    /// The target is a provider and such a field remains. Dropping it could change the response.
     pub(crate) fn unknown_fields(
         &mut self,
         rest: &ObjectReader<'_>,
-        without_a_price: &[&'static str],
+        free_fields: &[&'static str],
     ) -> Result<Vec<String>, Untranslatable> {
-        let mut extras = rest.remaining().filter(|field| !without_a_price.contains(field));
-        let is_left = |field: &&&'static str| rest.remaining().any(|left| left == **field);
-        self.fields.extend(without_a_price.iter().filter(is_left));
-        match self.reader {
+        let mut extras = rest.remaining().filter(|field| !free_fields.contains(field));
+        let is_remaining = |field: &&&'static str| rest.remaining().any(|name| name == **field);
+        self.fields.extend(free_fields.iter().filter(is_remaining));
+        match self.target {
             DecodeTarget::Gateway => Ok(extras.map(str::to_owned).collect()),
             DecodeTarget::OpenAi(_) if extras.next().is_some() => {
                 Err(Untranslatable::Unsupported { field: "an extension of the client's API" })
@@ -88,7 +89,7 @@ impl IgnoredFields {
         }
     }
 
-    /// The names of all that was ignored.
+    /// Returns the names of all ignored fields.
     pub(crate) fn into_names(self) -> Vec<String> {
         self.fields.into_iter().map(str::to_owned).collect()
     }

@@ -1,10 +1,10 @@
 //! The request parameters that some APIs put in the URL: the model and whether to stream.
 
-/// What some APIs say in the address of a request, and others in its body.
+/// The request parameters that some APIs put in the URL instead of the body.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UrlParams {
-    /// The model.
+    /// The requested model.
     pub model: String,
-    /// Whether the answer is to come as it grows.
+    /// Whether the response is streamed.
     pub is_stream: bool,
 }

@@ -4,40 +4,40 @@ use crate::chat::response::provider_error::ProviderError;
 use bytes::Bytes;
 use serde::Serialize;
 
-/// An error.
+/// The body of an error response or of an `error` event.
 #[derive(Serialize)]
 pub(super) struct ErrorResponse {
     #[serde(rename = "type")]
     kind: &'static str,
-    error: Cause,
+    error: ErrorDetail,
 }
 
 #[derive(Serialize)]
-struct Cause {
+struct ErrorDetail {
     #[serde(rename = "type")]
     kind: &'static str,
     message: String,
-    /// What OpenAI's dialect says more exactly. Anthropic has no such field, and its SDKs pass it on.
+    /// OpenAI's more specific error code. Anthropic has no such field, but its SDKs pass it through.
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<String>,
 }
 
 impl ErrorResponse {
-    /// `status` is that of the answer, if it has one of its own.
+    /// Converts an error. `status` is the HTTP status, or `None` for an error inside a stream.
     pub(super) fn of(error: ProviderError, status: Option<u16>) -> Self {
         let kind = match status.or_else(|| error.status()) {
             Some(status) => kind_of_status(status),
             None => [&error.kind, &error.code]
                 .into_iter()
                 .flatten()
-                .find_map(|word| kind_of(word))
+                .find_map(|name| kind_of(name))
                 .unwrap_or("api_error"),
         };
-        Self { kind: "error", error: Cause { kind, message: error.message, code: error.code } }
+        Self { kind: "error", error: ErrorDetail { kind, message: error.message, code: error.code } }
     }
 }
 
-/// Source: Anthropic's page on errors.
+/// Maps an HTTP status to an error type, as listed in Anthropic's error documentation.
 const fn kind_of_status(status: u16) -> &'static str {
     match status {
         401 => "authentication_error",
@@ -48,14 +48,14 @@ const fn kind_of_status(status: u16) -> &'static str {
         429 => "rate_limit_error",
         408 | 504 => "timeout_error",
         503 | 529 => "overloaded_error",
-        // A model of Bedrock's that failed says 424.
+        // Bedrock reports a model failure as 424.
         424 | 500..=599 => "api_error",
         _ => "invalid_request_error",
     }
 }
 
-fn kind_of(openais: &str) -> Option<&'static str> {
-    match openais {
+fn kind_of(openai_code: &str) -> Option<&'static str> {
+    match openai_code {
         "rate_limit_exceeded" | "insufficient_quota" => Some("rate_limit_error"),
         "timeout_error" => Some("timeout_error"),
         "invalid_request_error" => Some("invalid_request_error"),
@@ -63,8 +63,8 @@ fn kind_of(openais: &str) -> Option<&'static str> {
     }
 }
 
-/// A refusal that was answered with this status.
+/// Encodes the body of an error response that has this HTTP status.
 pub(crate) fn encode(body: &[u8], status: u16) -> Bytes {
-    let refusal = ErrorResponse::of(ProviderError::from_body(body), Some(status));
-    serde_json::to_vec(&refusal).expect("texts always serialise").into()
+    let response = ErrorResponse::of(ProviderError::from_body(body), Some(status));
+    serde_json::to_vec(&response).expect("strings always serialise").into()
 }

@@ -10,7 +10,7 @@ use std::borrow::Cow;
 
 const CONTENT: &str = "messages.content";
 
-/// A block as it is written, of whichever kind.
+/// A content block of any type.
 #[derive(Deserialize)]
 struct Block<'a> {
     #[serde(rename = "type")]
@@ -49,45 +49,45 @@ struct Source<'a> {
     url: String,
 }
 
-/// What the system says, as a message.
+/// Decodes the system prompt into a system message.
 pub(super) fn decode_system<'a>(
-    said: &'a RawValue,
+    content: &'a RawValue,
     ignored: &mut IgnoredFields,
 ) -> Result<Message<'a>, Untranslatable> {
-    let content = Content::of(parts_of(said, ignored)?);
+    let content = Content::of(decode_parts(content, ignored)?);
     Ok(Message { role: "system", content, ..Message::default() })
 }
 
-/// Adds a message. Results of tools are messages of their own, and come first.
+/// Decodes one message and appends it. Its tool results become separate messages, which come first.
 pub(super) fn decode_message<'a>(
-    written: &'a RawValue,
+    raw: &'a RawValue,
     ignored: &mut IgnoredFields,
-    into: &mut Vec<Message<'a>>,
+    out: &mut Vec<Message<'a>>,
 ) -> Result<(), Untranslatable> {
     #[derive(Deserialize)]
-    struct Said<'a> {
+    struct InputMessage<'a> {
         role: String,
         #[serde(borrow)]
         content: &'a RawValue,
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "messages" };
-    let Said { role, content } = serde_json::from_str(written.get()).map_err(unreadable)?;
+    let InputMessage { role, content } = serde_json::from_str(raw.get()).map_err(unreadable)?;
     match role.as_str() {
-        "assistant" => into.push(of_assistant(content, ignored)?),
-        "system" => into.push(decode_system(content, ignored)?),
-        "user" => of_user(content, ignored, into)?,
+        "assistant" => out.push(decode_assistant(content, ignored)?),
+        "system" => out.push(decode_system(content, ignored)?),
+        "user" => decode_user(content, ignored, out)?,
         _ => return Err(Untranslatable::Unreadable { field: "messages.role" }),
     }
     Ok(())
 }
 
-fn of_user<'a>(
+fn decode_user<'a>(
     content: &'a RawValue,
     ignored: &mut IgnoredFields,
-    into: &mut Vec<Message<'a>>,
+    out: &mut Vec<Message<'a>>,
 ) -> Result<(), Untranslatable> {
     if string_value(content).is_some() {
-        into.push(Message { role: "user", content: Content::Text(content), ..Message::default() });
+        out.push(Message { role: "user", content: Content::Text(content), ..Message::default() });
         return Ok(());
     }
     let mut parts = Vec::new();
@@ -97,33 +97,34 @@ fn of_user<'a>(
             parts.push(part(raw, &block, ignored)?);
             continue;
         }
-        let is_heard = ignored.reader == DecodeTarget::Gateway;
-        ignored.add_if(block.is_error && !is_heard, "is_error");
-        let result = block.content.map_or(Ok(Vec::new()), |said| parts_of(said, ignored))?;
-        // Tools of OpenAI's dialect answer in text: what else they show is shown by the person.
-        let is_told = |part: &Part<'_>| is_heard || matches!(part, Part::Text { .. });
-        let (mut told, shown): (Vec<_>, Vec<_>) = result.into_iter().partition(is_told);
-        let mark = ignored.keep_for_gateway("cache_control", block.cache_control);
-        if let Some(Part::Text { cache_control, .. }) = told.last_mut() {
-            *cache_control = cache_control.or(mark);
+        let is_for_gateway = ignored.target == DecodeTarget::Gateway;
+        ignored.add_if(block.is_error && !is_for_gateway, "is_error");
+        let result = block.content.map_or(Ok(Vec::new()), |content| decode_parts(content, ignored))?;
+        // OpenAI's tool results hold only text, so other parts move to a user message.
+        let stays_in_result = |part: &Part<'_>| is_for_gateway || matches!(part, Part::Text { .. });
+        let (mut result_parts, user_parts): (Vec<_>, Vec<_>) = result.into_iter().partition(stays_in_result);
+        let cache_marker = ignored.keep_for_gateway("cache_control", block.cache_control);
+        if let Some(Part::Text { cache_control, .. }) = result_parts.last_mut() {
+            *cache_control = cache_control.or(cache_marker);
         }
-        parts.extend(shown);
-        let content = if told.is_empty() { Content::Text(nothing()) } else { Content::of(told) };
-        into.push(Message {
+        parts.extend(user_parts);
+        let content =
+            if result_parts.is_empty() { Content::Text(empty_string()) } else { Content::of(result_parts) };
+        out.push(Message {
             role: "tool",
             content,
             tool_call_id: block.tool_use_id.and_then(string_value),
-            is_error: block.is_error && is_heard,
+            is_error: block.is_error && is_for_gateway,
             ..Message::default()
         });
     }
     if !parts.is_empty() {
-        into.push(Message { role: "user", content: Content::of(parts), ..Message::default() });
+        out.push(Message { role: "user", content: Content::of(parts), ..Message::default() });
     }
     Ok(())
 }
 
-fn of_assistant<'a>(
+fn decode_assistant<'a>(
     content: &'a RawValue,
     ignored: &mut IgnoredFields,
 ) -> Result<Message<'a>, Untranslatable> {
@@ -134,9 +135,9 @@ fn of_assistant<'a>(
     let mut parts = Vec::new();
     for raw in list(content)? {
         let block = block(raw)?;
-        match (block.kind.as_str(), ignored.reader) {
+        match (block.kind.as_str(), ignored.target) {
             ("thinking" | "redacted_thinking", DecodeTarget::Gateway) => message.thinking_blocks.push(raw),
-            // What another model thought helps none of OpenAI's, which think anew.
+            // OpenAI's models cannot use another model's thinking blocks.
             ("thinking" | "redacted_thinking", DecodeTarget::OpenAi(_)) => {}
             ("tool_use", _) => message.tool_calls.push(call(&block)?),
             _ => parts.push(part(raw, &block, ignored)?),
@@ -153,8 +154,11 @@ fn call<'a>(block: &Block<'a>) -> Result<Call<'a>, Untranslatable> {
     Ok(Call::new(text(block.id)?, text(block.name)?, block.input.map_or("{}", RawValue::get).into()))
 }
 
-/// The parts of a content: one text, or a list of blocks.
-fn parts_of<'a>(content: &'a RawValue, ignored: &mut IgnoredFields) -> Result<Vec<Part<'a>>, Untranslatable> {
+/// Decodes content, which is a string or a list of blocks.
+fn decode_parts<'a>(
+    content: &'a RawValue,
+    ignored: &mut IgnoredFields,
+) -> Result<Vec<Part<'a>>, Untranslatable> {
     if string_value(content).is_some() {
         return Ok(vec![Part::text(content)]);
     }
@@ -170,12 +174,12 @@ fn part<'a>(
     let known = match (block.kind.as_str(), &block.source) {
         ("text", _) => block.text.map(|text| Part::Text { text, cache_control }),
         ("image", Some(source)) => source
-            .address()
+            .to_url()
             .map(|url| Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: None } }),
         ("document", Some(source)) => document(source, block.title),
         _ => None,
     };
-    match (known, ignored.reader) {
+    match (known, ignored.target) {
         (Some(part), _) => Ok(part),
         (None, DecodeTarget::Gateway) => Ok(Part::Native(raw)),
         (None, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: CONTENT }),
@@ -188,7 +192,7 @@ fn document<'a>(source: &Source<'a>, title: Option<&'a RawValue>) -> Option<Part
         "base64" => Some(Part::File {
             file: File {
                 filename: title.and_then(string_value).unwrap_or(Cow::Borrowed("document.pdf")),
-                file_data: source.address()?.into(),
+                file_data: source.to_url()?.into(),
             },
         }),
         _ => None,
@@ -196,8 +200,8 @@ fn document<'a>(source: &Source<'a>, title: Option<&'a RawValue>) -> Option<Part
 }
 
 impl Source<'_> {
-    /// Where its bytes are, which may be the address itself (RFC 2397).
-    fn address(&self) -> Option<String> {
+    /// Returns the source's URL. Inline data becomes a `data:` URL (RFC 2397).
+    fn to_url(&self) -> Option<String> {
         match self.kind.as_str() {
             "url" => Some(self.url.clone()),
             "base64" => {
@@ -217,7 +221,7 @@ fn block(raw: &RawValue) -> Result<Block<'_>, Untranslatable> {
     serde_json::from_str(raw.get()).map_err(|_| Untranslatable::Unreadable { field: CONTENT })
 }
 
-/// What a tool says that says nothing: OpenAI's dialect wants a text.
-fn nothing() -> &'static RawValue {
-    serde_json::from_str(r#""""#).expect("an empty text is JSON")
+/// Returns the content of an empty tool result, for which OpenAI's dialect requires a string.
+fn empty_string() -> &'static RawValue {
+    serde_json::from_str(r#""""#).expect("an empty string is valid JSON")
 }

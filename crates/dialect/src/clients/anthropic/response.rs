@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// A message, whole or at its beginning.
+/// A complete message, or the initial one in a `message_start` event.
 #[derive(Serialize)]
 pub(super) struct Message<'a> {
     pub(super) id: &'a str,
@@ -22,7 +22,7 @@ pub(super) struct Message<'a> {
     pub(super) usage: Usage,
 }
 
-/// A block of a message, whole or at its beginning.
+/// A complete content block, or the initial one in a `content_block_start` event.
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Block<'a> {
@@ -45,12 +45,14 @@ pub(super) enum Block<'a> {
     Native(&'a RawValue),
 }
 
-/// An object without fields.
+/// Returns `{}`.
 pub(super) fn empty_object() -> Box<RawValue> {
-    RawValue::from_string("{}".to_owned()).expect("it is JSON")
+    RawValue::from_string("{}".to_owned()).expect("the literal is valid JSON")
 }
 
-/// Why a message ended; `None` if it has not. Some providers call it an ordinary end when a tool was called.
+/// Converts a finish reason to a stop reason. Returns `None` if the message has not ended.
+///
+/// Some providers report a normal stop after a tool call, which `has_called` corrects.
 pub(super) fn stop_reason(
     finish_reason: Option<&str>,
     native: Option<&str>,
@@ -66,7 +68,7 @@ pub(super) fn stop_reason(
     })
 }
 
-/// The answer; `None` if it is none.
+/// Encodes a buffered chat completion. Returns `None` if the body is not one.
 pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
     let Choice { message, finish_reason, native_finish_reason, .. } =
@@ -89,17 +91,17 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     serde_json::to_vec(&message).ok().map(Bytes::from)
 }
 
-fn blocks(said: parsed::Message<'_>) -> Vec<Block<'_>> {
-    let mut blocks: Vec<_> = match said.thinking_blocks {
-        Some(thoughts) => thoughts.into_iter().map(Block::Native).collect(),
-        None => first_reasoning([said.reasoning_content, said.reasoning, said.content.thought])
+fn blocks(message: parsed::Message<'_>) -> Vec<Block<'_>> {
+    let mut blocks: Vec<_> = match message.thinking_blocks {
+        Some(thinking_blocks) => thinking_blocks.into_iter().map(Block::Native).collect(),
+        None => first_reasoning([message.reasoning_content, message.reasoning, message.content.thought])
             .map(|thinking| Block::Thinking { thinking: thinking.into(), signature: "" })
             .into_iter()
             .collect(),
     };
-    let texts = [non_empty(said.content.text), non_empty(said.refusal)];
+    let texts = [non_empty(message.content.text), non_empty(message.refusal)];
     blocks.extend(texts.into_iter().flatten().map(|text| Block::Text { text: text.into() }));
-    blocks.extend(said.tool_calls.unwrap_or_default().into_iter().map(|call| Block::ToolUse {
+    blocks.extend(message.tool_calls.unwrap_or_default().into_iter().map(|call| Block::ToolUse {
         id: Cow::Owned(call.id),
         name: Cow::Owned(call.function.name),
         input: input(&call.function.arguments),
@@ -107,7 +109,8 @@ fn blocks(said: parsed::Message<'_>) -> Vec<Block<'_>> {
     blocks
 }
 
-/// The arguments of a call as an object. Those that a limit cut off are none: they are given as Anthropic's guide to streams of tools wants them back.
+/// Converts tool call arguments to an object. Invalid arguments, such as those truncated by the output limit,
+/// are wrapped in `INVALID_JSON`, as Anthropic's guide to tool streaming recommends.
 fn input(arguments: &str) -> Box<RawValue> {
     if arguments.trim().is_empty() {
         return empty_object();
@@ -116,7 +119,7 @@ fn input(arguments: &str) -> Box<RawValue> {
         Ok(input) if input.get().trim_start().starts_with('{') => input,
         Ok(_) | Err(_) => {
             let text = serde_json::json!({"INVALID_JSON": arguments}).to_string();
-            RawValue::from_string(text).expect("it was just written as JSON")
+            RawValue::from_string(text).expect("serde_json produces valid JSON")
         }
     }
 }

@@ -15,16 +15,16 @@ use crate::wire::native_response;
 use crate::wire::sse::{self, Event};
 use serde::{Deserialize, Serialize};
 
-/// How far a message is told.
+/// The state of a message being streamed.
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
     stage: Stage,
-    open: Option<Open>,
-    /// Blocks that were begun.
+    open: Option<OpenBlock>,
+    /// The number of blocks started so far.
     n_blocks: u64,
     sequence: DeltaSequencer,
     has_called: bool,
-    /// Why it ended, until that is told with its usage.
+    /// The stop reason, held until it is sent together with the usage.
     stop_reason: Option<&'static str>,
     usage: Usage,
 }
@@ -32,31 +32,31 @@ pub(crate) struct Encoder {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Stage {
     #[default]
-    Unsaid,
-    Begun,
-    /// The client knows why it ended.
-    Explained,
-    Over,
+    NotStarted,
+    Started,
+    /// The `message_delta` event with the stop reason has been sent.
+    StopReasonSent,
+    Finished,
 }
 
-/// The block that grows.
+/// The type of the block that is receiving deltas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Open {
+enum OpenBlock {
     Text,
     Thinking,
     Tool,
-    /// One that the provider opened in its own words.
-    Providers,
+    /// A block opened by a native event.
+    Native,
 }
 
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Told<'a> {
+enum StreamEvent<'a> {
     MessageStart { message: Message<'a> },
     ContentBlockStart { index: u64, content_block: Block<'a> },
     ContentBlockDelta { index: u64, delta: Delta<'a> },
     ContentBlockStop { index: u64 },
-    MessageDelta { delta: End, usage: Usage },
+    MessageDelta { delta: MessageDelta, usage: Usage },
     MessageStop,
 }
 
@@ -74,12 +74,12 @@ enum Delta<'a> {
 }
 
 #[derive(Serialize)]
-struct End {
+struct MessageDelta {
     stop_reason: &'static str,
     stop_sequence: Option<&'static str>,
 }
 
-impl Told<'_> {
+impl StreamEvent<'_> {
     const fn name(&self) -> &'static str {
         match self {
             Self::MessageStart { .. } => "message_start",
@@ -93,58 +93,58 @@ impl Told<'_> {
 }
 
 impl Encoder {
-    /// Tells what one event of the stream says.
-    pub(crate) fn encode(&mut self, event: &[u8], into: &mut Vec<u8>) {
+    /// Encodes one event of the internal stream.
+    pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
         if let Some(original) = native_response::extract_event(event) {
-            self.follow(&original);
-            into.extend_from_slice(&original);
+            self.track_native_event(&original);
+            out.extend_from_slice(&original);
             return;
         }
         match Event::read(event).data {
-            _ if self.stage == Stage::Over => {}
-            // A comment keeps the connection alive, whatever is spoken on it.
-            None => into.extend_from_slice(event),
+            _ if self.stage == Stage::Finished => {}
+            // An SSE comment is a keep-alive in every API, so it passes through.
+            None => out.extend_from_slice(event),
             Some(data) => {
-                let told = if data.trim_ascii() == b"[DONE]" {
-                    self.end(into)
+                let result = if data.trim_ascii() == b"[DONE]" {
+                    self.end(out)
                 } else {
-                    self.tell_chunk(&data, into)
+                    self.encode_chunk(&data, out)
                 };
-                told.unwrap_or_else(|error| self.fail(error, into));
+                result.unwrap_or_else(|error| self.fail(error, out));
             }
         }
     }
 
-    /// Keeps the place in what the provider says in its own words.
-    fn follow(&mut self, original: &[u8]) {
+    /// Updates the encoder's position from a native event that passes through.
+    fn track_native_event(&mut self, original: &[u8]) {
         #[derive(Deserialize)]
-        struct Said {
+        struct NativeEvent {
             #[serde(rename = "type")]
             kind: String,
             #[serde(default)]
             index: u64,
         }
         let Some(data) = Event::read(original).data else { return };
-        let Ok(said) = serde_json::from_slice::<Said>(&data) else { return };
-        match said.kind.as_str() {
-            "message_start" => self.stage = Stage::Begun,
-            "content_block_start" => (self.open, self.n_blocks) = (Some(Open::Providers), said.index + 1),
+        let Ok(native) = serde_json::from_slice::<NativeEvent>(&data) else { return };
+        match native.kind.as_str() {
+            "message_start" => self.stage = Stage::Started,
+            "content_block_start" => (self.open, self.n_blocks) = (Some(OpenBlock::Native), native.index + 1),
             "content_block_stop" => self.open = None,
-            "message_delta" => self.stage = Stage::Explained,
-            "message_stop" | "error" => self.stage = Stage::Over,
+            "message_delta" => self.stage = Stage::StopReasonSent,
+            "message_stop" | "error" => self.stage = Stage::Finished,
             _ => {}
         }
     }
 
-    fn tell_chunk(&mut self, data: &[u8], into: &mut Vec<u8>) -> Result<(), ProviderError> {
+    fn encode_chunk(&mut self, data: &[u8], out: &mut Vec<u8>) -> Result<(), ProviderError> {
         let chunk = Chunk::read(data)?;
         self.usage = Usage::of(chunk.usage).unwrap_or(self.usage);
-        if self.stage == Stage::Unsaid {
-            self.begin(chunk.id.as_deref(), chunk.model.as_deref(), into);
+        if self.stage == Stage::NotStarted {
+            self.begin(chunk.id.as_deref(), chunk.model.as_deref(), out);
         }
         for choice in chunk.choices {
-            for piece in self.sequence.feed(choice.delta)? {
-                self.tell_piece(piece, into);
+            for fragment in self.sequence.feed(choice.delta)? {
+                self.encode_fragment(fragment, out);
             }
             let (reason, native) = (choice.finish_reason.as_deref(), choice.native_finish_reason.as_deref());
             self.stop_reason = stop_reason(reason, native, self.has_called).or(self.stop_reason);
@@ -152,13 +152,13 @@ impl Encoder {
         Ok(())
     }
 
-    fn fail(&mut self, error: ProviderError, into: &mut Vec<u8>) {
-        self.stage = Stage::Over;
-        write("error", &ErrorResponse::of(error, None), into);
+    fn fail(&mut self, error: ProviderError, out: &mut Vec<u8>) {
+        self.stage = Stage::Finished;
+        write("error", &ErrorResponse::of(error, None), out);
     }
 
-    fn begin(&mut self, id: Option<&str>, model: Option<&str>, into: &mut Vec<u8>) {
-        self.stage = Stage::Begun;
+    fn begin(&mut self, id: Option<&str>, model: Option<&str>, out: &mut Vec<u8>) {
+        self.stage = Stage::Started;
         let message = Message {
             id: id.unwrap_or_default(),
             kind: "message",
@@ -169,101 +169,113 @@ impl Encoder {
             stop_sequence: None,
             usage: self.usage,
         };
-        say(&Told::MessageStart { message }, into);
+        write_stream_event(&StreamEvent::MessageStart { message }, out);
     }
 
-    fn grow(&mut self, grown: ParsedDelta, into: &mut Vec<u8>) {
-        let ParsedDelta { content, reasoning_content, reasoning, .. } = grown;
+    fn encode_delta(&mut self, delta: ParsedDelta, out: &mut Vec<u8>) {
+        let ParsedDelta { content, reasoning_content, reasoning, .. } = delta;
         if let Some(thinking) = first_reasoning([reasoning_content, reasoning, content.thought]) {
-            self.open(Open::Thinking, || Block::Thinking { thinking: "".into(), signature: "" }, into);
-            self.say_more(Delta::Thinking { thinking: &thinking }, into);
+            self.open(OpenBlock::Thinking, || Block::Thinking { thinking: "".into(), signature: "" }, out);
+            self.write_delta(Delta::Thinking { thinking: &thinking }, out);
         }
-        for thought in grown.thinking_blocks.unwrap_or_default() {
-            self.sign(thought, into);
+        for thought in delta.thinking_blocks.unwrap_or_default() {
+            self.finish_thinking(thought, out);
         }
-        for text in [non_empty(content.text), non_empty(grown.refusal)].into_iter().flatten() {
-            self.open(Open::Text, || Block::Text { text: "".into() }, into);
-            self.say_more(Delta::Text { text: &text }, into);
+        for text in [non_empty(content.text), non_empty(delta.refusal)].into_iter().flatten() {
+            self.open(OpenBlock::Text, || Block::Text { text: "".into() }, out);
+            self.write_delta(Delta::Text { text: &text }, out);
         }
     }
 
-    /// Ends a thought. The next one has a signature of its own.
-    fn sign(&mut self, thought: ThinkingDelta, into: &mut Vec<u8>) {
+    /// Ends a thinking block with its signature, or writes a redacted one. Each block has its own signature.
+    fn finish_thinking(&mut self, thought: ThinkingDelta, out: &mut Vec<u8>) {
         if let Some(signature) = non_empty(thought.signature) {
-            // Of some thoughts nothing is shown but this.
-            self.open(Open::Thinking, || Block::Thinking { thinking: "".into(), signature: "" }, into);
-            self.say_more(Delta::Signature { signature: &signature }, into);
-            self.close(into);
+            // Some thinking blocks have a signature but no text.
+            self.open(OpenBlock::Thinking, || Block::Thinking { thinking: "".into(), signature: "" }, out);
+            self.write_delta(Delta::Signature { signature: &signature }, out);
+            self.close(out);
         }
         if let Some(data) = non_empty(thought.data) {
-            self.close(into);
-            self.open(Open::Thinking, || Block::RedactedThinking { data: data.into() }, into);
-            self.close(into);
+            self.close(out);
+            self.open(OpenBlock::Thinking, || Block::RedactedThinking { data: data.into() }, out);
+            self.close(out);
         }
     }
 
-    fn tell_piece(&mut self, piece: Fragment, into: &mut Vec<u8>) {
-        match piece {
-            Fragment::Content(grown) => self.grow(grown, into),
+    fn encode_fragment(&mut self, fragment: Fragment, out: &mut Vec<u8>) {
+        match fragment {
+            Fragment::Content(delta) => self.encode_delta(delta, out),
             Fragment::Call { id, name, arguments } => {
-                self.close(into);
+                self.close(out);
                 self.open(
-                    Open::Tool,
+                    OpenBlock::Tool,
                     || Block::ToolUse { id: id.into(), name: name.into(), input: empty_object() },
-                    into,
+                    out,
                 );
                 self.has_called = true;
                 if !arguments.is_empty() {
-                    self.say_more(Delta::Input { partial_json: &arguments }, into);
+                    self.write_delta(Delta::Input { partial_json: &arguments }, out);
                 }
             }
-            Fragment::Arguments(more) => self.say_more(Delta::Input { partial_json: &more }, into),
+            Fragment::Arguments(arguments) => {
+                self.write_delta(Delta::Input { partial_json: &arguments }, out)
+            }
         }
     }
 
-    fn open<'b>(&mut self, what: Open, block: impl FnOnce() -> Block<'b>, into: &mut Vec<u8>) {
-        if self.open == Some(what) {
+    fn open<'b>(&mut self, kind: OpenBlock, block: impl FnOnce() -> Block<'b>, out: &mut Vec<u8>) {
+        if self.open == Some(kind) {
             return;
         }
-        self.close(into);
-        say(&Told::ContentBlockStart { index: self.n_blocks, content_block: block() }, into);
-        (self.open, self.n_blocks) = (Some(what), self.n_blocks + 1);
+        self.close(out);
+        write_stream_event(
+            &StreamEvent::ContentBlockStart { index: self.n_blocks, content_block: block() },
+            out,
+        );
+        (self.open, self.n_blocks) = (Some(kind), self.n_blocks + 1);
     }
 
-    fn close(&mut self, into: &mut Vec<u8>) {
+    fn close(&mut self, out: &mut Vec<u8>) {
         if self.open.take().is_some() {
-            say(&Told::ContentBlockStop { index: self.n_blocks.saturating_sub(1) }, into);
+            write_stream_event(
+                &StreamEvent::ContentBlockStop { index: self.n_blocks.saturating_sub(1) },
+                out,
+            );
         }
     }
 
-    fn say_more(&self, delta: Delta<'_>, into: &mut Vec<u8>) {
-        say(&Told::ContentBlockDelta { index: self.n_blocks.saturating_sub(1), delta }, into);
+    fn write_delta(&self, delta: Delta<'_>, out: &mut Vec<u8>) {
+        write_stream_event(
+            &StreamEvent::ContentBlockDelta { index: self.n_blocks.saturating_sub(1), delta },
+            out,
+        );
     }
 
-    fn end(&mut self, into: &mut Vec<u8>) -> Result<(), ProviderError> {
-        if self.stage == Stage::Unsaid {
-            self.begin(None, None, into);
+    fn end(&mut self, out: &mut Vec<u8>) -> Result<(), ProviderError> {
+        if self.stage == Stage::NotStarted {
+            self.begin(None, None, out);
         }
-        for piece in self.sequence.end()? {
-            self.tell_piece(piece, into);
+        for fragment in self.sequence.end()? {
+            self.encode_fragment(fragment, out);
         }
-        self.close(into);
-        if self.stage == Stage::Begun {
-            let delta = End { stop_reason: self.stop_reason.unwrap_or("end_turn"), stop_sequence: None };
-            say(&Told::MessageDelta { delta, usage: self.usage }, into);
+        self.close(out);
+        if self.stage == Stage::Started {
+            let delta =
+                MessageDelta { stop_reason: self.stop_reason.unwrap_or("end_turn"), stop_sequence: None };
+            write_stream_event(&StreamEvent::MessageDelta { delta, usage: self.usage }, out);
         }
-        say(&Told::MessageStop, into);
-        self.stage = Stage::Over;
+        write_stream_event(&StreamEvent::MessageStop, out);
+        self.stage = Stage::Finished;
         Ok(())
     }
 }
 
-fn say(told: &Told<'_>, into: &mut Vec<u8>) {
-    write(told.name(), told, into);
+fn write_stream_event(event: &StreamEvent<'_>, out: &mut Vec<u8>) {
+    write(event.name(), event, out);
 }
 
-fn write(name: &str, told: &impl Serialize, into: &mut Vec<u8>) {
-    into.extend_from_slice(format!("event: {name}\n").as_bytes());
-    sse::write_data(told, into);
-    into.extend_from_slice(b"\n\n");
+fn write(name: &str, event: &impl Serialize, out: &mut Vec<u8>) {
+    out.extend_from_slice(format!("event: {name}\n").as_bytes());
+    sse::write_data(event, out);
+    out.extend_from_slice(b"\n\n");
 }

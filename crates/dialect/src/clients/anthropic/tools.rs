@@ -7,9 +7,9 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-pub(super) fn decode_tool(written: &RawValue, reader: DecodeTarget) -> Result<Tool<'_>, Untranslatable> {
+pub(super) fn decode_tool(raw: &RawValue, target: DecodeTarget) -> Result<Tool<'_>, Untranslatable> {
     #[derive(Deserialize)]
-    struct Said<'a> {
+    struct ToolDefinition<'a> {
         #[serde(rename = "type", default)]
         kind: Option<String>,
         #[serde(borrow)]
@@ -24,25 +24,25 @@ pub(super) fn decode_tool(written: &RawValue, reader: DecodeTarget) -> Result<To
         cache_control: Option<&'a RawValue>,
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "tools" };
-    let tool: Said<'_> = serde_json::from_str(written.get()).map_err(unreadable)?;
-    match (tool.kind.as_deref(), reader) {
+    let tool: ToolDefinition<'_> = serde_json::from_str(raw.get()).map_err(unreadable)?;
+    match (tool.kind.as_deref(), target) {
         (None | Some("custom"), _) => {
-            let Said { name, description, input_schema, strict, .. } = tool;
+            let ToolDefinition { name, description, input_schema, strict, .. } = tool;
             let parameters = input_schema.map(Cow::Borrowed);
-            let cache_control = tool.cache_control.filter(|_| reader == DecodeTarget::Gateway);
+            let cache_control = tool.cache_control.filter(|_| target == DecodeTarget::Gateway);
             Ok(Tool::function(Function { name, description, parameters, strict }, cache_control))
         }
-        (Some(_), DecodeTarget::Gateway) => Ok(Tool::Native(written)),
+        (Some(_), DecodeTarget::Gateway) => Ok(Tool::Native(raw)),
         (Some(_), DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: "tools" }),
     }
 }
 
-/// Which tools may be called, and whether several at once.
+/// Decodes the tool choice. Also returns the value for `parallel_tool_calls`.
 pub(super) fn decode_tool_choice(
-    written: &RawValue,
+    raw: &RawValue,
 ) -> Result<(Option<ToolChoice<'_>>, Option<bool>), Untranslatable> {
     #[derive(Deserialize)]
-    struct Said<'a> {
+    struct InputToolChoice<'a> {
         #[serde(rename = "type")]
         kind: String,
         #[serde(borrow, default)]
@@ -51,13 +51,13 @@ pub(super) fn decode_tool_choice(
         disable_parallel_tool_use: Option<bool>,
     }
     let unreadable = || Untranslatable::Unreadable { field: "tool_choice" };
-    let said: Said<'_> = serde_json::from_str(written.get()).map_err(|_| unreadable())?;
-    let choice = match said.kind.as_str() {
+    let input: InputToolChoice<'_> = serde_json::from_str(raw.get()).map_err(|_| unreadable())?;
+    let choice = match input.kind.as_str() {
         "auto" => ToolChoice::Mode("auto"),
         "any" => ToolChoice::Mode("required"),
         "none" => ToolChoice::Mode("none"),
-        "tool" => ToolChoice::only(said.name),
+        "tool" => ToolChoice::only(input.name),
         _ => return Err(unreadable()),
     };
-    Ok((Some(choice), said.disable_parallel_tool_use.filter(|disabled| *disabled).map(|_| false)))
+    Ok((Some(choice), input.disable_parallel_tool_use.filter(|disabled| *disabled).map(|_| false)))
 }

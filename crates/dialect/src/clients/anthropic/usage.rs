@@ -4,7 +4,7 @@ use crate::chat::response::usage::ReportedUsage;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-/// What a message cost. What was read from or written into a cache stands beside the rest of the prompt, not in it.
+/// The token usage of a message. Cache reads and writes are not part of `input_tokens`.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub(super) struct Usage {
     input_tokens: u64,
@@ -16,12 +16,12 @@ pub(super) struct Usage {
 impl Usage {
     pub(super) fn of(usage: Option<&RawValue>) -> Option<Self> {
         let usage = ReportedUsage::read(usage?.get()).found()?;
-        let written = usage.written.min(usage.prompt);
-        let read = usage.cached_total().min(usage.prompt.saturating_sub(written));
+        let cache_write = usage.written.min(usage.prompt);
+        let cache_read = usage.cached_total().min(usage.prompt.saturating_sub(cache_write));
         Some(Self {
-            input_tokens: usage.prompt.saturating_sub(written).saturating_sub(read).get(),
-            cache_creation_input_tokens: written.get(),
-            cache_read_input_tokens: read.get(),
+            input_tokens: usage.prompt.saturating_sub(cache_write).saturating_sub(cache_read).get(),
+            cache_creation_input_tokens: cache_write.get(),
+            cache_read_input_tokens: cache_read.get(),
             output_tokens: usage.completion.get(),
         })
     }

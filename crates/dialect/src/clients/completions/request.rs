@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-/// Fields that chat lacks, or whose effect a completion cannot show, each with the value that asks for nothing.
+/// Fields that chat lacks, or whose effect a completion cannot show, each with the value that disables it.
 const UNSUPPORTED: [(&str, &str); 7] = [
     ("suffix", r#""""#),
     ("echo", "false"),
@@ -30,14 +30,14 @@ struct Message<'a> {
     content: &'a RawValue,
 }
 
-/// The request as one for a chat completion.
+/// Converts the request to a chat request.
 ///
 /// # Errors
-/// Its prompt is not a single text, or it asks for something that chat does not have.
+/// The prompt is not a single string, or the request uses a feature that chat does not support.
 pub(crate) fn decode(body: &[u8]) -> Result<Bytes, Untranslatable> {
     let mut rest = ObjectReader::of(body)?;
-    for (field, nothing) in UNSUPPORTED {
-        if rest.take::<&RawValue>(field)?.is_some_and(|value| value.get() != nothing) {
+    for (field, default) in UNSUPPORTED {
+        if rest.take::<&RawValue>(field)?.is_some_and(|value| value.get() != default) {
             return Err(Untranslatable::Unsupported { field });
         }
     }
@@ -47,7 +47,7 @@ pub(crate) fn decode(body: &[u8]) -> Result<Bytes, Untranslatable> {
     serde_json::to_vec(&chat).map(Bytes::from).map_err(|_| Untranslatable::Unreadable { field: "prompt" })
 }
 
-/// Some clients send a list even for one prompt.
+/// Returns the prompt if it is a single string. Some clients send a list even for one prompt.
 fn only_text(prompt: &RawValue) -> Option<&RawValue> {
     let [only] = serde_json::from_str(prompt.get()).unwrap_or([prompt]);
     only.get().starts_with('"').then_some(only)

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// A choice of a chat completion, whole or in a chunk.
+/// A choice of a buffered chat completion or of a chunk.
 #[derive(Deserialize)]
 struct ChatChoice {
     index: u64,
@@ -15,7 +15,7 @@ struct ChatChoice {
     finish_reason: Option<String>,
 }
 
-/// A whole completion and a chunk have the same form.
+/// A legacy completion. Buffered responses and chunks have the same shape.
 #[derive(Serialize)]
 pub(super) struct Completion<'a> {
     object: &'static str,
@@ -33,9 +33,9 @@ struct Choice {
 }
 
 impl<'a> Completion<'a> {
-    /// `None` for anything but an answer of chat.
+    /// Converts a chat completion or chunk. Returns `None` for any other body.
     pub(super) fn of_chat(json: &'a [u8]) -> Option<Self> {
-        // What comes from a provider that has completions itself is not parsed again.
+        // Avoids parsing the response of a provider that supports completions natively.
         memchr::memmem::find(json, br#""object":"chat.completion"#)?;
         let mut rest = ObjectReader::of(json).ok()?;
         rest.take::<&RawValue>("object").ok()?;
@@ -54,7 +54,7 @@ impl From<ChatChoice> for Choice {
     }
 }
 
-/// A whole answer of chat as a completion; `None` if it is none.
+/// Encodes a buffered chat completion as a legacy completion. Returns `None` if the body is not one.
 pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     serde_json::to_vec(&Completion::of_chat(body)?).ok().map(Bytes::from)
 }

@@ -3,11 +3,11 @@
 use super::response::Completion;
 use crate::wire::sse::{Event, write_event};
 
-/// Tells a chunk of chat as one of a completion, and any other event as it is.
-pub(crate) fn encode(event: &[u8], into: &mut Vec<u8>) {
+/// Encodes a chat chunk as a completion chunk. Any other event passes through unchanged.
+pub(crate) fn encode(event: &[u8], out: &mut Vec<u8>) {
     let data = Event::read(event).data;
     match data.as_deref().and_then(Completion::of_chat) {
-        Some(chunk) => write_event(&chunk, into),
-        None => into.extend_from_slice(event),
+        Some(chunk) => write_event(&chunk, out),
+        None => out.extend_from_slice(event),
     }
 }

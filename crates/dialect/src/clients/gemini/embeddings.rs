@@ -34,7 +34,7 @@ pub enum EmbedMethod {
 pub struct EmbedContent {
     method: EmbedMethod,
     body: Bytes,
-    /// Where the body names the model.
+    /// The byte ranges of the model names in `body`.
     model_spans: Vec<Range<usize>>,
 }
 
@@ -67,15 +67,16 @@ enum Input<'a> {
 }
 
 impl EmbedContent {
-    /// Parses a request for `model`. Also returns an OpenAI embeddings request with everything that is billed.
+    /// Parses a request for `model`. Also returns an OpenAI embeddings request with everything that is
+    /// billed.
     ///
     /// # Errors
     /// The body is not such a request.
     pub fn parse(method: EmbedMethod, model: &str, body: &Bytes) -> Result<(Bytes, Self), InvalidRequest> {
         let text = body_as_str(body)?;
-        let whole = serde_json::from_str(text)
+        let root = serde_json::from_str(text)
             .map_err(|error| InvalidRequest::NotJson { reason: error.to_string() })?;
-        let entries = method.entries(whole).map_err(|error| InvalidRequest::WrongType {
+        let entries = method.entries(root).map_err(|error| InvalidRequest::WrongType {
             field: error.field(),
             expected: "as this API has it",
         })?;
@@ -102,9 +103,9 @@ impl EmbedContent {
                 method_path(model, self.method.name()).into(),
             ));
         }
-        let whole = serde_json::from_slice(&self.body)
+        let root = serde_json::from_slice(&self.body)
             .map_err(|_| Untranslatable::Unreadable { field: "requests" })?;
-        let entries = self.method.entries(whole)?;
+        let entries = self.method.entries(root)?;
         let dimensions = entries.first().and_then(|entry| entry.dimensions);
         if entries.iter().any(|entry| entry.dimensions != dimensions) {
             return Err(Untranslatable::Unsupported { field: "outputDimensionality" });
@@ -118,7 +119,8 @@ impl EmbedContent {
         Ok(UpstreamBody { ignored: ignored.into_iter().collect(), ..UpstreamBody::internal(body) })
     }
 
-    /// Wraps a Gemini provider's response so that its usage can be read as OpenAI's. The client gets the original.
+    /// Wraps a Gemini provider's response so that its usage can be read as OpenAI's. The client gets the
+    /// original.
     /// Vertex AI's predictions are converted to OpenAI's format instead.
     #[must_use]
     pub fn decode_response(body: &Bytes) -> Bytes {
@@ -211,7 +213,7 @@ impl<'a> Entry<'a> {
                 Some(_) | None => media.push(part),
             }
         }
-        // The options stand either in the request itself or in this object.
+        // The options are either in the request itself or in this object.
         let config = fields.take("embedContentConfig")?.map(|config| object(config, "embedContentConfig"));
         let mut entry =
             Self { model, texts, media, title: None, dimensions: None, gemini_options: Vec::new() };

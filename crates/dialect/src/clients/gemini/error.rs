@@ -6,11 +6,11 @@ use serde::Serialize;
 
 #[derive(Serialize)]
 pub(super) struct ErrorResponse {
-    error: Cause,
+    error: ErrorDetail,
 }
 
 #[derive(Serialize)]
-struct Cause {
+struct ErrorDetail {
     code: u16,
     message: String,
     status: &'static str,
@@ -29,12 +29,12 @@ struct Detail {
 impl ErrorResponse {
     pub(super) fn of(error: ProviderError, status: Option<u16>) -> Self {
         let code = status.or_else(|| error.status()).unwrap_or_else(|| {
-            [&error.kind, &error.code].into_iter().flatten().find_map(|word| code_of(word)).unwrap_or(500)
+            [&error.kind, &error.code].into_iter().flatten().find_map(|name| code_of(name)).unwrap_or(500)
         });
         let reason =
             |reason| Detail { kind: "type.googleapis.com/google.rpc.ErrorInfo", reason, domain: "quorate" };
         Self {
-            error: Cause {
+            error: ErrorDetail {
                 code,
                 message: error.message,
                 status: status_name(code),
@@ -44,9 +44,9 @@ impl ErrorResponse {
     }
 }
 
-/// The status of an error that came inside a stream, by which clients know whether to ask again.
-fn code_of(openais: &str) -> Option<u16> {
-    match openais {
+/// Returns the HTTP status for an error inside a stream. Clients use it to decide whether to retry.
+fn code_of(openai_code: &str) -> Option<u16> {
+    match openai_code {
         "rate_limit_exceeded" | "insufficient_quota" => Some(429),
         "timeout_error" => Some(504),
         "invalid_request_error" => Some(400),
@@ -54,7 +54,7 @@ fn code_of(openais: &str) -> Option<u16> {
     }
 }
 
-/// Source: google.rpc.Code, and how HTTP maps to it.
+/// Returns the name of the `google.rpc.Code` for an HTTP status.
 const fn status_name(code: u16) -> &'static str {
     match code {
         401 => "UNAUTHENTICATED",
@@ -65,14 +65,14 @@ const fn status_name(code: u16) -> &'static str {
         499 => "CANCELLED",
         502 | 503 | 529 => "UNAVAILABLE",
         408 | 504 => "DEADLINE_EXCEEDED",
-        // A model of Bedrock's that failed says 424.
+        // Bedrock reports a model failure as 424.
         424 | 500..=599 => "INTERNAL",
         _ => "INVALID_ARGUMENT",
     }
 }
 
-/// A refusal that was answered with this status.
+/// Encodes the body of an error response that has this HTTP status.
 pub(crate) fn encode(body: &[u8], status: u16) -> Bytes {
-    let refusal = ErrorResponse::of(ProviderError::from_body(body), Some(status));
-    serde_json::to_vec(&refusal).expect("texts and numbers always serialise").into()
+    let response = ErrorResponse::of(ProviderError::from_body(body), Some(status));
+    serde_json::to_vec(&response).expect("strings and numbers always serialise").into()
 }

@@ -11,21 +11,21 @@ pub(crate) struct JsonArray {
 
 impl JsonArray {
     /// Appends one event. A keep-alive comment becomes whitespace.
-    pub(crate) fn push(&mut self, event: &[u8], into: &mut Vec<u8>) {
+    pub(crate) fn push(&mut self, event: &[u8], out: &mut Vec<u8>) {
         if sse::is_comment(event) {
-            return into.push(b'\n');
+            return out.push(b'\n');
         }
-        into.extend_from_slice(if self.has_elements { b",\r\n" } else { b"[" });
+        out.extend_from_slice(if self.has_elements { b",\r\n" } else { b"[" });
         self.has_elements = true;
         // Google sends an error inside a stream as bare JSON, without `data:`.
-        into.extend_from_slice(Event::read(event).data.as_deref().unwrap_or(event));
+        out.extend_from_slice(Event::read(event).data.as_deref().unwrap_or(event));
     }
 
     /// Ends the array. `rest` is what followed the last complete event. Further calls write nothing.
-    pub(crate) fn close(&mut self, rest: &[u8], into: &mut Vec<u8>) {
+    pub(crate) fn close(&mut self, rest: &[u8], out: &mut Vec<u8>) {
         if !self.is_closed {
-            self.push(rest, into);
-            into.extend_from_slice(if self.has_elements { b"]" } else { b"[]" });
+            self.push(rest, out);
+            out.extend_from_slice(if self.has_elements { b"]" } else { b"[]" });
             self.is_closed = true;
         }
     }

@@ -6,7 +6,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::fmt;
 
-/// The fields of an object in their order, which means something to a model.
+/// The fields of an object in their original order, which affects the model's output.
 struct Fields<'a>(Vec<(String, &'a RawValue)>);
 
 impl<'a> Deserialize<'a> for Fields<'a> {
@@ -31,34 +31,34 @@ impl<'a> Deserialize<'a> for Fields<'a> {
     }
 }
 
-/// The schema; `None` if it is none.
+/// Converts a schema to JSON Schema. Returns `None` if it is malformed.
 pub(super) fn json_schema(schema: &RawValue) -> Option<Box<RawValue>> {
-    let mut written = String::with_capacity(schema.get().len());
-    write_schema(schema.get(), &mut written)?;
-    RawValue::from_string(written).ok()
+    let mut converted = String::with_capacity(schema.get().len());
+    write_schema(schema.get(), &mut converted)?;
+    RawValue::from_string(converted).ok()
 }
 
-fn write_schema(schema: &str, into: &mut String) -> Option<()> {
+fn write_schema(schema: &str, out: &mut String) -> Option<()> {
     let Fields(fields) = serde_json::from_str(schema).ok()?;
     let is_nullable = fields.iter().any(|(name, value)| name == "nullable" && value.get() == "true");
     let fields = fields.iter().filter(|(name, _)| name != "nullable" && name != "propertyOrdering");
-    write_object(fields, into, |name, value, into| match name {
+    write_object(fields, out, |name, value, out| match name {
         "type" if is_nullable => {
-            into.push_str(&format!("[{},\"null\"]", value.to_ascii_lowercase()));
+            out.push_str(&format!("[{},\"null\"]", value.to_ascii_lowercase()));
             Some(())
         }
         "type" => {
-            into.push_str(&value.to_ascii_lowercase());
+            out.push_str(&value.to_ascii_lowercase());
             Some(())
         }
-        "items" => write_schema(value, into),
+        "items" => write_schema(value, out),
         "properties" => {
             let Fields(properties) = serde_json::from_str(value).ok()?;
-            write_object(properties.iter(), into, |_, value, into| write_schema(value, into))
+            write_object(properties.iter(), out, |_, value, out| write_schema(value, out))
         }
-        "anyOf" => write_list(value, into),
+        "anyOf" => write_list(value, out),
         _ => {
-            into.push_str(value);
+            out.push_str(value);
             Some(())
         }
     })
@@ -66,34 +66,34 @@ fn write_schema(schema: &str, into: &mut String) -> Option<()> {
 
 fn write_object<'f>(
     fields: impl Iterator<Item = &'f (String, &'f RawValue)>,
-    into: &mut String,
+    out: &mut String,
     mut write: impl FnMut(&str, &str, &mut String) -> Option<()>,
 ) -> Option<()> {
-    let mut before = '{';
+    let mut separator = '{';
     for (name, value) in fields {
-        into.push(before);
-        into.push_str(&serde_json::to_string(name).ok()?);
-        into.push(':');
-        write(name, value.get(), into)?;
-        before = ',';
+        out.push(separator);
+        out.push_str(&serde_json::to_string(name).ok()?);
+        out.push(':');
+        write(name, value.get(), out)?;
+        separator = ',';
     }
-    if before == '{' {
-        into.push('{');
+    if separator == '{' {
+        out.push('{');
     }
-    into.push('}');
+    out.push('}');
     Some(())
 }
 
-fn write_list(schemas: &str, into: &mut String) -> Option<()> {
+fn write_list(schemas: &str, out: &mut String) -> Option<()> {
     let schemas: Vec<&RawValue> = serde_json::from_str(schemas).ok()?;
-    into.push('[');
-    for (place, schema) in schemas.iter().enumerate() {
-        if place > 0 {
-            into.push(',');
+    out.push('[');
+    for (index, schema) in schemas.iter().enumerate() {
+        if index > 0 {
+            out.push(',');
         }
-        write_schema(schema.get(), into)?;
+        write_schema(schema.get(), out)?;
     }
-    into.push(']');
+    out.push(']');
     Some(())
 }
 
@@ -102,16 +102,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn types_are_written_small_and_fields_keep_their_order() {
-        let of = |schema: &str| {
+    fn types_are_lowercased_and_fields_keep_their_order() {
+        let convert = |schema: &str| {
             json_schema(serde_json::from_str(schema).unwrap()).map(|schema| schema.get().to_owned())
         };
         assert_eq!(
-            of(r#"{"type":"OBJECT","properties":{"z":{"type":"STRING","nullable":true,"description":"TYPE"},
+            convert(r#"{"type":"OBJECT","properties":{"z":{"type":"STRING","nullable":true,"description":"TYPE"},
                 "a":{"type":"ARRAY","items":{"anyOf":[{"type":"INTEGER"},{}]}}},"required":["z"],"propertyOrdering":["z"]}"#)
                 .unwrap(),
             r#"{"type":"object","properties":{"z":{"type":["string","null"],"description":"TYPE"},"a":{"type":"array","items":{"anyOf":[{"type":"integer"},{}]}}},"required":["z"]}"#
         );
-        assert_eq!(of("7"), None);
+        assert_eq!(convert("7"), None);
     }
 }

@@ -7,7 +7,7 @@ use crate::wire::request_error::Untranslatable;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// How the answer is to be.
+/// The generation parameters of a request.
 pub(super) struct GenerationConfig<'a> {
     pub(super) max_output_tokens: Option<u64>,
     pub(super) n: Option<&'a RawValue>,
@@ -15,9 +15,9 @@ pub(super) struct GenerationConfig<'a> {
     pub(super) format: Option<ResponseFormat<'a>>,
     pub(super) modalities: Vec<String>,
     pub(super) effort: Option<&'static RawValue>,
-    /// Wishes by the names that they have in OpenAI's dialect.
-    pub(super) alike: Vec<(&'static str, Option<&'a RawValue>)>,
-    /// Wishes that this gateway alone hears, by the names that they have in both.
+    /// Parameters that OpenAI's dialect also has, under OpenAI's names.
+    pub(super) common: Vec<(&'static str, Option<&'a RawValue>)>,
+    /// Parameters that only the gateway's copy keeps: Gemini's name, the internal name and the value.
     pub(super) hints: [(&'static str, &'static str, Option<&'a RawValue>); 2],
     pub(super) rest: ObjectReader<'a>,
 }
@@ -25,16 +25,16 @@ pub(super) struct GenerationConfig<'a> {
 /// Reads the limit as Protocol Buffers' JSON does: as `100`, `100.0` or `"100"`.
 fn output_limit(value: &RawValue) -> Result<u64, Untranslatable> {
     let text = value.get().trim_matches('"');
-    let whole = text.split_once('.').filter(|(_, fraction)| fraction.bytes().all(|digit| digit == b'0'));
-    whole
-        .map_or(text, |(whole, _)| whole)
+    let integer = text.split_once('.').filter(|(_, fraction)| fraction.bytes().all(|digit| digit == b'0'));
+    integer
+        .map_or(text, |(integer, _)| integer)
         .parse()
         .map_err(|_| Untranslatable::Unreadable { field: "maxOutputTokens" })
 }
 
 impl<'a> GenerationConfig<'a> {
-    pub(super) fn of(said: ObjectReader<'a>) -> Result<Self, Untranslatable> {
-        let mut rest = said.in_camel_case()?;
+    pub(super) fn of(config: ObjectReader<'a>) -> Result<Self, Untranslatable> {
+        let mut rest = config.in_camel_case()?;
         let mut thinking =
             rest.take::<ObjectReader<'_>>("thinkingConfig")?.unwrap_or_default().in_camel_case()?;
         let top_logprobs: Option<&RawValue> = rest.take("logprobs")?;
@@ -45,7 +45,7 @@ impl<'a> GenerationConfig<'a> {
             format: format(&mut rest)?,
             modalities: rest.take("responseModalities")?.unwrap_or_default(),
             effort: thinking.take::<String>("thinkingLevel")?.and_then(|level| effort(&level)),
-            alike: vec![
+            common: vec![
                 ("temperature", rest.take("temperature")?),
                 ("top_p", rest.take("topP")?),
                 ("stop", rest.take("stopSequences")?),
@@ -66,9 +66,9 @@ impl<'a> GenerationConfig<'a> {
 fn format<'a>(rest: &mut ObjectReader<'a>) -> Result<Option<ResponseFormat<'a>>, Untranslatable> {
     let [new, old] = [rest.take::<&RawValue>("responseJsonSchema")?, rest.take("_responseJsonSchema")?];
     let schema = new.or(old).map(Cow::Borrowed);
-    let openapis = rest.take::<&RawValue>("responseSchema")?.and_then(json_schema);
+    let openapi_schema = rest.take::<&RawValue>("responseSchema")?.and_then(json_schema);
     let mime_type: Option<String> = rest.take("responseMimeType")?;
-    Ok(match (schema.or(openapis.map(Cow::Owned)), mime_type.as_deref()) {
+    Ok(match (schema.or(openapi_schema.map(Cow::Owned)), mime_type.as_deref()) {
         (Some(schema), _) => {
             let json_schema = Schema { name: "answer".into(), strict: None, schema };
             Some(ResponseFormat::JsonSchema { json_schema })

@@ -10,59 +10,60 @@ use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 
-/// Fields that cost nothing.
-const WITHOUT_A_PRICE: [&str; 2] = ["labels", "safetySettings"];
+/// Fields that have no charge.
+const FREE_FIELDS: [&str; 2] = ["labels", "safetySettings"];
 
-/// The same of `generationConfig`: at most they say how media are looked at, whose bound is their dearest, or how those look that have a price themselves.
-const OF_MANNER: [&str; 5] =
+/// Fields of `generationConfig` that have no charge of their own. They control how input media are processed,
+/// where the bound assumes the most expensive setting, or configure output that is priced separately.
+const FREE_CONFIG_FIELDS: [&str; 5] =
     ["audioTimestamp", "enableEnhancedCivicAnswers", "imageConfig", "mediaResolution", "speechConfig"];
 
-/// The request for this reader.
+/// Decodes the request for `target`.
 ///
 /// # Errors
-/// It cannot be read, or asks for something that its reader does not have.
+/// The request is malformed, or uses a feature that `target` does not support.
 pub(crate) fn decode(
     body: &Bytes,
-    address: &UrlParams,
-    reader: DecodeTarget,
+    url_params: &UrlParams,
+    target: DecodeTarget,
 ) -> Result<DecodedRequest, Untranslatable> {
     let mut rest = ObjectReader::of(body)?.in_camel_case()?;
-    let mut ignored = reader.ignored_fields();
-    let manner = GenerationConfig::of(rest.take("generationConfig")?.unwrap_or_default())?;
-    let mut written = RequestBuilder::default();
-    written
+    let mut ignored = target.ignored_fields();
+    let generation = GenerationConfig::of(rest.take("generationConfig")?.unwrap_or_default())?;
+    let mut builder = RequestBuilder::default();
+    builder
         .messages
-        .extend(rest.take("systemInstruction")?.map(|said| decode_system(said, reader)).transpose()?);
+        .extend(rest.take("systemInstruction")?.map(|raw| decode_system(raw, target)).transpose()?);
     let contents = rest.take("contents")?.ok_or(Untranslatable::Unreadable { field: "contents" })?;
-    MessageDecoder::new(reader, &mut written.messages).decode(contents)?;
-    written.tools = decode_tools(rest.take("tools")?.unwrap_or_default(), reader)?;
-    let config = rest.take("toolConfig")?.filter(|_| !written.tools.is_empty());
-    written.tool_choice = config.and_then(decode_tool_choice);
-    written.response_format = manner.format;
-    written.model = address.model.as_str().into();
-    written.limit(reader.limit_field(), manner.max_output_tokens);
-    written.stream(address.is_stream);
-    for (field, value) in manner.alike {
-        written.copy_field(field, value);
+    MessageDecoder::new(target, &mut builder.messages).decode(contents)?;
+    builder.tools = decode_tools(rest.take("tools")?.unwrap_or_default(), target)?;
+    let config = rest.take("toolConfig")?.filter(|_| !builder.tools.is_empty());
+    builder.tool_choice = config.and_then(decode_tool_choice);
+    builder.response_format = generation.format;
+    builder.model = url_params.model.as_str().into();
+    builder.limit(target.limit_field(), generation.max_output_tokens);
+    builder.stream(url_params.is_stream);
+    for (field, value) in generation.common {
+        builder.copy_field(field, value);
     }
-    written.copy_field("reasoning_effort", manner.effort);
-    for (field, name, value) in manner.hints {
-        written.copy_field(name, ignored.keep_for_gateway(field, value));
+    builder.copy_field("reasoning_effort", generation.effort);
+    for (field, name, value) in generation.hints {
+        builder.copy_field(name, ignored.keep_for_gateway(field, value));
     }
-    if reader != DecodeTarget::Gateway {
-        // Of several answers clients of this API would be told one.
-        refuse_if(manner.n.is_some_and(|n| n.get() != "1"), "candidateCount")?;
+    if target != DecodeTarget::Gateway {
+        // The response encoder returns only one candidate.
+        reject_if(generation.n.is_some_and(|n| n.get() != "1"), "candidateCount")?;
     }
-    written.copy_field("n", manner.n);
-    written.logprobs = manner.wants_logprobs;
-    written.plugins = ignored.unknown_fields(&rest, &WITHOUT_A_PRICE)?;
-    written.plugins.extend(ignored.unknown_fields(&manner.rest, &OF_MANNER)?);
-    let others = manner.modalities.into_iter().filter(|modality| !modality.eq_ignore_ascii_case("text"));
-    written.plugins.extend(others);
-    refuse_if(!written.plugins.is_empty() && reader != DecodeTarget::Gateway, "responseModalities")?;
-    Ok(DecodedRequest { body: written.body()?, ignored: ignored.into_names() })
+    builder.copy_field("n", generation.n);
+    builder.logprobs = generation.wants_logprobs;
+    builder.plugins = ignored.unknown_fields(&rest, &FREE_FIELDS)?;
+    builder.plugins.extend(ignored.unknown_fields(&generation.rest, &FREE_CONFIG_FIELDS)?);
+    let others = generation.modalities.into_iter().filter(|modality| !modality.eq_ignore_ascii_case("text"));
+    builder.plugins.extend(others);
+    reject_if(!builder.plugins.is_empty() && target != DecodeTarget::Gateway, "responseModalities")?;
+    Ok(DecodedRequest { body: builder.body()?, ignored: ignored.into_names() })
 }
 
-const fn refuse_if(is_asked: bool, field: &'static str) -> Result<(), Untranslatable> {
-    if is_asked { Err(Untranslatable::Unsupported { field }) } else { Ok(()) }
+const fn reject_if(is_requested: bool, field: &'static str) -> Result<(), Untranslatable> {
+    if is_requested { Err(Untranslatable::Unsupported { field }) } else { Ok(()) }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-/// What a client is told.
+/// A buffered response, or one event of a stream.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Response<'a> {
@@ -60,7 +60,8 @@ impl Part {
         non_empty(text).map(|text| Self::Thought { text, thought: true })
     }
 
-    /// `None` if the arguments are no object, as those that a limit cut off: this API has no word for half a call.
+    /// Builds a function call part. Returns `None` if the arguments are not an object, as when the output
+    /// limit truncated them. This API cannot express a partial call.
     pub(super) fn call(id: String, name: String, arguments: String) -> Option<Self> {
         let arguments = if arguments.trim().is_empty() { "{}".to_owned() } else { arguments };
         let args = RawValue::from_string(arguments).ok()?;
@@ -76,12 +77,13 @@ pub(super) fn finish_reason(reason: &str) -> &'static str {
     }
 }
 
-/// Why an answer ended in which a call was not whole. A client must not take it for an ordinary end.
+/// Returns the finish reason of a response with an incomplete tool call, so that the client does not mistake
+/// it for a normal stop.
 pub(super) fn finish_reason_for_partial_call(reason: &'static str) -> &'static str {
     if reason == "STOP" { "MALFORMED_FUNCTION_CALL" } else { reason }
 }
 
-/// The answer; `None` if it is none.
+/// Encodes a buffered chat completion. Returns `None` if the body is not one.
 pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
     let choice = completion.choices.into_iter().next().unwrap_or_default();
@@ -94,7 +96,7 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let reason = finish_reason(choice.finish_reason.as_deref().unwrap_or_default());
     let reason =
         if calls.iter().all(Option::is_some) { reason } else { finish_reason_for_partial_call(reason) };
-    let told = Response {
+    let response = Response {
         candidates: [Candidate {
             content: Content { parts: texts.chain(calls.into_iter().flatten()).collect(), role: "model" },
             finish_reason: Some(reason),
@@ -105,5 +107,5 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
         model_version: completion.model.as_deref().unwrap_or_default(),
         response_id: completion.id.as_deref().unwrap_or_default(),
     };
-    serde_json::to_vec(&told).ok().map(Bytes::from)
+    serde_json::to_vec(&response).ok().map(Bytes::from)
 }

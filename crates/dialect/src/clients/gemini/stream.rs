@@ -15,82 +15,83 @@ use crate::wire::sse::{self, Event};
 use serde::Serialize;
 use std::mem;
 
-/// How far an answer is told.
+/// The state of a response being streamed.
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
     id: String,
     model: String,
     sequence: DeltaSequencer,
-    /// The call that grows: its id, name and arguments.
+    /// The tool call being assembled: its id, name and arguments.
     call: Option<[String; 3]>,
-    has_half_a_call: bool,
+    has_partial_call: bool,
     finish_reason: Option<&'static str>,
     usage: Option<Usage>,
-    /// The provider speaks for itself, also of why it ends.
-    is_explained: bool,
-    is_over: bool,
+    /// Whether native events are passing through. They carry their own finish reason.
+    is_native: bool,
+    is_finished: bool,
 }
 
 impl Encoder {
-    /// Tells what one event of the stream says.
-    pub(crate) fn encode(&mut self, event: &[u8], into: &mut Vec<u8>) {
+    /// Encodes one event of the internal stream.
+    pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
         if let Some(original) = native_response::extract_event(event) {
-            self.is_explained = true;
-            into.extend_from_slice(&original);
+            self.is_native = true;
+            out.extend_from_slice(&original);
             return;
         }
         match Event::read(event).data {
-            _ if self.is_over => {}
-            // Google's SDKs take a comment for an answer that is broken.
+            _ if self.is_finished => {}
+            // Google's SDKs treat an SSE comment as a malformed response.
             None => {}
             Some(data) => {
-                let told = if data.trim_ascii() == b"[DONE]" {
-                    self.end(into)
+                let result = if data.trim_ascii() == b"[DONE]" {
+                    self.end(out)
                 } else {
-                    self.tell_chunk(&data, into)
+                    self.encode_chunk(&data, out)
                 };
-                told.unwrap_or_else(|error| self.fail(error, into));
+                result.unwrap_or_else(|error| self.fail(error, out));
             }
         }
     }
 
-    fn tell_chunk(&mut self, data: &[u8], into: &mut Vec<u8>) -> Result<(), ProviderError> {
+    fn encode_chunk(&mut self, data: &[u8], out: &mut Vec<u8>) -> Result<(), ProviderError> {
         let chunk = Chunk::read(data)?;
         self.id = non_empty(chunk.id).unwrap_or_else(|| mem::take(&mut self.id));
         self.model = non_empty(chunk.model).unwrap_or_else(|| mem::take(&mut self.model));
         self.usage = Usage::of(chunk.usage).or(self.usage);
         for choice in chunk.choices {
-            let pieces = self.sequence.feed(choice.delta)?;
-            let parts = self.parts(pieces);
+            let fragments = self.sequence.feed(choice.delta)?;
+            let parts = self.parts(fragments);
             let logprobs = LogprobsResult::read(choice.logprobs.as_deref());
             if !parts.is_empty() || logprobs.is_some() {
-                self.say(parts, logprobs, None, into);
+                self.write_response(parts, logprobs, None, out);
             }
             self.finish_reason = choice.finish_reason.as_deref().map(finish_reason).or(self.finish_reason);
         }
         Ok(())
     }
 
-    /// The parts that are whole with these pieces. A call is when something else follows it.
-    fn parts(&mut self, pieces: Vec<Fragment>) -> Vec<Part> {
+    /// Returns the parts that these fragments complete. A tool call is complete once something else follows
+    /// it.
+    fn parts(&mut self, fragments: Vec<Fragment>) -> Vec<Part> {
         let mut parts = Vec::new();
-        for piece in pieces {
-            match piece {
-                Fragment::Content(grown) => {
+        for fragment in fragments {
+            match fragment {
+                Fragment::Content(delta) => {
                     let thought =
-                        first_reasoning([grown.reasoning_content, grown.reasoning, grown.content.thought]);
+                        first_reasoning([delta.reasoning_content, delta.reasoning, delta.content.thought]);
                     let texts =
-                        [Part::thought(thought), Part::text(grown.content.text), Part::text(grown.refusal)];
-                    parts.extend(self.whole_call());
+                        [Part::thought(thought), Part::text(delta.content.text), Part::text(delta.refusal)];
+                    parts.extend(self.finish_call());
                     parts.extend(texts.into_iter().flatten());
                 }
                 Fragment::Call { id, name, arguments } => {
-                    parts.extend(self.whole_call());
+                    parts.extend(self.finish_call());
                     self.call = Some([id, name, arguments]);
                 }
-                Fragment::Arguments(more) => {
+                Fragment::Arguments(suffix) => {
                     if let Some([.., arguments]) = &mut self.call {
-                        arguments.push_str(&more);
+                        arguments.push_str(&suffix);
                     }
                 }
             }
@@ -98,51 +99,51 @@ impl Encoder {
         parts
     }
 
-    fn whole_call(&mut self) -> Option<Part> {
+    fn finish_call(&mut self) -> Option<Part> {
         let [id, name, arguments] = self.call.take()?;
-        let whole = Part::call(id, name, arguments);
-        self.has_half_a_call |= whole.is_none();
-        whole
+        let part = Part::call(id, name, arguments);
+        self.has_partial_call |= part.is_none();
+        part
     }
 
-    fn end(&mut self, into: &mut Vec<u8>) -> Result<(), ProviderError> {
-        self.is_over = true;
-        if self.is_explained {
+    fn end(&mut self, out: &mut Vec<u8>) -> Result<(), ProviderError> {
+        self.is_finished = true;
+        if self.is_native {
             return Ok(());
         }
-        let pieces = self.sequence.end()?;
-        let mut parts = self.parts(pieces);
-        parts.extend(self.whole_call());
+        let fragments = self.sequence.end()?;
+        let mut parts = self.parts(fragments);
+        parts.extend(self.finish_call());
         let reason = self.finish_reason.unwrap_or("STOP");
-        let reason = if self.has_half_a_call { finish_reason_for_partial_call(reason) } else { reason };
-        self.say(parts, None, Some(reason), into);
+        let reason = if self.has_partial_call { finish_reason_for_partial_call(reason) } else { reason };
+        self.write_response(parts, None, Some(reason), out);
         Ok(())
     }
 
-    fn fail(&mut self, error: ProviderError, into: &mut Vec<u8>) {
-        self.is_over = true;
-        write(&ErrorResponse::of(error, None), into);
+    fn fail(&mut self, error: ProviderError, out: &mut Vec<u8>) {
+        self.is_finished = true;
+        write(&ErrorResponse::of(error, None), out);
     }
 
-    fn say(
+    fn write_response(
         &self,
         parts: Vec<Part>,
         logprobs_result: Option<LogprobsResult>,
         finish_reason: Option<&'static str>,
-        into: &mut Vec<u8>,
+        out: &mut Vec<u8>,
     ) {
         let content = Content { parts, role: "model" };
-        let told = Response {
+        let response = Response {
             candidates: [Candidate { content, finish_reason, index: 0, logprobs_result }],
             usage_metadata: self.usage.filter(|_| finish_reason.is_some()),
             model_version: &self.model,
             response_id: &self.id,
         };
-        write(&told, into);
+        write(&response, out);
     }
 }
 
-fn write(told: &impl Serialize, into: &mut Vec<u8>) {
-    sse::write_data(told, into);
-    into.extend_from_slice(b"\r\n\r\n");
+fn write(response: &impl Serialize, out: &mut Vec<u8>) {
+    sse::write_data(response, out);
+    out.extend_from_slice(b"\r\n\r\n");
 }

@@ -11,7 +11,7 @@ use std::borrow::Cow;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Declared<'a> {
+struct FunctionDeclaration<'a> {
     #[serde(borrow)]
     name: Cow<'a, str>,
     #[serde(borrow, default)]
@@ -24,30 +24,30 @@ struct Declared<'a> {
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct Config<'a> {
+struct ToolConfig<'a> {
     #[serde(borrow, alias = "function_calling_config")]
-    function_calling_config: Calling<'a>,
+    function_calling_config: FunctionCallingConfig<'a>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct Calling<'a> {
+struct FunctionCallingConfig<'a> {
     mode: String,
     #[serde(borrow, alias = "allowed_function_names")]
     allowed_function_names: Vec<Cow<'a, str>>,
 }
 
 pub(super) fn decode_tools(
-    offered: Vec<&RawValue>,
-    reader: DecodeTarget,
+    entries: Vec<&RawValue>,
+    target: DecodeTarget,
 ) -> Result<Vec<Tool<'_>>, Untranslatable> {
     let mut tools = Vec::new();
-    for raw in offered {
+    for raw in entries {
         let mut entry = ObjectReader::of(raw.get().as_bytes())?.in_camel_case()?;
-        let declared: Option<Vec<Declared<'_>>> = entry.take("functionDeclarations")?;
-        tools.extend(declared.into_iter().flatten().map(Declared::tool));
-        // What stands beside functions Google runs itself, at its price.
-        match (entry.remaining().next(), reader) {
+        let declarations: Option<Vec<FunctionDeclaration<'_>>> = entry.take("functionDeclarations")?;
+        tools.extend(declarations.into_iter().flatten().map(FunctionDeclaration::tool));
+        // Any other entry is a hosted tool, which Google runs and bills.
+        match (entry.remaining().next(), target) {
             (None, _) => {}
             (Some(_), DecodeTarget::Gateway) => tools.push(Tool::Native(raw)),
             (Some(_), DecodeTarget::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: "tools" }),
@@ -56,7 +56,7 @@ pub(super) fn decode_tools(
     Ok(tools)
 }
 
-impl<'a> Declared<'a> {
+impl<'a> FunctionDeclaration<'a> {
     fn tool(self) -> Tool<'a> {
         let Self { name, description, parameters, parameters_json_schema } = self;
         let parameters = parameters_json_schema
@@ -66,10 +66,10 @@ impl<'a> Declared<'a> {
     }
 }
 
-/// Which tools may be called; `None` if that is as without it.
+/// Decodes the tool choice. Returns `None` for the default mode or a malformed config.
 pub(super) fn decode_tool_choice(config: &RawValue) -> Option<ToolChoice<'_>> {
-    let Config { function_calling_config: calling } = serde_json::from_str(config.get()).ok()?;
-    match (calling.mode.to_ascii_uppercase().as_str(), <[_; 1]>::try_from(calling.allowed_function_names)) {
+    let ToolConfig { function_calling_config: config } = serde_json::from_str(config.get()).ok()?;
+    match (config.mode.to_ascii_uppercase().as_str(), <[_; 1]>::try_from(config.allowed_function_names)) {
         ("ANY", Ok([only])) => Some(ToolChoice::only(only)),
         ("ANY", Err(_)) => Some(ToolChoice::Mode("required")),
         ("NONE", _) => Some(ToolChoice::Mode("none")),

@@ -3,7 +3,7 @@
 use crate::chat::response::provider_error::ProviderError;
 use serde::Serialize;
 
-/// Why there is no response.
+/// The error of a failed response.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct ResponseError {
     pub(super) code: String,

@@ -14,7 +14,7 @@ const INPUT: &str = "input";
 
 const CONTENT: &str = "input.content";
 
-/// An item, of whichever kind. A message need not say that it is one.
+/// An input item of any type. A message may omit its `type`.
 #[derive(Deserialize)]
 struct Item<'a> {
     #[serde(rename = "type", default)]
@@ -33,9 +33,9 @@ struct Item<'a> {
     output: Option<&'a RawValue>,
 }
 
-/// A part of a message, of whichever kind.
+/// A content part of any type.
 #[derive(Deserialize)]
-struct Said<'a> {
+struct InputPart<'a> {
     #[serde(rename = "type")]
     kind: String,
     #[serde(borrow, default)]
@@ -54,28 +54,28 @@ struct Said<'a> {
     input_audio: Option<&'a RawValue>,
 }
 
-/// Adds the items of an input.
+/// Decodes the items of `input` and appends them as messages.
 pub(super) fn decode_items<'a>(
     input: &'a RawValue,
-    reader: DecodeTarget,
-    into: &mut Vec<Message<'a>>,
+    target: DecodeTarget,
+    out: &mut Vec<Message<'a>>,
 ) -> Result<(), Untranslatable> {
     let unreadable = |_| Untranslatable::Unreadable { field: INPUT };
     let items: Vec<&RawValue> = serde_json::from_str(input.get()).map_err(unreadable)?;
-    let mut shown = Vec::new();
+    let mut tool_media = Vec::new();
     for raw in items {
         let item: Item<'_> = serde_json::from_str(raw.get()).map_err(unreadable)?;
         if item.kind.as_deref() != Some("function_call_output") {
-            show(&mut shown, into);
+            flush_tool_media(&mut tool_media, out);
         }
-        match (item.kind.as_deref(), reader) {
-            (None | Some("message"), _) => into.push(message(&item, reader)?),
-            (Some("function_call"), _) => call(item, into)?,
-            (Some("function_call_output"), _) => into.push(result(&item, reader, &mut shown)?),
-            // Models of OpenAI that are asked by chat completions think anew.
+        match (item.kind.as_deref(), target) {
+            (None | Some("message"), _) => out.push(message(&item, target)?),
+            (Some("function_call"), _) => call(item, out)?,
+            (Some("function_call_output"), _) => out.push(result(&item, target, &mut tool_media)?),
+            // OpenAI's chat API does not accept earlier reasoning.
             (Some("reasoning"), _) => {}
-            // Its cost is unknown, which a part of an unknown kind says.
-            (Some(_), DecodeTarget::Gateway) => into.push(Message {
+            // The item's cost is unknown. A native part marks the request as having no bound.
+            (Some(_), DecodeTarget::Gateway) => out.push(Message {
                 role: "user",
                 content: Content::Parts(vec![Part::Native(raw)]),
                 ..Message::default()
@@ -83,19 +83,19 @@ pub(super) fn decode_items<'a>(
             (Some(_), DecodeTarget::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: INPUT }),
         }
     }
-    show(&mut shown, into);
+    flush_tool_media(&mut tool_media, out);
     Ok(())
 }
 
-/// What tools showed, after the results of all of them.
-fn show<'a>(shown: &mut Vec<Part<'a>>, into: &mut Vec<Message<'a>>) {
-    if !shown.is_empty() {
-        let content = Content::of(std::mem::take(shown));
-        into.push(Message { role: "user", content, ..Message::default() });
+/// Appends the non-text output of tools as a user message, after all consecutive tool results.
+fn flush_tool_media<'a>(tool_media: &mut Vec<Part<'a>>, out: &mut Vec<Message<'a>>) {
+    if !tool_media.is_empty() {
+        let content = Content::of(std::mem::take(tool_media));
+        out.push(Message { role: "user", content, ..Message::default() });
     }
 }
 
-fn message<'a>(item: &Item<'a>, reader: DecodeTarget) -> Result<Message<'a>, Untranslatable> {
+fn message<'a>(item: &Item<'a>, target: DecodeTarget) -> Result<Message<'a>, Untranslatable> {
     let role = match item.role.as_deref() {
         Some("user") => "user",
         Some("assistant") => "assistant",
@@ -103,39 +103,40 @@ fn message<'a>(item: &Item<'a>, reader: DecodeTarget) -> Result<Message<'a>, Unt
         _ => return Err(Untranslatable::Unreadable { field: "input.role" }),
     };
     let content = item.content.ok_or(Untranslatable::Unreadable { field: CONTENT })?;
-    Ok(Message { role, content: content_of(content, reader)?, ..Message::default() })
+    Ok(Message { role, content: decode_content(content, target)?, ..Message::default() })
 }
 
-/// Belongs to what the model said just before.
-fn call<'a>(item: Item<'a>, into: &mut Vec<Message<'a>>) -> Result<(), Untranslatable> {
+/// Adds a tool call to the preceding assistant message, or to a new one.
+fn call<'a>(item: Item<'a>, out: &mut Vec<Message<'a>>) -> Result<(), Untranslatable> {
     let text = |value: Option<&'a RawValue>| {
         value.and_then(string_value).ok_or(Untranslatable::Unreadable { field: INPUT })
     };
     let arguments = item.arguments.map_or(Cow::Borrowed("{}"), Cow::Owned);
     let call = Call::new(text(item.call_id)?, text(item.name)?, arguments);
-    match into.last_mut().filter(|last| last.role == "assistant") {
+    match out.last_mut().filter(|last| last.role == "assistant") {
         Some(last) => last.tool_calls.push(call),
-        None => into.push(Message { role: "assistant", tool_calls: vec![call], ..Message::default() }),
+        None => out.push(Message { role: "assistant", tool_calls: vec![call], ..Message::default() }),
     }
     Ok(())
 }
 
-/// Tools of OpenAI's dialect answer in text: what else they show is shown by the person.
+/// Decodes a tool result. OpenAI's tool results hold only text, so for a provider the other parts move to
+/// `tool_media`.
 fn result<'a>(
     item: &Item<'a>,
-    reader: DecodeTarget,
-    shown: &mut Vec<Part<'a>>,
+    target: DecodeTarget,
+    tool_media: &mut Vec<Part<'a>>,
 ) -> Result<Message<'a>, Untranslatable> {
     let output = item.output.ok_or(Untranslatable::Unreadable { field: "input.output" })?;
-    let content = match content_of(output, reader)? {
-        Content::Parts(parts) if reader != DecodeTarget::Gateway => {
-            let (told, others): (Vec<_>, Vec<_>) =
+    let content = match decode_content(output, target)? {
+        Content::Parts(parts) if target != DecodeTarget::Gateway => {
+            let (kept, others): (Vec<_>, Vec<_>) =
                 parts.into_iter().partition(|part| matches!(part, Part::Text { .. }));
-            shown.extend(others);
-            if told.is_empty() { Content::Owned("".into()) } else { Content::of(told) }
+            tool_media.extend(others);
+            if kept.is_empty() { Content::Owned("".into()) } else { Content::of(kept) }
         }
         Content::Empty => Content::Owned("".into()),
-        told @ (Content::Parts(_) | Content::Text(_) | Content::Owned(_)) => told,
+        kept @ (Content::Parts(_) | Content::Text(_) | Content::Owned(_)) => kept,
     };
     Ok(Message {
         role: "tool",
@@ -145,34 +146,34 @@ fn result<'a>(
     })
 }
 
-fn content_of(content: &RawValue, reader: DecodeTarget) -> Result<Content<'_>, Untranslatable> {
+fn decode_content(content: &RawValue, target: DecodeTarget) -> Result<Content<'_>, Untranslatable> {
     if string_value(content).is_some() {
         return Ok(Content::Text(content));
     }
     let unreadable = |_| Untranslatable::Unreadable { field: CONTENT };
     let parts: Vec<&RawValue> = serde_json::from_str(content.get()).map_err(unreadable)?;
-    Ok(Content::of(parts.into_iter().map(|raw| part(raw, reader)).collect::<Result<_, _>>()?))
+    Ok(Content::of(parts.into_iter().map(|raw| part(raw, target)).collect::<Result<_, _>>()?))
 }
 
-fn part(raw: &RawValue, reader: DecodeTarget) -> Result<Part<'_>, Untranslatable> {
+fn part(raw: &RawValue, target: DecodeTarget) -> Result<Part<'_>, Untranslatable> {
     let unreadable = |_| Untranslatable::Unreadable { field: CONTENT };
-    let said: Said<'_> = serde_json::from_str(raw.get()).map_err(unreadable)?;
-    let known = match said.kind.as_str() {
-        "input_text" | "output_text" | "text" => said.text.map(Part::text),
-        "refusal" => said.refusal.map(Part::text),
-        "input_image" => said
+    let input: InputPart<'_> = serde_json::from_str(raw.get()).map_err(unreadable)?;
+    let known = match input.kind.as_str() {
+        "input_text" | "output_text" | "text" => input.text.map(Part::text),
+        "refusal" => input.refusal.map(Part::text),
+        "input_image" => input
             .image_url
-            .map(|url| Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: said.detail } }),
-        "input_file" => said.file_data.map(|file_data| Part::File {
+            .map(|url| Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: input.detail } }),
+        "input_file" => input.file_data.map(|file_data| Part::File {
             file: File {
-                filename: said.filename.map_or(Cow::Borrowed("file"), Cow::Owned),
+                filename: input.filename.map_or(Cow::Borrowed("file"), Cow::Owned),
                 file_data: file_data.into(),
             },
         }),
-        "input_audio" => said.input_audio.map(|input_audio| Part::InputAudio { input_audio }),
+        "input_audio" => input.input_audio.map(|input_audio| Part::InputAudio { input_audio }),
         _ => None,
     };
-    match (known, reader) {
+    match (known, target) {
         (Some(part), _) => Ok(part),
         (None, DecodeTarget::Gateway) => Ok(Part::Native(raw)),
         (None, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: CONTENT }),

@@ -8,10 +8,10 @@ use crate::chat::response::parsed::{Completion, Message};
 use bytes::Bytes;
 use serde::Serialize;
 
-/// What a call says that says nothing: clients read its arguments as JSON.
+/// The arguments of a tool call that has none. Clients parse the arguments as JSON.
 pub(super) const NO_ARGUMENTS: &str = "{}";
 
-/// A response, at any stage.
+/// A response object, in progress or finished.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Response<'a> {
     pub(super) id: &'a str,
@@ -23,12 +23,12 @@ pub(super) struct Response<'a> {
     pub(super) model: &'a str,
     pub(super) output: &'a [Item],
     pub(super) usage: Option<Usage>,
-    /// Of the request nothing is repeated but what SDKs expect to find.
+    /// Always empty. Request fields are not echoed, but SDKs expect this one and the next three to exist.
     pub(super) tools: [u8; 0],
     pub(super) tool_choice: &'static str,
     pub(super) parallel_tool_calls: bool,
     pub(super) metadata: Option<u8>,
-    /// Nothing is kept: a response cannot be asked for again.
+    /// Always false: the response is not stored and cannot be retrieved later.
     pub(super) store: bool,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Incomplete {
     reason: &'static str,
 }
 
-/// What a response consists of.
+/// An output item of a response.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Item {
@@ -46,7 +46,7 @@ pub(super) enum Item {
     FunctionCall { id: String, call_id: String, name: String, arguments: String, status: &'static str },
 }
 
-/// A part of an item.
+/// A content part of an output item.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Part {
@@ -64,14 +64,14 @@ pub(super) enum Part {
     },
 }
 
-/// How a response stands.
+/// The status of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {
     InProgress,
     Complete,
-    /// Cut by its limit.
+    /// Stopped by the output limit.
     Truncated,
-    /// Cut by a filter.
+    /// Stopped by a content filter.
     Filtered,
 }
 
@@ -84,7 +84,7 @@ impl Status {
         }
     }
 
-    /// Of a response, and of the items in it.
+    /// Returns the `status` value of a response or of its items.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::InProgress => "in_progress",
@@ -103,14 +103,14 @@ impl Status {
 }
 
 impl<'a> Response<'a> {
-    pub(super) const fn new(id: &'a str, model: &'a str, created_at: u64, standing: Status) -> Self {
+    pub(super) const fn new(id: &'a str, model: &'a str, created_at: u64, status: Status) -> Self {
         Self {
             id,
             object: "response",
             created_at,
-            status: standing.name(),
+            status: status.name(),
             error: None,
-            incomplete_details: standing.incomplete(),
+            incomplete_details: status.incomplete(),
             model,
             output: &[],
             usage: None,
@@ -129,48 +129,48 @@ impl Part {
     }
 }
 
-/// The answer; `None` if it is none.
+/// Encodes a buffered chat completion. Returns `None` if the body is not one.
 pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
     let choice = completion.choices.into_iter().next().unwrap_or_default();
-    let standing = Status::of(choice.finish_reason.as_deref().unwrap_or_default());
+    let status = Status::of(choice.finish_reason.as_deref().unwrap_or_default());
     let id = completion.id.unwrap_or_default();
-    let output = items(choice.message, Logprob::all_of(choice.logprobs), &id, standing.name());
+    let output = items(choice.message, Logprob::all_of(choice.logprobs), &id, status.name());
     let model = completion.model.unwrap_or_default();
     let response = Response {
         output: &output,
         usage: Usage::of(completion.usage),
-        ..Response::new(&id, &model, completion.created.unwrap_or(0), standing)
+        ..Response::new(&id, &model, completion.created.unwrap_or(0), status)
     };
     serde_json::to_vec(&response).ok().map(Bytes::from)
 }
 
-fn items(said: Message<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str) -> Vec<Item> {
-    let thought = first_reasoning([said.reasoning_content, said.reasoning, said.content.thought]);
+fn items(message: Message<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str) -> Vec<Item> {
+    let thought = first_reasoning([message.reasoning_content, message.reasoning, message.content.thought]);
     let thought = thought.map(|text| Item::Reasoning {
         id: format!("rs_{id}"),
         summary: vec![Part::SummaryText { text }],
         status,
     });
     let content: Vec<_> = [
-        non_empty(said.content.text).map(|text| Part::output(text, logprobs)),
-        non_empty(said.refusal).map(|refusal| Part::Refusal { refusal }),
+        non_empty(message.content.text).map(|text| Part::output(text, logprobs)),
+        non_empty(message.refusal).map(|refusal| Part::Refusal { refusal }),
     ]
     .into_iter()
     .flatten()
     .collect();
-    let message = (!content.is_empty()).then(|| Item::Message {
+    let item = (!content.is_empty()).then(|| Item::Message {
         id: format!("msg_{id}"),
         role: "assistant",
         content,
         status,
     });
-    let calls = said.tool_calls.unwrap_or_default().into_iter().map(|call| Item::FunctionCall {
+    let calls = message.tool_calls.unwrap_or_default().into_iter().map(|call| Item::FunctionCall {
         id: format!("fc_{}", call.id),
         call_id: call.id,
         name: call.function.name,
         arguments: non_empty(Some(call.function.arguments)).unwrap_or_else(|| NO_ARGUMENTS.to_owned()),
         status,
     });
-    thought.into_iter().chain(message).chain(calls).collect()
+    thought.into_iter().chain(item).chain(calls).collect()
 }

@@ -5,17 +5,17 @@
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-/// What a request needs that stands nowhere in its words.
+/// A request's dependencies on state outside its body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StoredState {
-    /// The field that nobody understands but a provider that has this API itself.
+    /// The field, if any, that requires a provider with a native Responses API.
     pub(crate) field: Option<&'static str>,
-    /// Whether the provider adds to the prompt what it kept: earlier turns, or what it thought.
+    /// Whether the provider adds stored turns or reasoning to the prompt.
     pub(crate) is_recalled: bool,
 }
 
 #[derive(Deserialize)]
-struct Said<'a> {
+struct RequestFields<'a> {
     #[serde(borrow, default)]
     previous_response_id: Option<&'a RawValue>,
     #[serde(borrow, default)]
@@ -33,25 +33,26 @@ struct Item<'a> {
 }
 
 impl StoredState {
-    /// Reads a request. What cannot be read, as a field that is there twice, may name anything to a provider that reads it.
+    /// Inspects a request. One that cannot be parsed, for example because of a duplicate field, is assumed to
+    /// use stored context, because the provider may still accept it.
     pub(crate) fn of(body: &[u8]) -> Self {
-        let Ok(said) = serde_json::from_slice::<Said<'_>>(body) else {
+        let Ok(request) = serde_json::from_slice::<RequestFields<'_>>(body) else {
             return Self { field: None, is_recalled: true };
         };
-        let is_background = said.background.is_some_and(|value| value.get() != "false");
-        let continues = said.previous_response_id.map(|_| "previous_response_id");
-        let items = said.input.map(RawValue::get).filter(|input| input.starts_with('['));
-        let names_thoughts = |item: &Item<'_>| {
-            let has_words = item.encrypted_content.is_some_and(|words| words.get() != r#""""#);
-            item.kind.as_deref() == Some("reasoning") && !has_words
+        let is_background = request.background.is_some_and(|value| value.get() != "false");
+        let continues = request.previous_response_id.map(|_| "previous_response_id");
+        let items = request.input.map(RawValue::get).filter(|input| input.starts_with('['));
+        let references_stored_reasoning = |item: &Item<'_>| {
+            let has_content = item.encrypted_content.is_some_and(|content| content.get() != r#""""#);
+            item.kind.as_deref() == Some("reasoning") && !has_content
         };
-        let recalls = |items| {
+        let uses_stored_items = |items| {
             serde_json::from_str::<Vec<Item<'_>>>(items)
-                .map_or(true, |items| items.iter().any(names_thoughts))
+                .map_or(true, |items| items.iter().any(references_stored_reasoning))
         };
         Self {
             field: continues.or_else(|| is_background.then_some("background")),
-            is_recalled: continues.is_some() || items.is_some_and(recalls),
+            is_recalled: continues.is_some() || items.is_some_and(uses_stored_items),
         }
     }
 }
@@ -61,23 +62,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn earlier_turns_and_thoughts_that_are_only_named_are_recalled() {
-        let kept = |fields: &str| {
+    fn previous_responses_and_reasoning_without_content_use_stored_context() {
+        let detect = |fields: &str| {
             let StoredState { field, is_recalled } =
                 StoredState::of(format!(r#"{{"model":"m",{fields}}}"#).as_bytes());
             (field, is_recalled)
         };
-        assert_eq!(kept(r#""input":"Hi","previous_response_id":null,"background":false"#), (None, false));
-        assert_eq!(kept(r#""input":"Hi","previous_response_id":"r""#), (Some("previous_response_id"), true));
-        assert_eq!(kept(r#""input":"Hi","background":true"#), (Some("background"), false));
-        assert_eq!(kept(r#""input":[{"role":"user"},{"type":"reasoning","id":"rs_1"}]"#), (None, true));
+        assert_eq!(detect(r#""input":"Hi","previous_response_id":null,"background":false"#), (None, false));
         assert_eq!(
-            kept(r#""input":[{"type":"reasoning","id":"rs_1","encrypted_content":"x"}]"#),
+            detect(r#""input":"Hi","previous_response_id":"r""#),
+            (Some("previous_response_id"), true)
+        );
+        assert_eq!(detect(r#""input":"Hi","background":true"#), (Some("background"), false));
+        assert_eq!(detect(r#""input":[{"role":"user"},{"type":"reasoning","id":"rs_1"}]"#), (None, true));
+        assert_eq!(
+            detect(r#""input":[{"type":"reasoning","id":"rs_1","encrypted_content":"x"}]"#),
             (None, false)
         );
-        for words in [r#""encrypted_content":"""#, r#""encrypted_content":null,"encrypted_content":null"#] {
+        for content in [r#""encrypted_content":"""#, r#""encrypted_content":null,"encrypted_content":null"#] {
             assert_eq!(
-                kept(&format!(r#""input":[{{"type":"reasoning","id":"rs_1",{words}}}]"#)),
+                detect(&format!(r#""input":[{{"type":"reasoning","id":"rs_1",{content}}}]"#)),
                 (None, true)
             );
         }

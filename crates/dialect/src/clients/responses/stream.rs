@@ -17,22 +17,23 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::mem;
 
-/// Those of some ten thousand tokens with twenty alternatives each. They are kept, and told four times at the end.
+/// The limit on buffered log probabilities: about ten thousand tokens with twenty alternatives each. They are
+/// kept until the end of the stream, where four events repeat them.
 const LOGPROBS_BYTES_MAX: usize = 16 << 20;
 
-/// How far a response is told.
+/// The state of a response being streamed.
 #[derive(Debug)]
 pub(crate) struct Encoder {
     stage: Stage,
     id: String,
     model: String,
     created_at: u64,
-    standing: Status,
+    status: Status,
     usage: Option<Usage>,
     output: Vec<Item>,
-    open: Option<Open>,
+    open: Option<OpenItem>,
     sequence: DeltaSequencer,
-    /// Those that go with the next piece of text.
+    /// The log probabilities to send with the next text delta.
     logprobs: Vec<Logprob>,
     logprobs_bytes: usize,
     n_events: u64,
@@ -40,31 +41,31 @@ pub(crate) struct Encoder {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    Unsaid,
-    Begun,
-    Over,
+    NotStarted,
+    Started,
+    Finished,
 }
 
-/// The item that grows, and what it says so far.
+/// The item that is receiving deltas, with its content so far.
 #[derive(Debug)]
-struct Open {
-    kind: Kind,
+struct OpenItem {
+    kind: ItemKind,
     id: String,
     text: String,
     logprobs: Vec<Logprob>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Kind {
-    Thought,
+enum ItemKind {
+    Reasoning,
     Text,
     Refusal,
     Call { call_id: String, name: String },
 }
 
-/// An event. Each kind has some of the fields.
+/// A stream event. Each event type uses a subset of the fields.
 #[derive(Default, Serialize)]
-struct Told<'a> {
+struct StreamEvent<'a> {
     #[serde(rename = "type")]
     kind: String,
     sequence_number: u64,
@@ -94,12 +95,12 @@ struct Told<'a> {
     name: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     arguments: Option<&'a str>,
-    /// Of an error, as the API has it.
+    /// The error code, where the API specifies it, next to `message`.
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<&'a str>,
-    /// The same where SDKs look for what they have to raise.
+    /// A copy of the error, in the field that makes SDKs raise an exception.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<&'a ResponseError>,
 }
@@ -107,11 +108,11 @@ struct Told<'a> {
 impl Default for Encoder {
     fn default() -> Self {
         Self {
-            stage: Stage::Unsaid,
+            stage: Stage::NotStarted,
             id: String::new(),
             model: String::new(),
             created_at: 0,
-            standing: Status::InProgress,
+            status: Status::InProgress,
             usage: None,
             output: Vec::new(),
             open: None,
@@ -123,33 +124,35 @@ impl Default for Encoder {
     }
 }
 
-impl Kind {
-    /// What its events begin with: those of the part that grows in it, if there is one, and those of its text.
-    const fn events(&self) -> (Option<&'static str>, &'static str) {
+impl ItemKind {
+    /// Returns the prefixes of the item's event names: one for its part, if it has one, and one for its text.
+    const fn event_prefixes(&self) -> (Option<&'static str>, &'static str) {
         match self {
-            Self::Thought => (Some("response.reasoning_summary_part"), "response.reasoning_summary_text"),
+            Self::Reasoning => (Some("response.reasoning_summary_part"), "response.reasoning_summary_text"),
             Self::Text => (Some("response.content_part"), "response.output_text"),
             Self::Refusal => (Some("response.content_part"), "response.refusal"),
             Self::Call { .. } => (None, "response.function_call_arguments"),
         }
     }
 
-    const fn prefix(&self) -> &'static str {
+    const fn id_prefix(&self) -> &'static str {
         match self {
-            Self::Thought => "rs",
+            Self::Reasoning => "rs",
             Self::Text | Self::Refusal => "msg",
             Self::Call { .. } => "fc",
         }
     }
 }
 
-impl Open {
-    fn item(&self, parts: Vec<Part>, standing: Status) -> Item {
-        let (id, status) = (self.id.clone(), standing.name());
+impl OpenItem {
+    fn item(&self, parts: Vec<Part>, status: Status) -> Item {
+        let (id, status) = (self.id.clone(), status.name());
         match &self.kind {
-            Kind::Thought => Item::Reasoning { id, summary: parts, status },
-            Kind::Text | Kind::Refusal => Item::Message { id, role: "assistant", content: parts, status },
-            Kind::Call { call_id, name } => Item::FunctionCall {
+            ItemKind::Reasoning => Item::Reasoning { id, summary: parts, status },
+            ItemKind::Text | ItemKind::Refusal => {
+                Item::Message { id, role: "assistant", content: parts, status }
+            }
+            ItemKind::Call { call_id, name } => Item::FunctionCall {
                 id,
                 call_id: call_id.clone(),
                 name: name.clone(),
@@ -162,96 +165,96 @@ impl Open {
     fn part(&self) -> Option<Part> {
         let text = self.text.clone();
         match self.kind {
-            Kind::Thought => Some(Part::SummaryText { text }),
-            Kind::Text => Some(Part::output(text, self.logprobs.clone())),
-            Kind::Refusal => Some(Part::Refusal { refusal: text }),
-            Kind::Call { .. } => None,
+            ItemKind::Reasoning => Some(Part::SummaryText { text }),
+            ItemKind::Text => Some(Part::output(text, self.logprobs.clone())),
+            ItemKind::Refusal => Some(Part::Refusal { refusal: text }),
+            ItemKind::Call { .. } => None,
         }
     }
 
-    /// An event about its part or its text.
-    fn event(&self, output_index: usize, name: &str, stage: &str) -> Told<'_> {
-        Told {
+    /// Builds an event about the item's part or text.
+    fn event(&self, output_index: usize, name: &str, stage: &str) -> StreamEvent<'_> {
+        StreamEvent {
             kind: format!("{name}.{stage}"),
             item_id: Some(&self.id),
             output_index: Some(output_index),
-            content_index: matches!(self.kind, Kind::Text | Kind::Refusal).then_some(0),
-            summary_index: matches!(self.kind, Kind::Thought).then_some(0),
-            ..Told::default()
+            content_index: matches!(self.kind, ItemKind::Text | ItemKind::Refusal).then_some(0),
+            summary_index: matches!(self.kind, ItemKind::Reasoning).then_some(0),
+            ..StreamEvent::default()
         }
     }
 }
 
 impl Encoder {
-    /// Tells what one event of the stream says.
-    pub(crate) fn encode(&mut self, event: &[u8], into: &mut Vec<u8>) {
+    /// Encodes one event of the internal stream.
+    pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
         if let Some(original) = native_response::extract_event(event) {
-            self.follow(&original);
-            into.extend_from_slice(&original);
+            self.track_native_event(&original);
+            out.extend_from_slice(&original);
             return;
         }
         match Event::read(event).data {
-            _ if self.stage == Stage::Over => {}
-            // A comment keeps the connection alive, whatever is spoken on it.
-            None => into.extend_from_slice(event),
+            _ if self.stage == Stage::Finished => {}
+            // An SSE comment is a keep-alive in every API, so it passes through.
+            None => out.extend_from_slice(event),
             Some(data) => {
-                let told = if data.trim_ascii() == b"[DONE]" {
-                    self.end(into)
+                let result = if data.trim_ascii() == b"[DONE]" {
+                    self.end(out)
                 } else {
-                    self.tell_chunk(&data, into)
+                    self.encode_chunk(&data, out)
                 };
-                told.unwrap_or_else(|error| self.fail(error, into));
+                result.unwrap_or_else(|error| self.fail(error, out));
             }
         }
     }
 
-    /// Keeps the place in what the provider says in its own words.
-    fn follow(&mut self, original: &[u8]) {
+    /// Updates the encoder's position from a native event that passes through.
+    fn track_native_event(&mut self, original: &[u8]) {
         #[derive(Deserialize)]
-        struct Said {
+        struct NativeEvent {
             #[serde(rename = "type")]
             kind: String,
             #[serde(default)]
             sequence_number: u64,
         }
         let Some(data) = Event::read(original).data else { return };
-        let Ok(said) = serde_json::from_slice::<Said>(&data) else { return };
-        self.n_events = said.sequence_number + 1;
-        self.stage = match said.kind.as_str() {
+        let Ok(native) = serde_json::from_slice::<NativeEvent>(&data) else { return };
+        self.n_events = native.sequence_number + 1;
+        self.stage = match native.kind.as_str() {
             "response.completed"
             | "response.incomplete"
             | "response.cancelled"
             | "response.failed"
-            | "error" => Stage::Over,
-            _ => Stage::Begun,
+            | "error" => Stage::Finished,
+            _ => Stage::Started,
         };
     }
 
-    fn tell_chunk(&mut self, data: &[u8], into: &mut Vec<u8>) -> Result<(), ProviderError> {
+    fn encode_chunk(&mut self, data: &[u8], out: &mut Vec<u8>) -> Result<(), ProviderError> {
         let chunk = Chunk::read(data)?;
         self.usage = Usage::of(chunk.usage).or(self.usage);
-        if self.stage == Stage::Unsaid {
+        if self.stage == Stage::NotStarted {
             self.id = chunk.id.unwrap_or_default();
             self.model = chunk.model.unwrap_or_default();
             self.created_at = chunk.created.unwrap_or(0);
-            self.begin(into);
+            self.begin(out);
         }
         for choice in chunk.choices {
             if choice.delta.is_text() {
-                self.keep(choice.logprobs.as_deref())?;
-            } else if self.open.as_ref().is_some_and(|open| open.kind == Kind::Thought) {
-                // What said nothing by itself was half a character of this thought.
+                self.buffer_logprobs(choice.logprobs.as_deref())?;
+            } else if self.open.as_ref().is_some_and(|open| open.kind == ItemKind::Reasoning) {
+                // The buffered tokens without text were partial characters of the reasoning.
                 self.logprobs.clear();
             }
-            for piece in self.sequence.feed(choice.delta)? {
-                self.tell_piece(piece, into);
+            for fragment in self.sequence.feed(choice.delta)? {
+                self.encode_fragment(fragment, out);
             }
-            self.standing = choice.finish_reason.as_deref().map_or(self.standing, Status::of);
+            self.status = choice.finish_reason.as_deref().map_or(self.status, Status::of);
         }
         Ok(())
     }
 
-    fn keep(&mut self, logprobs: Option<&RawValue>) -> Result<(), ProviderError> {
+    fn buffer_logprobs(&mut self, logprobs: Option<&RawValue>) -> Result<(), ProviderError> {
         self.logprobs_bytes += logprobs.map_or(0, |logprobs| logprobs.get().len());
         if self.logprobs_bytes > LOGPROBS_BYTES_MAX {
             return Err(ProviderError::of_stream("too many log probabilities: ask for fewer top_logprobs"));
@@ -260,153 +263,159 @@ impl Encoder {
         Ok(())
     }
 
-    fn begin(&mut self, into: &mut Vec<u8>) {
-        self.stage = Stage::Begun;
-        self.say_response("response.created", Status::InProgress, into);
-        self.say_response("response.in_progress", Status::InProgress, into);
+    fn begin(&mut self, out: &mut Vec<u8>) {
+        self.stage = Stage::Started;
+        self.emit_response("response.created", Status::InProgress, out);
+        self.emit_response("response.in_progress", Status::InProgress, out);
     }
 
-    fn grow(&mut self, grown: ParsedDelta, into: &mut Vec<u8>) {
-        let ParsedDelta { content, refusal, reasoning_content, reasoning, .. } = grown;
+    fn encode_delta(&mut self, delta: ParsedDelta, out: &mut Vec<u8>) {
+        let ParsedDelta { content, refusal, reasoning_content, reasoning, .. } = delta;
         let texts = [
-            (Kind::Thought, first_reasoning([reasoning_content, reasoning, content.thought])),
-            (Kind::Text, non_empty(content.text)),
-            (Kind::Refusal, non_empty(refusal)),
+            (ItemKind::Reasoning, first_reasoning([reasoning_content, reasoning, content.thought])),
+            (ItemKind::Text, non_empty(content.text)),
+            (ItemKind::Refusal, non_empty(refusal)),
         ];
         for (kind, text) in texts {
             if let Some(text) = text {
                 if self.open.as_ref().is_none_or(|open| open.kind != kind) {
-                    self.open(kind, into);
+                    self.open(kind, out);
                 }
-                self.say_more(&text, into);
+                self.write_delta(&text, out);
             }
         }
     }
 
-    fn tell_piece(&mut self, piece: Fragment, into: &mut Vec<u8>) {
-        match piece {
-            Fragment::Content(grown) => self.grow(grown, into),
+    fn encode_fragment(&mut self, fragment: Fragment, out: &mut Vec<u8>) {
+        match fragment {
+            Fragment::Content(delta) => self.encode_delta(delta, out),
             Fragment::Call { id, name, arguments } => {
-                self.open(Kind::Call { call_id: id, name }, into);
-                self.say_more(&arguments, into);
+                self.open(ItemKind::Call { call_id: id, name }, out);
+                self.write_delta(&arguments, out);
             }
-            Fragment::Arguments(more) => self.say_more(&more, into),
+            Fragment::Arguments(suffix) => self.write_delta(&suffix, out),
         }
     }
 
-    /// Says more of the item that is open.
-    fn say_more(&mut self, more: &str, into: &mut Vec<u8>) {
+    /// Appends text to the open item and emits the delta event.
+    fn write_delta(&mut self, suffix: &str, out: &mut Vec<u8>) {
         let Some(mut open) = self.open.take() else { return };
-        if !more.is_empty() {
-            open.text.push_str(more);
-            let logprobs = if open.kind == Kind::Text { mem::take(&mut self.logprobs) } else { Vec::new() };
-            let told = open.event(self.output.len(), open.kind.events().1, "delta");
-            self.say(Told { delta: Some(more), logprobs: &logprobs, ..told }, into);
+        if !suffix.is_empty() {
+            open.text.push_str(suffix);
+            let logprobs =
+                if open.kind == ItemKind::Text { mem::take(&mut self.logprobs) } else { Vec::new() };
+            let event = open.event(self.output.len(), open.kind.event_prefixes().1, "delta");
+            self.emit(StreamEvent { delta: Some(suffix), logprobs: &logprobs, ..event }, out);
             open.logprobs.extend(logprobs);
         }
         self.open = Some(open);
     }
 
-    fn open(&mut self, kind: Kind, into: &mut Vec<u8>) {
-        self.close(into);
+    fn open(&mut self, kind: ItemKind, out: &mut Vec<u8>) {
+        self.close(out);
         let index = self.output.len();
-        let id = format!("{}_{}_{index}", kind.prefix(), self.id);
-        let open = Open { id, kind, text: String::new(), logprobs: Vec::new() };
-        self.say_item("response.output_item.added", &open.item(Vec::new(), Status::InProgress), into);
-        if let Some(part) = open.kind.events().0 {
-            self.say(Told { part: open.part(), ..open.event(index, part, "added") }, into);
+        let id = format!("{}_{}_{index}", kind.id_prefix(), self.id);
+        let open = OpenItem { id, kind, text: String::new(), logprobs: Vec::new() };
+        self.emit_item("response.output_item.added", &open.item(Vec::new(), Status::InProgress), out);
+        if let Some(part) = open.kind.event_prefixes().0 {
+            self.emit(StreamEvent { part: open.part(), ..open.event(index, part, "added") }, out);
         }
         self.open = Some(open);
     }
 
-    fn close(&mut self, into: &mut Vec<u8>) {
+    fn close(&mut self, out: &mut Vec<u8>) {
         let Some(mut open) = self.open.take() else { return };
-        let (index, (part, text)) = (self.output.len(), open.kind.events());
-        if open.text.is_empty() && matches!(open.kind, Kind::Call { .. }) {
+        let (index, (part, text)) = (self.output.len(), open.kind.event_prefixes());
+        if open.text.is_empty() && matches!(open.kind, ItemKind::Call { .. }) {
             open.text.push_str(NO_ARGUMENTS);
-            self.say(Told { delta: Some(NO_ARGUMENTS), ..open.event(index, text, "delta") }, into);
+            self.emit(StreamEvent { delta: Some(NO_ARGUMENTS), ..open.event(index, text, "delta") }, out);
         }
-        if open.kind == Kind::Text {
-            // Of its last tokens, which said nothing.
+        if open.kind == ItemKind::Text {
+            // These belong to trailing tokens that produced no text.
             open.logprobs.append(&mut self.logprobs);
         }
         let done = open.event(index, text, "done");
-        let said = Some(open.text.as_str());
-        self.say(
+        let full_text = Some(open.text.as_str());
+        self.emit(
             match &open.kind {
-                Kind::Thought | Kind::Text => Told { text: said, logprobs: &open.logprobs, ..done },
-                Kind::Refusal => Told { refusal: said, ..done },
-                Kind::Call { name, .. } => Told { arguments: said, name: Some(name), ..done },
+                ItemKind::Reasoning | ItemKind::Text => {
+                    StreamEvent { text: full_text, logprobs: &open.logprobs, ..done }
+                }
+                ItemKind::Refusal => StreamEvent { refusal: full_text, ..done },
+                ItemKind::Call { name, .. } => StreamEvent { arguments: full_text, name: Some(name), ..done },
             },
-            into,
+            out,
         );
         if let Some(part) = part {
-            self.say(Told { part: open.part(), ..open.event(index, part, "done") }, into);
+            self.emit(StreamEvent { part: open.part(), ..open.event(index, part, "done") }, out);
         }
         let item = open.item(open.part().into_iter().collect(), Status::Complete);
-        self.say_item("response.output_item.done", &item, into);
+        self.emit_item("response.output_item.done", &item, out);
         self.output.push(item);
     }
 
-    fn end(&mut self, into: &mut Vec<u8>) -> Result<(), ProviderError> {
-        if self.stage == Stage::Unsaid {
-            self.begin(into);
+    fn end(&mut self, out: &mut Vec<u8>) -> Result<(), ProviderError> {
+        if self.stage == Stage::NotStarted {
+            self.begin(out);
         }
-        for piece in self.sequence.end()? {
-            self.tell_piece(piece, into);
+        for fragment in self.sequence.end()? {
+            self.encode_fragment(fragment, out);
         }
-        self.close(into);
-        self.stage = Stage::Over;
-        match self.standing {
+        self.close(out);
+        self.stage = Stage::Finished;
+        match self.status {
             Status::InProgress | Status::Complete => {
-                self.say_response("response.completed", Status::Complete, into);
+                self.emit_response("response.completed", Status::Complete, out);
             }
             Status::Truncated | Status::Filtered => {
-                self.say_response("response.incomplete", self.standing, into);
+                self.emit_response("response.incomplete", self.status, out);
             }
         }
         Ok(())
     }
 
-    fn fail(&mut self, error: ProviderError, into: &mut Vec<u8>) {
-        self.stage = Stage::Over;
+    fn fail(&mut self, error: ProviderError, out: &mut Vec<u8>) {
+        self.stage = Stage::Finished;
         let failure = ResponseError::of(error);
-        let told = Told {
+        let event = StreamEvent {
             kind: "error".to_owned(),
             code: Some(&failure.code),
             message: Some(&failure.message),
             error: Some(&failure),
-            ..Told::default()
+            ..StreamEvent::default()
         };
-        self.say(told, into);
+        self.emit(event, out);
     }
 
-    fn say_item(&mut self, kind: &str, item: &Item, into: &mut Vec<u8>) {
+    fn emit_item(&mut self, kind: &str, item: &Item, out: &mut Vec<u8>) {
         let output_index = Some(self.output.len());
-        self.say(Told { kind: kind.to_owned(), output_index, item: Some(item), ..Told::default() }, into);
+        self.emit(
+            StreamEvent { kind: kind.to_owned(), output_index, item: Some(item), ..StreamEvent::default() },
+            out,
+        );
     }
 
-    fn say_response(&mut self, kind: &str, standing: Status, into: &mut Vec<u8>) {
+    fn emit_response(&mut self, kind: &str, status: Status, out: &mut Vec<u8>) {
         let response = Response {
             output: &self.output,
-            usage: self.usage.filter(|_| standing != Status::InProgress),
-            ..Response::new(&self.id, &self.model, self.created_at, standing)
+            usage: self.usage.filter(|_| status != Status::InProgress),
+            ..Response::new(&self.id, &self.model, self.created_at, status)
         };
-        let told = Told { kind: kind.to_owned(), response: Some(response), ..Told::default() };
-        write(&Told { sequence_number: self.n_events, ..told }, into);
+        let event = StreamEvent { kind: kind.to_owned(), response: Some(response), ..StreamEvent::default() };
+        write(&StreamEvent { sequence_number: self.n_events, ..event }, out);
         self.n_events += 1;
     }
 
-    fn say(&mut self, told: Told<'_>, into: &mut Vec<u8>) {
-        write(&Told { sequence_number: self.n_events, ..told }, into);
+    fn emit(&mut self, event: StreamEvent<'_>, out: &mut Vec<u8>) {
+        write(&StreamEvent { sequence_number: self.n_events, ..event }, out);
         self.n_events += 1;
     }
 }
 
-fn write(told: &Told<'_>, into: &mut Vec<u8>) {
-    into.extend_from_slice(format!("event: {}\n", told.kind).as_bytes());
-    sse::write_data(told, into);
-    into.extend_from_slice(b"\n\n");
+fn write(event: &StreamEvent<'_>, out: &mut Vec<u8>) {
+    out.extend_from_slice(format!("event: {}\n", event.kind).as_bytes());
+    sse::write_data(event, out);
+    out.extend_from_slice(b"\n\n");
 }
 
 #[cfg(test)]
@@ -414,11 +423,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_log_probabilities_that_are_kept_are_bounded() {
+    fn buffered_log_probabilities_are_bounded() {
         let logprobs = serde_json::json!({"content": [{"token": "a".repeat(LOGPROBS_BYTES_MAX / 2)}]});
         let chunk = serde_json::json!({"choices": [{"logprobs": logprobs}]}).to_string();
-        let mut voice = Encoder::default();
-        voice.tell_chunk(chunk.as_bytes(), &mut Vec::new()).unwrap();
-        voice.tell_chunk(chunk.as_bytes(), &mut Vec::new()).unwrap_err();
+        let mut encoder = Encoder::default();
+        encoder.encode_chunk(chunk.as_bytes(), &mut Vec::new()).unwrap();
+        encoder.encode_chunk(chunk.as_bytes(), &mut Vec::new()).unwrap_err();
     }
 }

@@ -7,9 +7,9 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-pub(super) fn decode_tool(written: &RawValue, reader: DecodeTarget) -> Result<Tool<'_>, Untranslatable> {
+pub(super) fn decode_tool(raw: &RawValue, target: DecodeTarget) -> Result<Tool<'_>, Untranslatable> {
     #[derive(Deserialize)]
-    struct Said<'a> {
+    struct ToolDefinition<'a> {
         #[serde(rename = "type")]
         kind: String,
         #[serde(borrow, default)]
@@ -22,29 +22,29 @@ pub(super) fn decode_tool(written: &RawValue, reader: DecodeTarget) -> Result<To
         strict: Option<&'a RawValue>,
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "tools" };
-    let Said { kind, name, description, parameters, strict } =
-        serde_json::from_str(written.get()).map_err(unreadable)?;
-    match (kind.as_str(), reader) {
+    let ToolDefinition { kind, name, description, parameters, strict } =
+        serde_json::from_str(raw.get()).map_err(unreadable)?;
+    match (kind.as_str(), target) {
         ("function", _) => {
             let parameters = parameters.map(Cow::Borrowed);
             Ok(Tool::function(Function { name, description, parameters, strict }, None))
         }
-        (_, DecodeTarget::Gateway) => Ok(Tool::Native(written)),
+        (_, DecodeTarget::Gateway) => Ok(Tool::Native(raw)),
         (_, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: "tools" }),
     }
 }
 
-pub(super) fn decode_tool_choice(written: &RawValue) -> Result<ToolChoice<'_>, Untranslatable> {
+pub(super) fn decode_tool_choice(raw: &RawValue) -> Result<ToolChoice<'_>, Untranslatable> {
     #[derive(Deserialize)]
-    struct Only<'a> {
+    struct NamedTool<'a> {
         #[serde(borrow)]
         name: Cow<'a, str>,
     }
-    match written.get() {
+    match raw.get() {
         r#""auto""# => Ok(ToolChoice::Mode("auto")),
         r#""none""# => Ok(ToolChoice::Mode("none")),
         r#""required""# => Ok(ToolChoice::Mode("required")),
-        other => serde_json::from_str::<Only<'_>>(other)
+        other => serde_json::from_str::<NamedTool<'_>>(other)
             .map(|only| ToolChoice::only(only.name))
             .map_err(|_| Untranslatable::Unsupported { field: "tool_choice" }),
     }

@@ -7,19 +7,19 @@ use serde_json::value::RawValue;
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Usage {
     input_tokens: u64,
-    input_tokens_details: Cached,
+    input_tokens_details: InputTokensDetails,
     output_tokens: u64,
-    output_tokens_details: Thought,
+    output_tokens_details: OutputTokensDetails,
     total_tokens: u64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-struct Cached {
+struct InputTokensDetails {
     cached_tokens: u64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-struct Thought {
+struct OutputTokensDetails {
     reasoning_tokens: u64,
 }
 
@@ -28,9 +28,9 @@ impl Usage {
         let usage = ReportedUsage::read(usage?.get()).found()?;
         Some(Self {
             input_tokens: usage.prompt.get(),
-            input_tokens_details: Cached { cached_tokens: usage.cached_total().get() },
+            input_tokens_details: InputTokensDetails { cached_tokens: usage.cached_total().get() },
             output_tokens: usage.completion.get(),
-            output_tokens_details: Thought { reasoning_tokens: usage.reasoning.get() },
+            output_tokens_details: OutputTokensDetails { reasoning_tokens: usage.reasoning.get() },
             total_tokens: usage.total().get(),
         })
     }

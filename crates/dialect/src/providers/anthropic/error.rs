@@ -3,14 +3,14 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// An error as Anthropic says it, whole or within a stream.
+/// An Anthropic error, in a response body or a stream event.
 #[derive(Debug, Deserialize)]
 pub(super) struct ErrorResponse {
-    error: Cause,
+    error: ErrorDetail,
 }
 
 #[derive(Debug, Deserialize)]
-struct Cause {
+struct ErrorDetail {
     #[serde(rename = "type")]
     kind: String,
     #[serde(default)]
@@ -18,12 +18,12 @@ struct Cause {
 }
 
 #[derive(Serialize)]
-struct Refusal {
-    error: Told,
+struct OpenAiErrorResponse {
+    error: OpenAiError,
 }
 
 #[derive(Serialize)]
-struct Told {
+struct OpenAiError {
     message: String,
     #[serde(rename = "type")]
     kind: &'static str,
@@ -32,9 +32,9 @@ struct Told {
 }
 
 impl ErrorResponse {
-    /// The same as OpenAI's SDKs read it.
+    /// Converts the error to OpenAI's format.
     pub(super) fn into_openai(self) -> impl Serialize + use<> {
-        let Cause { kind: code, message } = self.error;
+        let ErrorDetail { kind: code, message } = self.error;
         let kind = match code.as_str() {
             "rate_limit_error" => "rate_limit_exceeded",
             "billing_error" => "insufficient_quota",
@@ -42,12 +42,12 @@ impl ErrorResponse {
             "api_error" | "overloaded_error" => "server_error",
             _ => "invalid_request_error",
         };
-        Refusal { error: Told { message, kind, param: None, code } }
+        OpenAiErrorResponse { error: OpenAiError { message, kind, param: None, code } }
     }
 }
 
-/// The body of a refusal; `None` if it is none.
+/// Converts an error body to OpenAI's format. Returns `None` if the body is not an error.
 pub(crate) fn decode(body: &[u8]) -> Option<Bytes> {
-    let failure: ErrorResponse = serde_json::from_slice(body).ok()?;
-    serde_json::to_vec(&failure.into_openai()).ok().map(Bytes::from)
+    let response: ErrorResponse = serde_json::from_slice(body).ok()?;
+    serde_json::to_vec(&response.into_openai()).ok().map(Bytes::from)
 }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// One block.
+/// A content block.
 #[derive(Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Block<'a> {
@@ -38,7 +38,7 @@ pub(super) enum Block<'a> {
     },
 }
 
-/// A block, or one that Anthropic gave and wants back as it was.
+/// A translated block, or a native block that Anthropic requires back unchanged.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub(super) enum Content<'a> {
@@ -46,7 +46,7 @@ pub(super) enum Content<'a> {
     Native(&'a RawValue),
 }
 
-/// Where the bytes of a block are.
+/// The source of an image or a document.
 #[derive(Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum BlockSource<'a> {
@@ -63,10 +63,10 @@ impl<'a> From<Source<'a>> for BlockSource<'a> {
     }
 }
 
-/// The blocks of a message. Texts that say nothing, or white space alone, are left out: Anthropic refuses them.
-fn said(parts: Vec<Part<'_>>) -> Result<Vec<Content<'_>>, Untranslatable> {
-    let says = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.trim().is_empty());
-    parts.into_iter().filter(says).map(|part| Ok(Content::New(block(part)?))).collect()
+/// Encodes content parts as blocks. Omits empty and whitespace-only text, which Anthropic rejects.
+fn encode_parts(parts: Vec<Part<'_>>) -> Result<Vec<Content<'_>>, Untranslatable> {
+    let has_content = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.trim().is_empty());
+    parts.into_iter().filter(has_content).map(|part| Ok(Content::New(block(part)?))).collect()
 }
 
 fn block(part: Part<'_>) -> Result<Block<'_>, Untranslatable> {
@@ -80,14 +80,15 @@ fn block(part: Part<'_>) -> Result<Block<'_>, Untranslatable> {
     })
 }
 
-fn used(call: Call<'_>) -> Content<'_> {
-    Content::New(Block::ToolUse { id: id(call.id), name: call.name, input: call.arguments })
+fn encode_tool_call(call: Call<'_>) -> Content<'_> {
+    Content::New(Block::ToolUse { id: sanitize_id(call.id), name: call.name, input: call.arguments })
 }
 
-/// The id of a call as Anthropic takes it. Other providers' have points and colons in them.
-fn id(given: Cow<'_, str>) -> Cow<'_, str> {
-    let is_taken = |letter: char| letter.is_ascii_alphanumeric() || letter == '_' || letter == '-';
-    if given.chars().all(is_taken) { given } else { given.replace(|letter| !is_taken(letter), "_").into() }
+/// Replaces the characters that Anthropic rejects in a tool call id. Other providers' ids contain dots and
+/// colons.
+fn sanitize_id(original: Cow<'_, str>) -> Cow<'_, str> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
+    if original.chars().all(is_allowed) { original } else { original.replace(|c| !is_allowed(c), "_").into() }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -103,7 +104,8 @@ pub(super) struct Message<'a> {
     content: Vec<Content<'a>>,
 }
 
-/// What the system says, wherever it stands, and the turns of the two sides, of which none speaks twice in a row.
+/// Returns the system prompt, collected from all system messages, and the other messages. Consecutive
+/// messages with the same role are merged.
 pub(super) fn encode_messages(
     turns: Vec<Turn<'_>>,
 ) -> Result<(Vec<Content<'_>>, Vec<Message<'_>>), Untranslatable> {
@@ -111,17 +113,21 @@ pub(super) fn encode_messages(
     for turn in turns {
         let (role, content) = match turn {
             Turn::System(parts) => {
-                system.extend(said(parts)?);
+                system.extend(encode_parts(parts)?);
                 continue;
             }
-            Turn::User(parts) => (Role::User, said(parts)?),
+            Turn::User(parts) => (Role::User, encode_parts(parts)?),
             Turn::Assistant { thoughts, parts, calls, extra: _ } => {
                 let thoughts = thoughts.into_iter().map(Content::Native);
-                let calls = calls.into_iter().map(used);
-                (Role::Assistant, thoughts.chain(said(parts)?).chain(calls).collect())
+                let calls = calls.into_iter().map(encode_tool_call);
+                (Role::Assistant, thoughts.chain(encode_parts(parts)?).chain(calls).collect())
             }
             Turn::Tool { call, parts, is_error } => {
-                let result = Block::ToolResult { tool_use_id: id(call), content: said(parts)?, is_error };
+                let result = Block::ToolResult {
+                    tool_use_id: sanitize_id(call),
+                    content: encode_parts(parts)?,
+                    is_error,
+                };
                 (Role::User, vec![Content::New(result)])
             }
         };

@@ -6,48 +6,50 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// The highest temperature that Anthropic takes; OpenAI's go to 2.
+/// The highest temperature that Anthropic accepts. OpenAI accepts up to 2.
 const TEMPERATURE_MAX: f64 = 1.0;
 
-/// How much it thinks: as the client says it in Anthropic's own words, or by itself.
+/// The `thinking` parameter: the client's native value, or a mode derived from the reasoning effort.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Thinking<'a> {
     Native(&'a RawValue),
-    Of {
+    Mode {
         #[serde(rename = "type")]
         kind: &'static str,
     },
 }
 
 impl Thinking<'_> {
-    /// Whether it thinks. Then it refuses to be told among which words to choose.
+    /// Returns whether thinking is enabled. The model then rejects sampling parameters.
     pub(crate) fn is_on(&self) -> bool {
         match self {
-            Self::Native(own) => !own.get().contains(r#""disabled""#),
-            Self::Of { kind } => *kind != "disabled",
+            Self::Native(native) => !native.get().contains(r#""disabled""#),
+            Self::Mode { kind } => *kind != "disabled",
         }
     }
 }
 
-/// Models of today think as much as they are told to care; budgets in tokens are for those who write Anthropic's `thinking` themselves. A model that must
-/// call a tool cannot be told to think.
+/// Returns the `thinking` parameter and the effort.
+///
+/// Current models use adaptive thinking, controlled by the effort. A client that wants a token budget must
+/// send Anthropic's `thinking` itself. Thinking cannot be enabled when a tool call is forced.
 pub(crate) fn encode_thinking<'a>(
-    own: Option<&'a RawValue>,
+    native: Option<&'a RawValue>,
     effort: Option<Cow<'a, str>>,
     is_forced: bool,
 ) -> (Option<Thinking<'a>>, Option<Cow<'a, str>>) {
-    let thinking = match (own, effort.as_deref()) {
-        (Some(own), _) => Some(Thinking::Native(own)),
+    let thinking = match (native, effort.as_deref()) {
+        (Some(native), _) => Some(Thinking::Native(native)),
         (None, None) => None,
-        (None, Some("none")) => Some(Thinking::Of { kind: "disabled" }),
-        (None, Some(_)) => Some(Thinking::Of { kind: "adaptive" }).filter(|_| !is_forced),
+        (None, Some("none")) => Some(Thinking::Mode { kind: "disabled" }),
+        (None, Some(_)) => Some(Thinking::Mode { kind: "adaptive" }).filter(|_| !is_forced),
     };
     let effort = effort.filter(|effort| effort != "none");
     (thinking, effort.map(|effort| if effort == "minimal" { "low".into() } else { effort }))
 }
 
-/// Among which words it chooses.
+/// The sampling parameters.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Sampling<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -59,7 +61,8 @@ pub(super) struct Sampling<'a> {
 }
 
 impl<'a> Sampling<'a> {
-    /// Takes it out of a request. A model that thinks refuses to be told any of it, but for a temperature of 1.
+    /// Takes the sampling parameters from a request. With thinking enabled they are dropped, because the
+    /// model accepts only a temperature of 1.
     pub(super) fn take(
         rest: &mut ObjectReader<'a>,
         thinking: Option<&Thinking<'_>>,
@@ -71,12 +74,14 @@ impl<'a> Sampling<'a> {
         if !thinking.is_some_and(Thinking::is_on) {
             return Ok(sampling);
         }
-        let said = [
+        let fields = [
             ("temperature", sampling.temperature.is_some_and(|temperature| temperature < TEMPERATURE_MAX)),
             ("top_k", sampling.top_k.is_some()),
             ("top_p", sampling.top_p.is_some()),
         ];
-        ignored.extend(said.into_iter().filter(|(_, is_said)| *is_said).map(|(field, _)| field.to_owned()));
+        ignored.extend(
+            fields.into_iter().filter(|(_, is_present)| *is_present).map(|(field, _)| field.to_owned()),
+        );
         Ok(Self::default())
     }
 }

@@ -29,15 +29,15 @@ struct Request<'a> {
     sampling: Sampling<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     thinking: Option<Thinking<'a>>,
-    #[serde(skip_serializing_if = "Output::is_empty")]
-    output_config: Output<'a>,
+    #[serde(skip_serializing_if = "OutputConfig::is_empty")]
+    output_config: OutputConfig<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     metadata: Option<Metadata<'a>>,
     stream: bool,
 }
 
 #[derive(Debug, Default, Serialize)]
-struct Output<'a> {
+struct OutputConfig<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     effort: Option<Cow<'a, str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -56,16 +56,16 @@ struct Metadata<'a> {
     user_id: Cow<'a, str>,
 }
 
-impl Output<'_> {
+impl OutputConfig<'_> {
     const fn is_empty(&self) -> bool {
         self.effort.is_none() && self.format.is_none()
     }
 }
 
-/// The request in Anthropic's words.
+/// Encodes a chat request for Anthropic.
 ///
 /// # Errors
-/// It asks for something that Anthropic does not have, or names no limit of its answer.
+/// The request uses a feature that Anthropic does not support, or has no output limit.
 pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
     let ParsedRequest {
         model,
@@ -102,17 +102,17 @@ pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> 
         stop_sequences: stops,
         sampling,
         thinking,
-        output_config: Output { effort, format: schema },
+        output_config: OutputConfig { effort, format: schema },
         metadata: end_user.map(|user_id| Metadata { user_id }),
         stream: is_stream,
     };
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-    ignored.extend(ignored_of(&rest, is_json));
+    ignored.extend(ignored_fields(&rest, is_json));
     Ok(TranslatedRequest { path: "messages".into(), body: body.into(), ignored })
 }
 
-fn ignored_of(rest: &ObjectReader<'_>, is_json: bool) -> impl Iterator<Item = String> {
-    // Anthropic's own tiers differ; the gateway lets through only those that mean the ordinary price.
+fn ignored_fields(rest: &ObjectReader<'_>, is_json: bool) -> impl Iterator<Item = String> {
+    // Anthropic's tiers differ from OpenAI's. The gateway accepts only those with the standard price.
     let fields = rest.remaining().filter(|field| *field != "service_tier").map(str::to_owned);
     fields.chain(is_json.then(|| "response_format".to_owned()))
 }

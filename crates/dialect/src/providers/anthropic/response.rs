@@ -20,7 +20,7 @@ struct Message<'a> {
     usage: Usage,
 }
 
-/// A block, of whichever kind.
+/// A content block of any type.
 #[derive(Deserialize)]
 struct Block<'a> {
     #[serde(borrow, rename = "type")]
@@ -37,42 +37,42 @@ struct Block<'a> {
     input: Option<&'a RawValue>,
 }
 
-/// The answer; `None` if it is none.
+/// Decodes a buffered response into a chat completion. Returns `None` if the body cannot be parsed.
 pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
     let message: Message<'_> = serde_json::from_slice(body).ok()?;
-    let mut said = builder::ResponseBuilder::default();
+    let mut completion = builder::ResponseBuilder::default();
     for raw in message.content {
         let block: Block<'_> = serde_json::from_str(raw.get()).ok()?;
         match &*block.kind {
-            "text" => said.push_text(&block.text),
+            "text" => completion.push_text(&block.text),
             "thinking" | "redacted_thinking" => {
-                said.reasoning_content.push_str(&block.thinking);
-                said.thinking_blocks.push(Cow::Borrowed(raw));
+                completion.reasoning_content.push_str(&block.thinking);
+                completion.thinking_blocks.push(Cow::Borrowed(raw));
             }
             "tool_use" => {
-                said.push_tool_call(
+                completion.push_tool_call(
                     block.id.into(),
                     block.name.into(),
                     block.input.map_or("{}", RawValue::get).into(),
                 );
             }
-            // Of tools that Anthropic runs itself, which no request of ours asks for.
+            // Other blocks come from hosted tools, which a translated request never enables.
             _ => {}
         }
     }
     let finish_reason = finish_reason(message.stop_reason.as_deref().unwrap_or_default());
-    let heading = ResponseMetadata { id: message.id, model: message.model, created };
-    Some(said.build(finish_reason, &heading, message.usage.to_openai()))
+    let metadata = ResponseMetadata { id: message.id, model: message.model, created };
+    Some(completion.build(finish_reason, &metadata, message.usage.to_openai()))
 }
 
-/// Why an answer ended, in OpenAI's words.
+/// Converts a stop reason to OpenAI's finish reason.
 pub(super) fn finish_reason(stop_reason: &str) -> FinishReason {
     match stop_reason {
         "max_tokens" | "model_context_window_exceeded" => "length".into(),
         "tool_use" => "tool_calls".into(),
         "refusal" => "content_filter".into(),
         "stop_sequence" => FinishReason::STOP_SEQUENCE,
-        // `end_turn`, `pause_turn`, and what may come after them.
+        // `end_turn`, `pause_turn` and any reason added later.
         _ => "stop".into(),
     }
 }

@@ -8,7 +8,7 @@ use crate::chat::response::metadata::ResponseMetadata;
 use crate::wire::sse::{Event, write_event, write_keep_alive};
 use serde::Deserialize;
 
-/// What is known of a stream so far.
+/// The state of a stream being decoded.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     chunks: ChunkWriter,
@@ -17,9 +17,9 @@ pub(crate) struct Decoder {
 
 #[derive(Debug, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Said {
+enum StreamEvent {
     MessageStart {
-        message: Start,
+        message: MessageStart,
     },
     ContentBlockStart {
         content_block: Block,
@@ -29,7 +29,7 @@ enum Said {
     },
     ContentBlockStop,
     MessageDelta {
-        delta: End,
+        delta: MessageDelta,
         #[serde(default)]
         usage: Usage,
     },
@@ -39,7 +39,7 @@ enum Said {
 }
 
 #[derive(Debug, Deserialize)]
-struct Start {
+struct MessageStart {
     id: String,
     model: String,
     #[serde(default)]
@@ -76,67 +76,69 @@ enum Delta {
 }
 
 #[derive(Debug, Deserialize)]
-struct End {
+struct MessageDelta {
     #[serde(default)]
     stop_reason: Option<String>,
 }
 
 impl Decoder {
-    pub(crate) const fn new(heading: ResponseMetadata) -> Self {
-        Self { chunks: ChunkWriter::new(heading), usage: Usage::EMPTY }
+    pub(crate) const fn new(metadata: ResponseMetadata) -> Self {
+        Self { chunks: ChunkWriter::new(metadata), usage: Usage::EMPTY }
     }
 
-    /// Says an event in OpenAI's words. One that has no counterpart keeps the connection alive.
-    pub(crate) fn decode(&mut self, event: &Event<'_>, into: &mut Vec<u8>) {
+    /// Decodes one event into chat chunks. An event without an equivalent becomes a keep-alive.
+    pub(crate) fn decode(&mut self, event: &Event<'_>, out: &mut Vec<u8>) {
         let Some(data) = &event.data else { return };
         if event.is_error {
             return match serde_json::from_slice::<ErrorResponse>(data) {
-                Ok(failure) => write_event(&failure.into_openai(), into),
-                // Whoever reads it sees that it is an error, whatever it says.
-                Err(_) => write_event(&serde_json::json!({"error": String::from_utf8_lossy(data)}), into),
+                Ok(error) => write_event(&error.into_openai(), out),
+                // The `error` key marks the event as an error, whatever its content.
+                Err(_) => write_event(&serde_json::json!({"error": String::from_utf8_lossy(data)}), out),
             };
         }
         match serde_json::from_slice(data) {
-            Ok(said) => self.tell(said, into),
-            // An event that was not understood would be missing in an answer that looks whole.
-            Err(_) => into.extend_from_slice(&unreadable_event()),
+            Ok(event) => self.decode_event(event, out),
+            // Skipping an unreadable event would make an incomplete response look complete.
+            Err(_) => out.extend_from_slice(&unreadable_event()),
         }
     }
 
-    fn tell(&mut self, said: Said, into: &mut Vec<u8>) {
-        match said {
-            Said::MessageStart { message } => {
-                let Start { id, model, usage } = message;
+    fn decode_event(&mut self, event: StreamEvent, out: &mut Vec<u8>) {
+        match event {
+            StreamEvent::MessageStart { message } => {
+                let MessageStart { id, model, usage } = message;
                 (self.chunks.heading.id, self.chunks.heading.model, self.usage) = (id, model, usage);
-                self.chunks.begin(into);
+                self.chunks.begin(out);
             }
-            Said::ContentBlockStart { content_block: Block::ToolUse { id, name } } => {
-                self.chunks.begin_tool_call(&id, &name, into);
+            StreamEvent::ContentBlockStart { content_block: Block::ToolUse { id, name } } => {
+                self.chunks.begin_tool_call(&id, &name, out);
             }
-            Said::ContentBlockStart { content_block: Block::RedactedThinking { data } } => {
-                self.chunks.write_delta(ChunkDelta::redacted(&data), into);
+            StreamEvent::ContentBlockStart { content_block: Block::RedactedThinking { data } } => {
+                self.chunks.write_delta(ChunkDelta::redacted(&data), out);
             }
-            Said::ContentBlockDelta { delta } => self.tell_delta(&delta, into),
-            Said::ContentBlockStop => self.chunks.end_part(into),
-            Said::MessageDelta { delta, usage } => {
+            StreamEvent::ContentBlockDelta { delta } => self.decode_delta(&delta, out),
+            StreamEvent::ContentBlockStop => self.chunks.end_part(out),
+            StreamEvent::MessageDelta { delta, usage } => {
                 self.usage.update(usage);
                 if let Some(reason) = delta.stop_reason {
-                    self.chunks.end(finish_reason(&reason), into);
+                    self.chunks.end(finish_reason(&reason), out);
                 }
             }
-            Said::MessageStop => self.chunks.close(self.usage.to_openai(), into),
-            Said::ContentBlockStart { content_block: Block::Other } | Said::Other => write_keep_alive(into),
+            StreamEvent::MessageStop => self.chunks.close(self.usage.to_openai(), out),
+            StreamEvent::ContentBlockStart { content_block: Block::Other } | StreamEvent::Other => {
+                write_keep_alive(out)
+            }
         }
     }
 
-    fn tell_delta(&mut self, delta: &Delta, into: &mut Vec<u8>) {
-        let grown = match delta {
+    fn decode_delta(&mut self, delta: &Delta, out: &mut Vec<u8>) {
+        let chunk_delta = match delta {
             Delta::Text { text } => ChunkDelta::text(text),
             Delta::Thinking { thinking } => ChunkDelta::thinking(thinking),
             Delta::Signature { signature } => ChunkDelta::signature(signature),
-            Delta::Input { partial_json } => return self.chunks.write_arguments(partial_json, into),
+            Delta::Input { partial_json } => return self.chunks.write_arguments(partial_json, out),
             Delta::Other => return,
         };
-        self.chunks.write_delta(grown, into);
+        self.chunks.write_delta(chunk_delta, out);
     }
 }

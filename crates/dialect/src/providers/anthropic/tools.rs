@@ -45,13 +45,13 @@ pub(super) fn encode_tool_choice(
     if !has_tools {
         return None;
     }
-    let one_at_a_time = (parallel == Some(false)).then_some(true);
-    let of = |kind, name| Some(Choice { kind, name, disable_parallel_tool_use: one_at_a_time });
+    let is_sequential = (parallel == Some(false)).then_some(true);
+    let build = |kind, name| Some(Choice { kind, name, disable_parallel_tool_use: is_sequential });
     match choice {
-        None if one_at_a_time.is_none() => None,
-        None | Some(ToolChoice::Auto) => of("auto", None),
-        Some(ToolChoice::Any) => of("any", None),
-        Some(ToolChoice::Only(name)) => of("tool", Some(name)),
+        None if is_sequential.is_none() => None,
+        None | Some(ToolChoice::Auto) => build("auto", None),
+        Some(ToolChoice::Any) => build("any", None),
+        Some(ToolChoice::Only(name)) => build("tool", Some(name)),
         Some(ToolChoice::None) => Some(Choice { kind: "none", name: None, disable_parallel_tool_use: None }),
     }
 }

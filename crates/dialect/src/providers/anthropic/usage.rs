@@ -57,19 +57,21 @@ impl Usage {
     /// `service_tier` is not read: Anthropic's priority tier is capacity that was paid for in advance.
     pub(super) fn to_openai(&self) -> Option<UsageBuilder> {
         let all = sum(&self.iterations.iter());
-        let of = |tokens: Option<u64>, of_runs: Tokens| tokens.unwrap_or(0).max(of_runs.get());
-        let cached = of(self.cache_read_input_tokens, all.cached_tokens);
-        let written = of(self.cache_creation_input_tokens, all.cache_write_tokens);
-        let written_1h = CacheCreation::one_hour(self.cache_creation).max(all.cache_write_1h_tokens.get());
+        let larger = |tokens: Option<u64>, runs_total: Tokens| tokens.unwrap_or(0).max(runs_total.get());
+        let cached = larger(self.cache_read_input_tokens, all.cached_tokens);
+        let cache_write = larger(self.cache_creation_input_tokens, all.cache_write_tokens);
+        let cache_write_1h =
+            CacheCreation::one_hour(self.cache_creation).max(all.cache_write_1h_tokens.get());
         let prompt =
-            self.input_tokens?.max(all.input_tokens.get()).saturating_add(cached).saturating_add(written);
-        let counted = UsageBuilder::new(prompt, of(self.output_tokens, all.output_tokens), (cached, written))
-            .with_cache_write_1h(written_1h)
-            .with_tool_calls(ServerToolUse::calls(self.server_tool_use))
-            .with_other_model(self.other_model())
-            .with_tier(self.speed.as_deref().map(ServiceTier::named).unwrap_or_default())
-            .with_region(self.inference_geo.as_deref().map(InferenceRegion::named).unwrap_or_default());
-        Some(counted)
+            self.input_tokens?.max(all.input_tokens.get()).saturating_add(cached).saturating_add(cache_write);
+        let usage =
+            UsageBuilder::new(prompt, larger(self.output_tokens, all.output_tokens), (cached, cache_write))
+                .with_cache_write_1h(cache_write_1h)
+                .with_tool_calls(ServerToolUse::calls(self.server_tool_use))
+                .with_other_model(self.other_model())
+                .with_tier(self.speed.as_deref().map(ServiceTier::named).unwrap_or_default())
+                .with_region(self.inference_geo.as_deref().map(InferenceRegion::named).unwrap_or_default());
+        Some(usage)
     }
 
     /// Adds up the runs of advisers and fallback models.

@@ -17,28 +17,28 @@ use serde_json::value::RawValue;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Titan<'a> {
+struct TitanRequest<'a> {
     input_text: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     dimensions: Option<&'a RawValue>,
 }
 
-impl<'a> Titan<'a> {
+impl<'a> TitanRequest<'a> {
     fn take(rest: &mut ObjectReader<'a>) -> Result<Self, Untranslatable> {
         let input_text = take_texts(rest, 1)?.pop().ok_or(Untranslatable::Unreadable { field: "input" })?;
         Ok(Self { input_text, dimensions: rest.take("dimensions")? })
     }
 }
 
-/// The request in the words of its model's family.
+/// Encodes an embeddings request in the format of the model's family.
 ///
 /// # Errors
-/// The model's id names no family that is known, or the inputs are tokens or too many.
+/// The model belongs to no known family, the inputs are token arrays, or there are too many inputs.
 pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
     let mut rest = ObjectReader::of(body)?;
     let model: String = rest.take("model")?.unwrap_or_default();
     let body = if model.contains("amazon.titan-embed-text") {
-        serde_json::to_vec(&Titan::take(&mut rest)?)
+        serde_json::to_vec(&TitanRequest::take(&mut rest)?)
     } else if model.contains("cohere.embed") {
         serde_json::to_vec(&cohere::embeddings::EmbedRequest::take(&mut rest)?)
     } else {
@@ -49,18 +49,21 @@ pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untransl
     Ok(TranslatedRequest { path, body, ignored: rest.remaining().map(str::to_owned).collect() })
 }
 
-/// The vectors as the request wants them written; `None` if there are none. What Cohere's models read only a header says: `billed`.
+/// Converts the response to OpenAI's format, in the encoding that `request` asks for. Returns `None` if the
+/// body has no embeddings.
+///
+/// Cohere's models report their input tokens only in a header, whose value is `billed`.
 pub(crate) fn decode_response(request: &[u8], body: &[u8], billed: Option<Tokens>) -> Option<Bytes> {
-    let mut answer = ObjectReader::of(body).ok()?;
-    let values = match answer.get("embedding") {
+    let mut response = ObjectReader::of(body).ok()?;
+    let values = match response.get("embedding") {
         Some(only) => vec![only],
-        None => floats(answer.get("embeddings")?)?,
+        None => floats(response.get("embeddings")?)?,
     };
-    let tokens = billed.map(Tokens::get).or_else(|| answer.take("inputTextTokenCount").ok()?);
+    let tokens = billed.map(Tokens::get).or_else(|| response.take("inputTextTokenCount").ok()?);
     embeddings::build_response(request, values, tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0))))
 }
 
-/// Cohere's vectors come by their type, or as a plain list.
+/// Returns Cohere's float embeddings, which are either keyed by type or a plain list.
 fn floats(embeddings: &RawValue) -> Option<Vec<&RawValue>> {
     let by_type = ObjectReader::of(embeddings.get().as_bytes()).ok().and_then(|types| types.get("float"));
     serde_json::from_str(by_type.unwrap_or(embeddings).get()).ok()

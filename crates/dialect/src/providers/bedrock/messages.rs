@@ -17,7 +17,7 @@ enum Role {
     Assistant,
 }
 
-/// What one side says before the other does.
+/// A message: the consecutive content of one role.
 #[derive(Debug, Serialize)]
 pub(super) struct Message<'a> {
     role: Role,
@@ -25,13 +25,13 @@ pub(super) struct Message<'a> {
 }
 
 impl Message<'_> {
-    /// Bedrock refuses documents that come without a word: their name is one.
-    fn introduce(&mut self) {
+    /// Inserts a document's name as text if the message has none. Bedrock rejects documents without text.
+    fn ensure_text_with_document(&mut self) {
         if self.content.iter().any(|block| matches!(block, Block::Text(_))) {
             return;
         }
-        let named = self.content.iter().enumerate().find_map(|(place, block)| match block {
-            Block::Document(document) => Some((place, document.name.clone()?)),
+        let named = self.content.iter().enumerate().find_map(|(index, block)| match block {
+            Block::Document(document) => Some((index, document.name.clone()?)),
             Block::Text(_)
             | Block::Image(_)
             | Block::Audio(_)
@@ -40,30 +40,30 @@ impl Message<'_> {
             | Block::ReasoningContent(_)
             | Block::CachePoint(_) => None,
         });
-        if let Some((place, name)) = named {
-            self.content.insert(place, Block::Text(name.into()));
+        if let Some((index, name)) = named {
+            self.content.insert(index, Block::Text(name.into()));
         }
     }
 }
 
-/// All that was said.
+/// The encoded system prompt and messages of a request.
 #[derive(Debug, Default)]
 pub(super) struct Messages<'a> {
     pub(super) system: Vec<Block<'a>>,
     pub(super) messages: Vec<Message<'a>>,
-    /// Fields that Bedrock has no word for.
+    /// The fields that were dropped because Bedrock does not support them.
     pub(super) ignored: BTreeSet<&'static str>,
-    /// Whether tools were called in it.
+    /// Whether the messages contain tool calls.
     pub(super) has_calls: bool,
     n_documents: usize,
-    /// Whether the model may be told that a tool failed. Others than these refuse to be told.
-    hears_of_errors: bool,
+    /// Whether the model accepts an error status on a tool result.
+    supports_error_status: bool,
 }
 
-/// Whose models may be told that a tool failed, as their ids have it.
-const HEAR_OF_ERRORS: [&str; 2] = ["anthropic.", "amazon.nova"];
+/// Substrings of the ids of models that accept an error status on a tool result. Other models reject it.
+const ERROR_STATUS_MODELS: [&str; 2] = ["anthropic.", "amazon.nova"];
 
-/// A thought in Anthropic's words, which are those of Anthropic's models behind Bedrock, too.
+/// A thinking block in Anthropic's format, which Anthropic's models on Bedrock also produce.
 #[derive(Deserialize)]
 struct Thinking<'a> {
     #[serde(borrow, default)]
@@ -76,19 +76,19 @@ struct Thinking<'a> {
 
 impl<'a> Messages<'a> {
     pub(super) fn of(model: &str, turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
-        let hears_of_errors = HEAR_OF_ERRORS.iter().any(|maker| model.contains(maker));
-        let mut conversation = Self { hears_of_errors, ..Self::default() };
-        turns.into_iter().try_for_each(|turn| conversation.hear(turn))?;
+        let supports_error_status = ERROR_STATUS_MODELS.iter().any(|family| model.contains(family));
+        let mut conversation = Self { supports_error_status, ..Self::default() };
+        turns.into_iter().try_for_each(|turn| conversation.add_turn(turn))?;
         if conversation.messages.is_empty() {
-            // Somebody has to say something.
+            // The provider requires at least one message, so the system prompt becomes a user message.
             let content = mem::take(&mut conversation.system);
             conversation.messages.push(Message { role: Role::User, content });
         }
-        conversation.messages.iter_mut().for_each(Message::introduce);
+        conversation.messages.iter_mut().for_each(Message::ensure_text_with_document);
         Ok(conversation)
     }
 
-    fn hear(&mut self, turn: Turn<'a>) -> Result<(), Untranslatable> {
+    fn add_turn(&mut self, turn: Turn<'a>) -> Result<(), Untranslatable> {
         let (role, content) = match turn {
             Turn::System(parts) => {
                 let blocks = self.blocks(parts)?;
@@ -97,20 +97,20 @@ impl<'a> Messages<'a> {
             }
             Turn::User(parts) => (Role::User, self.blocks(parts)?),
             Turn::Assistant { thoughts, parts, calls, extra: _ } => {
-                let mut said: Vec<_> = thoughts.into_iter().filter_map(|raw| self.thought(raw)).collect();
-                said.extend(self.blocks(parts)?);
+                let mut blocks: Vec<_> = thoughts.into_iter().filter_map(|raw| self.thought(raw)).collect();
+                blocks.extend(self.blocks(parts)?);
                 self.has_calls |= !calls.is_empty();
-                said.extend(calls.into_iter().map(|call| {
-                    let (tool_use_id, name, input) = (id(call.id), call.name, call.arguments);
+                blocks.extend(calls.into_iter().map(|call| {
+                    let (tool_use_id, name, input) = (sanitize_id(call.id), call.name, call.arguments);
                     Block::ToolUse(ToolUse { tool_use_id, name, input })
                 }));
-                (Role::Assistant, said)
+                (Role::Assistant, blocks)
             }
             Turn::Tool { call, parts, is_error } => {
-                if is_error && !self.hears_of_errors {
+                if is_error && !self.supports_error_status {
                     self.ignored.insert("messages.is_error");
                 }
-                let status = (is_error && self.hears_of_errors).then_some(Status::Error);
+                let status = (is_error && self.supports_error_status).then_some(Status::Error);
                 (Role::User, self.result(call, parts, status)?)
             }
         };
@@ -122,7 +122,7 @@ impl<'a> Messages<'a> {
         Ok(())
     }
 
-    /// A thought that was signed; others no model wants back.
+    /// Encodes a signed or redacted thinking block. Drops any other, because no model accepts it back.
     fn thought(&mut self, raw: &'a RawValue) -> Option<Block<'a>> {
         let thought = match serde_json::from_str(raw.get()) {
             Ok(Thinking { thinking: text, signature, .. }) if !signature.is_empty() => {
@@ -137,20 +137,21 @@ impl<'a> Messages<'a> {
         Some(Block::ReasoningContent(thought))
     }
 
-    /// What a tool gave back. In it there is no place for marks of the cache: they follow it.
+    /// Encodes a tool result. It cannot contain a cache point, so the cache point follows it.
     fn result(
         &mut self,
         call: Cow<'a, str>,
         parts: Vec<Part<'a>>,
         status: Option<Status>,
     ) -> Result<Vec<Block<'a>>, Untranslatable> {
-        let is_mark = |block: &Block<'_>| matches!(block, Block::CachePoint(_));
-        let (marks, content): (Vec<_>, Vec<_>) = self.blocks(parts)?.into_iter().partition(is_mark);
-        let result = Block::ToolResult(ToolResult { tool_use_id: id(call), content, status });
-        Ok([result].into_iter().chain(marks.into_iter().take(1)).collect())
+        let is_cache_point = |block: &Block<'_>| matches!(block, Block::CachePoint(_));
+        let (cache_points, content): (Vec<_>, Vec<_>) =
+            self.blocks(parts)?.into_iter().partition(is_cache_point);
+        let result = Block::ToolResult(ToolResult { tool_use_id: sanitize_id(call), content, status });
+        Ok([result].into_iter().chain(cache_points.into_iter().take(1)).collect())
     }
 
-    /// The blocks of a message. Texts that say nothing are left out: Bedrock refuses them.
+    /// Encodes content parts as blocks. Omits blank text, which Bedrock rejects.
     fn blocks(&mut self, parts: Vec<Part<'a>>) -> Result<Vec<Block<'a>>, Untranslatable> {
         let mut blocks = Vec::with_capacity(parts.len());
         for part in parts {
@@ -168,7 +169,7 @@ impl<'a> Messages<'a> {
                 }
                 Part::File { source, name } => {
                     let mut document = Media::of(source, "messages.content.file")?;
-                    document.name = Some(self.name_of(name.as_deref().unwrap_or_default()));
+                    document.name = Some(self.document_name(name.as_deref().unwrap_or_default()));
                     blocks.push(Block::Document(document));
                 }
             }
@@ -176,18 +177,18 @@ impl<'a> Messages<'a> {
         Ok(blocks)
     }
 
-    /// The name of a document: of few characters, and its own.
-    fn name_of(&mut self, file: &str) -> String {
-        const LONGEST: usize = 100;
+    /// Returns a unique document name that has only characters that Bedrock accepts.
+    fn document_name(&mut self, file: &str) -> String {
+        const LEN_MAX: usize = 100;
         let file = if file.is_empty() { "document" } else { file };
         self.n_documents += 1;
-        let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '-' };
-        let name: String = file.chars().take(LONGEST).map(plain).collect();
+        let sanitize = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
+        let name: String = file.chars().take(LEN_MAX).map(sanitize).collect();
         if self.n_documents > 1 { format!("{name} ({})", self.n_documents) } else { name }
     }
 }
 
-/// One block.
+/// A content block.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Block<'a> {
@@ -201,23 +202,23 @@ pub(super) enum Block<'a> {
     CachePoint(CachePoint),
 }
 
-/// Something that is no text.
+/// An image, an audio clip or a document.
 #[derive(Debug, Serialize)]
 pub(super) struct Media<'a> {
     format: Cow<'a, str>,
-    /// Documents have one each.
+    /// The name, which only documents have.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) name: Option<String>,
-    source: Place<'a>,
+    source: MediaSource<'a>,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-enum Place<'a> {
+enum MediaSource<'a> {
     Bytes(Cow<'a, str>),
 }
 
-/// A tool that the model called.
+/// A tool call made by the model.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ToolUse<'a> {
@@ -226,7 +227,7 @@ pub(super) struct ToolUse<'a> {
     pub(super) input: Box<RawValue>,
 }
 
-/// What a tool gave back.
+/// The result of a tool call.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ToolResult<'a> {
@@ -236,14 +237,14 @@ pub(super) struct ToolResult<'a> {
     pub(super) status: Option<Status>,
 }
 
-/// What came of a tool, if it gave back no answer.
+/// The status of a tool call that failed.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Status {
     Error,
 }
 
-/// What the model thought, as it signed it.
+/// The model's signed or redacted reasoning.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Reasoning<'a> {
@@ -251,38 +252,40 @@ pub(super) enum Reasoning<'a> {
     RedactedContent(Cow<'a, str>),
 }
 
-/// Up to where the provider may keep what it has read.
+/// The end of a prompt prefix that the provider may cache.
 #[derive(Debug, Serialize)]
 pub(super) struct CachePoint {
     #[serde(rename = "type")]
     kind: &'static str,
-    /// For how long, if that is not the usual time.
+    /// The cache lifetime, if it is not the default.
     #[serde(skip_serializing_if = "Option::is_none")]
     ttl: Option<&'static str>,
 }
 
 impl CachePoint {
-    /// That of a part which is marked in Anthropic's words.
+    /// Converts Anthropic's `cache_control` marker.
     pub(super) fn of(cache_control: &RawValue) -> Self {
         let is_long = cache_control.get().contains(r#""1h""#);
         Self { kind: "default", ttl: is_long.then_some("1h") }
     }
 }
 
-/// The id of a call as Bedrock takes it: of few letters, and short. Of one that is changed a checksum is left, so that no two become the same.
-fn id(given: Cow<'_, str>) -> Cow<'_, str> {
-    const LONGEST: usize = 64;
-    const CHECKSUM: usize = 9;
-    let is_taken = |letter: char| letter.is_ascii_alphanumeric() || letter == '_' || letter == '-';
-    if given.len() <= LONGEST && given.chars().all(is_taken) {
-        return given;
+/// Fits a tool call id to Bedrock's character set and length limit. A changed id ends with a checksum of the
+/// original, to keep ids distinct.
+fn sanitize_id(original: Cow<'_, str>) -> Cow<'_, str> {
+    const LEN_MAX: usize = 64;
+    const CHECKSUM_LEN: usize = 9;
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
+    if original.len() <= LEN_MAX && original.chars().all(is_allowed) {
+        return original;
     }
-    let taken = |letter| if is_taken(letter) { letter } else { '_' };
-    let begun: String = given.chars().take(LONGEST - CHECKSUM).map(taken).collect();
-    format!("{begun}_{:08x}", crc32fast::hash(given.as_bytes())).into()
+    let sanitize = |c| if is_allowed(c) { c } else { '_' };
+    let prefix: String = original.chars().take(LEN_MAX - CHECKSUM_LEN).map(sanitize).collect();
+    format!("{prefix}_{:08x}", crc32fast::hash(original.as_bytes())).into()
 }
 
-/// What Bedrock calls the formats that have a media type of another name. All others are called as their media types end.
+/// Bedrock's format names for the media types whose subtype differs. Any other format is named after its
+/// subtype.
 const FORMATS: [(&str, &str); 11] = [
     ("image/jpg", "jpeg"),
     ("audio/mpeg", "mp3"),
@@ -298,12 +301,15 @@ const FORMATS: [(&str, &str); 11] = [
 ];
 
 impl<'a> Media<'a> {
+    /// Converts inline media.
+    ///
     /// # Errors
-    /// It is not in the request.
+    /// The source is a URL.
     pub(super) fn of(source: Source<'a>, field: &'static str) -> Result<Self, Untranslatable> {
         let (format, source) = match source {
-            Source::Inline { media_type, bytes } => (format_of(media_type), Place::Bytes(bytes)),
-            // Bedrock looks up nothing but its own storage, and there by our account: what clients may not see.
+            Source::Inline { media_type, bytes } => (format_of(media_type), MediaSource::Bytes(bytes)),
+            // Bedrock fetches only from S3, with the gateway's account, whose objects clients must not be
+            // able to read.
             Source::Url(_) => return Err(Untranslatable::Unsupported { field }),
         };
         Ok(Self { format, name: None, source })
@@ -315,7 +321,7 @@ fn format_of(media_type: Cow<'_, str>) -> Cow<'_, str> {
         return (*format).into();
     }
     match media_type.split_once('/') {
-        Some((_, end)) => end.to_owned().into(),
+        Some((_, subtype)) => subtype.to_owned().into(),
         None => media_type,
     }
 }

@@ -9,10 +9,10 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::mem;
 
-/// The highest temperature that it takes; OpenAI's go to 2.
+/// The highest temperature that Bedrock accepts. OpenAI accepts up to 2.
 const TEMPERATURE_MAX: f64 = 1.0;
 
-/// What stands under `inferenceConfig`.
+/// The `inferenceConfig` object.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct InferenceConfig<'a> {
@@ -26,7 +26,8 @@ pub(super) struct InferenceConfig<'a> {
     stop_sequences: Vec<Cow<'a, str>>,
 }
 
-/// What stands under `additionalModelRequestFields`, for Anthropic's models in their own words. Other models have others, or none.
+/// The `additionalModelRequestFields` object for Anthropic's models. Other models have different fields, or
+/// none.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct ClaudeFields<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -42,7 +43,7 @@ struct Effort<'a> {
     effort: Cow<'a, str>,
 }
 
-/// What stands under `outputConfig`: the form that the answer must have.
+/// The `outputConfig` object, which sets the response format.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct OutputConfig<'a> {
@@ -59,54 +60,55 @@ struct TextFormat<'a> {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 enum Structure<'a> {
-    /// The schema is a text with JSON in it.
+    /// A schema, as a string that contains JSON.
     JsonSchema { schema: &'a str },
 }
 
 impl<'a> InferenceConfig<'a> {
-    /// Takes it out of a request, whose model may think: one of Anthropic's then refuses to be told any of it, but for a temperature of 1.
+    /// Takes the parameters from a request. With thinking enabled the sampling parameters are dropped,
+    /// because Anthropic's models then accept only a temperature of 1.
     pub(super) fn take(
-        dialogue: &mut ParsedRequest<'a>,
-        thinks: bool,
+        parsed: &mut ParsedRequest<'a>,
+        is_thinking: bool,
         ignored: &mut BTreeSet<&'static str>,
     ) -> Result<Self, Untranslatable> {
-        let temperature = dialogue.rest.take::<f64>("temperature")?;
+        let temperature = parsed.rest.take::<f64>("temperature")?;
         let temperature = temperature.map(|temperature| temperature.min(TEMPERATURE_MAX));
-        let top_p: Option<&RawValue> = dialogue.rest.take("top_p")?;
-        if thinks {
-            let is_said = temperature.is_some_and(|temperature| temperature < TEMPERATURE_MAX);
-            ignored.extend(is_said.then_some("temperature"));
+        let top_p: Option<&RawValue> = parsed.rest.take("top_p")?;
+        if is_thinking {
+            let is_present = temperature.is_some_and(|temperature| temperature < TEMPERATURE_MAX);
+            ignored.extend(is_present.then_some("temperature"));
             ignored.extend(top_p.map(|_| "top_p"));
         }
         Ok(Self {
-            max_tokens: dialogue.output_limit,
-            temperature: temperature.filter(|_| !thinks),
-            top_p: top_p.filter(|_| !thinks),
-            stop_sequences: mem::take(&mut dialogue.stops),
+            max_tokens: parsed.output_limit,
+            temperature: temperature.filter(|_| !is_thinking),
+            top_p: top_p.filter(|_| !is_thinking),
+            stop_sequences: mem::take(&mut parsed.stops),
         })
     }
 }
 
 impl<'a> ClaudeFields<'a> {
-    /// Takes it out of a request for a model of Anthropic's; nothing if the model is another one.
+    /// Takes the fields from a request for an Anthropic model. Returns no fields for any other model.
     pub(super) fn take(
-        dialogue: &mut ParsedRequest<'a>,
+        parsed: &mut ParsedRequest<'a>,
         ignored: &mut BTreeSet<&'static str>,
     ) -> Result<Self, Untranslatable> {
-        if !dialogue.model.contains("anthropic.") {
+        if !parsed.model.contains("anthropic.") {
             return Ok(Self::default());
         }
-        let is_forced = !dialogue.tools.is_empty()
-            && matches!(dialogue.tool_choice, Some(ToolChoice::Any | ToolChoice::Only(_)));
+        let is_forced = !parsed.tools.is_empty()
+            && matches!(parsed.tool_choice, Some(ToolChoice::Any | ToolChoice::Only(_)));
         let (thinking, effort) =
-            encode_thinking(dialogue.rest.take("thinking")?, dialogue.effort.take(), is_forced);
-        let top_k: Option<&RawValue> = dialogue.rest.take("top_k")?;
-        let told = Self { thinking, output_config: effort.map(|effort| Effort { effort }), top_k };
-        if !told.is_thinking() {
-            return Ok(told);
+            encode_thinking(parsed.rest.take("thinking")?, parsed.effort.take(), is_forced);
+        let top_k: Option<&RawValue> = parsed.rest.take("top_k")?;
+        let fields = Self { thinking, output_config: effort.map(|effort| Effort { effort }), top_k };
+        if !fields.is_thinking() {
+            return Ok(fields);
         }
         ignored.extend(top_k.map(|_| "top_k"));
-        Ok(Self { top_k: None, ..told })
+        Ok(Self { top_k: None, ..fields })
     }
 
     pub(super) fn is_thinking(&self) -> bool {

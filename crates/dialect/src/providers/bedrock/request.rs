@@ -35,38 +35,38 @@ struct Tier {
     kind: &'static str,
 }
 
-/// The request in Bedrock's words.
+/// Encodes a chat request for Bedrock.
 ///
 /// # Errors
-/// It asks for something that Bedrock does not have.
+/// The request uses a feature that Bedrock does not support.
 pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
-    let mut dialogue = ParsedRequest::read(body)?;
+    let mut parsed = ParsedRequest::read(body)?;
     let Messages { system, messages, mut ignored, has_calls, .. } =
-        Messages::of(&dialogue.model, mem::take(&mut dialogue.turns))?;
-    let one_at_a_time = dialogue.rest.take("parallel_tool_calls")? == Some(false);
-    let tier = dialogue.rest.take::<Cow<'_, str>>("service_tier")?;
-    let of_claude = ClaudeFields::take(&mut dialogue, &mut ignored)?;
+        Messages::of(&parsed.model, mem::take(&mut parsed.turns))?;
+    let is_sequential = parsed.rest.take("parallel_tool_calls")? == Some(false);
+    let tier = parsed.rest.take::<Cow<'_, str>>("service_tier")?;
+    let claude_fields = ClaudeFields::take(&mut parsed, &mut ignored)?;
     let request = Request {
         system,
         messages,
-        inference_config: InferenceConfig::take(&mut dialogue, of_claude.is_thinking(), &mut ignored)?,
-        additional_model_request_fields: of_claude,
-        output_config: OutputConfig::of(&dialogue.format),
-        tool_config: Tools::of(mem::take(&mut dialogue.tools), dialogue.tool_choice.take(), has_calls)?,
-        // All others that the gateway lets through mean the ordinary price.
+        inference_config: InferenceConfig::take(&mut parsed, claude_fields.is_thinking(), &mut ignored)?,
+        additional_model_request_fields: claude_fields,
+        output_config: OutputConfig::of(&parsed.format),
+        tool_config: Tools::of(mem::take(&mut parsed.tools), parsed.tool_choice.take(), has_calls)?,
+        // Every other tier that the gateway accepts has the standard price.
         service_tier: (tier.as_deref() == Some("flex")).then_some(Tier { kind: "flex" }),
     };
     let hints = [
-        ("parallel_tool_calls", one_at_a_time && request.tool_config.is_some()),
-        ("reasoning_effort", dialogue.effort.is_some()),
-        ("response_format", matches!(dialogue.format, ResponseFormat::Json)),
-        ("user", dialogue.end_user.is_some()),
+        ("parallel_tool_calls", is_sequential && request.tool_config.is_some()),
+        ("reasoning_effort", parsed.effort.is_some()),
+        ("response_format", matches!(parsed.format, ResponseFormat::Json)),
+        ("user", parsed.end_user.is_some()),
     ];
     let hints = hints.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(field, _)| field);
     let ignored =
-        ignored.into_iter().chain(hints).chain(dialogue.ignored_fields()).map(str::to_owned).collect();
-    let method = if dialogue.is_stream { "converse-stream" } else { "converse" };
-    let path = format!("model/{}/{method}", percent_encoding::encode_segment(&dialogue.model)).into();
+        ignored.into_iter().chain(hints).chain(parsed.ignored_fields()).map(str::to_owned).collect();
+    let method = if parsed.is_stream { "converse-stream" } else { "converse" };
+    let path = format!("model/{}/{method}", percent_encoding::encode_segment(&parsed.model)).into();
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
     Ok(TranslatedRequest { path, body: body.into(), ignored })
 }

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Answer<'a> {
+struct ConverseResponse<'a> {
     #[serde(borrow)]
     output: Output<'a>,
     stop_reason: String,
@@ -31,21 +31,21 @@ struct Message<'a> {
     content: Vec<Block<'a>>,
 }
 
-/// A block, of whichever kind.
+/// A content block of any type.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Block<'a> {
     #[serde(default)]
     text: Option<String>,
     #[serde(borrow, default)]
-    tool_use: Option<Used<'a>>,
+    tool_use: Option<ToolUse<'a>>,
     #[serde(default)]
-    reasoning_content: Option<Thought>,
+    reasoning_content: Option<ReasoningContent>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Used<'a> {
+struct ToolUse<'a> {
     tool_use_id: String,
     name: String,
     #[serde(borrow)]
@@ -54,7 +54,7 @@ struct Used<'a> {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Thought {
+struct ReasoningContent {
     #[serde(default)]
     reasoning_text: Option<ReasoningText>,
     #[serde(default)]
@@ -68,56 +68,56 @@ struct ReasoningText {
     signature: Option<String>,
 }
 
-/// The answer; `None` if it is none.
-pub(crate) fn decode(body: &[u8], heading: &ResponseMetadata) -> Option<Bytes> {
-    let answer: Answer<'_> = serde_json::from_slice(body).ok()?;
-    let mut said = builder::ResponseBuilder::default();
-    // What is none of these is of tools that Bedrock runs itself, which no request of ours asks for.
-    for block in answer.output.message.content {
+/// Decodes a buffered response into a chat completion. Returns `None` if the body cannot be parsed.
+pub(crate) fn decode(body: &[u8], metadata: &ResponseMetadata) -> Option<Bytes> {
+    let response: ConverseResponse<'_> = serde_json::from_slice(body).ok()?;
+    let mut completion = builder::ResponseBuilder::default();
+    // Other blocks come from hosted tools, which a translated request never enables.
+    for block in response.output.message.content {
         if let Some(text) = block.text {
-            said.push_text(&text);
+            completion.push_text(&text);
         }
-        if let Some(Used { tool_use_id, name, input }) = block.tool_use {
-            said.push_tool_call(tool_use_id.into(), name.into(), input.get().into());
+        if let Some(ToolUse { tool_use_id, name, input }) = block.tool_use {
+            completion.push_tool_call(tool_use_id.into(), name.into(), input.get().into());
         }
-        if let Some(thought) = block.reasoning_content {
-            think(&thought, &mut said);
+        if let Some(reasoning) = block.reasoning_content {
+            push_reasoning(&reasoning, &mut completion);
         }
     }
-    let finish_reason = finish_reason(&answer.stop_reason, !said.tool_calls.is_empty());
-    let usage = answer.usage.map(|usage| usage.into_openai(answer.service_tier.as_ref()));
-    Some(said.build(finish_reason, heading, usage))
+    let finish_reason = finish_reason(&response.stop_reason, !completion.tool_calls.is_empty());
+    let usage = response.usage.map(|usage| usage.into_openai(response.service_tier.as_ref()));
+    Some(completion.build(finish_reason, metadata, usage))
 }
 
-fn think(thought: &Thought, said: &mut builder::ResponseBuilder<'_>) {
-    if let Some(ReasoningText { text, signature }) = &thought.reasoning_text {
-        said.reasoning_content.push_str(text);
-        // One that is not signed nobody wants back.
+fn push_reasoning(reasoning: &ReasoningContent, completion: &mut builder::ResponseBuilder<'_>) {
+    if let Some(ReasoningText { text, signature }) = &reasoning.reasoning_text {
+        completion.reasoning_content.push_str(text);
+        // Unsigned reasoning cannot be sent back, so it gets no thinking block.
         if let Some(signature) = signature.as_deref() {
-            said.push_thinking(&builder::ThinkingBlock::Thinking {
+            completion.push_thinking(&builder::ThinkingBlock::Thinking {
                 thinking: text,
                 signature: Some(signature),
             });
         }
     }
-    if let Some(data) = &thought.redacted_content {
-        said.push_thinking(&builder::ThinkingBlock::RedactedThinking { data });
+    if let Some(data) = &reasoning.redacted_content {
+        completion.push_thinking(&builder::ThinkingBlock::RedactedThinking { data });
     }
 }
 
-/// Why an answer ended, in OpenAI's words.
+/// Converts a stop reason to OpenAI's finish reason.
 pub(super) fn finish_reason(stop_reason: &str, has_called: bool) -> FinishReason {
     match stop_reason {
         "max_tokens" | "model_context_window_exceeded" => "length".into(),
         "tool_use" => "tool_calls".into(),
-        // Of these it is not whole, neither by the model's own will nor by its limit.
+        // The response is incomplete, and neither the model nor the output limit ended it.
         "guardrail_intervened" | "content_filtered" | "malformed_model_output" | "malformed_tool_use" => {
             "content_filter".into()
         }
-        // Some models call it an ordinary end.
+        // Some models report a normal stop after a tool call.
         _ if has_called => "tool_calls".into(),
         "stop_sequence" => FinishReason::STOP_SEQUENCE,
-        // `end_turn`, and what may come after it.
+        // `end_turn` and any reason added later.
         _ => "stop".into(),
     }
 }

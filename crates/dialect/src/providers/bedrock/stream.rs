@@ -10,35 +10,35 @@ use crate::wire::error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{write_json_event, write_keep_alive};
 use serde::Deserialize;
 
-/// What is known of a stream so far.
+/// The state of a stream being decoded.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     chunks: ChunkWriter,
-    /// After an error nothing is part of the answer.
+    /// Whether an error ended the stream. Later events are ignored.
     has_failed: bool,
 }
 
 #[derive(Deserialize)]
-struct Begun {
-    start: Start,
+struct ContentBlockStart {
+    start: BlockStart,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Start {
+struct BlockStart {
     #[serde(default)]
-    tool_use: Option<Called>,
+    tool_use: Option<ToolUseStart>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Called {
+struct ToolUseStart {
     tool_use_id: String,
     name: String,
 }
 
 #[derive(Deserialize)]
-struct Gone {
+struct ContentBlockDelta {
     delta: Delta,
 }
 
@@ -48,19 +48,19 @@ struct Delta {
     #[serde(default)]
     text: Option<String>,
     #[serde(default)]
-    tool_use: Option<Input>,
+    tool_use: Option<ToolUseDelta>,
     #[serde(default)]
-    reasoning_content: Option<Thought>,
+    reasoning_content: Option<ReasoningDelta>,
 }
 
 #[derive(Deserialize)]
-struct Input {
+struct ToolUseDelta {
     input: String,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Thought {
+struct ReasoningDelta {
     #[serde(default)]
     text: Option<String>,
     #[serde(default)]
@@ -71,7 +71,7 @@ struct Thought {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Stop {
+struct MessageStop {
     stop_reason: String,
 }
 
@@ -84,74 +84,77 @@ struct Metadata {
 }
 
 impl Decoder {
-    pub(crate) const fn new(heading: ResponseMetadata) -> Self {
-        Self { chunks: ChunkWriter::new(heading), has_failed: false }
+    pub(crate) const fn new(metadata: ResponseMetadata) -> Self {
+        Self { chunks: ChunkWriter::new(metadata), has_failed: false }
     }
 
-    /// Says a message in OpenAI's words. One that has no counterpart keeps the connection alive.
-    pub(crate) fn decode(&mut self, message: &[u8], into: &mut Vec<u8>) {
+    /// Decodes one event-stream message into chat chunks. One without an equivalent becomes a keep-alive.
+    pub(crate) fn decode(&mut self, message: &[u8], out: &mut Vec<u8>) {
         if self.has_failed {
             return;
         }
-        let told = match Message::read(message) {
-            Some(Message::Event { name, said }) => {
-                self.tell(name, said, into).ok_or_else(unreadable_event_error)
+        let result = match Message::read(message) {
+            Some(Message::Event { name, payload }) => {
+                self.decode_event(name, payload, out).ok_or_else(unreadable_event_error)
             }
-            Some(Message::Exception { name, said }) => Err(error::decode_exception(name, said)),
+            Some(Message::Exception { name, payload }) => Err(error::decode_exception(name, payload)),
             Some(Message::Error { code, message }) => {
                 Err(ErrorBody::new(ErrorKind::ServerError, message.to_owned()).with_code(code.to_owned()))
             }
             None => Err(unreadable_event_error()),
         };
-        if let Err(error) = told {
+        if let Err(error) = result {
             self.has_failed = true;
-            write_json_event(&error.to_bytes(), into);
+            write_json_event(&error.to_bytes(), out);
         }
     }
 
-    /// `None` if it cannot be read.
-    fn tell(&mut self, name: &str, said: &[u8], into: &mut Vec<u8>) -> Option<()> {
+    /// Decodes one event. Returns `None` if its payload cannot be parsed.
+    fn decode_event(&mut self, name: &str, payload: &[u8], out: &mut Vec<u8>) -> Option<()> {
         match name {
-            "messageStart" => self.chunks.begin(into),
-            "contentBlockStart" => match read::<Begun>(said)?.start.tool_use {
-                Some(Called { tool_use_id, name }) => self.chunks.begin_tool_call(&tool_use_id, &name, into),
-                None => write_keep_alive(into),
+            "messageStart" => self.chunks.begin(out),
+            "contentBlockStart" => match read::<ContentBlockStart>(payload)?.start.tool_use {
+                Some(ToolUseStart { tool_use_id, name }) => {
+                    self.chunks.begin_tool_call(&tool_use_id, &name, out)
+                }
+                None => write_keep_alive(out),
             },
-            "contentBlockDelta" => self.grow(&read::<Gone>(said)?.delta, into),
+            "contentBlockDelta" => self.decode_delta(&read::<ContentBlockDelta>(payload)?.delta, out),
             "messageStop" => {
-                let reason = finish_reason(&read::<Stop>(said)?.stop_reason, self.chunks.has_called());
-                self.chunks.end(reason, into);
+                let reason =
+                    finish_reason(&read::<MessageStop>(payload)?.stop_reason, self.chunks.has_called());
+                self.chunks.end(reason, out);
             }
             "metadata" => {
-                let Metadata { usage, service_tier } = read(said)?;
-                self.chunks.close(Some(usage.into_openai(service_tier.as_ref())), into);
+                let Metadata { usage, service_tier } = read(payload)?;
+                self.chunks.close(Some(usage.into_openai(service_tier.as_ref())), out);
             }
-            "contentBlockStop" => self.chunks.end_part(into),
-            // What may be added some day.
-            _ => write_keep_alive(into),
+            "contentBlockStop" => self.chunks.end_part(out),
+            // Event types added later.
+            _ => write_keep_alive(out),
         }
         Some(())
     }
 
-    fn grow(&mut self, delta: &Delta, into: &mut Vec<u8>) {
-        let thought = delta.reasoning_content.as_ref();
-        let said = [
+    fn decode_delta(&mut self, delta: &Delta, out: &mut Vec<u8>) {
+        let reasoning = delta.reasoning_content.as_ref();
+        let deltas = [
             delta.text.as_deref().map(ChunkDelta::text),
-            thought.and_then(|thought| thought.text.as_deref()).map(ChunkDelta::thinking),
-            thought.and_then(|thought| thought.signature.as_deref()).map(ChunkDelta::signature),
-            thought.and_then(|thought| thought.redacted_content.as_deref()).map(ChunkDelta::redacted),
+            reasoning.and_then(|reasoning| reasoning.text.as_deref()).map(ChunkDelta::thinking),
+            reasoning.and_then(|reasoning| reasoning.signature.as_deref()).map(ChunkDelta::signature),
+            reasoning.and_then(|reasoning| reasoning.redacted_content.as_deref()).map(ChunkDelta::redacted),
         ];
-        let before = into.len();
-        said.into_iter().flatten().for_each(|grown| self.chunks.write_delta(grown, into));
-        if let Some(Input { input }) = &delta.tool_use {
-            self.chunks.write_arguments(input, into);
+        let before = out.len();
+        deltas.into_iter().flatten().for_each(|delta| self.chunks.write_delta(delta, out));
+        if let Some(ToolUseDelta { input }) = &delta.tool_use {
+            self.chunks.write_arguments(input, out);
         }
-        if into.len() == before {
-            write_keep_alive(into);
+        if out.len() == before {
+            write_keep_alive(out);
         }
     }
 }
 
-fn read<'a, T: Deserialize<'a>>(said: &'a [u8]) -> Option<T> {
-    serde_json::from_slice(said).ok()
+fn read<'a, T: Deserialize<'a>>(payload: &'a [u8]) -> Option<T> {
+    serde_json::from_slice(payload).ok()
 }

@@ -7,25 +7,25 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// What stands under `toolConfig`.
+/// The `toolConfig` object.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Tools<'a> {
-    tools: Vec<Listed<'a>>,
+    tools: Vec<ToolEntry<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tool_choice: Option<Choice<'a>>,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-enum Listed<'a> {
-    ToolSpec(Offered<'a>),
+enum ToolEntry<'a> {
+    ToolSpec(ToolSpec<'a>),
     CachePoint(CachePoint),
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Offered<'a> {
+struct ToolSpec<'a> {
     name: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     description: Option<&'a RawValue>,
@@ -47,10 +47,11 @@ enum Choice<'a> {
 }
 
 impl<'a> Tools<'a> {
-    /// `None` where there are none to be called.
+    /// Encodes the tools and the tool choice. Returns `None` if no tool may be called.
     ///
     /// # Errors
-    /// Bedrock wants to know the tools of a conversation in which some were called, and has no word for calling none of them.
+    /// The messages contain tool calls, but the request has no tools or forbids calling them. Bedrock
+    /// requires the definitions in that case, and has no `none` tool choice.
     pub(super) fn of(
         tools: Vec<Tool<'a>>,
         choice: Option<ToolChoice<'a>>,
@@ -69,17 +70,17 @@ impl<'a> Tools<'a> {
             Some(ToolChoice::Any) => Some(Choice::Any {}),
             Some(ToolChoice::Only(name)) => Some(Choice::Tool { name }),
         };
-        Ok(Some(Self { tools: tools.into_iter().flat_map(listed).collect(), tool_choice }))
+        Ok(Some(Self { tools: tools.into_iter().flat_map(encode_tool).collect(), tool_choice }))
     }
 }
 
-fn listed(tool: Tool<'_>) -> impl Iterator<Item = Listed<'_>> {
-    let mark = tool.cache.map(CachePoint::of).map(Listed::CachePoint);
-    let offered = Offered {
+fn encode_tool(tool: Tool<'_>) -> impl Iterator<Item = ToolEntry<'_>> {
+    let cache_point = tool.cache.map(CachePoint::of).map(ToolEntry::CachePoint);
+    let spec = ToolSpec {
         input_schema: Schema { json: tool.schema() },
         name: tool.name,
         description: tool.description.filter(|text| text.get() != r#""""#),
         strict: tool.strict.and_then(|strict| (strict.get() == "true").then_some(true)),
     };
-    [Listed::ToolSpec(offered)].into_iter().chain(mark)
+    [ToolEntry::ToolSpec(spec)].into_iter().chain(cache_point)
 }

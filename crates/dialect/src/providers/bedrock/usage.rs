@@ -4,7 +4,7 @@ use crate::chat::response::usage_builder::UsageBuilder;
 use quorate_domain::ServiceTier as Tier;
 use serde::Deserialize;
 
-/// What stands under `usage`.
+/// The `usage` object.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Usage {
@@ -26,7 +26,7 @@ struct CacheDetail {
     input_tokens: u64,
 }
 
-/// How it was served, where the prices depend on that.
+/// The service tier that handled the request, which affects the price.
 #[derive(Debug, Deserialize)]
 pub(super) struct ServiceTier {
     #[serde(rename = "type")]
@@ -34,14 +34,14 @@ pub(super) struct ServiceTier {
 }
 
 impl Usage {
-    /// The same in OpenAI's words.
+    /// Converts the usage to OpenAI's format.
     pub(super) fn into_openai(self, tier: Option<&ServiceTier>) -> UsageBuilder {
         let cached = self.cache_read_input_tokens.unwrap_or(0);
-        let written = self.cache_write_input_tokens.unwrap_or(0);
-        let prompt = self.input_tokens.saturating_add(cached).saturating_add(written);
-        let for_an_hour = self.cache_details.iter().flatten().filter(|detail| detail.ttl == "1h");
-        UsageBuilder::new(prompt, self.output_tokens, (cached, written))
-            .with_cache_write_1h(for_an_hour.map(|detail| detail.input_tokens).fold(0, u64::saturating_add))
+        let cache_write = self.cache_write_input_tokens.unwrap_or(0);
+        let prompt = self.input_tokens.saturating_add(cached).saturating_add(cache_write);
+        let one_hour = self.cache_details.iter().flatten().filter(|detail| detail.ttl == "1h");
+        UsageBuilder::new(prompt, self.output_tokens, (cached, cache_write))
+            .with_cache_write_1h(one_hour.map(|detail| detail.input_tokens).fold(0, u64::saturating_add))
             .with_tier(tier.map(|tier| Tier::named(&tier.kind)).unwrap_or_default())
     }
 }

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// So many texts it takes at once.
+/// The most texts that Cohere accepts in one request.
 const TEXTS_MAX: usize = 96;
 
-/// A request for vectors.
+/// An embeddings request.
 #[derive(Serialize)]
 pub(crate) struct EmbedRequest<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -23,12 +23,12 @@ pub(crate) struct EmbedRequest<'a> {
     embedding_types: [&'static str; 1],
     #[serde(skip_serializing_if = "Option::is_none")]
     output_dimension: Option<&'a RawValue>,
-    /// By itself it would cut a text that is too long, and say nothing.
+    /// Defaults to `NONE`, because Cohere would otherwise truncate a long text silently.
     truncate: Cow<'a, str>,
 }
 
 impl<'a> EmbedRequest<'a> {
-    /// Takes all but the model, which Bedrock has in the address.
+    /// Takes every field except the model, which Bedrock puts in the URL.
     ///
     /// # Errors
     /// As [`encode_request`].
@@ -44,10 +44,10 @@ impl<'a> EmbedRequest<'a> {
     }
 }
 
-/// The request in Cohere's words. A client may say in them what the vectors are for.
+/// Encodes an embeddings request for Cohere. The client may set Cohere's `input_type`.
 ///
 /// # Errors
-/// Its inputs are tokens, which are OpenAI's, or too many.
+/// The inputs are arrays of OpenAI's tokens, or there are too many inputs.
 pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
     let mut rest = ObjectReader::of(body)?;
     let model = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
@@ -58,7 +58,7 @@ pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untransl
 }
 
 #[derive(Deserialize)]
-struct Embedded<'a> {
+struct EmbedResponse<'a> {
     #[serde(borrow)]
     embeddings: Vectors<'a>,
     #[serde(borrow, default)]
@@ -71,8 +71,9 @@ struct Vectors<'a> {
     float: Vec<&'a RawValue>,
 }
 
-/// The vectors as the request wants them written; `None` if there are none.
+/// Converts the response to OpenAI's format, in the encoding that `request` asks for. Returns `None` if the
+/// body has no embeddings.
 pub(crate) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
-    let Embedded { embeddings, meta } = serde_json::from_slice(body).ok()?;
+    let EmbedResponse { embeddings, meta } = serde_json::from_slice(body).ok()?;
     embeddings::build_response(request, embeddings.float, meta.as_ref().and_then(Usage::to_openai))
 }

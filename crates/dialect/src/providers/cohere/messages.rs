@@ -7,7 +7,7 @@ use serde::Serialize;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// A message.
+/// A chat message.
 #[derive(Debug, Serialize)]
 #[serde(tag = "role", rename_all = "snake_case")]
 pub(super) enum Message<'a> {
@@ -31,7 +31,7 @@ pub(super) enum Message<'a> {
     },
 }
 
-/// A part of a message.
+/// A content part of a message.
 #[derive(Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Content<'a> {
@@ -44,7 +44,7 @@ pub(super) struct ImageUrl<'a> {
     url: Cow<'a, str>,
 }
 
-/// A tool that the model called.
+/// A tool call made by the model.
 #[derive(Debug, Serialize)]
 pub(super) struct ToolCall<'a> {
     id: Cow<'a, str>,
@@ -56,11 +56,11 @@ pub(super) struct ToolCall<'a> {
 #[derive(Debug, Serialize)]
 struct Function<'a> {
     name: Cow<'a, str>,
-    /// JSON in a text.
+    /// The arguments, as a string that contains JSON.
     arguments: String,
 }
 
-/// The messages, and fields of them that Cohere has no word for.
+/// The encoded messages, and the fields that were dropped because Cohere does not support them.
 pub(super) struct Messages<'a> {
     pub(super) messages: Vec<Message<'a>>,
     pub(super) ignored: BTreeSet<&'static str>,
@@ -68,28 +68,28 @@ pub(super) struct Messages<'a> {
 
 impl<'a> Messages<'a> {
     pub(super) fn of(turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
-        let mut told = Self { messages: Vec::with_capacity(turns.len()), ignored: BTreeSet::new() };
+        let mut encoded = Self { messages: Vec::with_capacity(turns.len()), ignored: BTreeSet::new() };
         for turn in turns {
-            let message = told.message(turn)?;
-            told.messages.extend(message);
+            let message = encoded.message(turn)?;
+            encoded.messages.extend(message);
         }
-        Ok(told)
+        Ok(encoded)
     }
 
-    /// `None` if nothing is said: Cohere refuses such messages.
+    /// Encodes one message. Returns `None` if it is empty, because Cohere rejects empty messages.
     fn message(&mut self, turn: Turn<'a>) -> Result<Option<Message<'a>>, Untranslatable> {
         let message = match turn {
-            Turn::System(parts) => Message::System { content: self.said(parts)? },
-            Turn::User(parts) => Message::User { content: self.said(parts)? },
+            Turn::System(parts) => Message::System { content: self.encode_parts(parts)? },
+            Turn::User(parts) => Message::User { content: self.encode_parts(parts)? },
             Turn::Assistant { thoughts, parts, calls, extra: _ } => {
-                // What another provider's model thought, and signed.
+                // Signed thinking blocks are valid only for the provider that produced them.
                 self.ignore_if(!thoughts.is_empty(), "messages.thinking_blocks");
-                let tool_calls: Vec<_> = calls.into_iter().map(called).collect();
+                let tool_calls: Vec<_> = calls.into_iter().map(encode_tool_call).collect();
                 let is_plan = !tool_calls.is_empty();
                 let (tool_plan, content) = if is_plan {
                     (self.text(parts)?, Vec::new())
                 } else {
-                    (String::new(), self.said(parts)?)
+                    (String::new(), self.encode_parts(parts)?)
                 };
                 Message::Assistant { content, tool_plan, tool_calls }
             }
@@ -98,20 +98,20 @@ impl<'a> Messages<'a> {
                 Message::Tool { tool_call_id, content: self.text(parts)? }
             }
         };
-        let says_nothing = match &message {
+        let is_empty = match &message {
             Message::System { content } | Message::User { content } => content.is_empty(),
             Message::Assistant { content, tool_calls, .. } => content.is_empty() && tool_calls.is_empty(),
             Message::Tool { .. } => false,
         };
-        Ok((!says_nothing).then_some(message))
+        Ok((!is_empty).then_some(message))
     }
 
-    fn said(&mut self, parts: Vec<Part<'a>>) -> Result<Vec<Content<'a>>, Untranslatable> {
-        let says = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.is_empty());
-        parts.into_iter().filter(says).map(|part| self.part(part)).collect()
+    fn encode_parts(&mut self, parts: Vec<Part<'a>>) -> Result<Vec<Content<'a>>, Untranslatable> {
+        let has_content = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.is_empty());
+        parts.into_iter().filter(has_content).map(|part| self.part(part)).collect()
     }
 
-    /// Where there is room for one text alone.
+    /// Joins the parts for a field that accepts only a string.
     fn text(&mut self, parts: Vec<Part<'a>>) -> Result<String, Untranslatable> {
         let texts = parts.into_iter().map(|part| match self.part(part)? {
             Content::Text { text } => Ok(text),
@@ -134,14 +134,14 @@ impl<'a> Messages<'a> {
         }
     }
 
-    fn ignore_if(&mut self, is_said: bool, field: &'static str) {
-        if is_said {
+    fn ignore_if(&mut self, is_present: bool, field: &'static str) {
+        if is_present {
             self.ignored.insert(field);
         }
     }
 }
 
-/// Where it is, which may be the thing itself (RFC 2397).
+/// Returns the source's URL. Inline data becomes a `data:` URL (RFC 2397).
 fn url_of(source: Source<'_>) -> Cow<'_, str> {
     match source {
         Source::Inline { media_type, bytes } => format!("data:{media_type};base64,{bytes}").into(),
@@ -149,7 +149,7 @@ fn url_of(source: Source<'_>) -> Cow<'_, str> {
     }
 }
 
-fn called(call: Call<'_>) -> ToolCall<'_> {
+fn encode_tool_call(call: Call<'_>) -> ToolCall<'_> {
     let function = Function { name: call.name, arguments: call.arguments.get().to_owned() };
     ToolCall { id: call.id, kind: "function", function }
 }

@@ -5,13 +5,13 @@ use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-/// The highest temperature that Cohere takes; OpenAI's go to 2.
+/// The highest temperature that Cohere accepts. OpenAI accepts up to 2.
 pub(super) const TEMPERATURE_MAX: f64 = 1.0;
 
-/// The shares of likely words among which it chooses, where OpenAI's go from 0 to 1.
+/// The range of `top_p` that Cohere accepts. OpenAI accepts 0 to 1.
 pub(super) const TOP_P: (f64, f64) = (0.01, 0.99);
 
-/// An answer in JSON, of a schema if there is one.
+/// The JSON response format, with an optional schema.
 #[derive(Debug, Serialize)]
 pub(super) struct JsonObject<'a> {
     #[serde(rename = "type")]
@@ -20,14 +20,14 @@ pub(super) struct JsonObject<'a> {
     json_schema: Option<&'a RawValue>,
 }
 
-/// Whether a model thinks that can do without. By themselves they do.
+/// The thinking switch. Models that support thinking enable it by default.
 #[derive(Debug, Serialize)]
 pub(super) struct Thinking {
     #[serde(rename = "type")]
     pub(super) kind: &'static str,
 }
 
-/// The form of an answer. Beside tools Cohere takes none.
+/// Encodes the response format. Cohere accepts none together with tools.
 pub(super) fn response_format<'a>(
     format: &ResponseFormat<'a>,
     has_tools: bool,
@@ -43,7 +43,7 @@ pub(super) fn response_format<'a>(
     Ok(Some(JsonObject { kind: "json_object", json_schema }))
 }
 
-/// Cohere's go from 0 to 1, OpenAI's from -2 to 2.
-pub(super) fn penalty(said: f64) -> Option<f64> {
-    (said > 0.0).then_some(said.min(1.0))
+/// Fits a penalty to Cohere's range of 0 to 1. OpenAI accepts -2 to 2.
+pub(super) fn penalty(value: f64) -> Option<f64> {
+    (value > 0.0).then_some(value.min(1.0))
 }

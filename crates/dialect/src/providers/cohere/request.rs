@@ -41,57 +41,57 @@ struct Request<'a> {
     stream: bool,
 }
 
-/// The request in Cohere's words.
+/// Encodes a chat request for Cohere.
 ///
 /// # Errors
-/// It asks for something that Cohere does not have.
+/// The request uses a feature that Cohere does not support.
 pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
-    let mut dialogue = ParsedRequest::read(body)?;
-    let Messages { messages, ignored } = Messages::of(mem::take(&mut dialogue.turns))?;
-    let has_marks = dialogue.tools.iter().any(|tool| tool.cache.is_some());
-    let (tools, is_lax) = Tools::of(dialogue.tools, dialogue.tool_choice.as_ref());
-    let effort = dialogue.effort.as_deref();
-    let rest = &mut dialogue.rest;
+    let mut parsed = ParsedRequest::read(body)?;
+    let Messages { messages, ignored } = Messages::of(mem::take(&mut parsed.turns))?;
+    let has_cache_markers = parsed.tools.iter().any(|tool| tool.cache.is_some());
+    let (tools, is_strict_ignored) = Tools::of(parsed.tools, parsed.tool_choice.as_ref());
+    let effort = parsed.effort.as_deref();
+    let rest = &mut parsed.rest;
     let (frequency, presence) =
         (rest.take::<f64>("frequency_penalty")?, rest.take::<f64>("presence_penalty")?);
-    let one_at_a_time = rest.take("parallel_tool_calls")? == Some(false);
-    // In Anthropic's words.
-    let own: Option<&RawValue> = rest.take("thinking")?;
-    let is_off = own.is_some_and(|own| own.get().contains(r#""disabled""#));
+    let is_sequential = rest.take("parallel_tool_calls")? == Some(false);
+    // This field is in Anthropic's format.
+    let thinking: Option<&RawValue> = rest.take("thinking")?;
+    let is_off = thinking.is_some_and(|thinking| thinking.get().contains(r#""disabled""#));
     let tier = rest.take::<Cow<'_, str>>("service_tier")?;
     let hints = [
-        ("tools.function.strict", is_lax),
-        ("tools.cache_control", has_marks),
-        ("parallel_tool_calls", one_at_a_time),
-        ("thinking", own.is_some() && !is_off),
+        ("tools.function.strict", is_strict_ignored),
+        ("tools.cache_control", has_cache_markers),
+        ("parallel_tool_calls", is_sequential),
+        ("thinking", thinking.is_some() && !is_off),
         ("reasoning_effort", !matches!(effort, None | Some("none" | "high"))),
         ("frequency_penalty", frequency.is_some_and(|penalty| penalty < 0.0)),
         ("presence_penalty", presence.is_some_and(|penalty| penalty < 0.0)),
-        // All others that the gateway lets through mean the ordinary price.
+        // Every other tier that the gateway accepts has the standard price.
         ("service_tier", tier.as_deref() == Some("flex")),
-        ("user", dialogue.end_user.is_some()),
-        ("response_format", matches!(dialogue.format, ResponseFormat::Json) && !tools.is_empty()),
+        ("user", parsed.end_user.is_some()),
+        ("response_format", matches!(parsed.format, ResponseFormat::Json) && !tools.is_empty()),
     ];
     let request = Request {
-        model: dialogue.model,
+        model: parsed.model,
         messages,
-        response_format: response_format(&dialogue.format, !tools.is_empty())?,
+        response_format: response_format(&parsed.format, !tools.is_empty())?,
         tools,
         thinking: (is_off || effort == Some("none")).then_some(Thinking { kind: "disabled" }),
-        max_tokens: dialogue.output_limit,
-        stop_sequences: dialogue.stops,
+        max_tokens: parsed.output_limit,
+        stop_sequences: parsed.stops,
         temperature: rest.take::<f64>("temperature")?.map(|temperature| temperature.min(TEMPERATURE_MAX)),
-        p: rest.take::<f64>("top_p")?.map(|share| share.clamp(TOP_P.0, TOP_P.1)),
+        p: rest.take::<f64>("top_p")?.map(|top_p| top_p.clamp(TOP_P.0, TOP_P.1)),
         k: rest.take("top_k")?,
         seed: rest.take::<i64>("seed")?.map(i64::cast_unsigned),
         frequency_penalty: frequency.and_then(penalty),
         presence_penalty: presence.and_then(penalty),
-        stream: dialogue.is_stream,
+        stream: parsed.is_stream,
     };
     let hints = hints.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(field, _)| field);
-    let unheard = dialogue.unheard.iter().map(String::as_str);
+    let dropped = parsed.unheard.iter().map(String::as_str);
     let ignored =
-        ignored.into_iter().chain(hints).chain(unheard).chain(rest.remaining()).map(str::to_owned).collect();
+        ignored.into_iter().chain(hints).chain(dropped).chain(rest.remaining()).map(str::to_owned).collect();
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
     Ok(TranslatedRequest { path: "chat".into(), body: body.into(), ignored })
 }

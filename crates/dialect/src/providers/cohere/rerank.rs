@@ -10,7 +10,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// A text to be ranked, as such or in an object.
+/// A document to rank: a string, or an object with a `text` field.
 #[derive(Clone, Deserialize)]
 #[serde(untagged)]
 enum Document<'a> {
@@ -41,15 +41,15 @@ impl<'a> Document<'a> {
     }
 }
 
-/// The request as it is since the second version.
+/// Encodes a rerank request for the `v2` API.
 ///
 /// # Errors
-/// There are things to be ranked that are no texts.
+/// A document is not text.
 pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
     let mut rest = ObjectReader::of(body)?;
     let documents: Option<Vec<Document<'_>>> =
         rest.take("documents").map_err(|_| Untranslatable::Unsupported { field: "documents" })?;
-    // Which `decode_response` adds.
+    // `v2` lacks this option, so `decode_response` adds the documents.
     rest.take::<&RawValue>("return_documents")?;
     let request = Request {
         model: rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?,
@@ -64,33 +64,34 @@ pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untransl
 }
 
 #[derive(Deserialize)]
-struct Asked<'a> {
+struct ClientRequest<'a> {
     #[serde(borrow)]
     documents: Vec<Document<'a>>,
     #[serde(default)]
     return_documents: Option<bool>,
 }
 
-/// The fields of an object, which stay as they are written.
+/// The fields of an object, with their values unparsed.
 type Fields<'a> = BTreeMap<String, Cow<'a, RawValue>>;
 
 #[derive(Serialize)]
-struct Shown<'a> {
+struct ResultDocument<'a> {
     text: &'a str,
 }
 
-/// The answer with its texts, if they were asked for; `None` if they were not, or it is none.
+/// Adds the documents to the results. Returns `None` if the request did not set `return_documents`, or if the
+/// body is not a rerank response.
 pub(crate) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
-    let asked: Asked<'_> = serde_json::from_slice(request).ok()?;
-    asked.return_documents.filter(|wanted| *wanted)?;
-    let mut answer: Fields<'_> = serde_json::from_slice(body).ok()?;
-    let results = answer.get("results")?.get().to_owned();
+    let client_request: ClientRequest<'_> = serde_json::from_slice(request).ok()?;
+    client_request.return_documents.filter(|wanted| *wanted)?;
+    let mut response: Fields<'_> = serde_json::from_slice(body).ok()?;
+    let results = response.get("results")?.get().to_owned();
     let mut results: Vec<Fields<'_>> = serde_json::from_str(&results).ok()?;
     for result in &mut results {
         let index: usize = result.get("index")?.get().parse().ok()?;
-        let shown = Shown { text: &asked.documents.get(index)?.clone().text() };
-        result.insert("document".to_owned(), Cow::Owned(to_raw_value(&shown).ok()?));
+        let document = ResultDocument { text: &client_request.documents.get(index)?.clone().text() };
+        result.insert("document".to_owned(), Cow::Owned(to_raw_value(&document).ok()?));
     }
-    answer.insert("results".to_owned(), Cow::Owned(to_raw_value(&results).ok()?));
-    serde_json::to_vec(&answer).ok().map(Bytes::from)
+    response.insert("results".to_owned(), Cow::Owned(to_raw_value(&results).ok()?));
+    serde_json::to_vec(&response).ok().map(Bytes::from)
 }

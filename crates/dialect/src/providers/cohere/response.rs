@@ -8,19 +8,19 @@ use bytes::Bytes;
 use serde::Deserialize;
 
 #[derive(Deserialize)]
-struct Answer<'a> {
+struct ChatResponse<'a> {
     id: String,
     finish_reason: String,
-    message: Said,
+    message: Message,
     #[serde(borrow, default)]
     usage: Option<Usage<'a>>,
 }
 
 #[derive(Deserialize)]
-struct Said {
+struct Message {
     #[serde(default)]
     content: Option<Vec<Content>>,
-    /// What it is about to do with its tools.
+    /// The model's description of the tool calls that it is about to make.
     #[serde(default)]
     tool_plan: Option<String>,
     #[serde(default)]
@@ -49,30 +49,30 @@ pub(super) struct Function {
     pub(super) arguments: String,
 }
 
-/// The answer; `None` if it is none.
-pub(crate) fn decode(body: &[u8], heading: ResponseMetadata) -> Option<Bytes> {
-    let Answer { id, finish_reason: reason, message, usage } = serde_json::from_slice(body).ok()?;
-    let (heading, usage) = (ResponseMetadata { id, ..heading }, usage.as_ref().and_then(Usage::to_openai));
+/// Decodes a buffered response into a chat completion. Returns `None` if the body cannot be parsed.
+pub(crate) fn decode(body: &[u8], metadata: ResponseMetadata) -> Option<Bytes> {
+    let ChatResponse { id, finish_reason: reason, message, usage } = serde_json::from_slice(body).ok()?;
+    let (metadata, usage) = (ResponseMetadata { id, ..metadata }, usage.as_ref().and_then(Usage::to_openai));
     let Some(reason) = finish_reason(&reason) else {
         return Some(error::failed_generation(&reason, None, usage));
     };
-    let mut said = ResponseBuilder::default();
+    let mut completion = ResponseBuilder::default();
     for Content { text, thinking } in message.content.into_iter().flatten() {
         if let Some(text) = text {
-            said.push_text(&text);
+            completion.push_text(&text);
         }
-        said.reasoning_content.push_str(&thinking.unwrap_or_default());
+        completion.reasoning_content.push_str(&thinking.unwrap_or_default());
     }
     if let Some(plan) = message.tool_plan.filter(|plan| !plan.is_empty()) {
-        said.push_text(&plan);
+        completion.push_text(&plan);
     }
     for Call { id, function } in message.tool_calls.into_iter().flatten() {
-        said.push_tool_call(id.into(), function.name.into(), function.arguments.into());
+        completion.push_tool_call(id.into(), function.name.into(), function.arguments.into());
     }
-    Some(said.build(reason, &heading, usage))
+    Some(completion.build(reason, &metadata, usage))
 }
 
-/// Why an answer ended, in OpenAI's words; `None` if it broke off.
+/// Converts a finish reason to OpenAI's. Returns `None` if the generation failed.
 pub(super) fn finish_reason(reason: &str) -> Option<FinishReason> {
     match reason {
         "MAX_TOKENS" => Some("length".into()),
@@ -80,7 +80,7 @@ pub(super) fn finish_reason(reason: &str) -> Option<FinishReason> {
         "STOP_SEQUENCE" => Some(FinishReason::STOP_SEQUENCE),
         "TIMEOUT" => None,
         reason if reason.starts_with("ERROR") => None,
-        // `COMPLETE`, and what may come after it.
+        // `COMPLETE` and any reason added later.
         _ => Some("stop".into()),
     }
 }

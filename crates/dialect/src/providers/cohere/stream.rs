@@ -10,17 +10,17 @@ use crate::wire::sse::{Event, write_json_event, write_keep_alive};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-/// What is known of a stream so far.
+/// The state of a stream being decoded.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     chunks: ChunkWriter,
-    /// After its last word, or an error, nothing is part of the answer.
+    /// Whether the final event or an error has arrived. Later events are ignored.
     has_ended: bool,
 }
 
-/// An event, of whichever kind.
+/// A stream event of any type.
 #[derive(Deserialize)]
-struct Said<'a> {
+struct StreamEvent<'a> {
     #[serde(rename = "type")]
     kind: String,
     #[serde(default)]
@@ -35,22 +35,22 @@ struct Delta<T> {
 }
 
 #[derive(Deserialize)]
-struct OfContent {
+struct ContentDelta {
     content: Content,
 }
 
 #[derive(Deserialize)]
-struct OfPlan {
+struct ToolPlanDelta {
     tool_plan: String,
 }
 
 #[derive(Deserialize)]
-struct OfCall {
+struct ToolCallDelta {
     tool_calls: Call,
 }
 
 #[derive(Deserialize)]
-struct End<'a> {
+struct MessageEnd<'a> {
     finish_reason: String,
     #[serde(default)]
     error: Option<String>,
@@ -59,71 +59,72 @@ struct End<'a> {
 }
 
 impl Decoder {
-    pub(crate) const fn new(heading: ResponseMetadata) -> Self {
-        Self { chunks: ChunkWriter::new(heading), has_ended: false }
+    pub(crate) const fn new(metadata: ResponseMetadata) -> Self {
+        Self { chunks: ChunkWriter::new(metadata), has_ended: false }
     }
 
-    /// Says an event in OpenAI's words. One that has no counterpart keeps the connection alive.
-    pub(crate) fn decode(&mut self, event: &Event<'_>, into: &mut Vec<u8>) {
+    /// Decodes one event into chat chunks. An event without an equivalent becomes a keep-alive.
+    pub(crate) fn decode(&mut self, event: &Event<'_>, out: &mut Vec<u8>) {
         if self.has_ended {
             return;
         }
-        let Some(data) = &event.data else { return write_keep_alive(into) };
-        if self.tell(data, into).is_none() {
+        let Some(data) = &event.data else { return write_keep_alive(out) };
+        if self.decode_event(data, out).is_none() {
             self.has_ended = true;
             write_json_event(
                 &error::decode(500, data).unwrap_or_else(|| unreadable_event_error().to_bytes()),
-                into,
+                out,
             );
         }
     }
 
-    /// `None` if it cannot be read.
-    fn tell(&mut self, data: &[u8], into: &mut Vec<u8>) -> Option<()> {
-        let Said { kind, id, delta } = serde_json::from_slice(data).ok()?;
+    /// Decodes one event. Returns `None` if it cannot be parsed.
+    fn decode_event(&mut self, data: &[u8], out: &mut Vec<u8>) -> Option<()> {
+        let StreamEvent { kind, id, delta } = serde_json::from_slice(data).ok()?;
         match kind.as_str() {
             "message-start" => {
                 self.chunks.heading.id = id.unwrap_or_default();
-                self.chunks.begin(into);
+                self.chunks.begin(out);
             }
             "content-start" | "content-delta" => {
-                let Content { text, thinking } = read::<OfContent>(delta)?.content;
+                let Content { text, thinking } = read::<ContentDelta>(delta)?.content;
                 match (non_empty(text), non_empty(thinking)) {
-                    (Some(text), _) => self.chunks.write_delta(ChunkDelta::text(&text), into),
-                    (None, Some(thought)) => self.chunks.write_delta(ChunkDelta::reasoning(&thought), into),
-                    (None, None) => write_keep_alive(into),
+                    (Some(text), _) => self.chunks.write_delta(ChunkDelta::text(&text), out),
+                    (None, Some(thought)) => self.chunks.write_delta(ChunkDelta::reasoning(&thought), out),
+                    (None, None) => write_keep_alive(out),
                 }
             }
             "tool-plan-delta" => {
-                self.chunks.write_delta(ChunkDelta::text(&read::<OfPlan>(delta)?.tool_plan), into);
+                self.chunks.write_delta(ChunkDelta::text(&read::<ToolPlanDelta>(delta)?.tool_plan), out);
             }
             "tool-call-start" => {
-                let Call { id, function } = read::<OfCall>(delta)?.tool_calls;
-                self.chunks.begin_tool_call(&id, &function.name, into);
+                let Call { id, function } = read::<ToolCallDelta>(delta)?.tool_calls;
+                self.chunks.begin_tool_call(&id, &function.name, out);
                 if !function.arguments.is_empty() {
-                    self.chunks.write_arguments(&function.arguments, into);
+                    self.chunks.write_arguments(&function.arguments, out);
                 }
             }
             "tool-call-delta" => {
-                self.chunks.write_arguments(&read::<OfCall>(delta)?.tool_calls.function.arguments, into);
+                self.chunks
+                    .write_arguments(&read::<ToolCallDelta>(delta)?.tool_calls.function.arguments, out);
             }
-            "message-end" => self.end(serde_json::from_str(delta?.get()).ok()?, into),
-            "tool-call-end" => self.chunks.end_part(into),
-            // Ends of other parts, citations, and what may come after them.
-            _ => write_keep_alive(into),
+            "message-end" => self.end(serde_json::from_str(delta?.get()).ok()?, out),
+            "tool-call-end" => self.chunks.end_part(out),
+            // The ends of other parts, citations, and event types added later.
+            _ => write_keep_alive(out),
         }
         Some(())
     }
 
-    fn end(&mut self, end: End<'_>, into: &mut Vec<u8>) {
+    fn end(&mut self, end: MessageEnd<'_>, out: &mut Vec<u8>) {
         self.has_ended = true;
         let usage = end.usage.as_ref().and_then(Usage::to_openai);
         match finish_reason(&end.finish_reason) {
             Some(reason) => {
-                self.chunks.end(reason, into);
-                self.chunks.close(usage, into);
+                self.chunks.end(reason, out);
+                self.chunks.close(usage, out);
             }
-            None => write_json_event(&failed_generation(&end.finish_reason, end.error, usage), into),
+            None => write_json_event(&failed_generation(&end.finish_reason, end.error, usage), out),
         }
     }
 }

@@ -5,20 +5,20 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// What a request says of tools.
+/// The tool fields of a request.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Tools<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    tools: Vec<Offered<'a>>,
+    tools: Vec<ToolDefinition<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tool_choice: Option<&'static str>,
-    /// Whether arguments must be of their schemas: those of all tools, or of none.
+    /// Whether arguments must match their schemas. It applies to all tools or to none.
     #[serde(skip_serializing_if = "Option::is_none")]
     strict_tools: Option<bool>,
 }
 
 #[derive(Debug, Serialize)]
-struct Offered<'a> {
+struct ToolDefinition<'a> {
     #[serde(rename = "type")]
     kind: &'static str,
     function: Function<'a>,
@@ -37,10 +37,11 @@ impl<'a> Tools<'a> {
         self.tools.is_empty()
     }
 
-    /// Also whether a wish for strictness is left that Cohere cannot grant.
+    /// Encodes the tools and the tool choice. Also returns whether a tool's `strict` had to be ignored.
     pub(super) fn of(mut tools: Vec<Tool<'a>>, choice: Option<&ToolChoice<'a>>) -> (Self, bool) {
         if let Some(ToolChoice::Only(name)) = choice {
-            // Who must call a tool, and knows one, calls that.
+            // Cohere cannot force a named tool. Requiring a call and offering only that tool has the same
+            // effect.
             tools.retain(|tool| tool.name == *name);
         }
         let tool_choice = match choice {
@@ -51,7 +52,7 @@ impl<'a> Tools<'a> {
         };
         let wants_strictness = tools.iter().any(is_strict);
         let is_strict = tools.iter().all(|tool| is_strict(tool) && has_required(tool));
-        let tools = tools.into_iter().map(Offered::from).collect();
+        let tools = tools.into_iter().map(ToolDefinition::from).collect();
         let strict_tools = is_strict.then_some(true);
         (Self { tools, tool_choice, strict_tools }, wants_strictness && !is_strict)
     }
@@ -61,7 +62,7 @@ fn is_strict(tool: &Tool<'_>) -> bool {
     tool.strict.is_some_and(|strict| strict.get() == "true")
 }
 
-/// Cohere is strict only where each tool has an argument that must be there.
+/// Returns whether the tool has a required parameter. Cohere's strict mode needs one in every tool.
 fn has_required(tool: &Tool<'_>) -> bool {
     #[derive(Deserialize)]
     struct Schema {
@@ -72,7 +73,7 @@ fn has_required(tool: &Tool<'_>) -> bool {
     schema.is_some_and(|schema| !schema.required.is_empty())
 }
 
-impl<'a> From<Tool<'a>> for Offered<'a> {
+impl<'a> From<Tool<'a>> for ToolDefinition<'a> {
     fn from(tool: Tool<'a>) -> Self {
         let parameters = tool.schema();
         let function = Function { name: tool.name, description: tool.description, parameters };

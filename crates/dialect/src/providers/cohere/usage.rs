@@ -5,7 +5,7 @@ use crate::wire::json::token_count;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-/// What stands under `usage`, and for vectors under `meta`.
+/// The `usage` object of a chat response, or the `meta` object of an embeddings response.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Usage<'a> {
@@ -27,15 +27,16 @@ struct Units<'a> {
 }
 
 impl Usage<'_> {
-    /// `None` if it does not say what is billed.
+    /// Converts the usage to OpenAI's format. Returns `None` if the billed units are missing.
     pub(super) fn to_openai(&self) -> Option<UsageBuilder> {
         let units = self.billed_units.as_ref()?;
         let (billed, output) =
             (token_count(units.input_tokens?)?, units.output_tokens.map_or(Some(0), token_count)?);
-        let read = self.tokens.as_ref().and_then(|tokens| token_count(tokens.input_tokens?));
+        let total_input = self.tokens.as_ref().and_then(|tokens| token_count(tokens.input_tokens?));
         let cached = self.cached_tokens.and_then(token_count);
-        // What is not billed may have come from the cache, too: what is billed may be all that has not.
-        let anew = read.unwrap_or(u64::MAX).saturating_sub(cached.unwrap_or(0));
-        Some(UsageBuilder::new(billed, output, (billed.saturating_sub(anew), 0)))
+        // The cached tokens may include unbilled ones, so assume that every uncached token is among the
+        // billed ones.
+        let uncached = total_input.unwrap_or(u64::MAX).saturating_sub(cached.unwrap_or(0));
+        Some(UsageBuilder::new(billed, output, (billed.saturating_sub(uncached), 0)))
     }
 }

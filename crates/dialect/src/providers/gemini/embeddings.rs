@@ -42,10 +42,10 @@ pub(super) struct Text {
     pub(super) text: String,
 }
 
-/// The request in Gemini's words.
+/// Encodes an embeddings request for Gemini.
 ///
 /// # Errors
-/// Its inputs are tokens, which are OpenAI's.
+/// The inputs are arrays of OpenAI's tokens.
 pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
     let mut rest = ObjectReader::of(body)?;
     let model: Cow<'_, str> = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
@@ -67,7 +67,7 @@ pub(crate) fn encode_request(body: &Bytes) -> Result<TranslatedRequest, Untransl
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Embedded<'a> {
+struct EmbedResponse<'a> {
     #[serde(borrow)]
     embeddings: Vec<Values<'a>>,
     #[serde(borrow, default)]
@@ -80,9 +80,10 @@ struct Values<'a> {
     values: &'a RawValue,
 }
 
-/// The vectors as the request wants them written; `None` if there are none.
+/// Converts the response to OpenAI's format, in the encoding that `request` asks for. Returns `None` if the
+/// body has no embeddings.
 pub(crate) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
-    let Ok(embedded) = serde_json::from_slice::<Embedded<'_>>(body) else {
+    let Ok(embedded) = serde_json::from_slice::<EmbedResponse<'_>>(body) else {
         return vertex::decode_response(request, body);
     };
     let usage = embedded.usage_metadata.and_then(Usage::read);

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use serde::Deserialize;
 use std::time::Duration;
 
-/// A refusal.
+/// The body of an error response.
 #[derive(Debug, Deserialize)]
-struct Refusal {
-    error: Cause,
+struct ErrorResponse {
+    error: Status,
 }
 
 #[derive(Debug, Deserialize)]
-struct Cause {
+struct Status {
     #[serde(default)]
     message: String,
     status: String,
@@ -21,26 +21,26 @@ struct Cause {
     details: Vec<Detail>,
 }
 
-/// What Google adds, of many kinds.
+/// An error detail of any type.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Detail {
-    /// Of an `ErrorInfo`.
+    /// The reason of an `ErrorInfo`.
     reason: String,
-    /// Of a `RetryInfo`: seconds, as `34.07s`.
+    /// The delay of a `RetryInfo` in seconds, such as `34.07s`.
     retry_delay: String,
 }
 
-impl Cause {
-    /// Reads a body, which may be a list of one: streams that never began are refused so.
+impl Status {
+    /// Parses an error body. A stream that fails before it starts returns the error in a one-element list.
     fn read(body: &[u8]) -> Option<Self> {
-        let alone = serde_json::from_slice::<Refusal>(body).ok();
-        let refusal = alone.or_else(|| serde_json::from_slice::<Vec<Refusal>>(body).ok()?.pop());
-        refusal.map(|refusal| refusal.error)
+        let single = serde_json::from_slice::<ErrorResponse>(body).ok();
+        let response = single.or_else(|| serde_json::from_slice::<Vec<ErrorResponse>>(body).ok()?.pop());
+        response.map(|response| response.error)
     }
 
-    /// The same as OpenAI's SDKs read it.
-    fn told(self) -> Bytes {
+    /// Converts the error to OpenAI's format.
+    fn into_openai(self) -> Bytes {
         let kind = match self.status.as_str() {
             "RESOURCE_EXHAUSTED" => ErrorKind::RateLimitExceeded,
             "DEADLINE_EXCEEDED" => ErrorKind::TimeoutError,
@@ -51,18 +51,19 @@ impl Cause {
     }
 }
 
-/// The body of a refusal; `None` if it is none.
+/// Converts an error body to OpenAI's format. Returns `None` if the body is not an error.
 pub(crate) fn decode(body: &[u8]) -> Option<Bytes> {
-    Cause::read(body).map(Cause::told)
+    Status::read(body).map(Status::into_openai)
 }
 
-/// What a refusal says in its body alone. Google answers 400 to a key that it does not know, and to an account that has to be paid for.
+/// Extracts the hints that only the error body carries. Google returns 400 for an unknown API key and for an
+/// account that needs billing enabled.
 pub(crate) fn hints(body: &[u8]) -> ErrorHints {
-    let Some(cause) = Cause::read(body) else { return ErrorHints::default() };
-    let is_of_key = cause.details.iter().any(|detail| detail.reason.starts_with("API_KEY_"));
-    let seconds = cause.details.iter().find_map(|detail| detail.retry_delay.strip_suffix('s')?.parse().ok());
+    let Some(error) = Status::read(body) else { return ErrorHints::default() };
+    let is_key_error = error.details.iter().any(|detail| detail.reason.starts_with("API_KEY_"));
+    let seconds = error.details.iter().find_map(|detail| detail.retry_delay.strip_suffix('s')?.parse().ok());
     ErrorHints {
         retry_after: seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
-        refuses_us: is_of_key || cause.status == "FAILED_PRECONDITION",
+        refuses_us: is_key_error || error.status == "FAILED_PRECONDITION",
     }
 }

@@ -5,17 +5,17 @@
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// Gemini's form: two lists with an entry for each token.
+/// Gemini's format: two lists with one entry per token.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct LogprobsResult {
     chosen_candidates: Vec<Candidate>,
-    top_candidates: Vec<Top>,
+    top_candidates: Vec<TopCandidates>,
 }
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
-struct Top {
+struct TopCandidates {
     candidates: Vec<Candidate>,
 }
 
@@ -24,11 +24,11 @@ struct Top {
 struct Candidate {
     #[serde(default)]
     token: String,
-    #[serde(default = "certain")]
+    #[serde(default = "zero_logprob")]
     log_probability: Box<RawValue>,
 }
 
-/// OpenAI's form.
+/// OpenAI's format.
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) struct Logprobs {
     content: Option<Vec<Token>>,
@@ -39,22 +39,23 @@ pub(super) struct Logprobs {
 struct Token {
     token: String,
     logprob: Box<RawValue>,
-    /// Gemini does not say them, and the text of a token that is half a character does not either.
+    /// Always `null`. Gemini does not report the bytes, and they cannot be recovered from a token that is a
+    /// partial character.
     #[serde(skip_deserializing)]
     bytes: (),
-    /// Of a token that was chosen.
+    /// The alternatives, which only a chosen token has.
     #[serde(skip_serializing_if = "Option::is_none")]
     top_logprobs: Option<Vec<Self>>,
 }
 
 impl LogprobsResult {
-    /// That of the `logprobs` of a choice; `None` if they have no token in OpenAI's form.
+    /// Converts a choice's `logprobs`. Returns `None` if they hold no token in OpenAI's format.
     pub(crate) fn read(logprobs: Option<&RawValue>) -> Option<Self> {
         let Logprobs { content, refusal } = serde_json::from_str(logprobs?.get()).ok()?;
         let mut result = Self::default();
         for mut token in content.into_iter().chain(refusal).flatten() {
             let candidates = token.top_logprobs.take().into_iter().flatten().map(Candidate::from).collect();
-            result.top_candidates.push(Top { candidates });
+            result.top_candidates.push(TopCandidates { candidates });
             result.chosen_candidates.push(token.into());
         }
         (!result.chosen_candidates.is_empty()).then_some(result)
@@ -84,7 +85,7 @@ impl From<Token> for Candidate {
     }
 }
 
-/// Google may leave out a number that is 0.
-fn certain() -> Box<RawValue> {
-    RawValue::from_string("0".to_owned()).expect("it is JSON")
+/// Returns the default log probability. Google may omit a number that is 0.
+fn zero_logprob() -> Box<RawValue> {
+    RawValue::from_string("0".to_owned()).expect("the literal is valid JSON")
 }

@@ -11,67 +11,68 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-/// Who speaks. Results are told by the person, but never in one turn with anything else: Gemini would not know them for an answer to its calls.
+/// The role of a turn. Tool results have the user role but need a turn of their own, or Gemini does not match
+/// them to its calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Speaker {
+enum Role {
     User,
     Model,
     #[serde(rename = "user")]
     Tools,
 }
 
-/// What one of them says before another one does.
+/// A turn: the consecutive content of one role.
 #[derive(Debug, Serialize)]
 pub(super) struct Content<'a> {
-    role: Speaker,
+    role: Role,
     parts: Vec<Part<'a>>,
 }
 
-/// All that was said.
+/// The encoded system prompt and messages of a request.
 #[derive(Debug, Default)]
 pub(super) struct Messages<'a> {
     pub(super) system: Vec<Part<'a>>,
     pub(super) contents: Vec<Content<'a>>,
-    /// Fields that Gemini has no word for.
+    /// The fields that were dropped because Gemini does not support them.
     pub(super) ignored: BTreeSet<&'static str>,
-    /// The names of tools, by the ids of their calls.
-    called: BTreeMap<Cow<'a, str>, Cow<'a, str>>,
+    /// Tool names by call id.
+    tool_names: BTreeMap<Cow<'a, str>, Cow<'a, str>>,
 }
 
 impl<'a> Messages<'a> {
     pub(super) fn of(turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
         let mut conversation = Self::default();
-        turns.into_iter().try_for_each(|turn| conversation.hear(turn))?;
+        turns.into_iter().try_for_each(|turn| conversation.add_turn(turn))?;
         if conversation.contents.is_empty() {
-            // Somebody has to say something.
+            // The provider requires at least one message, so the system prompt becomes a user message.
             let parts = mem::take(&mut conversation.system);
-            conversation.contents.push(Content { role: Speaker::User, parts });
+            conversation.contents.push(Content { role: Role::User, parts });
         }
         Ok(conversation)
     }
 
-    fn hear(&mut self, turn: Turn<'a>) -> Result<(), Untranslatable> {
+    fn add_turn(&mut self, turn: Turn<'a>) -> Result<(), Untranslatable> {
         let (role, parts) = match turn {
             Turn::System(parts) => {
                 let parts = self.parts(parts);
                 self.system.extend(parts);
                 return Ok(());
             }
-            Turn::User(parts) => (Speaker::User, self.parts(parts)),
+            Turn::User(parts) => (Role::User, self.parts(parts)),
             Turn::Assistant { thoughts, parts, calls, extra } => {
-                // What another provider's model thought, and signed.
+                // Signed thinking blocks are valid only for the provider that produced them.
                 self.ignore_if(!thoughts.is_empty(), "messages.thinking_blocks");
-                let mut said = self.parts(parts);
-                if let Some(Part::Text { thought_signature, .. }) = said.last_mut() {
+                let mut encoded = self.parts(parts);
+                if let Some(Part::Text { thought_signature, .. }) = encoded.last_mut() {
                     *thought_signature = extra.and_then(ExtraContent::signature);
                 }
-                said.extend(self.calls(calls));
-                (Speaker::Model, said)
+                encoded.extend(self.calls(calls));
+                (Role::Model, encoded)
             }
             Turn::Tool { call, parts, is_error } => {
                 let response = if is_error { Response::Error } else { Response::Output };
-                (Speaker::Tools, vec![self.result(call, parts, response)?])
+                (Role::Tools, vec![self.result(call, parts, response)?])
             }
         };
         match self.contents.last_mut().filter(|last| last.role == role) {
@@ -82,11 +83,11 @@ impl<'a> Messages<'a> {
         Ok(())
     }
 
-    /// The calls of one turn, of which the first has to be signed.
+    /// Encodes the tool calls of one turn. The first one must have a thought signature.
     fn calls(&mut self, calls: Vec<parsed::Call<'a>>) -> Vec<Part<'a>> {
         let mut unsigned = Some(UNSIGNED.into());
         let signed = |call: parsed::Call<'a>| {
-            self.called.insert(call.id.clone(), call.name.clone());
+            self.tool_names.insert(call.id.clone(), call.name.clone());
             let thought_signature = call.extra.and_then(ExtraContent::signature).or(unsigned.take());
             let function_call = Call { id: call.id, name: call.name, args: call.arguments };
             Part::Call { function_call, thought_signature }
@@ -100,7 +101,7 @@ impl<'a> Messages<'a> {
         parts: Vec<content_parts::Part<'a>>,
         response: impl FnOnce(String) -> Response,
     ) -> Result<Part<'a>, Untranslatable> {
-        let name = self.called.get(&id).cloned();
+        let name = self.tool_names.get(&id).cloned();
         let name = name.ok_or(Untranslatable::Unreadable { field: "messages.tool_call_id" })?;
         let (mut output, mut others) = (String::new(), Vec::new());
         for part in self.parts(parts) {
@@ -115,10 +116,10 @@ impl<'a> Messages<'a> {
         Ok(Part::Result { function_response })
     }
 
-    /// The parts of a message. Texts that say nothing are left out: Gemini refuses them.
+    /// Encodes content parts. Omits empty text, which Gemini rejects.
     fn parts(&mut self, parts: Vec<content_parts::Part<'a>>) -> Vec<Part<'a>> {
-        let says = |part: &content_parts::Part<'_>| !matches!(part, content_parts::Part::Text { text, .. } if text.is_empty());
-        parts.into_iter().filter(says).map(|part| self.part(part)).collect()
+        let has_content = |part: &content_parts::Part<'_>| !matches!(part, content_parts::Part::Text { text, .. } if text.is_empty());
+        parts.into_iter().filter(has_content).map(|part| self.part(part)).collect()
     }
 
     fn part(&mut self, part: content_parts::Part<'a>) -> Part<'a> {
@@ -136,14 +137,14 @@ impl<'a> Messages<'a> {
         }
     }
 
-    fn ignore_if(&mut self, is_said: bool, field: &'static str) {
-        if is_said {
+    fn ignore_if(&mut self, is_present: bool, field: &'static str) {
+        if is_present {
             self.ignored.insert(field);
         }
     }
 }
 
-/// Media that are told by the end of an address. What is at others, Gemini has to find out.
+/// Media types by URL extension. Gemini must detect the type of any other URL.
 const MEDIA_TYPES: [(&str, &str); 8] = [
     (".png", "image/png"),
     (".jpg", "image/jpeg"),
@@ -155,7 +156,7 @@ const MEDIA_TYPES: [(&str, &str); 8] = [
     (".pdf", "application/pdf"),
 ];
 
-/// One part.
+/// A content part.
 #[derive(Debug, Serialize)]
 #[serde(untagged, rename_all_fields = "camelCase")]
 pub(super) enum Part<'a> {
@@ -180,7 +181,7 @@ pub(super) enum Part<'a> {
     },
 }
 
-/// Bytes in base64.
+/// Inline media, encoded as base64.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Inline<'a> {
@@ -188,7 +189,7 @@ pub(super) struct Inline<'a> {
     data: Cow<'a, str>,
 }
 
-/// Something at an address.
+/// Media referenced by URL.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct File<'a> {
@@ -197,7 +198,7 @@ pub(super) struct File<'a> {
     file_uri: Cow<'a, str>,
 }
 
-/// A tool that the model called.
+/// A tool call made by the model.
 #[derive(Debug, Serialize)]
 pub(super) struct Call<'a> {
     pub(super) id: Cow<'a, str>,
@@ -205,18 +206,18 @@ pub(super) struct Call<'a> {
     pub(super) args: Box<RawValue>,
 }
 
-/// What a tool gave back.
+/// The result of a tool call.
 #[derive(Debug, Serialize)]
 pub(super) struct FunctionResponse<'a> {
     pub(super) id: Cow<'a, str>,
     pub(super) name: Cow<'a, str>,
     pub(super) response: Response,
-    /// What of it is no text.
+    /// The parts of the result that are not text.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) parts: Vec<Part<'a>>,
 }
 
-/// The names under which Google's models look for either.
+/// A tool's output or error, under the key that Google's models expect.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Response {
@@ -225,7 +226,8 @@ pub(super) enum Response {
 }
 
 impl<'a> Part<'a> {
-    /// What is bounded as a picture is said to be one, also where its address does not tell which kind: Gemini would take a document or a film there.
+    /// Encodes an image, with an image media type even if its URL shows none. The cost bound assumes an
+    /// image, and Gemini would otherwise accept a document or a video at that URL.
     pub(super) fn image(source: Source<'a>) -> Self {
         let mut part = Self::from(source);
         if let Self::File { file_data } = &mut part {
@@ -248,5 +250,5 @@ impl<'a> From<Source<'a>> for Part<'a> {
 
 fn media_type(url: &str) -> Option<&'static str> {
     let path = url.split(['?', '#']).next().unwrap_or_default().to_ascii_lowercase();
-    MEDIA_TYPES.iter().find(|(end, _)| path.ends_with(end)).map(|(_, media_type)| *media_type)
+    MEDIA_TYPES.iter().find(|(extension, _)| path.ends_with(extension)).map(|(_, media_type)| *media_type)
 }

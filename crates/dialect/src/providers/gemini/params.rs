@@ -11,12 +11,12 @@ use std::mem;
 const JSON: &str = "application/json";
 
 /// Gemini's seeds have 31 bits, OpenAI's 64.
-const SEEDS: i64 = 1 << 31;
+const SEED_MODULUS: i64 = 1 << 31;
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct GenerationConfig<'a> {
-    /// Thoughts included.
+    /// The output limit, including thinking tokens.
     #[serde(skip_serializing_if = "Option::is_none")]
     max_output_tokens: Option<u64>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -45,12 +45,12 @@ pub(super) struct GenerationConfig<'a> {
     logprobs: Option<LogprobsConfig>,
 }
 
-/// The wish for log probabilities.
+/// The parameters that request log probabilities.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct LogprobsConfig {
     response_logprobs: bool,
-    /// Of how many alternatives to each token.
+    /// The number of alternatives per token.
     #[serde(skip_serializing_if = "Option::is_none")]
     logprobs: Option<u64>,
 }
@@ -65,63 +65,64 @@ impl LogprobsConfig {
     }
 }
 
-/// How much it thinks: as the client says it in Google's own words, or by itself.
+/// The `thinkingConfig`: the client's native value, or a level derived from the reasoning effort.
 #[derive(Debug, Serialize)]
 #[serde(untagged, rename_all_fields = "camelCase")]
 enum Thinking<'a> {
-    Own(&'a RawValue),
-    Of { include_thoughts: bool, thinking_level: &'static str },
+    Native(&'a RawValue),
+    Level { include_thoughts: bool, thinking_level: &'static str },
 }
 
 impl<'a> GenerationConfig<'a> {
-    /// Takes it out of a request, in which a client may also say in Google's words how much to think.
+    /// Takes the parameters from a request. `thinking` is the client's native `thinkingConfig`, which
+    /// overrides the reasoning effort.
     pub(super) fn take(
-        dialogue: &mut ParsedRequest<'a>,
+        parsed: &mut ParsedRequest<'a>,
         thinking: Option<&'a RawValue>,
         logprobs: Option<LogprobsConfig>,
     ) -> Result<Self, Untranslatable> {
-        let (response_mime_type, response_json_schema) = match dialogue.format {
+        let (response_mime_type, response_json_schema) = match parsed.format {
             ResponseFormat::Text => (None, None),
             ResponseFormat::Json => (Some(JSON), None),
             ResponseFormat::Schema(schema) => (Some(JSON), Some(schema)),
         };
-        let level = dialogue.effort.as_deref().and_then(thinking_level);
-        let of_level = |thinking_level| Thinking::Of { include_thoughts: true, thinking_level };
-        let rest = &mut dialogue.rest;
+        let level = parsed.effort.as_deref().and_then(thinking_level);
+        let from_level = |thinking_level| Thinking::Level { include_thoughts: true, thinking_level };
+        let rest = &mut parsed.rest;
         Ok(Self {
-            max_output_tokens: dialogue.output_limit,
-            stop_sequences: mem::take(&mut dialogue.stops),
+            max_output_tokens: parsed.output_limit,
+            stop_sequences: mem::take(&mut parsed.stops),
             temperature: rest.take("temperature")?,
             top_p: rest.take("top_p")?,
             top_k: rest.take("top_k")?,
-            seed: rest.take::<i64>("seed")?.map(|seed| seed.rem_euclid(SEEDS)),
-            frequency_penalty: rest.take("frequency_penalty")?.filter(is_penalty),
-            presence_penalty: rest.take("presence_penalty")?.filter(is_penalty),
+            seed: rest.take::<i64>("seed")?.map(|seed| seed.rem_euclid(SEED_MODULUS)),
+            frequency_penalty: rest.take("frequency_penalty")?.filter(is_nonzero),
+            presence_penalty: rest.take("presence_penalty")?.filter(is_nonzero),
             response_mime_type,
             response_json_schema,
             response_modalities: modalities(rest.take("modalities")?.unwrap_or_default())?,
-            thinking_config: thinking.map(Thinking::Own).or(level.map(of_level)),
+            thinking_config: thinking.map(Thinking::Native).or(level.map(from_level)),
             logprobs,
         })
     }
 }
 
-/// Other than text there are pictures. Sound would need a voice, which OpenAI alone has.
-fn modalities(asked: Vec<Cow<'_, str>>) -> Result<Vec<&'static str>, Untranslatable> {
+/// Converts the output modalities. Audio is unsupported, because it needs one of OpenAI's voices.
+fn modalities(requested: Vec<Cow<'_, str>>) -> Result<Vec<&'static str>, Untranslatable> {
     let named = |modality: Cow<'_, str>| match &*modality {
         "text" => Ok("TEXT"),
         "image" => Ok("IMAGE"),
         _ => Err(Untranslatable::Unsupported { field: "modalities" }),
     };
-    asked.into_iter().map(named).collect()
+    requested.into_iter().map(named).collect()
 }
 
-/// A penalty of nothing is left out: some models take none, and many clients always send it.
-fn is_penalty(penalty: &f64) -> bool {
+/// Returns whether to send a penalty. Many clients always send 0, and some models reject any penalty.
+fn is_nonzero(penalty: &f64) -> bool {
     *penalty != 0.0
 }
 
-/// The levels that every model of today knows. None of them can be kept from thinking.
+/// Maps a reasoning effort to a level that every current model supports. None of them can disable thinking.
 pub(super) fn thinking_level(effort: &str) -> Option<&'static str> {
     match effort {
         "none" | "minimal" | "low" => Some("LOW"),

@@ -18,7 +18,7 @@ use std::mem;
 #[serde(rename_all = "camelCase")]
 struct Request<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
-    system_instruction: Option<System<'a>>,
+    system_instruction: Option<SystemInstruction<'a>>,
     contents: Vec<Content<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tools: Option<[Tools<'a>; 1]>,
@@ -30,73 +30,76 @@ struct Request<'a> {
 }
 
 #[derive(Debug, Serialize)]
-struct System<'a> {
+struct SystemInstruction<'a> {
     parts: Vec<Part<'a>>,
 }
 
-/// What Google's own layer for clients of OpenAI's API takes under `extra_body`. Of that, content that is cached there is missing here: no bound of
-/// ours would cover it.
+/// The `extra_body` of Google's OpenAI-compatible API. `cached_content` is not accepted, because the cost
+/// bound would not cover it.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct ExtraBody<'a> {
     #[serde(borrow)]
-    google: OwnWords<'a>,
+    google: GoogleOptions<'a>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct OwnWords<'a> {
+struct GoogleOptions<'a> {
     #[serde(borrow)]
     thinking_config: Option<&'a RawValue>,
     #[serde(borrow)]
     safety_settings: Option<&'a RawValue>,
 }
 
-/// The request in Gemini's words.
+/// Encodes a chat request for Gemini.
 ///
 /// # Errors
-/// It asks for something that Gemini does not have.
+/// The request uses a feature that Gemini does not support.
 pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
     let mut fields = ObjectReader::of(body)?;
     let logprobs = LogprobsConfig::take(&mut fields)?;
-    let mut dialogue = ParsedRequest::of(fields)?;
-    let own = own_words(&mut dialogue.rest)?;
-    let generation_config = GenerationConfig::take(&mut dialogue, own.thinking_config, logprobs)?;
-    let Messages { system, contents, ignored, .. } = Messages::of(mem::take(&mut dialogue.turns))?;
-    let hints = hints_ignored(&mut dialogue)?;
+    let mut parsed = ParsedRequest::of(fields)?;
+    let options = take_google_options(&mut parsed.rest)?;
+    let generation_config = GenerationConfig::take(&mut parsed, options.thinking_config, logprobs)?;
+    let Messages { system, contents, ignored, .. } = Messages::of(mem::take(&mut parsed.turns))?;
+    let hints = ignored_hints(&mut parsed)?;
     let ignored =
-        ignored.into_iter().chain(hints).chain(dialogue.ignored_fields()).map(str::to_owned).collect();
+        ignored.into_iter().chain(hints).chain(parsed.ignored_fields()).map(str::to_owned).collect();
     let request = Request {
-        system_instruction: (!system.is_empty()).then_some(System { parts: system }),
+        system_instruction: (!system.is_empty()).then_some(SystemInstruction { parts: system }),
         contents,
-        tool_config: encode_tool_choice(dialogue.tool_choice, &dialogue.tools),
-        tools: encode_tools(dialogue.tools),
-        safety_settings: own.safety_settings,
+        tool_config: encode_tool_choice(parsed.tool_choice, &parsed.tools),
+        tools: encode_tools(parsed.tools),
+        safety_settings: options.safety_settings,
         generation_config,
     };
-    let method = if dialogue.is_stream { "streamGenerateContent?alt=sse" } else { "generateContent" };
+    let method = if parsed.is_stream { "streamGenerateContent?alt=sse" } else { "generateContent" };
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-    Ok(TranslatedRequest { path: method_path(&dialogue.model, method).into(), body: body.into(), ignored })
+    Ok(TranslatedRequest { path: method_path(&parsed.model, method).into(), body: body.into(), ignored })
 }
 
-fn own_words<'a>(rest: &mut ObjectReader<'a>) -> Result<OwnWords<'a>, Untranslatable> {
-    let Some(extra) = rest.take::<&RawValue>("extra_body")? else { return Ok(OwnWords::default()) };
+fn take_google_options<'a>(rest: &mut ObjectReader<'a>) -> Result<GoogleOptions<'a>, Untranslatable> {
+    let Some(extra) = rest.take::<&RawValue>("extra_body")? else { return Ok(GoogleOptions::default()) };
     let extra = serde_json::from_str::<ExtraBody<'_>>(extra.get());
     extra.map(|extra| extra.google).map_err(|_| Untranslatable::Unsupported { field: "extra_body" })
 }
 
-/// Wishes that have a field, but cannot be granted as they are said.
-fn hints_ignored(dialogue: &mut ParsedRequest<'_>) -> Result<Vec<&'static str>, Untranslatable> {
-    let effort = dialogue.effort.as_deref();
-    let one_at_a_time = dialogue.rest.take("parallel_tool_calls")? == Some(false);
-    let tier = dialogue.rest.take::<Cow<'_, str>>("service_tier")?;
+/// Returns the names of the known parameters that Gemini cannot honour as given.
+fn ignored_hints(parsed: &mut ParsedRequest<'_>) -> Result<Vec<&'static str>, Untranslatable> {
+    let effort = parsed.effort.as_deref();
+    let is_sequential = parsed.rest.take("parallel_tool_calls")? == Some(false);
+    let tier = parsed.rest.take::<Cow<'_, str>>("service_tier")?;
     let hints = [
-        ("reasoning_effort", effort.is_some_and(|said| said == "none" || thinking_level(said).is_none())),
-        ("parallel_tool_calls", one_at_a_time && !dialogue.tools.is_empty()),
-        ("tools.cache_control", dialogue.tools.iter().any(|tool| tool.cache.is_some())),
-        // All others that the gateway lets through mean the ordinary price.
+        (
+            "reasoning_effort",
+            effort.is_some_and(|effort| effort == "none" || thinking_level(effort).is_none()),
+        ),
+        ("parallel_tool_calls", is_sequential && !parsed.tools.is_empty()),
+        ("tools.cache_control", parsed.tools.iter().any(|tool| tool.cache.is_some())),
+        // Every other tier that the gateway accepts has the standard price.
         ("service_tier", tier.as_deref() == Some("flex")),
-        ("user", dialogue.end_user.is_some()),
+        ("user", parsed.end_user.is_some()),
     ];
     Ok(hints.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(field, _)| field).collect())
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::collections::VecDeque;
 
-/// An answer, or as much of it as an event brings.
+/// A buffered response, or one event of a stream.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Response<'a> {
@@ -23,7 +23,7 @@ pub(super) struct Response<'a> {
     #[serde(borrow, default)]
     candidates: VecDeque<Candidate<'a>>,
     #[serde(default)]
-    prompt_feedback: Option<Feedback>,
+    prompt_feedback: Option<PromptFeedback>,
     #[serde(borrow, default)]
     usage_metadata: Option<&'a RawValue>,
 }
@@ -61,20 +61,20 @@ struct Part<'a> {
     #[serde(default)]
     thought_signature: Option<String>,
     #[serde(borrow, default)]
-    function_call: Option<Called<'a>>,
+    function_call: Option<FunctionCall<'a>>,
     #[serde(default)]
-    inline_data: Option<Inline>,
+    inline_data: Option<InlineData>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Inline {
+struct InlineData {
     mime_type: String,
     data: String,
 }
 
 #[derive(Deserialize)]
-struct Called<'a> {
+struct FunctionCall<'a> {
     #[serde(default)]
     id: Option<String>,
     name: String,
@@ -82,17 +82,17 @@ struct Called<'a> {
     args: Option<&'a RawValue>,
 }
 
-/// Why a prompt got no answer.
+/// The reason why a prompt was blocked.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Feedback {
+struct PromptFeedback {
     #[serde(default)]
     block_reason: Option<String>,
     #[serde(default)]
     block_reason_message: Option<String>,
 }
 
-/// A completion, or a chunk of one.
+/// A chat completion or chunk.
 #[derive(Serialize)]
 pub(super) struct Completion<'a, C> {
     id: &'a str,
@@ -115,7 +115,7 @@ struct Choice<'a> {
     finish_reason: &'static str,
 }
 
-/// What a model says, or a part of it.
+/// An assistant message, or a delta of one.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Message<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -125,7 +125,7 @@ pub(super) struct Message<'a> {
     refusal: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
     reasoning_content: String,
-    /// Where OpenRouter and those after it have the pictures that a model makes.
+    /// Generated images, in the field that OpenRouter introduced.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     images: Vec<Image>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -138,17 +138,17 @@ pub(super) struct Message<'a> {
 struct Image {
     #[serde(rename = "type")]
     kind: &'static str,
-    image_url: Address,
+    image_url: ImageUrl,
 }
 
 #[derive(Debug, Serialize)]
-struct Address {
+struct ImageUrl {
     url: String,
 }
 
 #[derive(Debug, Serialize)]
 struct Call<'a> {
-    /// Its place among all calls of an answer, which streams say.
+    /// The call's index within the response. Only streams include it.
     #[serde(skip_serializing_if = "Option::is_none")]
     index: Option<u64>,
     id: String,
@@ -165,42 +165,43 @@ struct Function<'a> {
     arguments: &'a str,
 }
 
-/// What a model says, and why it ends if it does.
+/// A decoded candidate, with its finish reason if it has ended.
 pub(super) struct DecodedCandidate<'a> {
-    /// Of which of the answers that were asked for.
+    /// The candidate's index among those requested.
     pub(super) index: u64,
-    pub(super) said: Message<'a>,
+    pub(super) message: Message<'a>,
     pub(super) logprobs: Option<Logprobs>,
     pub(super) finish_reason: Option<&'static str>,
 }
 
-/// Of an answer that is not whole, neither by the model's own will nor by its limit.
-const WITHHELD: &str = "content_filter";
+/// The finish reason of an incomplete response that neither the model nor the output limit ended.
+const CONTENT_FILTER: &str = "content_filter";
 
 impl<'a> Response<'a> {
-    /// What the next candidate says here, after so many calls; `None` if nothing more is said.
+    /// Takes and decodes the next candidate. Returns `None` if none is left. `n_calls` counts the tool calls
+    /// so far.
     pub(super) fn next_candidate(&mut self, n_calls: &mut u64) -> Option<DecodedCandidate<'a>> {
         let Some(candidate) = self.candidates.pop_front() else {
-            return self.prompt_feedback.take()?.turn();
+            return self.prompt_feedback.take()?.into_candidate();
         };
-        let mut said = Message::default();
+        let mut message = Message::default();
         for part in candidate.content.parts {
-            said.add(part, &self.response_id, n_calls);
+            message.add(part, &self.response_id, n_calls);
         }
         let finish_reason = candidate.finish_reason.map(|reason| finish_reason(&reason, *n_calls > 0));
-        said.refusal = candidate.finish_message.filter(|_| finish_reason == Some(WITHHELD));
+        message.refusal = candidate.finish_message.filter(|_| finish_reason == Some(CONTENT_FILTER));
         Some(DecodedCandidate {
             index: candidate.index,
-            said,
+            message,
             logprobs: candidate.logprobs_result.map(Logprobs::from),
             finish_reason,
         })
     }
 
-    /// Whether the prompt itself is refused: no candidate comes, however many were asked for.
+    /// Returns whether the prompt was blocked. No candidate follows, however many were requested.
     pub(super) fn is_blocked(&self) -> bool {
         self.candidates.is_empty()
-            && self.prompt_feedback.as_ref().is_some_and(|said| said.block_reason.is_some())
+            && self.prompt_feedback.as_ref().is_some_and(|feedback| feedback.block_reason.is_some())
     }
 
     /// Counts the searches of the candidates that [`Self::next_candidate`] has not taken yet.
@@ -214,7 +215,7 @@ impl<'a> Response<'a> {
         Some(Usage::read(self.usage_metadata?)?.with_tool_calls(calls))
     }
 
-    /// It, with these choices.
+    /// Builds a chat completion or chunk with these choices.
     pub(super) fn to_completion<C>(
         &self,
         object: &'static str,
@@ -232,33 +233,34 @@ impl<C> Completion<'_, C> {
     }
 }
 
-impl Feedback {
-    fn turn<'a>(self) -> Option<DecodedCandidate<'a>> {
+impl PromptFeedback {
+    fn into_candidate<'a>(self) -> Option<DecodedCandidate<'a>> {
         let reason = self.block_reason?;
         let refusal = Some(self.block_reason_message.unwrap_or(reason));
         Some(DecodedCandidate {
             index: 0,
-            said: Message { refusal, ..Message::default() },
+            message: Message { refusal, ..Message::default() },
             logprobs: None,
-            finish_reason: Some(WITHHELD),
+            finish_reason: Some(CONTENT_FILTER),
         })
     }
 }
 
 impl<'a> Message<'a> {
-    /// Adds a part. What is none of these is of tools that Google runs itself, which no request of ours asks for.
-    fn add(&mut self, part: Part<'a>, answer: &str, n_calls: &mut u64) {
+    /// Adds a part. Other part types come from hosted tools, which a translated request never enables.
+    fn add(&mut self, part: Part<'a>, response_id: &str, n_calls: &mut u64) {
         let signature = part.thought_signature.map(|signature| ExtraContent::of(signature.into()));
-        if let Some(Called { id, name, args }) = part.function_call {
-            let id = id.filter(|id| !id.is_empty()).unwrap_or_else(|| format!("call_{answer}_{n_calls}"));
+        if let Some(FunctionCall { id, name, args }) = part.function_call {
+            let id =
+                id.filter(|id| !id.is_empty()).unwrap_or_else(|| format!("call_{response_id}_{n_calls}"));
             let function = Function { name, arguments: args.map_or("{}", RawValue::get) };
             let index = Some(*n_calls);
             self.tool_calls.push(Call { index, id, kind: "function", function, extra_content: signature });
             *n_calls += 1;
             return;
         }
-        if let Some(Inline { mime_type, data }) = part.inline_data {
-            let image_url = Address { url: format!("data:{mime_type};base64,{data}") };
+        if let Some(InlineData { mime_type, data }) = part.inline_data {
+            let image_url = ImageUrl { url: format!("data:{mime_type};base64,{data}") };
             self.images.push(Image { kind: "image_url", image_url });
         }
         match part.text {
@@ -277,33 +279,33 @@ fn finish_reason(reason: &str, has_calls: bool) -> &'static str {
         "STOP" if has_calls => "tool_calls",
         "STOP" => "stop",
         "MAX_TOKENS" => "length",
-        _ => WITHHELD,
+        _ => CONTENT_FILTER,
     }
 }
 
-/// The answer; `None` if it is none.
+/// Decodes a buffered response into a chat completion. Returns `None` if the body cannot be parsed.
 pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
-    let mut generated: Response<'_> = serde_json::from_slice(body).ok()?;
-    let (usage, turn) = (generated.usage(generated.tool_calls()), generated.next_candidate(&mut 0));
-    let turn = match (turn, &usage) {
-        (Some(turn), _) => turn,
-        // It has cost something, and there is nothing.
+    let mut response: Response<'_> = serde_json::from_slice(body).ok()?;
+    let (usage, candidate) = (response.usage(response.tool_calls()), response.next_candidate(&mut 0));
+    let candidate = match (candidate, &usage) {
+        (Some(candidate), _) => candidate,
+        // The request was billed but produced no candidate.
         (None, Some(_)) => DecodedCandidate {
             index: 0,
-            said: Message::default(),
+            message: Message::default(),
             logprobs: None,
-            finish_reason: Some(WITHHELD),
+            finish_reason: Some(CONTENT_FILTER),
         },
         (None, None) => return error::decode(body),
     };
-    let mut message = Message { role: Some("assistant"), ..turn.said };
+    let mut message = Message { role: Some("assistant"), ..candidate.message };
     message.tool_calls.iter_mut().for_each(|call| call.index = None);
     let choice = Choice {
         index: 0,
         message,
-        logprobs: turn.logprobs,
-        finish_reason: turn.finish_reason.unwrap_or("stop"),
+        logprobs: candidate.logprobs,
+        finish_reason: candidate.finish_reason.unwrap_or("stop"),
     };
-    let told = generated.to_completion("chat.completion", created, [choice]).with_usage(usage);
-    serde_json::to_vec(&told).ok().map(Bytes::from)
+    let completion = response.to_completion("chat.completion", created, [choice]).with_usage(usage);
+    serde_json::to_vec(&completion).ok().map(Bytes::from)
 }

@@ -12,11 +12,11 @@ use serde::Serialize;
 
 const CHUNK: &str = "chat.completion.chunk";
 
-/// What is known of a stream so far.
+/// The state of a stream being decoded.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     created: u64,
-    /// Tools that were called.
+    /// The number of function calls so far.
     n_calls: u64,
     /// Searches so far. A later event may repeat those of an earlier one.
     tool_calls: ToolCalls,
@@ -38,46 +38,46 @@ impl Decoder {
         Self { created, n_calls: 0, tool_calls: ToolCalls::NONE, has_begun: false, has_ended: false }
     }
 
-    pub(crate) fn decode(&mut self, event: &Event<'_>, into: &mut Vec<u8>) {
-        let before = into.len();
+    pub(crate) fn decode(&mut self, event: &Event<'_>, out: &mut Vec<u8>) {
+        let before = out.len();
         if let Some(data) = &event.data {
             match serde_json::from_slice(data) {
-                Ok(generated) => self.tell(generated, into),
-                Err(_) => into.extend_from_slice(&unreadable_event()),
+                Ok(response) => self.decode_event(response, out),
+                Err(_) => out.extend_from_slice(&unreadable_event()),
             }
-            if into.len() == before
+            if out.len() == before
                 && let Some(error) = error::decode(data)
             {
-                write_json_event(&error, into);
+                write_json_event(&error, out);
             }
         }
-        if into.len() == before {
-            write_keep_alive(into);
+        if out.len() == before {
+            write_keep_alive(out);
         }
     }
 
-    fn tell(&mut self, mut generated: Response<'_>, into: &mut Vec<u8>) {
-        let is_blocked = generated.is_blocked();
-        self.tool_calls = self.tool_calls.max(generated.tool_calls());
-        while let Some(mut turn) = generated.next_candidate(&mut self.n_calls) {
-            turn.said.role = (!self.has_begun).then_some("assistant");
-            (self.has_begun, self.has_ended) = (true, self.has_ended || turn.finish_reason.is_some());
+    fn decode_event(&mut self, mut response: Response<'_>, out: &mut Vec<u8>) {
+        let is_blocked = response.is_blocked();
+        self.tool_calls = self.tool_calls.max(response.tool_calls());
+        while let Some(mut candidate) = response.next_candidate(&mut self.n_calls) {
+            candidate.message.role = (!self.has_begun).then_some("assistant");
+            (self.has_begun, self.has_ended) = (true, self.has_ended || candidate.finish_reason.is_some());
             let choice = Choice {
-                index: turn.index,
-                delta: turn.said,
-                logprobs: turn.logprobs,
-                finish_reason: turn.finish_reason,
+                index: candidate.index,
+                delta: candidate.message,
+                logprobs: candidate.logprobs,
+                finish_reason: candidate.finish_reason,
             };
-            write_event(&generated.to_completion(CHUNK, self.created, [choice]), into);
+            write_event(&response.to_completion(CHUNK, self.created, [choice]), out);
         }
-        // What it has come to before its end, each event says.
+        // Every event carries the running usage. It is reported only once a candidate has finished.
         if self.has_ended
-            && let Some(usage) = generated.usage(self.tool_calls)
+            && let Some(usage) = response.usage(self.tool_calls)
         {
             let none: [Choice<'_>; 0] = [];
-            write_event(&generated.to_completion(CHUNK, self.created, none).with_usage(Some(usage)), into);
+            write_event(&response.to_completion(CHUNK, self.created, none).with_usage(Some(usage)), out);
             if is_blocked {
-                into.extend_from_slice(DONE);
+                out.extend_from_slice(DONE);
             }
         }
     }

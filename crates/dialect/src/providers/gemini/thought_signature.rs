@@ -7,29 +7,30 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// Said of a call that came without a signature, as one that another provider's model made: Gemini refuses conversations where nothing is said.
+/// The placeholder for a tool call without a signature, such as one made by another provider's model. Gemini
+/// rejects a request that has neither.
 pub(super) const UNSIGNED: &str = "skip_thought_signature_validator";
 
-/// What stands under `extra_content`.
+/// The `extra_content` object.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ExtraContent<'a> {
     #[serde(borrow)]
-    google: Signed<'a>,
+    google: GoogleContent<'a>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Signed<'a> {
+struct GoogleContent<'a> {
     #[serde(borrow)]
     thought_signature: Cow<'a, str>,
 }
 
 impl<'a> ExtraContent<'a> {
-    /// With a signature for the client to keep.
+    /// Wraps a signature for the client to send back later.
     pub(super) const fn of(thought_signature: Cow<'a, str>) -> Self {
-        Self { google: Signed { thought_signature } }
+        Self { google: GoogleContent { thought_signature } }
     }
 
-    /// The signature that a client gives back; `None` if what it gives is another provider's.
+    /// Extracts the signature that a client sent back. Returns `None` if `extra` comes from another provider.
     pub(super) fn signature(extra: &'a RawValue) -> Option<Cow<'a, str>> {
         let extra: Self = serde_json::from_str(extra.get()).ok()?;
         Some(extra.google.thought_signature)

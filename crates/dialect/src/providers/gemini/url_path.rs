@@ -2,7 +2,7 @@
 
 use crate::wire::percent_encoding::encode_segment;
 
-/// Where a method of a model is, below the base URL.
+/// Returns the path of a model's method, relative to the base URL.
 pub(crate) fn method_path(model: &str, method: &str) -> String {
     format!("models/{}:{method}", encode_segment(model))
 }

@@ -10,41 +10,41 @@ const AUDIO: &str = "AUDIO";
 
 const IMAGE: &str = "IMAGE";
 
-/// What stands under `usageMetadata`. What is nothing is left out.
+/// The `usageMetadata` object. Google omits counts that are 0.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Metadata {
+struct UsageMetadata {
     prompt_token_count: u64,
     cached_content_token_count: u64,
     tool_use_prompt_token_count: u64,
     candidates_token_count: u64,
     thoughts_token_count: u64,
     total_token_count: u64,
-    prompt_tokens_details: Vec<OfModality>,
-    tool_use_prompt_tokens_details: Vec<OfModality>,
-    candidates_tokens_details: Vec<OfModality>,
-    /// How Vertex AI served it.
+    prompt_tokens_details: Vec<ModalityTokenCount>,
+    tool_use_prompt_tokens_details: Vec<ModalityTokenCount>,
+    candidates_tokens_details: Vec<ModalityTokenCount>,
+    /// The service tier, as Vertex AI reports it.
     traffic_type: String,
-    /// How the Gemini API served it.
+    /// The service tier, as the Gemini API reports it.
     service_tier: Option<String>,
-    cache_tokens_details: Vec<OfModality>,
+    cache_tokens_details: Vec<ModalityTokenCount>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct OfModality {
+struct ModalityTokenCount {
     modality: String,
     token_count: u64,
 }
 
-/// The same in OpenAI's words.
+/// The usage in OpenAI's format.
 #[derive(Debug, Serialize)]
 pub(super) struct Usage {
     prompt_tokens: u64,
     completion_tokens: u64,
     total_tokens: u64,
-    prompt_tokens_details: OfPrompt,
-    completion_tokens_details: OfCompletion,
+    prompt_tokens_details: PromptTokensDetails,
+    completion_tokens_details: CompletionTokensDetails,
     #[serde(skip_serializing_if = "Option::is_none")]
     server_tool_use: Option<ServerToolUse>,
     #[serde(skip)]
@@ -52,23 +52,23 @@ pub(super) struct Usage {
 }
 
 #[derive(Debug, Serialize)]
-struct OfPrompt {
+struct PromptTokensDetails {
     cached_tokens: u64,
     audio_tokens: u64,
     #[serde(skip_serializing_if = "is_zero")]
     image_tokens: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    cached_tokens_details: Option<OfCached>,
+    cached_tokens_details: Option<CachedTokensDetails>,
 }
 
 #[derive(Debug, Serialize)]
-struct OfCached {
+struct CachedTokensDetails {
     audio_tokens: u64,
     image_tokens: u64,
 }
 
 #[derive(Debug, Serialize)]
-struct OfCompletion {
+struct CompletionTokensDetails {
     reasoning_tokens: u64,
     audio_tokens: u64,
     #[serde(skip_serializing_if = "is_zero")]
@@ -76,38 +76,39 @@ struct OfCompletion {
 }
 
 impl Usage {
-    /// `None` if it cannot be read, or says nothing of the prompt.
+    /// Parses `usageMetadata`. Returns `None` if it is malformed or has no prompt tokens.
     pub(super) fn read(metadata: &RawValue) -> Option<Self> {
-        let said: Metadata = serde_json::from_str(metadata.get()).ok()?;
-        let (thoughts, candidates) = (said.thoughts_token_count, said.candidates_token_count);
-        // Some models count their thoughts among what they said, which shows in the total alone.
-        let is_included = said.total_token_count == said.prompt_token_count.saturating_add(candidates);
+        let reported: UsageMetadata = serde_json::from_str(metadata.get()).ok()?;
+        let (thoughts, candidates) = (reported.thoughts_token_count, reported.candidates_token_count);
+        // Some models include thinking tokens in the candidates' count. Only the total reveals this.
+        let is_included =
+            reported.total_token_count == reported.prompt_token_count.saturating_add(candidates);
         let completion = if is_included { candidates } else { candidates.saturating_add(thoughts) };
-        let prompt = said.prompt_token_count.saturating_add(said.tool_use_prompt_token_count);
+        let prompt = reported.prompt_token_count.saturating_add(reported.tool_use_prompt_token_count);
         let in_prompt = |modality| {
-            let of_tools = tokens_of(modality, &said.tool_use_prompt_tokens_details);
-            tokens_of(modality, &said.prompt_tokens_details).saturating_add(of_tools)
+            let tool_tokens = tokens_of(modality, &reported.tool_use_prompt_tokens_details);
+            tokens_of(modality, &reported.prompt_tokens_details).saturating_add(tool_tokens)
         };
-        let cached = OfCached {
-            audio_tokens: tokens_of(AUDIO, &said.cache_tokens_details),
-            image_tokens: tokens_of(IMAGE, &said.cache_tokens_details),
+        let cached = CachedTokensDetails {
+            audio_tokens: tokens_of(AUDIO, &reported.cache_tokens_details),
+            image_tokens: tokens_of(IMAGE, &reported.cache_tokens_details),
         };
-        let tiers =
-            [said.service_tier.as_deref().unwrap_or_default(), &said.traffic_type].map(ServiceTier::named);
-        (said.prompt_token_count > 0).then(|| Self {
+        let tiers = [reported.service_tier.as_deref().unwrap_or_default(), &reported.traffic_type]
+            .map(ServiceTier::named);
+        (reported.prompt_token_count > 0).then(|| Self {
             prompt_tokens: prompt,
             completion_tokens: completion,
-            total_tokens: said.total_token_count.max(prompt.saturating_add(completion)),
-            prompt_tokens_details: OfPrompt {
-                cached_tokens: said.cached_content_token_count,
+            total_tokens: reported.total_token_count.max(prompt.saturating_add(completion)),
+            prompt_tokens_details: PromptTokensDetails {
+                cached_tokens: reported.cached_content_token_count,
                 audio_tokens: in_prompt(AUDIO),
                 image_tokens: in_prompt(IMAGE),
                 cached_tokens_details: (cached.audio_tokens > 0 || cached.image_tokens > 0).then_some(cached),
             },
-            completion_tokens_details: OfCompletion {
+            completion_tokens_details: CompletionTokensDetails {
                 reasoning_tokens: thoughts,
-                audio_tokens: tokens_of(AUDIO, &said.candidates_tokens_details),
-                image_tokens: tokens_of(IMAGE, &said.candidates_tokens_details),
+                audio_tokens: tokens_of(AUDIO, &reported.candidates_tokens_details),
+                image_tokens: tokens_of(IMAGE, &reported.candidates_tokens_details),
             },
             server_tool_use: None,
             tier: tiers.into_iter().find(|tier| *tier != ServiceTier::Ordinary).unwrap_or_default(),
@@ -118,13 +119,13 @@ impl Usage {
         Self { server_tool_use: ServerToolUse::of(calls), ..self }
     }
 
-    /// The tier that served it, if its prices are not the ordinary ones.
+    /// Returns the service tier, unless it is the standard one.
     pub(super) fn tier(&self) -> Option<&'static str> {
         (self.tier != ServiceTier::Ordinary).then(|| self.tier.name())
     }
 }
 
-fn tokens_of(modality: &str, details: &[OfModality]) -> u64 {
+fn tokens_of(modality: &str, details: &[ModalityTokenCount]) -> u64 {
     let parts = details.iter().filter(|part| part.modality == modality);
     parts.map(|part| part.token_count).fold(0, u64::saturating_add)
 }

@@ -29,34 +29,38 @@ struct Instance<'a> {
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Parameters<'a> {
-    /// By itself it would cut a text that is too long.
+    /// Always false, because Vertex AI would otherwise truncate a long text.
     auto_truncate: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     output_dimensionality: Option<&'a RawValue>,
 }
 
-/// A request for Gemini's embeddings as Vertex AI takes it; `None` for any other request.
-pub(crate) fn encode_request(told: &TranslatedRequest) -> Option<TranslatedRequest> {
-    let model = told.path.strip_suffix(":batchEmbedContents")?;
-    let Batch { requests } = serde_json::from_slice(&told.body).ok()?;
+/// Converts a Gemini embeddings request for Vertex AI. Returns `None` for any other request.
+pub(crate) fn encode_request(translated: &TranslatedRequest) -> Option<TranslatedRequest> {
+    let model = translated.path.strip_suffix(":batchEmbedContents")?;
+    let Batch { requests } = serde_json::from_slice(&translated.body).ok()?;
     let output_dimensionality = requests.first().and_then(|request| request.output_dimensionality);
     let request = Request {
         instances: requests
             .iter()
-            .map(|each| Instance {
-                content: &each.content.parts[0].text,
-                task_type: each.task_type,
-                title: each.title,
+            .map(|entry| Instance {
+                content: &entry.content.parts[0].text,
+                task_type: entry.task_type,
+                title: entry.title,
             })
             .collect(),
         parameters: Parameters { auto_truncate: false, output_dimensionality },
     };
     let body = serde_json::to_vec(&request).ok()?.into();
-    Some(TranslatedRequest { path: format!("{model}:predict").into(), body, ignored: told.ignored.clone() })
+    Some(TranslatedRequest {
+        path: format!("{model}:predict").into(),
+        body,
+        ignored: translated.ignored.clone(),
+    })
 }
 
 #[derive(Deserialize)]
-struct Predicted<'a> {
+struct PredictResponse<'a> {
     #[serde(borrow)]
     predictions: Vec<Prediction<'a>>,
 }
@@ -81,12 +85,15 @@ struct Statistics<'a> {
     token_count: Option<&'a RawValue>,
 }
 
-/// The vectors as the request wants them written; `None` if there are none. There is a usage only if each of them says its tokens.
+/// Converts the response to OpenAI's format, in the encoding that `request` asks for. Returns `None` if the
+/// body has no embeddings.
+///
+/// Usage is reported only if every embedding has a token count.
 pub(super) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
-    let Predicted { predictions } = serde_json::from_slice(body).ok()?;
+    let PredictResponse { predictions } = serde_json::from_slice(body).ok()?;
     let embeddings = || predictions.iter().map(|prediction| &prediction.embeddings);
     let tokens = embeddings()
-        .try_fold(0_u64, |sum, each| sum.checked_add(json::token_count(each.statistics.token_count?)?));
+        .try_fold(0_u64, |sum, entry| sum.checked_add(json::token_count(entry.statistics.token_count?)?));
     let usage = tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0)));
-    embeddings::build_response(request, embeddings().map(|each| each.values), usage)
+    embeddings::build_response(request, embeddings().map(|entry| entry.values), usage)
 }
