@@ -35,7 +35,7 @@ impl ClientApi {
         let stored_state =
             if self == Self::Responses { StoredState::of(body) } else { StoredState::default() };
         let mut internal = ChatRequest::parse_translation(&decoded.body, self, body)?;
-        internal.set_uses_stored_context(stored_state.is_recalled);
+        internal.set_uses_stored_context(stored_state.uses_stored_context);
         let (url_params, ignored) = (url_params.clone(), decoded.ignored);
         let native = NativeRequest {
             api: self,

@@ -27,7 +27,7 @@ pub(crate) struct ParsedRequest<'a> {
     pub(crate) effort: Option<Cow<'a, str>>,
     pub(crate) end_user: Option<Cow<'a, str>>,
     /// The names of message fields that are not translated.
-    pub(crate) unheard: BTreeSet<String>,
+    pub(crate) unknown_fields: BTreeSet<String>,
     /// All other fields.
     pub(crate) rest: ObjectReader<'a>,
 }
@@ -151,14 +151,14 @@ impl<'a> ParsedRequest<'a> {
             format: rest.take("response_format")?.map_or(Ok(ResponseFormat::Text), format)?,
             effort: rest.take("reasoning_effort")?,
             end_user: users.1.or(users.0).filter(|user| !user.is_empty()),
-            unheard: unknown_fields,
+            unknown_fields,
             rest,
         })
     }
 
     /// Returns the names of all fields that were not consumed.
     pub(crate) fn ignored_fields(&self) -> impl Iterator<Item = &str> {
-        self.unheard.iter().map(String::as_str).chain(self.rest.remaining())
+        self.unknown_fields.iter().map(String::as_str).chain(self.rest.remaining())
     }
 }
 

@@ -10,7 +10,7 @@ use serde::Serialize;
 /// A writer of one stream's chunks, with their shared metadata and the state of tool calls.
 #[derive(Debug)]
 pub(crate) struct ChunkWriter {
-    pub(crate) heading: ResponseMetadata,
+    pub(crate) metadata: ResponseMetadata,
     /// The number of tool calls started.
     n_calls: u64,
     /// Whether the last tool call has no arguments yet.
@@ -86,8 +86,8 @@ impl<'a> ChunkDelta<'a> {
 }
 
 impl ChunkWriter {
-    pub(crate) const fn new(heading: ResponseMetadata) -> Self {
-        Self { heading, n_calls: 0, lacks_arguments: false }
+    pub(crate) const fn new(metadata: ResponseMetadata) -> Self {
+        Self { metadata, n_calls: 0, lacks_arguments: false }
     }
 
     /// Checks whether the stream has a tool call.
@@ -143,7 +143,7 @@ impl ChunkWriter {
     }
 
     fn chunk(&self, choices: &[Choice<'_>], usage: Option<UsageBuilder>, into: &mut Vec<u8>) {
-        let ResponseMetadata { id, model, created } = &self.heading;
+        let ResponseMetadata { id, model, created } = &self.metadata;
         let service_tier = usage.and_then(|usage| usage.tier);
         let object = "chat.completion.chunk";
         write_event(&Chunk { id, object, created: *created, model, choices, usage, service_tier }, into);

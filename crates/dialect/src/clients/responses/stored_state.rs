@@ -11,7 +11,7 @@ pub(crate) struct StoredState {
     /// The field, if any, that requires a provider with a native Responses API.
     pub(crate) field: Option<&'static str>,
     /// Whether the provider adds stored turns or reasoning to the prompt.
-    pub(crate) is_recalled: bool,
+    pub(crate) uses_stored_context: bool,
 }
 
 #[derive(Deserialize)]
@@ -37,7 +37,7 @@ impl StoredState {
     /// use stored context, because the provider may still accept it.
     pub(crate) fn of(body: &[u8]) -> Self {
         let Ok(request) = serde_json::from_slice::<RequestFields<'_>>(body) else {
-            return Self { field: None, is_recalled: true };
+            return Self { field: None, uses_stored_context: true };
         };
         let is_background = request.background.is_some_and(|value| value.get() != "false");
         let continues = request.previous_response_id.map(|_| "previous_response_id");
@@ -52,7 +52,7 @@ impl StoredState {
         };
         Self {
             field: continues.or_else(|| is_background.then_some("background")),
-            is_recalled: continues.is_some() || items.is_some_and(uses_stored_items),
+            uses_stored_context: continues.is_some() || items.is_some_and(uses_stored_items),
         }
     }
 }
@@ -64,9 +64,9 @@ mod tests {
     #[test]
     fn previous_responses_and_reasoning_without_content_use_stored_context() {
         let detect = |fields: &str| {
-            let StoredState { field, is_recalled } =
+            let StoredState { field, uses_stored_context } =
                 StoredState::of(format!(r#"{{"model":"m",{fields}}}"#).as_bytes());
-            (field, is_recalled)
+            (field, uses_stored_context)
         };
         assert_eq!(detect(r#""input":"Hi","previous_response_id":null,"background":false"#), (None, false));
         assert_eq!(

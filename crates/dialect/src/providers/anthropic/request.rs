@@ -78,14 +78,14 @@ pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> 
         format,
         effort,
         end_user,
-        unheard,
+        unknown_fields,
         mut rest,
     } = ParsedRequest::read(body)?;
     let (system, messages) = encode_messages(turns)?;
     let parallel = rest.take::<bool>("parallel_tool_calls")?;
     let is_forced = !tools.is_empty() && matches!(tool_choice, Some(ToolChoice::Any | ToolChoice::Only(_)));
     let (thinking, effort) = encode_thinking(rest.take("thinking")?, effort, is_forced);
-    let mut ignored = Vec::from_iter(unheard);
+    let mut ignored = Vec::from_iter(unknown_fields);
     let sampling = Sampling::take(&mut rest, thinking.as_ref(), &mut ignored)?;
     let (schema, is_json) = match format {
         ResponseFormat::Text => (None, false),

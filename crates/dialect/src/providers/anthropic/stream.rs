@@ -107,7 +107,7 @@ impl Decoder {
         match event {
             StreamEvent::MessageStart { message } => {
                 let MessageStart { id, model, usage } = message;
-                (self.chunks.heading.id, self.chunks.heading.model, self.usage) = (id, model, usage);
+                (self.chunks.metadata.id, self.chunks.metadata.model, self.usage) = (id, model, usage);
                 self.chunks.begin(out);
             }
             StreamEvent::ContentBlockStart { content_block: Block::ToolUse { id, name } } => {

@@ -89,7 +89,7 @@ pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> 
         stream: parsed.is_stream,
     };
     let hints = hints.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(field, _)| field);
-    let dropped = parsed.unheard.iter().map(String::as_str);
+    let dropped = parsed.unknown_fields.iter().map(String::as_str);
     let ignored =
         ignored.into_iter().chain(hints).chain(dropped).chain(rest.remaining()).map(str::to_owned).collect();
     let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;

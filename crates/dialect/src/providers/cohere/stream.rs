@@ -83,7 +83,7 @@ impl Decoder {
         let StreamEvent { kind, id, delta } = serde_json::from_slice(data).ok()?;
         match kind.as_str() {
             "message-start" => {
-                self.chunks.heading.id = id.unwrap_or_default();
+                self.chunks.metadata.id = id.unwrap_or_default();
                 self.chunks.begin(out);
             }
             "content-start" | "content-delta" => {
