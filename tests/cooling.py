@@ -21,7 +21,7 @@ from support.wait import eventually
 
 P99_MAX_MS = 100
 BODY = {"messages": [{"role": "user", "content": "hello"}], "max_tokens": 1}
-ASKED, KEPT = "a pause is wanted, and other nodes are told", "a pause that another node was asked for is kept"
+ASKED, KEPT = "sharing a provider's cooldown with the other nodes", "applying a provider's cooldown from another node"
 
 
 def pause_once(cluster, busy, key, number):

@@ -108,7 +108,7 @@ def test_no_provider_is_where_machines_are_told_their_credentials(cluster, sdk):
     with pytest.raises(openai.APIStatusError) as refused:
         sdk.with_options(max_retries=0).chat.completions.create(model="metadata", messages=MESSAGES)
     assert refused.value.code == "no_usable_provider"
-    assert "no provider may be at 169.254.169.254, where machines are told their credentials" in logs(cluster)
+    assert "a provider may not use the address 169.254.169.254, which belongs to a cloud metadata service" in logs(cluster)
 
 
 @pytest.mark.parametrize("header", ["authorization", "x-quorate-key", "x-api-key", "api-key", "x-goog-api-key"])

@@ -159,11 +159,11 @@ def test_the_command_line_takes_rates_as_everybody_writes_them(cluster):
     shown = {(budget["unit"], budget["bucket"], budget["window"], budget["limit"]) for budget in budgets}
     assert shown == {("requests", "minute", None, 60), ("tokens", "minute", None, 100_000)}
     told = done(cluster, "budget", "explain", f"key:{key['id']}")
-    assert "of 60 requests (bucket that fills in a minute) 0 are spent" in told, told
+    assert "limit 60 requests (rate limit per minute): 0 spent" in told, told
 
 
 def test_a_bucket_with_a_window_is_refused(cluster):
-    with pytest.raises(Refused, match="a bucket has no window") as refused:
+    with pytest.raises(Refused, match="give either bucket or window, not both") as refused:
         cluster.admin.key(budgets=[{"unit": "requests", "bucket": "minute", "window": "day", "limit": 6}])
     assert refused.value.status == 400
 

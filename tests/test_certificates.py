@@ -36,7 +36,7 @@ def test_the_authority_is_replaced_under_load_and_no_request_fails(own_cluster):
     (before,) = own_cluster.admin.get("/authority")["roots"]
     environment = {"QUORATE_SERVER": own_cluster.nodes[0].admin_url, "QUORATE_TOKEN": own_cluster.token}
     without = run("authority", "rotate", **environment)
-    assert without.returncode == 7 and "say why" in without.stderr, without
+    assert without.returncode == 7 and "needs a reason" in without.stderr, without
 
     def replaced():
         shown = own_cluster.admin.get("/authority")
@@ -69,7 +69,7 @@ def test_a_dead_node_is_named_when_the_authority_is_replaced_and_can_be_replaced
         silent = lambda: town.admin.get("/nodes/c")["is_reachable"] is False  # noqa: E731
         eventually(silent, 30, "a node that cannot be reached")
         asked = town.done("authority", "rotate", "-m", "yearly")
-        assert "warning: c cannot be reached" in asked.stderr and "quorate node replace c" in asked.stderr, asked
+        assert "warning: c is unreachable" in asked.stderr and "quorate node replace c" in asked.stderr, asked
         town.done("node", "replace", "c", "--yes", "-m", "it burned")
         town.come("c")
         eventually(lambda: town.admin.get("/authority")["rotation"] is None, 60, "another authority")
@@ -155,7 +155,7 @@ def test_an_authority_of_the_company_takes_over_under_load_and_its_siblings_get_
 
     (made,) = (root["id"] for root in admin.get("/authority")["roots"])
     refused = trio.quorate(*rotate, "--certificate", brought[0].certificate, "--key", sibling.key)
-    assert refused.returncode == 7 and "the key is not that of the certificate" in refused.stderr, refused
+    assert refused.returncode == 7 and "the key does not match the certificate" in refused.stderr, refused
     assert signs(made) and not is_signed_by(trio.files[0], company.root)
 
     with Steady([f"http://{file.client}" for file in trio.files], key, "chat") as steady:
@@ -312,7 +312,7 @@ def test_a_cluster_that_was_off_for_longer_than_its_certificates_last_comes_back
         time.sleep(LIFETIME_MS / 1_000)
         for file in trio.files:
             renewed = run("recover", "certificate", "--data-dir", file.data)
-            assert renewed.returncode == 0 and "has a certificate until" in renewed.stdout, renewed.stderr
+            assert renewed.returncode == 0 and "has a certificate that is valid until" in renewed.stdout, renewed.stderr
             trio.running[file] = file.start()
         for file in trio.files:
             file.wait_for(trio.running[file], "/readyz")

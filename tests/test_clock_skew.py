@@ -41,7 +41,7 @@ def test_a_leader_whose_clock_jumps_leaves_the_lead_and_goes_on_serving(machines
 def test_a_clock_that_is_a_little_off_is_told_and_nothing_is_done(machines):
     leader = machines.leader()
     leader.machine.suffers(clock_ms=700)
-    eventually(lambda: "this node's clock is not that of most others" in leader.process.log.read_text(), what="a warning")
+    eventually(lambda: "this node's clock differs from the majority's" in leader.process.log.read_text(), what="a warning")
     assert leader.metric("quorate_unfit_to_lead") == 0 and leader.leads()
 
 
@@ -58,7 +58,7 @@ def test_a_newcomer_whose_clock_is_off_is_turned_away_until_it_is_right(tmp_path
         newcomer.join_by(admin.join_token())
         machine.suffers(clock_ms=OFF_MS)
         done = newcomer.refused()
-        check_told("the clock of this machine is off by N ms from that of the leader at ADDRESS, and may be by M ms", done.returncode, done.stderr)
+        check_told("the clock of this machine is off by N ms from that of the leader at ADDRESS; the limit is M ms", done.returncode, done.stderr)
         machine.recovers()
         started.append(newcomer.start())
         newcomer.wait_for(started[0], "/readyz")

@@ -85,6 +85,6 @@ def test_a_bad_file_is_refused_and_the_corrected_one_is_served(own, providers, t
     file.write_text(FILE.format(folder=tmp_path, url=provider.url, route="one").replace("own/model", "gone", 1))
     command = [binary("quorate", "QUORATE_BIN"), "dev", "--nodes", "1", "--data-dir", str(tmp_path / "data"), "--config", str(file)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60)
-    assert done.returncode == 78 and "route one names model own/model, which does not exist" in done.stderr
+    assert done.returncode == 78 and "route one refers to model own/model, which does not exist" in done.stderr
     cluster = start(FILE, nodes=1, url=provider.url, route="one")
     assert cluster.nodes[0].sdk(key).chat.completions.create(model="one", messages=MESSAGES).usage.completion_tokens == 20

@@ -78,7 +78,7 @@ async def spend(nodes, key):
 
 
 def ended(cluster, node):
-    return f"node {node.id} ended: exit status: 70" in cluster.process.log.read_text()
+    return f"node {node.id} exited: exit status: 70" in cluster.process.log.read_text()
 
 
 @pytest.mark.timeout(240)
@@ -105,7 +105,7 @@ def test_a_node_whose_disk_fills_up_stops_and_the_others_go_on(start, small):
     disk.fill(leave=0)
     victim.start_again()
     victim.wait_until_ready()
-    assert "what was kept in reserve is given up" in victim.own.log.read_text()
+    assert "released the reserved space" in victim.own.log.read_text()
     victim.kill()
     disk.fill(leave=0)
     victim.start_again()
@@ -157,7 +157,7 @@ def test_a_disk_that_fills_up_has_the_log_cut_and_then_keeps_operators_out_and_l
     eventually(lambda: "the disk is filling up" in log.read_text(), what="a warning")
     assert "[!] disk 8" in httpx.get(f"{victim.admin_url}/readyz/admin?verbose").text
     level(disk, victim, 94)
-    eventually(lambda: "the log was cut short to make room" in log.read_text(), what="a log that was cut")
+    eventually(lambda: "truncated the log to free space" in log.read_text(), what="a log that was cut")
     assert victim.admin.status()["snapshot"], "what was cut is in a snapshot"
     assert victim.admin.key()["id"], "operators may still change something"
 

@@ -46,7 +46,7 @@ def test_a_healthy_cluster_is_found_well_and_a_node_that_is_gone_is_missed(own_c
     expected = {"nodes": "fail", "tolerance": "warn", "peers": "fail"}
     eventually(lambda: expected.items() <= besides_disk(of_cluster(own_cluster)[1]).items(), 30, "a node that is missed")
     code, found = of_cluster(own_cluster)
-    assert code == 1 and any("does not hear 3" in finding["said"] for finding in found)
+    assert code == 1 and any("has no contact from node 3" in finding["said"] for finding in found)
 
 
 def test_the_machine_and_the_file_of_a_node_are_examined_also_while_it_does_not_run(tmp_path):

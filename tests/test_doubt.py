@@ -39,7 +39,7 @@ def test_doubt_is_shown_and_resolved_by_an_operator_and_then_spent_by_others(own
 
     resolve = ["budget", "resolve", budget["id"], "--session", dead["session"], "--spent"]
     silent = quorate(own_cluster, *resolve, 1)
-    assert silent.returncode == 2 and "say why" in silent.stderr
+    assert silent.returncode == 2 and "give a reason" in silent.stderr
     for spent in (0, most + 1):
         refused = quorate(own_cluster, *resolve, spent, "-m", "guessed")
         assert refused.returncode == 7 and f"from 1 to {most}" in refused.stderr, refused.stderr
@@ -96,7 +96,7 @@ def test_doubt_of_a_lifetime_budget_is_resolved_by_its_rule_and_of_a_window_by_n
     (dead,) = [held for held in stays["holdings"] if held["state"] == "in_doubt"]
     assert stays["in_doubt"] > 0 and stays["resolutions"] == [] and dead["doubt_ends"] == stays["window_end"]
     # Not in a loop: each was written down once, by whoever led.
-    told = log_lines(own_cluster, "doubt resolved by rule")
+    told = log_lines(own_cluster, "an auto-resolve rule settled an amount in doubt")
     assert sorted(line["budget"] for line in told) == sorted([budget["id"], reported["id"]])
 
 
@@ -140,7 +140,7 @@ def test_an_old_copy_of_a_journal_is_not_believed_and_what_was_spent_after_it_wa
     dead = dead_holding(own_cluster, budget)
     assert (dead["node"], dead["used"]) == (node.id, 9)
     told = (own_cluster.folder / f"restarted-node-{node.id}.log").read_text()
-    assert "the disk of this node is older than what the node has said" in told + str(log_lines(own_cluster, "is older than"))
+    assert "this node's journal is older than its last report to the ledger" in told + str(log_lines(own_cluster, "is older than"))
     # It goes on as a node whose disk is as the ledger knows it: its next death leaves no doubt.
     assert node.sdk(key).chat.completions.create(model="chat", messages=MESSAGES).choices
     eventually(lambda: own_cluster.admin.explain(budget)["used"] == 10, what="ten in the ledger")

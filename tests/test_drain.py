@@ -76,7 +76,7 @@ def test_a_drain_lets_requests_end_returns_grants_and_can_be_taken_back(cluster)
     assert f"no more may fail · leaving node-{node.id}" in status.stdout
     second = quorate(cluster, "node", "drain", f"node-{cluster.leader().id}", "--yes")
     assert second.returncode == 7 and f"undrain or restart node-{node.id} first" in second.stderr, second.stderr
-    assert "it is so already" in quorate(cluster, "node", "drain", f"node-{node.id}", "--yes").stderr
+    assert "already in that state" in quorate(cluster, "node", "drain", f"node-{node.id}", "--yes").stderr
 
     done(cluster, "node", "undrain", f"node-{node.id}", "--yes")
     node.wait_until_ready()

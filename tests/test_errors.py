@@ -356,7 +356,7 @@ def test_what_a_node_holds_that_does_not_answer_is_named_and_keeps_nobody_waitin
     for node in (asked, other, asked, other):
         answer = refused_by(node, key)
         assert told(answer) == (429, "budget_held", "caller", "true")
-        assert re.search(r"; \d+ are with nodes that died or do not answer", answer.json()["error"]["message"])
+        assert re.search(r"; \d+ are held by dead or unresponsive nodes", answer.json()["error"]["message"])
 
 
 @pytest.mark.timeout(240)
@@ -369,7 +369,7 @@ def test_what_a_node_held_that_came_back_without_its_journal_is_in_doubt(own_clu
     in_doubt = dead_holding(own_cluster, budget)["outstanding"]
     answer = refused_by(asked, key)
     assert told(answer) == (429, "budget_in_doubt", "gateway", "false")
-    assert f"; {in_doubt} are with nodes that died or do not answer" in answer.json()["error"]["message"]
+    assert f"; {in_doubt} are held by dead or unresponsive nodes" in answer.json()["error"]["message"]
 
 
 @pytest.mark.timeout(240)

@@ -173,7 +173,7 @@ def test_a_debt_makes_the_next_wait_until_it_has_leaked(cluster):
     assert 20 <= reserved <= 300 and reserved + beyond >= 3_900, (reserved, beyond)
     explained = eventually(lambda: in_debt(cluster, budget), 10, "the debt in the ledger")
     assert 1_000 < explained["debt"] < 3_700 and explained["overrun"] == 0, explained
-    assert f"a debt of {explained['debt']} has to leak" in explained["explanation"], explained
+    assert f"a debt of {explained['debt']} must refill" in explained["explanation"], explained
     assert metric(node, 'quorate_budget_debt{unit="Tokens"}') > 0
 
     def refused():
@@ -222,11 +222,11 @@ def test_a_debt_that_a_client_has_heard_of_survives_the_death_of_its_node(own_cl
 
 def test_only_buckets_of_tokens_may_be_reserved_by_estimate_and_it_can_be_changed(cluster):
     for fields in ({"bucket": None, "window": "day"}, {"unit": "requests"}, {"unit": "usd"}, {"bucket": None}):
-        with pytest.raises(Refused, match="only for buckets of tokens") as refused:
+        with pytest.raises(Refused, match="only for token rate limits") as refused:
             wish = {"unit": "tokens", "bucket": "minute", "limit": 6, "reserve": "estimate", **fields}
             cluster.admin.key(budgets=[{name: value for name, value in wish.items() if value}])
         assert refused.value.status == 400
-    with pytest.raises(Refused, match='\\\\"mean\\\\" is none of bound, estimate'):
+    with pytest.raises(Refused, match='\\\\"mean\\\\" is not one of bound, estimate'):
         by_estimate(cluster, 6, reserve="mean")
     cluster.admin.call("POST", "/teams", {"name": "search"})
     create = ("budget", "create", "team:search", "100k tpm", "--reserve", "estimate", "-o", "json")

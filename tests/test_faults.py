@@ -155,7 +155,7 @@ def test_an_error_after_content_ends_the_stream(cluster, providers, canned):
     assert not good.entries()
     until_charged(cluster, key, bound_of("after"))
     assert metric(node, "quorate_streams_cut_total") == n_cut + 1
-    assert cluster.logged(node, "after") == [("stream ended before its answer did", "after-0")]
+    assert cluster.logged(node, "after") == [("stream ended before the response was complete", "after-0")]
 
 
 def test_no_provider_is_passed_over_in_silence(cluster, providers, canned):
@@ -165,7 +165,7 @@ def test_no_provider_is_passed_over_in_silence(cluster, providers, canned):
         route_to(cluster, f"silent-{name}", canned, good)
         canned.answer(f"silent-{name}-0", *answer)
         assert stream(node, key, f"silent-{name}")
-        assert cluster.logged(node, f"silent-{name}") == [("provider gave no answer", f"silent-{name}-0")]
+        assert cluster.logged(node, f"silent-{name}") == [("provider returned an error", f"silent-{name}-0")]
 
 
 @pytest.mark.parametrize("end", [(), (OVERLOADED,)], ids=["cut", "error"])

@@ -63,7 +63,7 @@ def test_a_node_without_a_cluster_lives_and_has_not_started(tmp_path):
         file.wait_for(process, "/livez")
         url = f"http://{file.admin}"
         assert codes(url) == {**dict.fromkeys(PROBES, 503), "/livez": 200}
-        assert ask(url, "/startupz").text == "[-] member this node belongs to no cluster yet\n"
+        assert ask(url, "/startupz").text == "[-] member this node is not in a cluster yet\n"
     finally:
         process.stop()
 
@@ -89,7 +89,7 @@ def test_without_a_quorum_a_node_is_unready_whatever_keys_there_are_and_says_why
             node.kill()
         eventually(answers(survivor.admin_url, "/readyz", 503), what="a node that knows of no majority")
         assert codes(survivor.admin_url) == {"/livez": 200, "/startupz": 200, "/readyz": 503, "/readyz/admin": 503, "/clusterz": 503}
-        assert ask(survivor.admin_url, "/readyz").text.startswith("[-] lease ended ")
+        assert ask(survivor.admin_url, "/readyz").text.startswith("[-] lease expired ")
         assert ask(survivor.admin_url, "/clusterz").text.startswith("no_quorum voters=3 heard=")
 
         # Started again without the others, it does not know how far the log is; with one of them it does.
@@ -123,7 +123,7 @@ def test_a_node_that_drains_is_unready_and_still_takes_changes(tmp_path):
         url = f"http://{file.admin}"
         os.kill(process.pid, signal.SIGTERM)
         eventually(answers(url, "/readyz", 503), 1.4, "an unready node")
-        assert ask(url, "/readyz").text == "[-] draining this node is leaving\n"
+        assert ask(url, "/readyz").text == "[-] draining this node is draining\n"
         assert codes(url) == {"/livez": 200, "/startupz": 200, "/readyz": 503, "/readyz/admin": 200, "/clusterz": 503}
         token = file.data.joinpath("admin-token").read_text().strip()
         assert Admin(url, token).key()["id"]

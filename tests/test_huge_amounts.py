@@ -20,7 +20,7 @@ def ask(node, key, model, max_tokens=10, **headers):
 def test_the_largest_budget_can_be_spent_and_a_larger_one_is_refused(cluster, kind):
     model = f"half-{kind.get('bucket')}"
     cluster.serve(model)
-    with pytest.raises(Refused, match=f"limit: at most {MOST}"):
+    with pytest.raises(Refused, match=f"limit: must be at most {MOST}"):
         cluster.admin.key(budgets=[{"unit": "tokens", "limit": MOST + 1, **kind}])
     key = cluster.admin.key(budgets=[{"unit": "tokens", "limit": MOST, **kind}])
     node = cluster.nodes[0]

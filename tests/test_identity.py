@@ -21,8 +21,8 @@ END_S = 60
 # By exit code, as docs/errors/README.md has them.
 MESSAGES = {
     72: (
-        "the data directory of node N is older than what the cluster knows of it: an old copy was put back",
-        "the data directory of node N lacks entries that were on it: an old copy was put back",
+        "the data directory of node N is older than the cluster's record of it: it was restored from an old copy",
+        "the data directory of node N lacks entries that it had stored: it was restored from an old copy",
     ),
     77: ("another process has started with the data directory of node N, or with a copy of it",),
 }
@@ -84,7 +84,7 @@ def test_a_node_that_is_started_at_the_address_of_another_ends_and_comes_back_at
     try:
         assert process.popen.wait(END_S) == 79, process.tail()
         said = process.tail()
-        assert "this node was started as another one: node 1 " in said and "cluster.peer_address" in said, said
+        assert "this node was started with another member's name or address: node 1 " in said and "cluster.peer_address" in said, said
     finally:
         process.kill()
     del node.cluster["peer_address"]
@@ -190,7 +190,7 @@ def test_a_copy_of_a_node_that_stands_still_does_not_vote_where_most_others_do_n
     one, other, original = trio.nodes
     with stand_still(trio, other, original):
         copy = start_copy(trio, tmp_path / "copy", original)
-        eventually(lambda: "no majority of the others knows yet" in trio.processes[copy].tail(20_000), 60, "a copy that says why it waits")
+        eventually(lambda: "until a majority of the other nodes has recorded its start" in trio.processes[copy].tail(20_000), 60, "a copy that says why it waits")
         assert not can_write(trio, one, "on-this-side")
         assert "copied or moved here" in httpx.get(f"http://{copy.admin}/startupz?verbose").text
         pids = [trio.processes[file].pid for file in (one, copy)]
@@ -221,7 +221,8 @@ def test_once_a_copy_takes_part_its_original_finds_no_majority(trio, tmp_path):
         refused_at_last(original)  # However often it is started: as a supervisor does.
     trio.stop(copy)
     again = trio.start(copy)
-    assert "comes from elsewhere" not in again.tail(20_000).rsplit("stopped", 1)[-1], "it is at home where it is"
+    for words in ("in case this is a copy", "was copied or moved: it does not vote"):
+        assert words not in again.tail(20_000).rsplit("stopped", 1)[-1], "it is at home where it is"
 
 
 @pytest.mark.timeout(240)
@@ -230,7 +231,7 @@ def test_an_original_that_wakes_just_after_its_copy_was_let_in_does_not_take_it_
     original = trio.nodes[2]
     with stand_still(trio, original):
         copy = start_copy(trio, tmp_path / "copy", original)
-        eventually(lambda: "this node takes part" in trio.processes[copy].tail(20_000), 60, "a copy that is let in")
+        eventually(lambda: "this node now votes and stores entries" in trio.processes[copy].tail(20_000), 60, "a copy that is let in")
         # Into the next round of the copy, whose own table still has the original.
         time.sleep(1)
     assert trio.processes.pop(original).popen.wait(END_S) in MESSAGES
@@ -245,7 +246,7 @@ def test_a_copy_that_waits_takes_nothing_from_an_original_that_is_needed(trio, t
     trio.stop(lost)
     with stand_still(trio, original):
         copy = start_copy(trio, tmp_path / "copy", original)
-        eventually(lambda: "no majority of the others knows yet" in trio.processes[copy].tail(20_000), 60, "a copy that says why it waits")
+        eventually(lambda: "until a majority of the other nodes has recorded its start" in trio.processes[copy].tail(20_000), 60, "a copy that says why it waits")
     eventually(lambda: can_write(trio, one, "with-the-original"), 30, "a majority with the original")
     assert trio.processes.pop(copy).popen.wait(END_S) in MESSAGES
     original.wait_for(trio.processes[original], "/readyz")
@@ -260,7 +261,7 @@ def test_a_directory_that_was_moved_votes_without_the_others_if_an_operator_vouc
     moved = NodeFile(tmp_path / "moved")
     shutil.copytree(node.data, moved.data)
     vouched = subprocess.run([*moved.command[:1], "recover", "moved", "--data-dir", moved.data, "--yes"], capture_output=True, text=True, check=True)
-    assert "belongs where it is" in vouched.stdout
+    assert "is confirmed as the latest copy" in vouched.stdout
     trio.start(moved)
     eventually(lambda: can_write(trio, one, "two-of-three"), 30, "a majority")
 

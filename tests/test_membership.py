@@ -33,13 +33,13 @@ def test_a_learner_takes_the_seat_of_a_node_that_is_removed_in_one_change(town):
     town.done("node", "drain", "b", "--yes")
     planned = town.run("node", "remove", "b", "--dry-run")
     assert planned.returncode == 0 and "voters {1,2,3} → {1,3,4}" in planned.stdout, planned.stdout
-    assert "✓ d takes its seat, and is caught up" in planned.stdout
+    assert "✓ d is caught up and becomes a voter in its place" in planned.stdout
     town.wait_for_voters("a", "b", "c")
     town.done("node", "remove", "b", "--yes", "-m", "too old")
     assert town.members.pop("b").process.popen.wait(20) == REMOVED
     town.wait_for_voters("a", "c", "d")
     events = [event["what"] for event in town.admin.items("/cluster/events")]
-    assert events[:2] == ["b (node 2) was removed for good", "voters {1,2,3} → {1,3,4}"], events
+    assert events[:2] == ["b (node 2) was removed permanently", "voters {1,2,3} → {1,3,4}"], events
     assert town.come("b").is_ready()
     assert town.admin.get("/nodes/b")["id"] == 5
     assert town.run("cluster", "status").returncode == 0
@@ -57,7 +57,7 @@ def test_an_empty_directory_under_a_members_name_is_refused_until_it_is_to_be_re
     assert refused.returncode == TAKEN and "quorate node replace" in refused.stderr, refused.stderr
     town.done("node", "replace", "b", "--yes", "-m", "disk died")
     missing = lambda: (s := town.run("cluster", "status")).returncode == 12 and s  # noqa: E731
-    assert "b is to be replaced" in eventually(missing, 20, "a voter that is missed").stderr
+    assert "b is waiting for its replacement" in eventually(missing, 20, "a voter that is missed").stderr
     town.started.append(newcomer)
     town.members["b"] = newcomer.start().wait()
     town.wait_for_voters("a", "b", "c")
@@ -91,13 +91,13 @@ def test_who_was_demoted_gets_no_vote_until_promoted_and_leadership_goes_where_i
     town.done("node", "promote", "c", "--instead-of", "b", "--yes")
     town.wait_for_voters("a", "c", "d")
     planned = town.run("cluster", "transfer-leader", "--to", "d", "--dry-run")
-    assert planned.returncode == 0 and "d votes, serves and is caught up" in planned.stdout, planned
+    assert planned.returncode == 0 and "d is a voter, is serving and is caught up" in planned.stdout, planned
     town.done("cluster", "transfer-leader", "--to", "d", "--yes", "-m", "a slow disk")
     eventually(lambda: town.admin.get("/nodes/d")["role"] == "leader", what="another leader")
     event, *_ = town.admin.items("/cluster/events")
     assert (event["kind"], event["reason"]) == ("handed_over", "a slow disk"), event
     nobody = town.run("cluster", "transfer-leader", "--to", "b", "--yes")
-    assert nobody.returncode == 7 and "does not vote" in nobody.stderr
+    assert nobody.returncode == 7 and "is not a voter" in nobody.stderr
     # The leader can lose its seat, too.
     town.done("node", "demote", "d", "--yes")
     town.wait_for_voters("a", "b", "c")
@@ -107,7 +107,7 @@ def test_who_was_demoted_gets_no_vote_until_promoted_and_leadership_goes_where_i
 def test_two_nodes_are_one_voter_and_one_learner_and_the_status_says_what_that_means(town):
     grown(town, "a", "b").wait_for_voters("a")
     status = town.run("cluster", "status")
-    assert status.returncode == 0 and "NOTE no node may fail" in status.stderr
+    assert status.returncode == 0 and "NOTE no failure tolerance" in status.stderr
     last = town.run("node", "remove", "a", "--dry-run")
     assert last.returncode == 7, last.stdout
 
@@ -139,6 +139,6 @@ def test_all_nodes_are_restarted_one_after_the_other_and_the_first_doubt_stops_i
     assert said.returncode == 0, said.stderr
     assert starts() == {name: count + 1 for name, count in before.items()}
     failed = quorate(own_cluster, "cluster", "rolling-restart", "--hook", "exit 3", "--from", "node-2", "--yes")
-    assert failed.returncode == 7 and "stopped at node-2: the hook ended with exit status: 3" in failed.stderr, failed.stderr
+    assert failed.returncode == 7 and "stopped at node-2: the hook failed with exit status: 3" in failed.stderr, failed.stderr
     assert shown(own_cluster, "node", "show", "node-2")["standing"]["state"] == "drained"
     done(own_cluster, "node", "undrain", "node-2", "--yes")

@@ -208,7 +208,7 @@ def test_a_key_in_the_query_is_neither_forwarded_nor_logged(cluster, scripted):
     assert provider.received[0].path == "/v1/files?alt=json"
     assert key["secret"] not in repr(provider.received)
     logs = "".join(path.read_text() for path in cluster.folder.glob("data/node-*/log.jsonl"))
-    assert "provider gave no answer" in logs and key["secret"] not in logs
+    assert "provider returned an error" in logs and key["secret"] not in logs
 
 
 def zstd(plain):

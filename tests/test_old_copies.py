@@ -192,7 +192,7 @@ def test_whom_the_leader_knows_to_have_lost_entries_decides_nothing_with_who_nev
     time.sleep(1)
     trio.running[late] = late.start()
     code, said = trio.end_of(reverted)
-    assert code == 72 and "lacks entries that were on it" in said, said
+    assert code == 72 and "lacks entries that it had stored" in said, said
     late.wait_for(trio.running[late], "/readyz")
     for node in (leader, late):
         assert len(trio.admin_of(node).items("/users")) == 5
@@ -215,7 +215,7 @@ def test_an_old_copy_of_the_first_node_is_no_cluster_of_its_own_beside_its_seeds
         eventually(lambda: time.monotonic() > since + 11, 20, "the end of the copy's certificate")
         other = copy.start()
         try:
-            eventually(lambda: "this node's directory was copied or moved here" in other.tail(100_000), 30, "that it waits")
+            eventually(lambda: "this node's data directory was copied or moved;" in other.tail(100_000), 30, "that it waits")
             assert httpx.get(f"http://{copy.admin}/readyz").status_code == 503
         finally:
             other.stop()
@@ -239,7 +239,7 @@ def test_a_node_that_has_what_the_others_have_lost_says_so_and_keeps_it(trio, tm
         trio.admin_of(reverted).call("POST", "/users", {"name": f"later-{number}"})
     trio.running[leader] = leader.start()
     code, said = trio.end_of(leader)
-    assert code == 72 and "the others have lost entries that were agreed on" in said, said
+    assert code == 72 and "the other nodes have lost committed entries" in said, said
     trio.running[leader] = leader.start()
     assert trio.end_of(leader)[0] == 72, "it takes over nothing, however often it is started"
     # Whoever decides for it recovers with it: nothing is lost then.

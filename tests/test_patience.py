@@ -74,15 +74,15 @@ def test_a_stream_that_pauses_says_so(impatient, key, providers):
 
 def test_a_failure_that_comes_late_is_an_error_for_every_sdk(impatient, key, route):
     name, node = route(first_byte_ms=600), impatient.nodes[0]
-    with pytest.raises(openai.APIError, match="did not answer in time"):
+    with pytest.raises(openai.APIError, match="did not respond in time"):
         list(node.sdk(key).chat.completions.create(model=name, messages=MESSAGES, stream=True))
     claude = anthropic.Anthropic(base_url=node.client_url, api_key=key["secret"], max_retries=0)
-    with pytest.raises(anthropic.APIError, match="did not answer in time"):
+    with pytest.raises(anthropic.APIError, match="did not respond in time"):
         list(claude.messages.create(model=name, messages=MESSAGES, max_tokens=9, stream=True))
     contents = {"contents": [{"parts": [{"text": "hello"}]}]}
     url = f"{node.client_url}/v1beta/models/{name}:streamGenerateContent?alt=sse"
     told = httpx.post(url, json=contents, headers={"x-goog-api-key": key["secret"]}, timeout=30)
-    assert told.status_code == 504 and "did not answer in time" in told.text, "it has no signs, so the status still tells"
+    assert told.status_code == 504 and "did not respond in time" in told.text, "it has no signs, so the status still tells"
     assert SIGN not in told.text, "Google's SDK for Python takes comments for data"
 
 

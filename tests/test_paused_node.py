@@ -64,4 +64,4 @@ def test_a_paused_node_first_in_the_list_holds_no_command_up(cluster):
         # The plan is seen, and refused because of the one that is silent.
         assert ended("node", "drain", f"node-{others[0].id}", "--yes").returncode == 7
         found = ended("doctor")
-        assert found.returncode == 1 and f"node {silent.id}: no answer" in found.stdout, found.stdout
+        assert found.returncode == 1 and f"node {silent.id}: no response" in found.stdout, found.stdout

@@ -108,7 +108,7 @@ def test_the_log_says_which_key_it_was_and_nothing_says_the_key(cluster, key, po
     provider.behave(accepts_key=B)
     ask_until_aside(cluster.nodes[1], key, name)
     log = "".join(path.read_text() for path in cluster.folder.glob("data/node-*/log.jsonl"))
-    lines = [json.loads(line) for line in log.splitlines() if "credential is put aside" in line and name in line]
+    lines = [json.loads(line) for line in log.splitlines() if "credential is cooling down" in line and name in line]
     assert [line["credential"] for line in lines] == ["1 of 2"]
     told = log + "".join(HTTP.get(f"{node.admin_url}/metrics").text for node in cluster.nodes)
     assert not any(secret in told for secret in (A, B, C))

@@ -241,7 +241,7 @@ def test_the_budgets_of_a_provider_hold_for_sessions_of_a_key_without_any(cluste
 
 @pytest.mark.parametrize(
     ("first", "logged"),
-    [("invalid_api_key", "the provider refuses our credentials"), ("model_not_found", "provider gave no answer"), (None, "provider gave no answer")],
+    [("invalid_api_key", "the provider refuses our credentials"), ("model_not_found", "provider returned an error"), (None, "provider returned an error")],
 )
 def test_a_provider_that_opens_a_socket_and_no_session_is_not_passed_over_in_silence(cluster, first, logged):
     def refuse(socket):

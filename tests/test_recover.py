@@ -178,7 +178,7 @@ def test_what_may_never_have_been_acknowledged_is_kept_and_listed(trio, tmp_path
     told, planned = plan(tmp_path / "plan.json", keeper)
     asks = [words for entry in planned["uncertain"] for words in entry["asks"]]
     assert any("put user late-0" in words for words in asks), planned["uncertain"]
-    assert "UNCERTAIN: kept" in told and "put user late-0" in told
+    assert "UNCERTAIN: these entries are kept" in told and "put user late-0" in told
     assert planned["proven"]["index"] < planned["keeper"]["last"]["index"]
     recover(trio, keeper)
     trio.start(keeper)
@@ -197,7 +197,7 @@ def test_a_plan_is_for_one_directory_as_it_was(trio, tmp_path):
     plan(out, one)
     assert {path: path.read_bytes() for path in one.data.rglob("*") if path.is_file()} == before
     other = run("recover", "apply", out, "--data-dir", two.data)
-    assert other.returncode == 8 and "the plan for node 1" in other.stderr
+    assert other.returncode == 8 and "the plan is for node 1" in other.stderr
     nowhere = run("recover", "apply", out, "--data-dir", tmp_path)
     assert nowhere.returncode == 3
     # Without the others it cannot serve; but it was started, and may have voted.

@@ -199,7 +199,7 @@ def test_who_revokes_a_key_that_may_do_without_a_quorum_is_told_where_it_may_go_
     first.call("PUT", f"/keys/{closed_since['id']}", {"owner": closed_since["owner"], "without_quorum": "closed"})
     ended = partitioned.quorate("key", "revoke", opened["id"])
     assert ended.returncode == 9 and "may_go_on" in ended.stdout, ended
-    assert "may serve it until they hear of the others again: 3" in ended.stderr and "next:" in ended.stderr, ended
+    assert "may accept it until they reconnect: 3" in ended.stderr and "next:" in ended.stderr, ended
     rotated = first.call("POST", f"/keys/{closed_since['id']}/rotate", {})["withdrawn"]
     assert (rotated["by"], rotated["silent_nodes"]) == ("may_go_on", [3])
     told = revoke(first, closed_since)
@@ -225,7 +225,7 @@ def test_who_revokes_such_a_key_is_told_of_a_node_that_was_removed_while_it_was_
     # Until its lease has ended, whoever left is waited for whatever the key.
     eventually(lambda: revoke(admin, closed).by == "acknowledged", 20, "a revocation that waits for the others alone")
     told = partitioned.quorate("key", "revoke", older["id"])
-    assert told.returncode == 9 and "until they hear of the others again: 3\n" in told.stderr, told.stderr
+    assert told.returncode == 9 and "until they reconnect: 3\n" in told.stderr, told.stderr
     assert "quorate node confirm-off" in told.stderr, told.stderr
     assert (revoke(admin, older).by, revoke(admin, older).silent_nodes) == ("may_go_on", [3])
     assert revoke(admin, newer).by == "acknowledged", "it never heard of that key"

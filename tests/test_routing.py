@@ -205,7 +205,7 @@ def test_a_request_demands_a_region_and_that_nothing_is_kept(cluster, key, unlik
     eventually(lambda: asked(first) == 2, what="the only request without demands and its shadow, and no other's shadow")
     answer = ask(node, key, name, provider={"region": "us", "zdr": True})
     assert (answer.status_code, answer.json()["error"]["code"]) == (400, "missing_capability")
-    assert answer.json()["error"]["message"].endswith("what is missing: zero_retention")
+    assert answer.json()["error"]["message"].endswith("missing capabilities: zero_retention")
 
 
 def test_what_a_key_demands_no_request_can_take_back(cluster, unlike):
@@ -516,7 +516,7 @@ def test_a_provider_that_wants_a_limit_is_not_told_one_of_nothing(cluster, key):
     cluster.admin.model("limitless", "limitless", output_tokens_max=0)
     cluster.admin.route("limitless", "limitless")
     refused = ask(cluster.nodes[0], key, "limitless")
-    assert refused.status_code == 400 and "wants 'max_tokens'" in refused.text
+    assert refused.status_code == 400 and "requires 'max_tokens'" in refused.text
 
 
 def test_a_hedge_pays_by_the_budgets_that_its_key_has_when_it_is_sent(cluster, pair):

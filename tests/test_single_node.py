@@ -124,7 +124,7 @@ def test_the_first_admin_key_is_in_the_file_that_the_documents_and_the_hint_name
         made = quorate(single, "budget", "create", f"key:{own['id']}", limit, **key)
         assert made.returncode == 0, made.stderr
     explained = quorate(single, "budget", "explain", f"key:{own['id']}", **key)
-    assert "of 100 requests (day) 0 are spent" in explained.stdout, explained.stderr
+    assert "limit 100 requests (day): 0 spent" in explained.stdout, explained.stderr
     wrong = quorate(single, "budget", "set", "4", "$7", **key)
     assert wrong.returncode == 2 and "is in requests" in wrong.stderr
     assert quorate(single, "budget", "set", "4", "7", **key).returncode == 0

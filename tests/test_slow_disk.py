@@ -37,7 +37,7 @@ def test_a_leader_whose_disk_takes_seconds_leaves_the_lead_and_takes_it_back_to_
     assert slow.metric("quorate_disk_stalls_total") >= 1
     eventually(lambda: slow.metric("quorate_unfit_to_lead") == 1, what="a node that knows that it should not lead")
     assert slow.probe("/readyz").status_code == 200
-    assert "[!] writes its disk took seconds for one write" in slow.probe("/readyz?verbose").text
+    assert "[!] writes its disk is slow: a write took seconds" in slow.probe("/readyz?verbose").text
     told = lambda: [m["unfit"] for m in others[0].status()["members"] if m["node"] == slow.status()["node"]]  # noqa: E731
     eventually(lambda: told() == ["stall"], what="peers that know of it")
     slow.machine.recovers()
@@ -52,7 +52,7 @@ def test_a_node_whose_disk_never_answers_ends_and_the_others_go_on(machines):
     gone.machine.suffers(sync_delay_ms=GONE_MS)
     eventually(lambda: any(node.leads() for node in others), 30, "a leader whose disk is well")
     assert gone.process.popen.wait(60) == -signal.SIGABRT
-    assert "the disk does not answer; the process is ended" in gone.process.log.read_text()
+    assert "the disk does not respond; aborting the process" in gone.process.log.read_text()
     changes_are_made(others, machines)
     gone.machine.recovers()
     gone.start()

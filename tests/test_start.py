@@ -128,7 +128,7 @@ def test_a_bad_file_is_refused_with_every_problem(folder):
         ('routes = [{ name = "r", targets = [{ model = "gone" }] }]', "model gone, which does not exist"),
         ('[[budgets]]\nsubject = "org:gone"\nunit = "tokens"\nlimit = 5', "org:gone does not exist"),
         ('teams = [{ name = "t", organisation = "gone" }]', "organisation gone, which does not exist"),
-        ('users = [{ name = "u" }, { name = "u" }]', "user u is there twice"),
+        ('users = [{ name = "u" }, { name = "u" }]', "user u is defined twice"),
         ('[log]\nlevel = "info,="', "log.level"),
     ],
 )
@@ -182,7 +182,7 @@ def test_the_file_of_a_node_that_joined_is_not_used_and_a_warning_says_so(folder
                 file.join_by(admin_of(founder).join_token())
             processes.append(file.start())
             file.wait_for(processes[-1], "/readyz")
-        assert "are not used: it did not found the cluster" in processes[1].log.read_text()
+        assert "in the configuration file: this node did not found the cluster" in processes[1].log.read_text()
         assert admin_of(founder).items("/users") == []
     finally:
         for process in processes:
@@ -279,7 +279,7 @@ def test_an_address_that_the_machine_does_not_have_is_named(folder, which, messa
 def test_a_data_directory_that_cannot_be_made_is_named(folder):
     file = NodeFile(folder / "nowhere", found=True)
     file.data = Path("/proc/no-directory-can-be-made-here")
-    assert str(file.data) in refused(file, "create the data directory DIR")
+    assert str(file.data) in refused(file, "cannot create the data directory DIR")
 
 
 def test_a_data_directory_that_is_in_use_is_named(running, folder):
@@ -348,8 +348,8 @@ def test_a_token_whose_seed_is_of_another_cluster_is_refused_by_both_names(runni
 @pytest.mark.parametrize(
     "name, message",
     [
-        ("guessed", "the cluster at ADDRESS does not let this node in: the join token is not known"),
-        ("late", "the cluster at ADDRESS does not let this node in: the join token has expired"),
+        ("guessed", "the cluster at ADDRESS rejected this node: the join token is not known"),
+        ("late", "the cluster at ADDRESS rejected this node: the join token has expired"),
     ],
 )
 def test_a_join_token_that_is_no_good_is_refused_and_says_why(running, folder, name, message):
@@ -371,7 +371,7 @@ def test_a_join_token_lets_in_no_more_nodes_than_it_says(own, tmp_path):
     process = first.start()
     try:
         first.wait_for(process, "/readyz")
-        message = "the cluster at ADDRESS does not let this node in: the join token was used as often as it may be"
+        message = "the cluster at ADDRESS rejected this node: the join token is used up"
         refused(NodeFile(tmp_path / "second").join_by(token), message)
     finally:
         process.kill()
@@ -379,7 +379,7 @@ def test_a_join_token_lets_in_no_more_nodes_than_it_says(own, tmp_path):
 
 def test_a_join_token_file_with_something_else_in_it_is_refused_without_showing_it(folder):
     file = NodeFile(folder / "no-token").join_by("something else that may be secret")
-    said = refused(file, "FILE cannot be used: this is no join token: one begins with qj1. and has six parts between dots")
+    said = refused(file, "FILE cannot be used: this is not a join token: a token begins with qj1. and has six parts separated by dots")
     assert "may be secret" not in said
 
 
@@ -406,7 +406,7 @@ def test_a_node_that_is_told_to_join_by_a_bad_token_says_so_and_waits_on(running
     asked = join(file, ".".join([*token[:4], "00" * 32, *token[5:]]))
     assert asked.popen.wait(10) == 7
     assert "the join token is not known" in asked.tail()
-    assert "next: make another join token: `quorate token create`" in asked.tail()
+    assert "next: create a new join token: `quorate token create`" in asked.tail()
     process.check_alive()
 
 
@@ -416,7 +416,7 @@ def test_a_node_that_seeks_its_cluster_stops_when_it_is_told_to(silent, folder, 
     by_file.wait_for(seeking, "/livez")
     told, seeking_too = waiting("stopped-told")
     asked = join(told, token_for(silent))
-    eventually(lambda: "asking for a place" in told.folder.joinpath("node.log").read_text(), what="a node that asks its seeds")
+    eventually(lambda: "asking to join a cluster" in told.folder.joinpath("node.log").read_text(), what="a node that asks its seeds")
     for process in (seeking, seeking_too):
         assert process.stop(), "it had to be killed"
         assert process.popen.returncode == 0, process.tail()

@@ -157,11 +157,11 @@ def test_the_command_line_knows_every_subject(cluster):
     subjects = [f"key:{key['id']}/model:gpt-4o", "tag:prod", f"end-user:{tenant.name}/a+b&c"]
     for subject in subjects:
         created = shown(cluster, "budget", "create", subject, "5 requests/day")
-        assert f"budget {created['id']} of {subject}: of 5 requests" in done(cluster, "budget", "explain", subject)
+        assert f"budget {created['id']} of {subject}: limit 5 requests" in done(cluster, "budget", "explain", subject)
     everybody = f"end-user:{tenant.name}/*"
     template = shown(cluster, "budget", "create", everybody, "$1/day", "--end-users-max", 7)
     assert shown(cluster, "budget", "set", template["id"], "--end-users-max", 8)["end_users_max"] == 8
-    assert "no more than 8 may" in done(cluster, "budget", "explain", everybody)
+    assert "of at most 8 end users" in done(cluster, "budget", "explain", everybody)
 
 
 def test_without_a_quorum_a_known_end_user_is_served_by_his_grant_and_an_unknown_one_waits_for_it(own_cluster):

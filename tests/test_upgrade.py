@@ -97,7 +97,7 @@ def test_a_cluster_goes_to_the_next_release_and_back_until_it_is_finalized_and_n
     eventually(lambda: state(admin) == (1, "can_finalize"), 30, "all on the new release")
     environment = {"QUORATE_SERVER": f"http://{first.admin}", "QUORATE_TOKEN": admin.http.headers["authorization"].split()[1]}
     dry = run("upgrade", "finalize", "--dry-run", **environment)
-    assert dry.returncode == 0 and "afterwards none can" in dry.stdout and state(admin) == (1, "can_finalize"), dry
+    assert dry.returncode == 0 and "only until you finalize" in dry.stdout and state(admin) == (1, "can_finalize"), dry
     done = run("upgrade", "finalize", "-m", "all is well", **environment)
     assert done.returncode == 0 and "at level 2" in done.stdout, done
     again = run("upgrade", "status", **environment)
@@ -114,8 +114,8 @@ def test_a_cluster_goes_to_the_next_release_and_back_until_it_is_finalized_and_n
     assert process.popen.wait(END_S) == 75, process.tail()
     said = process.tail()
     # By the log on its own disk, or by what the others say.
-    assert "has format 2, newer than 1" in said or "at level 2, and the program of this node knows 1 to 1" in said, said
-    assert "next: run " in said
+    assert "has format 2, newer than 1" in said or "at format level 2, but this node's binary supports levels 1 to 1" in said, said
+    assert "next: run the version " in said or "next: install a release " in said
     release.start(file, NEW)
     late = NodeFile(file.folder.parent / "late").join_by(admin.join_token())
     process = release.begin(late, OLD)

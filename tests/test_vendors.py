@@ -96,5 +96,5 @@ def test_what_is_not_said_is_as_the_vendor_has_it(cluster):
 
 
 def test_an_unknown_vendor_is_refused_with_those_that_are_known(cluster):
-    with pytest.raises(Refused, match="there is no vendor .+grok.+: known are ai21, .*groq"):
+    with pytest.raises(Refused, match="unknown vendor .+grok.+: expected one of ai21, .*groq"):
         cluster.admin.call("POST", "/providers", {"name": "x", "vendor": "grok"})

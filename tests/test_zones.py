@@ -56,11 +56,11 @@ def test_a_budget_made_by_the_api_or_by_hand_ends_at_its_own_midnight_on_every_n
 def test_a_zone_that_does_not_exist_is_refused_by_the_api_and_by_the_command_line(cluster):
     cluster.admin.call("POST", "/teams", {"name": "nowhere"})
     body = {"subject": "team:nowhere", "unit": "requests", "limit": 5, "window": "day", "time_zone": "Europe/Belin"}
-    with pytest.raises(Refused, match='Europe/Belin.* is no time zone of the IANA database') as refused:
+    with pytest.raises(Refused, match='Europe/Belin.* is not a time zone in the IANA database') as refused:
         cluster.admin.call("POST", "/budgets", body)
     assert (refused.value.status, refused.value.error["code"]) == (400, "invalid_body")
     by_hand = quorate(cluster, "budget", "create", "team:nowhere", "5/day", "--time-zone", "Europe/Belin")
-    assert by_hand.returncode == 7 and '"Europe/Belin" is no time zone' in by_hand.stderr, by_hand
+    assert by_hand.returncode == 7 and '"Europe/Belin" is not a time zone' in by_hand.stderr, by_hand
     assert cluster.admin.items("/budgets?subject=team:nowhere") == []
 
 

@@ -127,7 +127,8 @@ impl Admin {
         bail!("no node says that {field} is {value}")
     }
 
-    /// Declares the sessions dead of nodes that are no members any more: as docs/configuration.md has it, whoever replaces a machine that burnt must say so.
+    /// Declares the sessions of removed nodes dead, as an operator does after replacing a lost machine
+    /// (docs/cluster.md, "Replace a dead node").
     ///
     /// # Errors
     /// None of the nodes does it.

@@ -34,8 +34,9 @@ const CALM: Duration = Duration::from_secs(5);
 const CERTAIN: Duration = Duration::from_secs(2);
 /// Nodes have told the ledger of everything by then, and providers have ended what they were at.
 const SETTLED: Duration = Duration::from_secs(3);
-/// A panic, and a replica that differs from the others.
-const MISTAKES: [&str; 2] = ["panicked at", "had other outcomes of the log"];
+/// Log texts of a panic and of a diverged replica. The last one is the previous release's wording.
+const MISTAKES: [&str; 3] =
+    ["panicked at", "state differs from that of most voters", "had other outcomes of the log"];
 /// A snapshot was installed.
 const CAUGHT_UP: &str = "has taken over the leader's state";
 /// What a run writes beside its history and its logs.

@@ -136,7 +136,7 @@ def admin_paths(node):
     """Every path under /admin/v1, with `1` for its parameters. A node cannot list them, so the router is read."""
     router = sources('.nest("/admin/v1"')
     paths = set(re.findall(r'\.route\(\s*"([^"]+)"', router))
-    for collection in re.findall(r'resource::<\w+>\("([^"]+)"', router):
+    for collection in re.findall(r'crud::routes::<\w+>\("([^"]+)"', router):
         paths |= {collection, f"{collection}/1"}
     message = node.admin.http.post("/nodes/1/unknown", json={}).json()["error"]["message"]
     verbs = quoted(message.partition("expected one of")[2])

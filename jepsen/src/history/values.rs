@@ -92,7 +92,7 @@ pub(crate) struct Answer {
     /// `error.code`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) code: Option<String>,
-    /// Of a 429: what its message says is "with nodes that died or do not answer".
+    /// Of a 429: what its message says is "held by dead or unresponsive nodes".
     #[serde(default)]
     pub(crate) in_doubt: u64,
     /// A digest of the answer's body, for requests with an idempotency key.

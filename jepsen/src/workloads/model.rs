@@ -202,7 +202,9 @@ fn answer(id: String, reply: &Result<Reply, Silence>) -> Answer {
 /// What the message of a denial says that dead nodes hold.
 fn in_doubt(body: &Value) -> u64 {
     let message = body.pointer("/error/message").and_then(Value::as_str).unwrap_or_default();
-    let Some((before, _)) = message.split_once(" are with nodes that died") else { return 0 };
+    // The second text is the previous release's wording.
+    let texts = [" are held by dead or unresponsive nodes", " are with nodes that died"];
+    let Some((before, _)) = texts.into_iter().find_map(|text| message.split_once(text)) else { return 0 };
     before.rsplit(' ').next().and_then(|amount| amount.parse().ok()).unwrap_or_default()
 }
 
@@ -217,7 +219,7 @@ mod tests {
         if let Some(said) = retry {
             headers.insert("x-should-retry", HeaderValue::from_static(said));
         }
-        let body = json!({"error": {"code": code, "message": "too little; 12 are with nodes that died or do not answer"}});
+        let body = json!({"error": {"code": code, "message": "too little; 12 are held by dead or unresponsive nodes"}});
         let status = StatusCode::from_u16(status).expect("a status");
         Ok(Reply { status, headers, body: Bytes::from(body.to_string()) })
     }
