@@ -19,7 +19,7 @@ const HELP: &str = "\
 usage: cargo xtask <task>
 
   rocksdb   build librocksdb.a once per machine (about 6 CPU-minutes) and link it into this clone
-  layers    check the dependencies between our crates against the table in crates/xtask/src/layers.rs
+  layers    check the dependencies between crates and between modules against crates/xtask/src/layers/
   tidy      check the sources against docs/STYLE.md: size, docs, manifests, invariants, error pages
   mutants   check that the simulator detects each deliberate bug in the quota protocol
             (--cluster: the cluster simulator, with bugs in the nodes; --seeds N: seeds to try for each;
