@@ -1,0 +1,252 @@
+"""The examples of the pages that need no stops and restarts, taken from the pages and run in order."""
+
+import importlib.util
+import json
+import re
+import tomllib
+from decimal import Decimal
+
+import httpx
+import pytest
+from manual_blocks import ROOT, runs
+from manual_reader import (  # noqa: F401
+    CLIENT_URL,
+    WAIT_S,
+    chat,
+    documents,
+    is_ready,
+    own_network_fixture,
+    reader_fixture,
+)
+
+from support.processes import is_alive
+from support.wait import eventually
+
+with_nodes = pytest.mark.usefixtures("own_network")
+MINT = "quorate key mint -o json | jq -r .secret"
+
+
+def start_readme_node(reader):
+    reader.start_provider()
+    reader.open("README.md")
+    reader.save("# node.toml", "node.toml")
+    (response,) = documents(reader.run("quorate serve"))
+    assert response["choices"], response
+    assert len(reader.provider.entries("claude-haiku-5-5")) == 1
+
+
+@with_nodes
+@runs("README.md", 3)
+def test_the_readme_starts_a_local_cluster_and_a_gateway(reader):
+    # `set -m` leaves SIGINT enabled for the background job, as it is for a command in the foreground.
+    reader.sh(f"set -m\n{{ exec {reader.take('quorate dev')} }} >dev.log 2>&1 &\nDEV=$!\nset +m")
+
+    def printed_three_ready_nodes():
+        urls = set(re.findall(r"http://127\.0\.0\.1:\d+", (reader.home / "dev.log").read_text()))
+        return sum(is_ready(url) and httpx.get(f"{url}/startupz").is_success for url in urls) >= 3
+
+    eventually(printed_three_ready_nodes, WAIT_S, "the addresses of three ready nodes")
+    reader.sh("kill -INT $DEV")
+    start_readme_node(reader)
+    reader.sh("wait $DEV")
+
+
+@with_nodes
+@runs("docs/quickstart.md", 3)
+def test_the_quick_start_spends_a_budget(reader):
+    assert "gpt-4o-mini" in reader.run("quorate dev")
+    nodes = json.loads((reader.home / "ready.json").read_text())["nodes"]
+    assert len(nodes) == 3
+    day = reader.sh("date -u +%F")
+    first, second, third = documents(reader.run("quorate key create"))
+    assert first["choices"] and second["choices"]
+    # Midnight resets the budget.
+    if reader.sh("date -u +%F") == day:
+        assert third["error"]["code"] == "credit_balance_exhausted"
+    reader.run("kill")
+    assert not any(is_alive(node["pid"]) for node in nodes)
+
+
+@with_nodes
+@runs("docs/admin-api.md", 1)
+@runs("docs/budgets.md", 7)
+def test_a_team_gets_limits_and_its_key_is_rotated_and_revoked(reader):
+    start_readme_node(reader)
+    admin = reader.admin()
+
+    def limits(subject):
+        budgets = admin.items("/budgets")
+        return {budget["unit"]: Decimal(budget["limit"]) for budget in budgets if budget["subject"] == subject}
+
+    reader.open("docs/budgets.md")
+    reader.run("export QUORATE_SERVER")
+    reader.run("quorate team create")
+    assert limits("team:search") == {"usd": 500, "requests": 60, "tokens": 100_000}
+    response = reader.run("quorate key create")
+    assert response.startswith("HTTP/1.1 200") and "x-ratelimit-limit-requests: 60\n" in response, response
+    reader.run("quorate budget set")
+    assert limits("team:search")["usd"] == 800
+
+    key = reader.variable("KEY")
+    reader.run("--request-tag")
+    assert limits("tag:batch") == {"usd": 50}
+    assert chat(key, "fast", headers={"x-quorate-tags": "batch,eval"}).status_code == 200
+    assert chat(key, "fast", headers={"x-quorate-tags": "other"}).json()["error"]["code"] == "tag_not_allowed"
+    reader.run("end-user:")
+    assert (limits("end-user:acme/*"), limits("end-user:acme/customer-42")) == ({"usd": 1}, {"usd": 10})
+    reader.run("quorate key revoke")
+    assert chat(key, "fast").status_code == 401
+
+    reader.open("docs/admin-api.md")
+    (keys,) = documents(reader.run("curl"))
+    assert {"default", "search-app"} <= {key["label"] for key in keys["items"]}
+
+
+def agent_programs():
+    """Loads the settings with which tests/agents starts each agent. No agent has to be installed."""
+    spec = importlib.util.spec_from_file_location("agent_settings", ROOT / "tests/agents/agent_programs.py")
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    module.installed = str
+    return module
+
+
+def assert_part_of(documented, tested):
+    assert documented
+    for name, value in documented.items():
+        if isinstance(value, dict):
+            assert_part_of(value, tested[name])
+        else:
+            assert value == tested[name], name
+
+
+@with_nodes
+@runs("docs/idempotency.md", 1)
+@runs("docs/clients.md", 8)
+def test_clients_connect_and_agents_get_the_settings_that_their_tests_use(reader):
+    reader.start_provider()
+    reader.start_node()
+    reader.run("quorate provider create anthropic")
+    (response,) = documents(reader.run("curl"))
+    assert reader.python("import openai").count(response["choices"][0]["message"]["content"]) == 3
+    assert len(reader.provider.entries("claude-opus-5-5")) == 4
+
+    agents, key = agent_programs(), reader.variable("QUORATE_KEY")
+
+    def run_exports(containing, agent):
+        script = reader.take(containing)
+        reader.sh(script)
+        exported = {name: reader.variable(name) for name in re.findall(r"(?m)^export (\w+)=", script)}
+        assert_part_of(exported, agent(CLIENT_URL, key, reader.home)[1])
+
+    run_exports("ANTHROPIC_BASE_URL", agents.claude_code)
+    reader.run("quorate provider create openai")
+    agents.codex(CLIENT_URL, key, reader.home)
+    tested = tomllib.loads((reader.home / ".codex/config.toml").read_text())
+    assert_part_of(tomllib.loads(reader.take("model_provider")), tested)
+    run_exports("GOOGLE_GEMINI_BASE_URL", agents.gemini_cli)
+    tested = json.loads((reader.home / ".gemini/settings.json").read_text())
+    assert_part_of(json.loads(reader.take("selectedType")), tested)
+    agent_tests = (ROOT / "tests/agents/test_agents.py").read_text()
+    for route in {route["name"] for route in reader.admin().items("/routes")} - {"smart"}:
+        assert f'"{route}"' in agent_tests, f"no agent asks for {route}"
+        assert chat(key, route).status_code == 200, route
+
+    reader.provider.reset()
+    reader.open("docs/idempotency.md")
+    assert reader.run("Idempotency-Key").count("HTTP/1.1 200") == 2
+    assert len(reader.provider.entries()) == 1
+
+
+@with_nodes
+@runs("docs/routing.md", 9)
+def test_the_routes_of_the_routing_page_choose_their_targets(reader):
+    reader.start_provider()
+    admin = reader.start_node()
+    key = admin.key()["secret"]
+
+    def target(route, key=key, **request):
+        response = chat(key, route, **request)
+        assert response.status_code == 200, response.text
+        return response.headers["x-quorate-model"]
+
+    reader.sh(f"quorate apply {reader.save('[routes.fallbacks]', 'routes.toml')}")
+    assert target("chat") == "openai/gpt-6.1-sol"
+    reader.run("--strategy weighted")
+    assert [target["weight"] for target in admin.get("/routes/canary")["targets"]] == [95, 5]
+    reader.run("--health-check")
+    assert admin.get("/providers/openai")["health_check"]["path"] == "models"
+    reader.run("quorate budget create")
+    assert len(admin.items("/budgets")) == 4
+
+    reader.run("quorate route create tiered")
+    prod = admin.key(tags=["prod"])["secret"]
+    assert target("tiered", prod, headers={"x-plan": "gold"}) == "anthropic/claude-opus-5-5"
+    assert target("tiered", metadata={"team": "search"}) == "openai/gpt-6.1-sol"
+    assert target("tiered", headers={"x-plan": "gold"}) == "openai/gpt-6-luna"
+    (eu_only,) = set(re.findall(rf"{re.escape(key[:3])}[\w-]{{20,}}", reader.run("--zero-retention")))
+    assert target("canary", eu_only) == "openai/gpt-6.1-sol"
+    assert chat(eu_only, "tiered").json()["error"]["code"] == "missing_capability"
+
+    body = reader.take('"max_price"')
+    headers = {"authorization": f"Bearer {key}", "content-type": "application/json"}
+    response = httpx.post(f"{CLIENT_URL}/v1/chat/completions", content=body, headers=headers, timeout=WAIT_S)
+    assert response.status_code == 200, response.text
+    assert response.headers["x-quorate-model"] == "anthropic/claude-opus-5-5"
+
+    reader.run("--hedge-ms")
+    route = admin.get("/routes/chat")
+    assert (route["hedge_ms"], route["shadow"]["percent"]) == (5000, 5)
+    reader.run("--easy-target")
+    hard = [{"role": "user", "content": "if a is b and b is c, is a c? " * 10}]
+    easy = [{"role": "user", "content": "Prove that there are infinitely many primes."}]
+    assert (target("auto", messages=easy), target("auto", messages=hard)) == ("openai/gpt-6-luna", "openai/gpt-6.1-sol")
+
+
+@with_nodes
+@runs("docs/models.md", 6)
+def test_models_are_named_in_three_ways_and_prices_are_updated(reader):
+    reader.start_provider()
+    admin = reader.start_node("\n".join(map(reader.take, ("providers = [", "[[models]]"))))
+    # TOML cannot continue an inline list with `[[routes]]`, so the wildcard route is a file of its own.
+    reader.sh(f"quorate apply {reader.save('prefix = true', 'wildcard.toml')}")
+    key = admin.key()["secret"]
+    for route in ("smart", "code", "fast", "claude/claude-opus-5-5"):
+        assert chat(key, route).status_code == 200, route
+    assert admin.get("/models/opus")["output_tokens_max"] == 32_000
+    reader.run("quorate model show")
+    update = reader.take("quorate prices update")
+    (entry,) = tomllib.loads(reader.save("price_changes", "prices.toml").read_text())["models"]
+    reader.sh(update)
+    (model,) = [model for model in admin.items("/models") if model["upstream_model"] == entry["name"]]
+    # The date decides whether the announced change has taken effect.
+    prices = [entry["price"], *(change["price"] for change in entry["price_changes"])]
+    assert Decimal(model["price"]["output"]) in [Decimal(price["output"]) for price in prices]
+    assert not model["price"].get("context_tiers")
+
+
+# The remaining examples name real vendors and cloud identities, so they are validated without a node.
+
+
+@runs("docs/configuration.md", 3)
+def test_the_complete_configuration_and_the_wide_area_profile_are_valid(reader):
+    reader.sh(f"export DEFAULT_KEY=$({MINT})")
+    reader.validate(reader.take("[node]") + reader.take("[[providers]]"))
+    reader.validate(reader.take("heartbeat_ms"))
+
+
+@runs("docs/providers.md", 3)
+def test_the_providers_are_valid(reader):
+    for containing in ("groq", "auth = ", "credential = ["):
+        reader.validate(reader.take(containing))
+
+
+@runs("docs/bounds.md", 1)
+def test_the_bounds_of_a_key_are_valid(reader):
+    reader.sh(f"export AGENTS_KEY=$({MINT})")
+    reader.validate(reader.take("[[keys]]"))
+
+
+@runs("docs/charging.md", 1)
+def test_the_prices_are_valid(reader):
+    reader.validate(reader.take("[models.price]"))
