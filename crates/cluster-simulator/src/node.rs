@@ -15,7 +15,7 @@ use quorate_consensus::{
 };
 use quorate_domain::{BootId, Clock, NodeId, SessionId, Span};
 use quorate_gateway::simulation::{Admission, BudgetQueue, NodeContext};
-use quorate_gateway::{Funds, Treasurer};
+use quorate_gateway::{Funds, FundsWorker};
 use quorate_lease::RevocationBound;
 use quorate_ledger::Mark;
 use quorate_membership::{JoinToken, Levels, Mismatch};
@@ -286,7 +286,7 @@ impl World {
         }
     }
 
-    async fn run_money(self: Arc<Self>, alive: Arc<Alive>, treasurer: Treasurer) {
+    async fn run_money(self: Arc<Self>, alive: Arc<Alive>, treasurer: FundsWorker) {
         let ended = treasurer.run(alive.stop_money.clone(), RETURN_LIMIT).await;
         alive.money_stopped.cancel();
         if let Err(error) = ended

@@ -6,12 +6,13 @@
 pub(crate) mod request;
 pub(crate) mod response;
 
+pub use request::bound_options::BoundOptions;
 pub use request::prompt_bound::{MediaBounds, ModelBounds, Overhead};
 pub use request::rewrite::{OutputLimitField, Rewrite};
 pub use request::routing_preferences::RoutingPreferences;
 pub use request::tokenized_bound::TokenCounter;
 pub use request::unbounded::Unbounded;
-pub use request::usage_bound::{BoundOptions, PromptKind, RateOptions, UsageBound};
+pub use request::usage_bound::{PromptKind, RateOptions, UsageBound};
 pub use request::{ChatRequest, OutputLimit};
 pub use response::error_classification::RejectionReason;
 pub use response::final_events::{ChunkHead, error_event, length_event};

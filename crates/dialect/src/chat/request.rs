@@ -4,6 +4,7 @@
 //! provider, and `builder` writes it for clients of other APIs.
 
 mod billable_features;
+pub(crate) mod bound_options;
 pub(crate) mod builder;
 mod capabilities;
 pub(crate) mod content_parts;
@@ -11,6 +12,7 @@ mod image_url;
 mod limit_edits;
 mod media_counts;
 pub(crate) mod native_body;
+mod output_format;
 pub(crate) mod parsed;
 pub(crate) mod prompt_bound;
 mod prompt_minimum;
@@ -32,9 +34,10 @@ use crate::wire::typed_fields::{
     required_string,
 };
 use billable_features::Features;
+use bound_options::BoundOptions;
 use bytes::Bytes;
-use capabilities::OutputFormat;
 use media_counts::{ListLength, MediaCounts};
+use output_format::OutputFormat;
 use quorate_domain::Tokens;
 use routing_preferences::RoutingPreferences;
 use serde::Deserialize;
@@ -42,7 +45,6 @@ use serde_json::value::RawValue;
 use std::ops::Range;
 use std::sync::Arc;
 use top_level_fields::Fields;
-use usage_bound::BoundOptions;
 
 /// The most bytes that a legacy completion request grows by when it is converted to a chat request.
 const FRAMING_BYTES: usize = r#""messages":[{"role":"user","content":}]"#.len() - r#""prompt":"#.len();

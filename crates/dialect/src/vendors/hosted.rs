@@ -5,7 +5,7 @@
 
 use super::differences::FieldDifference::{Calls, Lacks, LacksWord};
 use super::differences::PathStyle;
-use super::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};
+use super::row::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation::{Chat, Embeddings, Rerank};
 

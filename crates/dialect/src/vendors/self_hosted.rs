@@ -2,7 +2,7 @@
 //! port.
 
 use super::differences::FieldDifference::Lacks;
-use super::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};
+use super::row::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};
 use crate::api::operation::Operation::Chat;
 
 pub(super) const SELF_HOSTED: &[Vendor] = &[

@@ -4,98 +4,19 @@
 //! every shape: content it does not know is bounded by the context window, and a tool it does not know has no
 //! bound. `prompt_bound` and `usage_bound` turn the result into tokens.
 
+pub(crate) mod hosted_tools;
 mod messages;
 pub(crate) mod options;
+mod scan_state;
 pub(crate) mod tools;
 
-use super::unbounded::Unbounded;
+pub(crate) use scan_state::Features;
+
 use crate::api::client_api::ClientApi;
 use crate::wire::json::node::Node;
-use quorate_domain::InferenceRegion;
-use std::ops::Range;
-use tools::HostedUse;
-
-/// The longest part of a client's text that an error repeats.
-const NAME_CHARS_MAX: usize = 64;
-
-/// The billable features of one request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Features {
-    pub(crate) messages: u32,
-    pub(crate) images: u32,
-    pub(crate) audios: u32,
-    pub(crate) files: u32,
-    /// The positions of the images, audio clips and files in the body, in order. Their bytes are not text.
-    pub(crate) media_spans: Vec<Range<usize>>,
-    /// Whether the prompt has content whose size the body does not show, such as an item of an unknown type.
-    pub(crate) has_opaque_content: bool,
-    /// Whether the prompt has content that a counting endpoint is not shown, or leaves out.
-    pub(crate) is_uncountable: bool,
-    /// Tools of all kinds, wherever they are declared.
-    pub(crate) tools: u32,
-    /// Tools that the client runs and the vendor describes to the model, such as `bash` or `apply_patch`.
-    pub(crate) builtin_tools: u32,
-    /// Bytes of tool definitions that the provider expands more than once.
-    pub(crate) repeated_bytes: u64,
-    /// Tools that the provider runs.
-    pub(crate) hosted: Vec<HostedUse>,
-    /// Whether the provider may run the model once more, outside the output limit: compaction or pro mode.
-    pub(crate) has_hidden_pass: bool,
-    pub(crate) wants_audio: bool,
-    pub(crate) wants_images: bool,
-    /// The largest value of a field that some servers obey before the API's own output limit.
-    pub(crate) limit_override: Option<u64>,
-    /// The largest value of a field that some servers obey before `n`.
-    pub(crate) choices_override: u64,
-    /// Whether the request sets a token budget for thinking, which must stay below the output limit.
-    pub(crate) has_thinking_budget: bool,
-    /// The reasoning limit from DashScope's `enable_thinking` and `thinking_budget`, if they are set.
-    pub(crate) reasoning_max: Option<u64>,
-    /// The field that requests a more expensive service tier, and the tier's name.
-    pub(crate) tier: Option<(String, String)>,
-    /// The region that the request asks for.
-    pub(crate) region: Option<InferenceRegion>,
-    /// The first feature without a bound, and the field that asks for it.
-    pub(crate) unbounded: Option<(Unbounded, String)>,
-}
-
-/// The state of one scan.
-struct Scan<'a> {
-    api: ClientApi,
-    body: &'a [u8],
-    found: Features,
-    /// The size of the largest tool definition.
-    tool_bytes_max: u64,
-    /// The names in `tool_reference` blocks.
-    references: Vec<String>,
-}
+use scan_state::{Scan, shortened};
 
 impl Features {
-    /// The features of a request that is plain text.
-    pub(crate) const NONE: &Self = &Self {
-        messages: 0,
-        images: 0,
-        audios: 0,
-        files: 0,
-        media_spans: Vec::new(),
-        has_opaque_content: false,
-        is_uncountable: false,
-        tools: 0,
-        builtin_tools: 0,
-        repeated_bytes: 0,
-        hosted: Vec::new(),
-        has_hidden_pass: false,
-        wants_audio: false,
-        wants_images: false,
-        limit_override: None,
-        choices_override: 0,
-        has_thinking_budget: false,
-        reasoning_max: None,
-        tier: None,
-        region: None,
-        unbounded: None,
-    };
-
     /// Scans a request body, which must be valid JSON.
     pub(crate) fn of(api: ClientApi, body: &[u8]) -> Self {
         let mut scan =
@@ -109,40 +30,9 @@ impl Features {
         scan.finish()
     }
 
-    /// Returns how many bytes of the body are images, audio clips and files.
-    pub(crate) fn media_bytes(&self) -> u64 {
-        self.media_spans.iter().map(|span| span.len() as u64).sum()
-    }
-
     /// Returns the first top-level field that is not part of the client's API.
     pub(crate) fn unknown_field(api: ClientApi, body: &[u8]) -> Option<String> {
         let mut fields = Node::of(body).fields().filter(|(_, value)| !value.is_null());
         fields.find(|(name, _)| !options::is_documented(api, name)).map(|(name, _)| shortened(&name))
     }
-}
-
-impl Scan<'_> {
-    /// Records a feature without a bound, unless there is an earlier one.
-    fn no_bound(&mut self, reason: Unbounded, field: &str) {
-        self.found.unbounded.get_or_insert_with(|| (reason, field.to_owned()));
-    }
-
-    /// Records state that the provider stores and adds to the prompt.
-    const fn stored_content(&mut self) {
-        self.found.has_opaque_content = true;
-        self.found.is_uncountable = true;
-    }
-
-    fn finish(mut self) -> Features {
-        let references = self.references.len();
-        self.references.sort_unstable();
-        self.references.dedup();
-        let repeats = (references - self.references.len()) as u64;
-        self.found.repeated_bytes = repeats.saturating_mul(self.tool_bytes_max);
-        self.found
-    }
-}
-
-fn shortened(name: &str) -> String {
-    name.chars().take(NAME_CHARS_MAX).collect()
 }

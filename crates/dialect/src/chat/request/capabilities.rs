@@ -1,9 +1,7 @@
 //! Reports the model capabilities that a request needs: tools, images, audio, files or a JSON schema.
 
 use super::ChatRequest;
-use serde::Deserialize;
-use serde_json::value::RawValue;
-use std::borrow::Cow;
+use super::output_format::OutputFormat;
 
 impl ChatRequest {
     /// Checks whether the request declares tools.
@@ -34,28 +32,6 @@ impl ChatRequest {
     #[must_use]
     pub const fn has_schema(&self) -> bool {
         matches!(self.format, OutputFormat::Schema)
-    }
-}
-
-/// The requested response format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum OutputFormat {
-    Unset,
-    /// Text, or any JSON.
-    Plain,
-    Schema,
-}
-
-impl OutputFormat {
-    pub(super) fn of(response_format: Option<&RawValue>) -> Self {
-        #[derive(Deserialize)]
-        struct WireFormat<'a> {
-            #[serde(borrow, rename = "type")]
-            kind: Cow<'a, str>,
-        }
-        let Some(format) = response_format else { return Self::Unset };
-        let format = serde_json::from_str::<WireFormat<'_>>(format.get());
-        if format.is_ok_and(|format| format.kind == "json_schema") { Self::Schema } else { Self::Plain }
     }
 }
 

@@ -5,12 +5,12 @@
 
 use super::ChatRequest;
 use super::billable_features::Features;
-use super::billable_features::tools::{Calls, HostedTool};
+use super::billable_features::hosted_tools::{Calls, HostedTool};
+use super::bound_options::BoundOptions;
 use super::limit_edits::THINKING_BUDGET_MIN;
 use super::prompt_bound::ModelBounds;
 use super::unbounded::Unbounded;
 use crate::api::client_api::ClientApi;
-use crate::vendors::billing_rules::BillingRules;
 use crate::wire::upstream_body::UpstreamBody;
 use memchr::memmem::Finder;
 use quorate_domain::{self as domain, InferenceRegion, Tokens, ToolCalls};
@@ -21,25 +21,6 @@ const OPENAI_SEARCH_CONTEXT: Tokens = Tokens::new(131_072);
 
 /// The smallest `max_output_tokens` that the Responses API accepts.
 const RESPONSES_OUTPUT_MIN: u64 = 16;
-
-/// The target's and the key's settings for a request's bound. The default adds nothing and changes no field.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BoundOptions {
-    /// The rules of the vendor and the model family.
-    pub rules: BillingRules,
-    /// Prompt tokens that the provider was seen to add beyond the configured overhead.
-    pub learned_overhead: Tokens,
-    /// Whether a request without an output limit gets the one that was reserved for it.
-    pub adds_output_limit: bool,
-    /// The call limit written for a hosted tool that has none. With `None`, such a tool has no bound.
-    pub default_calls: Option<u32>,
-    /// The value to which a client's own call limit is lowered.
-    pub stated_calls_max: Option<u32>,
-    /// The most tokens that one hosted tool result is assumed to add. `None` means the context window.
-    pub tool_result_tokens: Option<Tokens>,
-    /// Whether a top-level field that is not part of the client's API has no bound.
-    pub refuses_unknown_fields: bool,
-}
 
 /// The most that all runs of the model for one request can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,22 +56,6 @@ pub enum PromptKind {
     Tools,
     /// With images, audio or files.
     Media,
-}
-
-impl BoundOptions {
-    /// Returns the limit that is sent for a hosted tool whose client set `stated`.
-    fn calls(&self, stated: Option<u32>) -> Option<u32> {
-        stated
-            .map_or(self.default_calls, |stated| Some(stated.min(self.stated_calls_max.unwrap_or(u32::MAX))))
-    }
-
-    fn calls_of(&self, calls: Calls) -> Option<u32> {
-        match calls {
-            Calls::Adjustable(_) if self.rules.ignores_call_limit => None,
-            Calls::Adjustable(stated) => self.calls(stated),
-            Calls::Fixed(calls) => Some(calls),
-        }
-    }
 }
 
 impl ChatRequest {

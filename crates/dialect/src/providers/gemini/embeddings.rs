@@ -1,5 +1,6 @@
 //! Translates embeddings for Gemini's `batchEmbedContents`.
 
+mod request_body;
 pub(crate) mod vertex;
 
 use super::url_path::method_path;
@@ -9,38 +10,10 @@ use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use request_body::{Batch, Content, Request, Text};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
-
-#[derive(Deserialize, Serialize)]
-pub(super) struct Batch<'a> {
-    #[serde(borrow)]
-    pub(super) requests: Vec<Request<'a>>,
-}
-
-#[derive(Deserialize, Serialize)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(super) struct Request<'a> {
-    model: Cow<'a, str>,
-    pub(super) content: Content,
-    #[serde(borrow, skip_serializing_if = "Option::is_none")]
-    pub(super) output_dimensionality: Option<&'a RawValue>,
-    #[serde(borrow, alias = "task_type", skip_serializing_if = "Option::is_none")]
-    pub(super) task_type: Option<&'a RawValue>,
-    #[serde(borrow, skip_serializing_if = "Option::is_none")]
-    pub(super) title: Option<&'a RawValue>,
-}
-
-#[derive(Deserialize, Serialize)]
-pub(super) struct Content {
-    pub(super) parts: [Text; 1],
-}
-
-#[derive(Deserialize, Serialize)]
-pub(super) struct Text {
-    pub(super) text: String,
-}
 
 /// Encodes an embeddings request for Gemini.
 ///

@@ -1,6 +1,6 @@
 //! Classifies the content of a conversation: text, images, audio, files, or content of unknown size.
 
-use super::Scan;
+use super::scan_state::Scan;
 use crate::api::client_api::ClientApi;
 use crate::chat::request::image_url::is_image_url;
 use crate::wire::google_fields::{google_values, is_google_name};

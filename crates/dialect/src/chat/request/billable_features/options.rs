@@ -2,8 +2,8 @@
 //!
 //! A vendor's own field counts at every provider, since operators often declare a server without its vendor.
 
-use super::tools::HostedTool;
-use super::{Scan, shortened};
+use super::hosted_tools::HostedTool;
+use super::scan_state::{Scan, shortened};
 use crate::api::client_api::ClientApi;
 use crate::chat::request::unbounded::Unbounded;
 use crate::wire::google_fields::{google_values, is_google_name};

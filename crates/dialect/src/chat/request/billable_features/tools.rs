@@ -1,6 +1,7 @@
 //! Classifies tools by who runs them, and finds how often a provider may call its own.
 
-use super::{Scan, shortened};
+use super::hosted_tools::{Calls, HostedTool, HostedUse};
+use super::scan_state::{Scan, shortened};
 use crate::api::client_api::ClientApi;
 use crate::chat::request::unbounded::Unbounded;
 use crate::wire::google_fields::is_google_name;
@@ -8,40 +9,6 @@ use crate::wire::json::node::Node;
 
 /// Anthropic ends a turn with `pause_turn` after this many rounds of server tools.
 const ANTHROPIC_ROUNDS_MAX: u32 = 10;
-
-/// A kind of tool that the provider runs and whose calls can be limited.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HostedTool {
-    /// Searches the web.
-    WebSearch,
-    /// Reads a web page.
-    WebFetch,
-    /// Searches files that the provider stores.
-    FileSearch,
-    /// Loads tools that the request defines with `defer_loading`.
-    ToolSearch,
-    /// Calls a remote MCP server.
-    Mcp,
-}
-
-/// One hosted tool of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct HostedUse {
-    pub(crate) tool: HostedTool,
-    pub(crate) calls: Calls,
-    /// The field that declares it, for errors.
-    pub(crate) field: String,
-}
-
-/// The limit on the calls of a hosted tool.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Calls {
-    /// `max_uses` or `max_tool_calls`, with the client's value if it set one. The gateway may add or lower
-    /// it.
-    Adjustable(Option<u32>),
-    /// A limit that the gateway cannot change, such as the vendor's own.
-    Fixed(u32),
-}
 
 enum Kind {
     /// The client defines and runs it.

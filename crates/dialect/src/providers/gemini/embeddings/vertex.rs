@@ -2,7 +2,7 @@
 //!
 //! Source: <https://cloud.google.com/vertex-ai/generative-ai/docs/model-reference/text-embeddings-api>.
 
-use super::Batch;
+use super::request_body::Batch;
 use crate::chat::response::usage_builder::UsageBuilder;
 use crate::operations::embeddings;
 use crate::wire::json;
