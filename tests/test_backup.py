@@ -123,7 +123,7 @@ def test_a_new_cluster_from_a_file_serves_the_same_keys_and_overspends_nothing_o
 
     fresh = NodeFile(tmp_path / "fresh")
     restored = restore(saved, fresh)
-    assert restored.returncode == 0 and "counts as spent" in restored.stderr and "is unknown" in restored.stderr
+    assert restored.returncode == 0 and "count as spent" in restored.stderr and "is unknown" in restored.stderr
     again = restore(saved, fresh)
     assert again.returncode == 7 and "is not empty" in again.stderr
     trio.start(fresh)
