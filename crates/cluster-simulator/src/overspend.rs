@@ -75,14 +75,11 @@ impl World {
         if let Some(reservation) = alive.queue.try_reserve(payer, need) {
             return Ok(granted(reservation));
         }
-        if !alive.queue.may_overspend(payer) {
-            let deadline = alive.clock.mono().plus(Span::of(timeout));
-            match alive.queue.wait((payer, ROUTE), need, deadline, std::future::pending()).await? {
-                Queued::Reserved(reservation) => return Ok(granted(reservation)),
-                Queued::MayOverspend => {}
-            }
+        let deadline = alive.clock.mono().plus(Span::of(timeout));
+        match alive.queue.wait((payer, ROUTE), need, deadline, std::future::pending()).await? {
+            Queued::Reserved(reservation) => return Ok(granted(reservation)),
+            Queued::MayOverspend => {}
         }
-        alive.admission.readmit(payer, ROUTE).await?;
         let amounts = payer.budgets.iter().filter(|charge| charge.unit != Unit::Permits);
         let amounts = amounts.map(|charge| (charge.budget, need.most.to_reserve(charge.unit).get()));
         // It is in the journal before it is reserved here.

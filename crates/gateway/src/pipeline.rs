@@ -11,6 +11,8 @@
 //! | [`dispatch`] | `ProviderResponse` | Per target: reserves, sends, and awaits the first content |
 //! | [`relay`] | `Outcome` | Streams the response to the client and settles it |
 //! | [`finish`] | the response | Reports the request in metrics and the log |
+//!
+//! [`respond`] then converts the response to the client's format, in the connection's task.
 
 mod accept;
 mod authenticate;
@@ -72,6 +74,7 @@ pub(crate) async fn serve_inference(
             Ok(relay(&services.relay(), &mut exchange, response, record, &mut client).await)
         };
         let (Ok(outcome) | Err(outcome)) = outcome.await;
+        // A stream was already sent by `relay`, so this only delivers a buffered response or an error.
         client.respond(finish(exchange, outcome));
     });
     responder.respond_when_ready(response).await

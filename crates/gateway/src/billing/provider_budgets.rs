@@ -13,18 +13,18 @@ pub(crate) fn of_target(node: &NodeContext, target: &Target) -> Vec<Charge> {
 }
 
 /// Returns whether the target's credential has a budget of its own.
-pub(crate) fn limit_credential(node: &NodeContext, target: &Target) -> bool {
+pub(crate) fn credential_has_budget(node: &NodeContext, target: &Target) -> bool {
     !of_subjects(node, &[credential_of(target)]).is_empty()
 }
 
 /// Returns whether a provider, one of its models or one of its credentials has any budget.
-pub(crate) fn limit_provider(node: &NodeContext, provider: &Name) -> bool {
+pub(crate) fn provider_has_budget(node: &NodeContext, provider: &Name) -> bool {
     let subjects = node.catalog().subjects_at(provider);
     !of_subjects(node, &subjects).is_empty()
 }
 
 /// Returns whether the target has a budget of tokens or money that is not a rate limit.
-pub(super) fn limit_spending(node: &NodeContext, target: &Target) -> bool {
+pub(super) fn target_has_spend_limit(node: &NodeContext, target: &Target) -> bool {
     without_rate_limits(node, &subjects_of(target))
         .iter()
         .any(|charge| matches!(charge.unit, Unit::Tokens | Unit::NanoUsd))

@@ -75,7 +75,7 @@ impl ProviderCapacity {
             // A request without a bound reserves nothing, so it would pass a budget that is spent.
             Err(unbounded)
                 if lacks_only_a_limit(&unbounded, &budgets)
-                    || provider_budgets::limit_spending(&self.node, target) =>
+                    || provider_budgets::target_has_spend_limit(&self.node, target) =>
             {
                 Err(FailedAttempt::skipped(Cause::Unsuited, unbounded))
             }

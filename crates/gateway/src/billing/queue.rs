@@ -25,7 +25,7 @@ const BUDGET_CHANGES_MAX: usize = 8;
 pub enum Queued {
     /// Grants cover the request.
     Reserved(Reservation),
-    /// The quorum is lost, and the request's key allows it to overspend.
+    /// The quorum is lost, and the request's key allows it to overspend. Admission has been repeated.
     MayOverspend,
 }
 
@@ -83,14 +83,17 @@ impl BudgetQueue {
         let (node, stop_waiting, mut client_gone) =
             (&self.node, self.node.drain.stop_waiting(), pin!(client_gone));
         let (mut changes, mut decided_by) = (0, None);
-        while changes < BUDGET_CHANGES_MAX {
+        while !self.may_overspend(payer) {
+            if changes == BUDGET_CHANGES_MAX {
+                return Err(RequestError::QuotaUnavailable.into());
+            }
             let budgets = payer.budgets_to_reserve();
             let reserved = tokio::select! {
                 biased;
                 () = &mut client_gone => return Err(NotReserved::ClientGone),
                 () = stop_waiting.cancelled() => return Err(RequestError::NotReady.into()),
                 reserved = node.funds.reserve(&budgets, need, deadline.since(node.now())) => reserved,
-                () = self.quorum_lost(), if allows_overspending(payer) => return Ok(Queued::MayOverspend),
+                () = self.quorum_lost(), if allows_overspending(payer) => break,
             };
             let reservation = match reserved {
                 Ok(reservation) => reservation,
@@ -113,13 +116,13 @@ impl BudgetQueue {
             node.funds.cancel(reservation);
             readmitted?;
         }
-        Err(RequestError::QuotaUnavailable.into())
+        self.admission.readmit(payer, model).await?;
+        Ok(Queued::MayOverspend)
     }
 
     /// Returns whether the request may spend more than was granted: its key allows it, and the quorum is
     /// lost.
-    #[must_use]
-    pub fn may_overspend(&self, payer: &Payer) -> bool {
+    pub(super) fn may_overspend(&self, payer: &Payer) -> bool {
         allows_overspending(payer) && self.is_quorum_lost()
     }
 

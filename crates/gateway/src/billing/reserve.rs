@@ -110,6 +110,9 @@ impl Reserver {
     ) -> Result<AttemptReservation, NotReserved> {
         let model = &*target.model;
         if self.queue.may_overspend(&request.payer) {
+            // Nothing limits the request, so there is no need to count it.
+            let (payer, name) = request.payer_and_model();
+            self.admission.readmit(payer, name).await?;
             return self.overspend(request, model).await;
         }
         let started = self.node.now();
@@ -139,8 +142,6 @@ impl Reserver {
         request: &mut Admitted,
         model: &Model,
     ) -> Result<AttemptReservation, NotReserved> {
-        let (payer, name) = request.payer_and_model();
-        self.admission.readmit(payer, name).await?;
         // A new budget may need a bound where the earlier ones did not.
         let size = size_of(request, &model.spec)?;
         let need = self.need(request, model, size);

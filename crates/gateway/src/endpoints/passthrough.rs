@@ -40,7 +40,7 @@ async fn check_and_send(
     if !request.key.spec.passthrough.contains(&provider) || !Needs::of_key(&request.key.spec).are_none() {
         return Err(not_allowed());
     }
-    if provider_budgets::limit_provider(&request.services.node, &provider)
+    if provider_budgets::provider_has_budget(&request.services.node, &provider)
         || is_key_limited(request, &provider).await?
     {
         return Err(Unbounded::PassedThrough.into());

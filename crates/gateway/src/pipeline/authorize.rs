@@ -41,6 +41,7 @@ pub(crate) async fn authorize(
     };
     let budgets = match idempotency_key {
         None => admission.budgets(&key, &attribution).await?,
+        // A duplicate spends nothing. `deduplicate` finds the budgets once the request is to be executed.
         Some(_) => admission.check_attribution(&key, &attribution).map(|()| Vec::new())?,
     };
     Ok(Box::new(Admitted {

@@ -21,7 +21,9 @@ pub(crate) struct Parsed {
     pub(crate) body: Bytes,
     pub(crate) options: RequestOptions,
     pub(crate) inference: Inference,
+    /// The client's original request, if that is not in OpenAI's chat format.
     pub(crate) native: Option<Box<NativeRequest>>,
+    /// The body to send instead, if the endpoint has a wire format of its own.
     pub(crate) native_call: Option<Box<NativeCall>>,
     /// The provider that stores the objects that the request names, if it names any.
     pub(crate) stored_at: Option<Name>,

@@ -1,7 +1,7 @@
 //! The stage that delivers the result of `dispatch`: streams it, settles it, and completes its idempotency
 //! record.
 //!
-//! Settlement and the record always precede the client's last byte.
+//! A client sees the successful end of a response only after it is settled and its record is stored.
 
 mod audio;
 mod events;

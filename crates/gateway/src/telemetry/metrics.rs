@@ -150,8 +150,8 @@ impl Metrics {
         registry.register("budget_refusals", "Requests rejected by a budget or rate limit, by reason", self.budget_refusals.family());
         registry.register("authentication_failures", "Rejected API keys, by reason", self.authentication_failures.family());
         registry.register("attempt_failures", "Failed attempts, by reason", self.attempt_failures.family());
-        registry.register("hedges", "Hedged requests. The losing attempt counts as a request whose client disconnected", self.hedges.clone());
-        registry.register("notices_heard", "Provider cooldowns that this node elapsed over from other nodes", self.cooldowns_received.clone());
+        registry.register("hedges", "Hedged requests. The losing attempt is charged like a request whose client disconnected", self.hedges.clone());
+        registry.register("notices_heard", "Provider cooldowns that this node received from other nodes", self.cooldowns_received.clone());
         registry.register("streams_open", "Streams being sent to clients", self.streams_open.clone());
         registry.register("streams_cut", "Streams that broke, ended with an error, or were ended by key revocation after their first content", self.streams_cut.clone());
         registry.register("prompts_counted", "Prompts that were tokenized because local grants did not cover their bound by bytes", self.prompts_counted.clone());

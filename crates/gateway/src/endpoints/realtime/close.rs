@@ -129,8 +129,8 @@ pub(super) async fn close(
 ) {
     let error_and_code = reason.error_and_code();
     if let Some((error, _)) = &error_and_code {
-        let is_answering = session.active_response.lock().is_some();
-        if is_answering {
+        let is_responding = session.active_response.lock().is_some();
+        if is_responding {
             session.services.node.metrics.stream_cut();
         }
         tracing::info!(
@@ -138,7 +138,7 @@ pub(super) async fn close(
             key = session.target.label.key(),
             route = session.target.label.route(),
             code = error.code.as_deref(),
-            is_answering,
+            is_answering = is_responding,
             "session ended"
         );
     }
@@ -166,8 +166,8 @@ pub(super) async fn close(
 /// Cancels the response in progress and settles the usage that the provider reports. Otherwise closes the
 /// socket.
 async fn close_provider(session: &Session, sender: &mut Saying, receiver: &mut Hearing) {
-    let is_answering = session.active_response.lock().is_some();
-    if is_answering && sender.say(cancel_event()).await.is_ok() {
+    let is_responding = session.active_response.lock().is_some();
+    if is_responding && sender.say(cancel_event()).await.is_ok() {
         while let Ok(Some(event)) = receiver.hear().await {
             let news = session.conversation.lock().on_provider_event(&event).news;
             match news {

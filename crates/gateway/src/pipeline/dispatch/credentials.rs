@@ -17,7 +17,7 @@ pub(crate) async fn reserve_with_any_credential(
 ) -> Result<AttemptReservation, FailedAttempt> {
     let DispatchState { services, exchange, request, client, .. } = state;
     let reserver = &services.reserver;
-    if target.credential.eligible <= 1 || !provider_budgets::limit_credential(&services.node, target) {
+    if target.credential.eligible <= 1 || !provider_budgets::credential_has_budget(&services.node, target) {
         return reserver.reserve(request, target, capacity_wait, client).await;
     }
     let mut skipped = exchange.credentials.clone();

@@ -39,6 +39,7 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
         }
         let started = services.node.now();
         match plan.next_step(&services.targets.retry_budget) {
+            // `leisure` is how long the attempt may queue for the target's capacity.
             Step::Send(index) => match attempt(state, index, plan.leisure()).await {
                 Ok(response) => return Ok(response),
                 Err(FailedAttempt::Target { failure, response, charged }) => {
@@ -47,6 +48,7 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
                     if failure.cause == Cause::OtherAccount {
                         undecryptable.get_or_insert(response);
                     } else if !failure.cause.refuses_us() {
+                        // An error about the gateway's own credentials is never passed on.
                         last = Some(response);
                     }
                     state.exchange.skip_wait();
@@ -56,6 +58,7 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
                     plan.waited(services.node.now().since(started));
                     plan.held_back(cooldown);
                 }
+                // The plan comes back to this target if the other leg fails there.
                 Err(FailedAttempt::TakenByOtherLeg) => plan.put_off(),
                 Err(FailedAttempt::Rejected(error)) => return Err(error.into()),
                 Err(FailedAttempt::Abandoned { charged }) => {

@@ -35,7 +35,7 @@ pub(super) enum Stop {
 
 /// The last thing that the client receives.
 enum LastEvents {
-    /// Sent after all buffered chunks, and stored in the idempotency record.
+    /// The final event, and `[DONE]` or nothing. Sent after all buffered chunks, and stored in the record.
     Normal([Bytes; 2]),
     /// Sent at once, in place of the buffered chunks.
     Urgent(Bytes),
@@ -65,6 +65,7 @@ pub(super) async fn end(
         read_backlog(&mut stream, &*services.node.clock).await;
     }
     settle(services, exchange, stream, is_stopped_by_us).await;
+    // No client saw this failure, so the record must not store it as the response.
     if matches!(stop, Stop::ByProvider(_)) && is_incomplete && !sender.is_connected() {
         last = LastEvents::None;
     }
