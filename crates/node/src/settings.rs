@@ -662,7 +662,7 @@ mod tests {
         );
         check(
             &in_zone("time_zone = \"Europe/Berlin\""),
-            &expect!["budgets[0]: time_zone: a lifetime budget has no windows"],
+            &expect!["budgets[0]: time_zone: not allowed for a lifetime budget, which has no window"],
         );
         check(
             &in_zone("window = \"week\"\nweek_starts = \"dimanche\""),

@@ -217,7 +217,10 @@ fn the_level_rises_one_by_one_once_every_member_knows_the_next() {
     assert_eq!(raise(&mut members, level, next), Outcome::Done);
     assert_eq!(raise(&mut members, level, next), Outcome::Done);
     assert_eq!(members.level(), next);
-    assert_eq!(told(&members).iter().filter(|what| **what == format!("level {level} → {next}")).count(), 1);
+    assert_eq!(
+        told(&members).iter().filter(|what| **what == format!("format level {level} → {next}")).count(),
+        1
+    );
 }
 
 #[test]
