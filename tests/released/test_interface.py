@@ -39,15 +39,15 @@ def test_every_public_rust_name_is_still_exported():
 # A gateway that was split and renamed. `private.rs` has unrelated types with the same names and methods.
 RESTRUCTURED = {
     "gateway/src/lib.rs": """
-mod compat;
+mod deprecated_names;
 mod private;
 mod stream;
-pub use compat::*;
+pub use deprecated_names::*;
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;
 pub use stream::Encoder;
 """,
-    "gateway/src/compat.rs": """
+    "gateway/src/deprecated_names.rs": """
 #[doc(hidden)]
 pub use crate::stream::{Encoder as Teller, Event as Said};
 pub mod openai {

@@ -6,22 +6,22 @@
 pub(crate) mod request;
 pub(crate) mod response;
 
-pub use request::bound_options::BoundOptions;
-pub use request::prompt_bound::{MediaBounds, ModelBounds, Overhead};
-pub use request::rewrite::{OutputLimitField, Rewrite};
+pub use request::cost_bound_options::BoundOptions;
+pub use request::prompt_token_bound::{MediaBounds, ModelBounds, Overhead};
 pub use request::routing_preferences::RoutingPreferences;
+pub use request::splice_model_and_limit::{OutputLimitField, Rewrite};
 pub use request::tokenized_bound::TokenCounter;
-pub use request::unbounded::Unbounded;
+pub use request::unbounded_cost::Unbounded;
 pub use request::usage_bound::{PromptKind, RateOptions, UsageBound};
 pub use request::{ChatRequest, OutputLimit};
 pub use response::error_classification::RejectionReason;
+pub use response::error_event_conversion::{error_body_to_event, error_event_to_body};
 pub use response::final_events::{ChunkHead, error_event, length_event};
 pub use response::provider_error::ProviderError;
-pub use response::stream_errors::{error_body_to_event, error_event_to_body};
-pub use response::stream_reader::{
+pub use response::read_usage_and_error::{ResponseSummary, read_response};
+pub use response::stream_passthrough::{
     RelayedBytes, StreamEnd, StreamError, StreamProgress, StreamReader, UsageChunk, UsageCoverage,
     without_comments,
 };
-pub use response::summary::{ResponseSummary, read_response};
 pub use response::usage::{ReportedUsage, Usage};
 pub use response::usage_extensions::{ModelName, OtherModelUsage};

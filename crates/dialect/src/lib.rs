@@ -17,7 +17,7 @@
 //!
 //! | Folder | Job |
 //! |---|---|
-//! | `compat` | Old public names |
+//! | `deprecated_names` | Old public names |
 //! | `translate` | The entry points above, which select a client API or a dialect |
 //! | `clients` | One folder per client API: decodes requests, encodes responses |
 //! | `providers` | One folder per dialect: encodes requests, decodes responses |
@@ -30,7 +30,7 @@
 mod api;
 pub mod chat;
 mod clients;
-mod compat;
+mod deprecated_names;
 pub mod operations;
 mod providers;
 mod translate;
@@ -41,17 +41,17 @@ pub use api::client_api::ClientApi;
 pub use api::dialect::Dialect;
 pub use api::operation::Operation;
 pub use chat::response::error_classification::ErrorHints;
-pub use chat::response::metadata::ResponseMetadata;
+pub use chat::response::fallback_metadata::ResponseMetadata;
 pub use clients::gemini::embeddings::{EmbedContent, EmbedMethod};
 pub use clients::url_params::UrlParams;
 pub use translate::client_stream::StreamEncoder;
-pub use translate::native_request::NativeRequest;
+pub use translate::native_or_translated::NativeRequest;
 pub use translate::provider_stream::{EventTooLong, StreamDecoder};
 pub use vendors::Vendor;
 pub use vendors::billing_rules::BillingRules;
-pub use vendors::differences::{FieldDifference, PathStyle};
+pub use vendors::dialect_differences::{FieldDifference, PathStyle};
 pub use wire::request_error::Untranslatable;
 pub use wire::translated_request::TranslatedRequest;
 pub use wire::upstream_body::{BodyFormat, UpstreamBody};
 
-pub use compat::*;
+pub use deprecated_names::*;

@@ -1,22 +1,22 @@
 //! Requests other than a chat completion: embeddings, images, audio, batches, token counts and realtime
 //! sessions, and the ids of objects that providers store.
 
-mod batch;
+mod batch_validation;
+mod billable_units;
 mod compaction;
 pub(crate) mod count_tokens;
-pub(crate) mod embeddings;
-mod encrypted_content;
-mod form_request;
+pub(crate) mod embeddings_translation;
+mod encrypted_reasoning;
+mod multipart_request;
 pub(crate) mod non_chat_request;
 pub mod realtime;
-pub(crate) mod stored_ids;
-mod workload;
+pub(crate) mod stored_id_rewrite;
 
-pub use batch::{Batch, BatchLineError, add_batch_metadata, rewrite_batch_file};
+pub use batch_validation::{Batch, BatchLineError, add_batch_metadata, rewrite_batch_file};
+pub use billable_units::Workload;
 pub use compaction::Compaction;
 pub use count_tokens::{CountRequest, counted_tokens, unwrap_count_request};
-pub use encrypted_content::Fingerprint;
-pub use form_request::FormRequest;
+pub use encrypted_reasoning::Fingerprint;
+pub use multipart_request::FormRequest;
 pub use non_chat_request::NonChatRequest;
-pub use stored_ids::{IdSealer, UnsealError, may_reference_stored_objects, seal_ids, unseal_ids};
-pub use workload::Workload;
+pub use stored_id_rewrite::{IdSealer, UnsealError, may_reference_stored_objects, seal_ids, unseal_ids};

@@ -11,4 +11,4 @@ pub(crate) mod anthropic;
 pub(crate) mod bedrock;
 pub(crate) mod cohere;
 pub(crate) mod gemini;
-pub(crate) mod openai;
+pub(crate) mod openai_non_chat;

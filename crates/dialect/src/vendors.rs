@@ -4,7 +4,7 @@
 //! dialect.
 
 pub(crate) mod billing_rules;
-pub(crate) mod differences;
+pub(crate) mod dialect_differences;
 mod hosted;
 mod row;
 mod self_hosted;

@@ -1,13 +1,13 @@
 //! Byte-level formats that are independent of chat: JSON, server-sent events, multipart forms and error
 //! bodies.
 
+pub(crate) mod attach_native_response;
 pub(crate) mod aws_event_stream;
-mod body_fields;
 pub(crate) mod error_body;
-pub(crate) mod google_fields;
-pub(crate) mod json;
+mod field_lookup;
+pub(crate) mod google_field_names;
+pub(crate) mod json_scan;
 pub(crate) mod multipart;
-pub(crate) mod native_response;
 pub(crate) mod object_reader;
 pub(crate) mod percent_encoding;
 pub(crate) mod request_error;
@@ -17,8 +17,8 @@ pub(crate) mod translated_request;
 pub(crate) mod typed_fields;
 pub(crate) mod upstream_body;
 
-pub use body_fields::BodyFields;
 pub use error_body::{ErrorBody, ErrorKind};
+pub use field_lookup::BodyFields;
 pub use multipart::{Form, FormFile};
 pub use request_error::InvalidRequest;
 pub use splice::replace_ranges;

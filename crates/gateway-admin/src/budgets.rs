@@ -1,10 +1,10 @@
 //! The endpoints for budgets, rate limits and usage.
 
 pub(crate) mod crud;
-pub(crate) mod definition;
 mod enum_names;
 pub(crate) mod expire_session;
-pub(crate) mod explain;
+pub(crate) mod explain_balance;
+pub(crate) mod parse_definition;
 mod report_json;
-pub(crate) mod resolve;
-mod window;
+mod reset_window;
+pub(crate) mod resolve_in_doubt;

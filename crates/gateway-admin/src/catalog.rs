@@ -2,8 +2,8 @@
 
 pub(crate) mod apply_document;
 pub(crate) mod crud;
-mod key_requests;
-pub(crate) mod keys;
-pub(crate) mod prices;
-pub(crate) mod providers;
+pub(crate) mod key_crud;
+mod key_request_bodies;
+pub(crate) mod price_updates;
+pub(crate) mod provider_presets;
 mod revocation_barrier;

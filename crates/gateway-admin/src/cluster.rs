@@ -1,15 +1,15 @@
 //! The endpoints for cluster status, membership and maintenance.
 
-pub(crate) mod autopilot;
-pub(crate) mod bootstrap;
+pub(crate) mod autopilot_settings;
 pub(crate) mod certificate_authority;
-pub(crate) mod diagnostics;
-pub(crate) mod events;
+pub(crate) mod download_snapshot;
+pub(crate) mod format_upgrade;
+pub(crate) mod init_and_join;
 pub(crate) mod join_tokens;
+pub(crate) mod list_nodes;
+pub(crate) mod membership_history;
 mod membership_plan;
 pub(crate) mod node_changes;
-pub(crate) mod nodes;
-pub(crate) mod snapshot;
+pub(crate) mod node_diagnostics;
 pub(crate) mod status;
 pub(crate) mod transfer_leader;
-pub(crate) mod upgrade;

@@ -4,19 +4,19 @@
 //! with [`Admin`] and its [`router`](Admin::router).
 //!
 //! Imports run from `router` to the handlers (`catalog`, `budgets`, `cluster`, `log_filter`), then to
-//! `commit`, `auth`, `request` and `state`.
+//! `raft_commit`, `auth`, `request` and `state`.
 
 mod auth;
 mod budgets;
 mod catalog;
 mod cluster;
-mod commit;
-mod compat;
+mod deprecated_names;
 mod error;
 mod health;
 mod json_response;
 mod log_filter;
 mod node_traits;
+mod raft_commit;
 mod request;
 mod router;
 mod state;
@@ -25,14 +25,14 @@ pub mod time_zones;
 #[cfg(test)]
 mod tests;
 
-pub use budgets::definition::{BudgetDefinition, BudgetInput};
+pub use budgets::parse_definition::{BudgetDefinition, BudgetInput};
 pub use catalog::apply_document::Document;
-pub use catalog::providers::deserialize_providers;
+pub use catalog::provider_presets::deserialize_providers;
 #[doc(hidden)]
-pub use compat::{Wanted, providers};
+pub use deprecated_names::{Wanted, providers};
 pub use error::AdminError;
 pub use health::probes::Probes;
 pub use node_traits::cluster_setup::{Initialised, Setup, SetupError};
 pub use node_traits::log_level::LogLevel;
-pub use node_traits::request_path::RequestPath;
+pub use node_traits::proxy_state::RequestPath;
 pub use state::Admin;

@@ -2,4 +2,4 @@
 
 pub(crate) mod cluster_setup;
 pub(crate) mod log_level;
-pub(crate) mod request_path;
+pub(crate) mod proxy_state;

@@ -1,8 +1,8 @@
 //! The routes of the admin API.
 
 use crate::cluster::{
-    autopilot, bootstrap, certificate_authority, diagnostics, events, join_tokens, node_changes, nodes,
-    snapshot, status, transfer_leader, upgrade,
+    autopilot_settings, certificate_authority, download_snapshot, format_upgrade, init_and_join, join_tokens,
+    list_nodes, membership_history, node_changes, node_diagnostics, status, transfer_leader,
 };
 use crate::error::AdminError;
 use crate::state::Admin;
@@ -41,16 +41,17 @@ fn catalog_routes() -> Router<Arc<Admin>> {
         .merge(catalog::crud::routes::<OrganisationSpec>("/organisations"))
         .merge(catalog::crud::routes::<TeamSpec>("/teams"))
         .merge(catalog::crud::routes::<UserSpec>("/users"))
-        .route("/vendors", get(catalog::providers::vendors))
+        .route("/vendors", get(catalog::provider_presets::vendors))
         .route(
             "/prices/update",
-            post(catalog::prices::update).layer(DefaultBodyLimit::max(catalog::prices::BODY_BYTES_MAX)),
+            post(catalog::price_updates::update)
+                .layer(DefaultBodyLimit::max(catalog::price_updates::BODY_BYTES_MAX)),
         )
         .route("/apply", post(catalog::apply_document::apply))
-        .route("/keys", get(catalog::keys::list).post(catalog::keys::create))
-        .route("/keys/{id}", get(catalog::keys::show).put(catalog::keys::set))
-        .route("/keys/{id}/rotate", post(catalog::keys::rotate))
-        .route("/keys/{id}/revoke", post(catalog::keys::revoke))
+        .route("/keys", get(catalog::key_crud::list).post(catalog::key_crud::create))
+        .route("/keys/{id}", get(catalog::key_crud::show).put(catalog::key_crud::set))
+        .route("/keys/{id}/rotate", post(catalog::key_crud::rotate))
+        .route("/keys/{id}/revoke", post(catalog::key_crud::revoke))
 }
 
 fn budget_routes() -> Router<Arc<Admin>> {
@@ -60,8 +61,8 @@ fn budget_routes() -> Router<Arc<Admin>> {
             "/budgets/{id}",
             get(budgets::crud::show).put(budgets::crud::set).delete(budgets::crud::remove),
         )
-        .route("/budgets/{id}/explain", get(budgets::explain::explain))
-        .route("/budgets/{id}/resolve", post(budgets::resolve::resolve))
+        .route("/budgets/{id}/explain", get(budgets::explain_balance::explain))
+        .route("/budgets/{id}/resolve", post(budgets::resolve_in_doubt::resolve))
         .route("/sessions/{id}/expire", post(budgets::expire_session::expire))
         .route("/usage", get(budgets::crud::usage))
 }
@@ -69,20 +70,20 @@ fn budget_routes() -> Router<Arc<Admin>> {
 fn cluster_routes() -> Router<Arc<Admin>> {
     Router::new()
         .route("/cluster", get(status::show))
-        .route("/machines", get(diagnostics::show))
-        .route("/cluster/init", post(bootstrap::init))
-        .route("/cluster/join", post(bootstrap::join))
-        .route("/cluster/events", get(events::list))
+        .route("/machines", get(node_diagnostics::show))
+        .route("/cluster/init", post(init_and_join::init))
+        .route("/cluster/join", post(init_and_join::join))
+        .route("/cluster/events", get(membership_history::list))
         .route("/cluster/transfer-leader", post(transfer_leader::transfer))
-        .route("/nodes", get(nodes::list))
-        .route("/nodes/{node}", get(nodes::show))
+        .route("/nodes", get(list_nodes::list))
+        .route("/nodes/{node}", get(list_nodes::show))
         .route("/nodes/{node}/{verb}", post(node_changes::change))
-        .route("/autopilot", get(autopilot::show).put(autopilot::set))
+        .route("/autopilot", get(autopilot_settings::show).put(autopilot_settings::set))
         .route("/tokens", get(join_tokens::list).post(join_tokens::create))
         .route("/tokens/{id}", delete(join_tokens::withdraw))
         .route("/authority", get(certificate_authority::show))
         .route("/authority/rotate", post(certificate_authority::rotate))
-        .route("/upgrade", get(upgrade::show))
-        .route("/upgrade/finalize", post(upgrade::finalize))
-        .route("/snapshot", get(snapshot::download))
+        .route("/upgrade", get(format_upgrade::show))
+        .route("/upgrade/finalize", post(format_upgrade::finalize))
+        .route("/snapshot", get(download_snapshot::download))
 }

@@ -3,7 +3,7 @@
 use crate::error::AdminError;
 use crate::node_traits::cluster_setup::Setup;
 use crate::node_traits::log_level::LogLevel;
-use crate::node_traits::request_path::RequestPath;
+use crate::node_traits::proxy_state::RequestPath;
 use quorate_domain::Clock;
 use quorate_gateway_funds::Funds;
 use quorate_gateway_replica::Replica;

@@ -1,7 +1,7 @@
 //! Keeps the journal's watermarks ahead of spending (I2). This needs no other node.
 
 use crate::error::JournalFailure;
-use crate::state::Shared;
+use crate::shared_state::Shared;
 use quorate_wallet::Wallet;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;

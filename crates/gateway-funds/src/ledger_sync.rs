@@ -3,9 +3,9 @@
 //! This module only does the I/O. The wallet decides what to send and which requests to reject.
 
 use crate::error::JournalFailure;
+use crate::ledger_timeouts::{SYNC_RETRY_DELAY, SYNC_TIMEOUT};
 use crate::session_open;
-use crate::state::Shared;
-use crate::timeouts::{SYNC_RETRY_DELAY, SYNC_TIMEOUT};
+use crate::shared_state::Shared;
 use quorate_domain::MonoTime;
 use quorate_ledger::{Command, Outcome, Sync};
 use quorate_wallet::{Speech, Wallet};

@@ -5,24 +5,24 @@
 //! and the ledger sync requests grants. The loops are separate so that requests covered by a grant are still
 //! served when there is no leader.
 
-mod compat;
-mod end_user;
+mod deprecated_names;
+mod detect_new_end_user;
 mod error;
-mod funds;
 mod journal_writer;
+mod ledger_reachability;
 mod ledger_sync;
-mod reachability;
+mod ledger_timeouts;
+mod reserve_and_settle;
 mod session_close;
 mod session_open;
-mod state;
-mod timeouts;
-mod waiters;
+mod shared_state;
+mod wake_queued_requests;
 mod worker;
 
 #[doc(hidden)]
-pub use compat::{Treasurer, Unmet};
-pub use end_user::NewEndUser;
+pub use deprecated_names::{Treasurer, Unmet};
+pub use detect_new_end_user::NewEndUser;
 pub use error::JournalFailure;
-pub use funds::Funds;
 pub use quorate_wallet::{Cause, Refusal};
+pub use reserve_and_settle::Funds;
 pub use worker::FundsWorker;

@@ -3,8 +3,8 @@
 use crate::error::JournalFailure;
 use crate::journal_writer;
 use crate::ledger_sync::{self, ReportProgress};
-use crate::state::Shared;
-use crate::timeouts::{SESSION_CALL_TIMEOUT, SESSION_RETRY_DELAY};
+use crate::ledger_timeouts::{SESSION_CALL_TIMEOUT, SESSION_RETRY_DELAY};
+use crate::shared_state::Shared;
 use quorate_ledger::{Command, Outcome, Rejection};
 use std::time::Duration;
 

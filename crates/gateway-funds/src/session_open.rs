@@ -1,8 +1,8 @@
 //! Opens a session, giving the ledger the journal's evidence about this node's earlier sessions.
 
 use crate::error::JournalFailure;
-use crate::state::Shared;
-use crate::timeouts::{SESSION_CALL_TIMEOUT, SESSION_RETRY_DELAY};
+use crate::ledger_timeouts::{SESSION_CALL_TIMEOUT, SESSION_RETRY_DELAY};
+use crate::shared_state::Shared;
 use quorate_domain::NodeId;
 use quorate_gateway_replica::Unavailable;
 use quorate_ledger::{Command, Evidence, Ledger, Mark, OpenSession, Outcome, TellMarks};

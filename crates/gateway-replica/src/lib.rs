@@ -3,17 +3,17 @@
 //! They are implemented over Raft in production, over a simulated cluster in the simulator, and by a single
 //! in-memory replica in tests.
 
-mod compat;
+mod boxed_future;
+mod cluster_status;
+mod deprecated_names;
 mod error;
-mod future;
-mod journal;
-mod replica;
-mod status;
+mod journal_trait;
+mod replica_trait;
 
+pub use boxed_future::BoxFuture;
+pub use cluster_status::{ClusterStatus, HistoryStatus, MemberStatus};
 #[doc(hidden)]
-pub use compat::{Eventually, NotChanged, NotHandedOver};
+pub use deprecated_names::{Eventually, NotChanged, NotHandedOver};
 pub use error::{MembershipError, TransferError, Unavailable};
-pub use future::BoxFuture;
-pub use journal::Journal;
-pub use replica::{Replica, log_time};
-pub use status::{ClusterStatus, HistoryStatus, MemberStatus};
+pub use journal_trait::Journal;
+pub use replica_trait::{Replica, log_time};

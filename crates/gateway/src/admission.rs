@@ -3,12 +3,12 @@
 //! A key can be revoked at any time, so these checks run on arrival, after every wait, and just before the
 //! first byte goes to a provider (G3).
 
-mod budgets;
-mod end_users;
-mod keys;
-mod send_guard;
+mod authenticate_key;
+mod budget_lookup;
+mod key_recheck;
+mod provision_end_user;
 
-pub use budgets::{Admission, BudgetSet};
-pub use keys::Keys;
-pub(crate) use keys::{Coverage, key_text};
-pub use send_guard::SendGuard;
+pub use authenticate_key::Keys;
+pub(crate) use authenticate_key::{Coverage, key_text};
+pub use budget_lookup::{Admission, BudgetSet};
+pub use key_recheck::SendGuard;

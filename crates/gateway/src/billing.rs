@@ -4,32 +4,32 @@
 //! that the provider reports, and charged in full if the usage is unknown. Start with [`Reserver`], then
 //! [`Settler`].
 
+mod apply_settlement;
+mod budget_queue;
 mod cost_bound;
-mod estimates;
 mod expected_usage;
-mod fair_share;
-mod price;
-mod prompt_overheads;
-pub(crate) mod provider_budgets;
-mod provider_capacity;
-mod provider_count;
-mod queue;
+mod fit_to_budget;
+mod learned_prompt_overheads;
+pub(crate) mod provider_budget_lookup;
+mod provider_token_count;
 mod reservation;
+mod reservation_share;
 mod reserve;
-mod settle;
-mod settlement;
-mod sizing;
+mod reserve_provider_budgets;
+mod settle_attempt;
 mod token_counter;
-mod unit_bounds;
+mod unit_cost_bounds;
+mod usage_estimator;
+mod usage_to_cost;
 
-pub(crate) use estimates::Estimates;
+pub use apply_settlement::Settlement;
+pub use budget_queue::{BudgetQueue, NotReserved, Queued};
 pub(crate) use expected_usage::Expected;
-pub(crate) use price::chat_cost;
-pub(crate) use prompt_overheads::PromptOverheads;
-pub(crate) use provider_capacity::BUSY;
-pub use queue::{BudgetQueue, NotReserved, Queued};
+pub(crate) use learned_prompt_overheads::PromptOverheads;
 pub(crate) use reservation::AttemptReservation;
 pub(crate) use reserve::Reserver;
-pub(crate) use settle::{Settler, WithoutUsage};
-pub use settlement::Settlement;
+pub(crate) use reserve_provider_budgets::BUSY;
+pub(crate) use settle_attempt::{Settler, WithoutUsage};
 pub(crate) use token_counter::CountTimeout;
+pub(crate) use usage_estimator::Estimates;
+pub(crate) use usage_to_cost::chat_cost;

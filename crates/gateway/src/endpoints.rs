@@ -4,11 +4,11 @@
 mod count_tokens;
 mod direct_call;
 mod gemini;
-mod local;
-mod models;
+mod list_models;
 mod passthrough;
 mod realtime;
-mod stored;
+mod stored_objects;
+mod without_provider;
 
 use crate::error::RequestError;
 use crate::pipeline::{Services, serve_inference};
@@ -36,18 +36,19 @@ pub(crate) fn router() -> Router<Arc<Services>> {
         .route("/v1/responses/input_tokens", count(ClientApi::Responses))
         .route("/v1/messages", inference(ClientApi::Anthropic, Operation::Chat, BodyFormat::Standard))
         .route("/v1/messages/count_tokens", count(ClientApi::Anthropic))
-        .route("/v1/models", get(models::list))
-        .route("/v1/models/{*model}", get(models::show).post(gemini::call))
-        .route("/v1beta/models", get(models::list))
-        .route("/v1beta/models/{*call}", get(models::show).post(gemini::call))
+        .route("/v1/models", get(list_models::list))
+        .route("/v1/models/{*model}", get(list_models::show).post(gemini::call))
+        .route("/v1beta/models", get(list_models::list))
+        .route("/v1beta/models/{*call}", get(list_models::show).post(gemini::call))
         .route("/v1/realtime", get(realtime::open))
         .route("/passthrough/{provider}/{*path}", any(passthrough::forward))
-        .nest("/v1", stored::routes())
+        .nest("/v1", stored_objects::routes())
         .fallback(async |State(services): State<Arc<Services>>, request| {
-            local::reject(&services, ClientApi::OpenAi, request, RequestError::UnknownUrl).await
+            without_provider::reject(&services, ClientApi::OpenAi, request, RequestError::UnknownUrl).await
         })
         .method_not_allowed_fallback(async |State(services): State<Arc<Services>>, request| {
-            local::reject(&services, ClientApi::OpenAi, request, RequestError::MethodNotSupported).await
+            without_provider::reject(&services, ClientApi::OpenAi, request, RequestError::MethodNotSupported)
+                .await
         })
 }
 

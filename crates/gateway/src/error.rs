@@ -3,19 +3,19 @@
 //! Bodies, types and codes follow OpenAI's where it defines one. Its SDKs retry by status alone unless
 //! `x-should-retry` overrides that, so every error sets the header. `docs/errors` explains each code.
 
-mod advice;
-mod attempt;
+mod budget_denial;
 mod code;
-mod denial;
-mod not_executed;
+mod from_provider_failure;
+mod http_response;
+mod idempotency;
 mod request_error;
-mod response;
+mod source_and_retry;
 
-pub use advice::{Retry, Source};
-pub(crate) use attempt::attempt_error;
+pub use budget_denial::Denial;
 pub use code::ErrorCode;
-pub use denial::Denial;
-pub use not_executed::NotExecuted;
+pub(crate) use from_provider_failure::attempt_error;
+pub(crate) use http_response::{discourage_retry, discourages_retry, mark_as_providers};
+pub use idempotency::NotExecuted;
 pub use request_error::RequestError;
 pub(crate) use request_error::excerpt;
-pub(crate) use response::{discourage_retry, discourages_retry, mark_as_providers};
+pub use source_and_retry::{Retry, Source};

@@ -5,31 +5,31 @@
 //!
 //! | Module | Job |
 //! |---|---|
-//! | `admin_listener`, `proxy`, `server` | Construction, routers and listeners |
+//! | `admin_listener`, `proxy_setup`, `server` | Construction, routers and listeners |
 //! | `simulation` | The steps that the cluster simulator calls |
 //! | `endpoints` | One handler per client route |
 //! | `pipeline` | The stages of a request, in order |
-//! | `gossip` | Applies what other nodes learned about providers |
+//! | `receive_provider_hints` | Applies what other nodes learned about providers |
 //! | `billing` | Bounds, reserves and settles the cost of an attempt |
 //! | `targets` | Models, providers and their health |
 //! | `admission` | Checks keys and finds a request's budgets |
 //! | `request` | Types that the stages share |
-//! | `node`, `telemetry`, `drain`, `limits`, `error` | What every layer uses |
+//! | `node_context`, `telemetry`, `drain`, `limit_settings`, `error` | What every layer uses |
 //!
 //! The gateway reaches consensus only through the traits in [`replica`].
 
 mod admin_listener;
 mod admission;
 mod billing;
-mod compat;
+mod deprecated_names;
 mod drain;
 mod endpoints;
 mod error;
-mod gossip;
-mod limits;
-mod node;
+mod limit_settings;
+mod node_context;
 mod pipeline;
-mod proxy;
+mod proxy_setup;
+mod receive_provider_hints;
 mod request;
 pub mod server;
 #[doc(hidden)]
@@ -42,8 +42,8 @@ pub use admin_listener::Operations;
 pub use axum::Router;
 pub use drain::CUT_LIMIT;
 pub use error::{Denial, ErrorCode, NotExecuted, RequestError, Retry, Source};
-pub use limits::{IdempotencyLimits, Limits, RealtimeLimits};
-pub use proxy::{Parts, Proxy};
+pub use limit_settings::{IdempotencyLimits, Limits, RealtimeLimits};
+pub use proxy_setup::{Parts, Proxy};
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;
 #[doc(hidden)]

@@ -18,11 +18,11 @@ mod authorize;
 mod deduplicate;
 pub(crate) mod dispatch;
 mod finish;
-pub(crate) mod headers;
 mod parse;
 mod provider_response;
 mod relay;
 pub(crate) mod respond;
+pub(crate) mod response_headers;
 mod services;
 
 pub(crate) use accept::{Accepted, accept};

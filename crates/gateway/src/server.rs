@@ -1,7 +1,7 @@
 //! The HTTP server: accepts connections, serves them, and shuts down gracefully.
 
 mod cors;
-mod target;
+mod normalise_url;
 
 pub use cors::{CorsOrigins, InvalidOrigin};
 
@@ -78,7 +78,7 @@ pub async fn serve_clients(
             Some(Cors::Actual(allowed)) => Some(allowed),
             None => None,
         };
-        target::normalise(&mut request);
+        normalise_url::normalise(&mut request);
         Either::Right(router.call(request).map_ok(|mut response| {
             if let Some(allowed) = allowed {
                 cors::add_headers(response.headers_mut(), allowed);

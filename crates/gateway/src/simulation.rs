@@ -2,5 +2,5 @@
 
 pub use crate::admission::{Admission, BudgetSet, Keys, SendGuard};
 pub use crate::billing::{BudgetQueue, NotReserved, Queued, Settlement};
-pub use crate::node::NodeContext;
+pub use crate::node_context::NodeContext;
 pub use crate::request::{Charged, Payer, Permits};

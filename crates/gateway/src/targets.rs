@@ -1,22 +1,22 @@
 //! The targets of routes as this node sees them: models, provider connections, health and load.
 
-mod health;
+mod circuit_breakers;
 pub(crate) mod health_checks;
-mod load;
-mod models;
-mod providers;
-mod reasoning_origins;
+mod load_tracker;
+mod model_lookup;
+mod provider_connections;
+mod reasoning_affinity;
 mod target;
 
-pub(crate) use health::TargetHealth;
-pub(crate) use models::Models;
-pub(crate) use providers::Providers;
-pub(crate) use reasoning_origins::ReasoningOrigins;
+pub(crate) use circuit_breakers::TargetHealth;
+pub(crate) use model_lookup::Models;
+pub(crate) use provider_connections::Providers;
+pub(crate) use reasoning_affinity::ReasoningOrigins;
 pub(crate) use target::{CredentialChoice, SentTo, Target};
 
-use crate::node::NodeContext;
+use crate::node_context::NodeContext;
 use crate::request::{Admitted, Label};
-use load::Loads;
+use load_tracker::Loads;
 use quorate_routing::Repeats;
 use std::sync::Arc;
 

@@ -1,10 +1,10 @@
 //! Prometheus metrics, and the stopwatch that times the gateway's own work on a request.
 
-mod gauges;
+mod budget_gauges;
 mod metrics;
-mod stopwatch;
+mod overhead_stopwatch;
 
-pub(crate) use gauges::Gauges;
+pub(crate) use budget_gauges::Gauges;
 pub use metrics::Metrics;
 pub(crate) use metrics::{Idempotent, RequestResult};
-pub(crate) use stopwatch::{Phase, Stopwatch};
+pub(crate) use overhead_stopwatch::{Phase, Stopwatch};

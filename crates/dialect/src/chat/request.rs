@@ -1,44 +1,44 @@
 //! A chat completion request: its unchanged body and the few fields that decide route and cost.
 //!
-//! The submodules compute its cost bounds and edit its body. `parsed` decodes it fully for translation to a
-//! provider, and `builder` writes it for clients of other APIs.
+//! The submodules compute its cost bounds and edit its body. `full_decode` decodes it fully for translation
+//! to a provider, and `builder` writes it for clients of other APIs.
 
 mod billable_features;
-pub(crate) mod bound_options;
 pub(crate) mod builder;
-mod capabilities;
+mod cap_thinking_and_tools;
 pub(crate) mod content_parts;
-mod image_url;
-mod limit_edits;
+pub(crate) mod cost_bound_options;
+pub(crate) mod full_decode;
+mod image_url_kind;
 mod media_counts;
-pub(crate) mod native_body;
-mod output_format;
-pub(crate) mod parsed;
-pub(crate) mod prompt_bound;
-mod prompt_minimum;
+pub(crate) mod native_body_rewrite;
 mod prompt_text;
-pub(crate) mod rewrite;
+pub(crate) mod prompt_token_bound;
+mod prompt_token_minimum;
+mod required_capabilities;
+mod response_format;
 pub(crate) mod routing_preferences;
+pub(crate) mod splice_model_and_limit;
 pub(crate) mod tokenized_bound;
 pub(crate) mod top_level_fields;
-pub(crate) mod unbounded;
+pub(crate) mod unbounded_cost;
 pub(crate) mod usage_bound;
 
 use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
-use crate::wire::json;
+use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{
     StringField, body_as_str, keep_null, non_null, optional_bool, optional_count, optional_string,
     required_string,
 };
 use billable_features::Features;
-use bound_options::BoundOptions;
 use bytes::Bytes;
+use cost_bound_options::BoundOptions;
 use media_counts::{ListLength, MediaCounts};
-use output_format::OutputFormat;
 use quorate_domain::Tokens;
+use response_format::OutputFormat;
 use routing_preferences::RoutingPreferences;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -119,7 +119,7 @@ enum StatedLimit {
 
 impl StatedLimit {
     fn of(value: Option<&RawValue>, body: &str) -> Self {
-        match value.map(|value| (json::is_null(value), json::span_of(value.get(), body))) {
+        match value.map(|value| (json_scan::is_null(value), json_scan::span_of(value.get(), body))) {
             None => Self::Absent,
             Some((true, span)) => Self::Null(span),
             Some((false, span)) => Self::Number(span),
@@ -413,8 +413,8 @@ fn usage_option(value: Option<&RawValue>, body: &str) -> Result<UsageOption, Inv
     }
     const FIELD: &str = "stream_options";
     let Some(value) = value else { return Ok(UsageOption::Absent) };
-    let span = json::span_of(value.get(), body);
-    if json::is_null(value) {
+    let span = json_scan::span_of(value.get(), body);
+    if json_scan::is_null(value) {
         return Ok(UsageOption::Null(span));
     }
     if !value.get().starts_with('{') {
@@ -428,7 +428,7 @@ fn usage_option(value: Option<&RawValue>, body: &str) -> Result<UsageOption, Inv
             Ok(UsageOption::Unset { insert_at: span.start + 1, empty })
         }
         Some(include_usage) if optional_bool(Some(include_usage), FIELD)? => Ok(UsageOption::Yes),
-        Some(include_usage) => Ok(UsageOption::No(json::span_of(include_usage.get(), body))),
+        Some(include_usage) => Ok(UsageOption::No(json_scan::span_of(include_usage.get(), body))),
     }
 }
 

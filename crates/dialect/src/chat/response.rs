@@ -1,22 +1,23 @@
 //! Chat responses in the internal format, buffered and streamed.
 //!
-//! `summary` and `stream_reader` read usage and errors for billing. `builder` and `chunk_writer` write
-//! translated provider responses. `parsed` decodes responses fully for translation to a client.
+//! `read_usage_and_error` and `stream_passthrough` read usage and errors for billing. `builder` and
+//! `chunk_writer` write translated provider responses. `full_decode` decodes responses fully for translation
+//! to a client.
 
 pub(crate) mod builder;
-mod chunk_choices;
+mod chunk_progress;
 pub(crate) mod chunk_writer;
+pub(crate) mod count_hosted_calls;
 pub(crate) mod delta_sequencer;
 pub(crate) mod error_classification;
+pub(crate) mod error_event_conversion;
+pub(crate) mod fallback_metadata;
 pub(crate) mod final_events;
-pub(crate) mod hosted_tool_calls;
+pub(crate) mod full_decode;
 pub(crate) mod message_content;
-pub(crate) mod metadata;
-pub(crate) mod parsed;
 pub(crate) mod provider_error;
-pub(crate) mod stream_errors;
-pub(crate) mod stream_reader;
-pub(crate) mod summary;
+pub(crate) mod read_usage_and_error;
+pub(crate) mod stream_passthrough;
 pub(crate) mod usage;
 pub(crate) mod usage_builder;
 pub(crate) mod usage_extensions;

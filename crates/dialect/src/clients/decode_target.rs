@@ -2,7 +2,7 @@
 //!
 //! The target is either the gateway itself or a provider of OpenAI's dialect.
 
-use crate::chat::request::rewrite::OutputLimitField;
+use crate::chat::request::splice_model_and_limit::OutputLimitField;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;

@@ -3,11 +3,11 @@
 pub(crate) mod embeddings;
 pub(crate) mod error;
 pub(crate) mod json_array_stream;
-mod json_schema;
 mod messages;
 mod params;
 pub(crate) mod request;
 pub(crate) mod response;
+mod schema_conversion;
 pub(crate) mod stream;
 mod tools;
 mod usage;

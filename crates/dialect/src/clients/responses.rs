@@ -1,11 +1,11 @@
 //! Clients of OpenAI's Responses API.
 
+pub(crate) mod detect_stored_state;
 mod error;
 mod logprobs;
 mod messages;
 pub(crate) mod request;
 pub(crate) mod response;
-pub(crate) mod stored_state;
 pub(crate) mod stream;
 mod tools;
 mod usage;

@@ -1,7 +1,7 @@
 //! `POST /v1/responses/compact`: a Responses request whose output is a shorter form of its input.
 
 use crate::api::client_api::ClientApi;
-use crate::chat::request::native_body::NativeBody;
+use crate::chat::request::native_body_rewrite::NativeBody;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::{InvalidRequest, Untranslatable};
 use crate::wire::upstream_body::UpstreamBody;

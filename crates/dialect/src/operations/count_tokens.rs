@@ -1,8 +1,8 @@
 //! The request and response bodies of the providers' token counting endpoints.
 
-use crate::wire::google_fields::is_google_name;
-use crate::wire::json::node::Node;
-use crate::wire::native_response;
+use crate::wire::attach_native_response;
+use crate::wire::google_field_names::is_google_name;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
 use quorate_domain::Tokens;
@@ -39,7 +39,7 @@ pub fn counted_tokens(response: &[u8]) -> Option<Tokens> {
         #[serde(alias = "totalTokens")]
         input_tokens: u64,
     }
-    let native = native_response::extract_body(response).unwrap_or(response);
+    let native = attach_native_response::extract_body(response).unwrap_or(response);
     let Count { input_tokens } = serde_json::from_slice(native).ok()?;
     (input_tokens > 0).then_some(Tokens::new(input_tokens))
 }

@@ -1,17 +1,17 @@
 //! Parses and bounds JSON requests for embeddings, moderation, rerank, images and speech.
 
-use super::workload::Workload;
+use super::billable_units::Workload;
 use crate::api::operation::Operation;
-use crate::chat::request::prompt_bound::{ModelBounds, normalisation_growth};
+use crate::chat::request::prompt_token_bound::{ModelBounds, normalisation_growth};
 use crate::chat::request::routing_preferences::{self, RoutingPreferences};
 use crate::chat::request::tokenized_bound::{BodyCounter, TokenCounter};
 use crate::chat::request::top_level_fields;
-use crate::chat::request::unbounded::Unbounded;
+use crate::chat::request::unbounded_cost::Unbounded;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{
     StringField, body_as_str, non_null, optional_bool, optional_count, required_string,
 };
-use crate::wire::{json, splice};
+use crate::wire::{json_scan, splice};
 use bytes::Bytes;
 use quorate_domain::Tokens;
 use serde_json::value::RawValue;
@@ -83,8 +83,9 @@ impl NonChatRequest {
             | Operation::ImageVariations => Input::NotByTokens,
         };
         // Speech is returned as raw audio by default. No other operation has this field.
-        let is_sse =
-            non_null(fields.stream_format).and_then(json::string_value).is_some_and(|form| form == "sse");
+        let is_sse = non_null(fields.stream_format)
+            .and_then(json_scan::string_value)
+            .is_some_and(|form| form == "sse");
         let stream = stream_flag || (operation == Operation::Speech && is_sse);
         let (model, end_user) =
             (required_string(fields.model, "model", text)?, top_level_fields::end_user(&fields, text)?);

@@ -6,14 +6,14 @@
 //! through [`Conversation::on_provider_event`].
 
 mod client_events;
-mod conversation;
 mod provider_events;
 mod session_settings;
+mod session_state;
 mod usage;
 
 pub use client_events::{ClientEvent, ClientEventError};
-pub use conversation::{Conversation, PromptBound, ResponseRequest, UnboundedPolicy};
 pub use provider_events::{ProviderEvent, TurnEvent};
+pub use session_state::{Conversation, PromptBound, ResponseRequest, UnboundedPolicy};
 
 use crate::wire::error_body::ErrorBody;
 use serde::Deserialize;

@@ -1,12 +1,12 @@
 //! Decodes a request of any client API into the internal format.
 
-use super::native_request::NativeRequest;
+use super::native_or_translated::NativeRequest;
 use super::strip_conversation;
 use crate::api::client_api::ClientApi;
 use crate::chat::request::ChatRequest;
-use crate::chat::request::native_body::NativeBody;
+use crate::chat::request::native_body_rewrite::NativeBody;
 use crate::clients::decode_target::{DecodeTarget, DecodedRequest};
-use crate::clients::responses::stored_state::StoredState;
+use crate::clients::responses::detect_stored_state::StoredState;
 use crate::clients::url_params::UrlParams;
 use crate::clients::{anthropic, gemini, responses};
 use crate::wire::request_error::{InvalidRequest, Untranslatable};

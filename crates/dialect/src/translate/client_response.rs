@@ -2,7 +2,7 @@
 
 use crate::api::client_api::ClientApi;
 use crate::clients::{anthropic, completions, gemini, responses};
-use crate::wire::native_response;
+use crate::wire::attach_native_response;
 use bytes::Bytes;
 
 impl ClientApi {
@@ -10,7 +10,7 @@ impl ClientApi {
     /// returned unchanged.
     #[must_use]
     pub fn encode_response(self, status: u16, body: Bytes) -> Bytes {
-        if let Some(original) = native_response::extract_body(&body) {
+        if let Some(original) = attach_native_response::extract_body(&body) {
             return body.slice_ref(original);
         }
         match self {

@@ -2,7 +2,7 @@
 
 use crate::api::client_api::ClientApi;
 use crate::clients::{anthropic, completions, gemini, responses};
-use crate::wire::native_response;
+use crate::wire::attach_native_response;
 use crate::wire::sse::Splitter;
 use bytes::{Bytes, BytesMut};
 
@@ -55,7 +55,7 @@ impl StreamEncoder {
             self.buffer.extend_from_slice(&rest[..end]);
             let event = self.buffer.split();
             match &mut self.encoder {
-                ApiEncoder::Native => native_response::forward_event(&event, &mut output),
+                ApiEncoder::Native => attach_native_response::forward_event(&event, &mut output),
                 ApiEncoder::Completions => completions::stream::encode(&event, &mut output),
                 ApiEncoder::Responses(encoder) => encoder.encode(&event, &mut output),
                 ApiEncoder::Anthropic(encoder) => encoder.encode(&event, &mut output),

@@ -2,10 +2,10 @@
 
 use crate::api::dialect::Dialect;
 use crate::chat::response::error_classification::ErrorHints;
-use crate::chat::response::metadata::ResponseMetadata;
+use crate::chat::response::fallback_metadata::ResponseMetadata;
 use crate::chat::response::provider_error;
 use crate::providers::{anthropic, bedrock, cohere, gemini};
-use crate::wire::native_response;
+use crate::wire::attach_native_response;
 use crate::wire::upstream_body::BodyFormat;
 use bytes::Bytes;
 use quorate_domain::Tokens;
@@ -85,6 +85,6 @@ fn select_body(translated: Option<Bytes>, body: Bytes, format: BodyFormat) -> By
     match (translated, format) {
         (None, _) | (_, BodyFormat::Unread) => body,
         (Some(translated), BodyFormat::OpenAis) => translated,
-        (Some(translated), BodyFormat::Providers) => native_response::attach_body(translated, &body),
+        (Some(translated), BodyFormat::Providers) => attach_native_response::attach_body(translated, &body),
     }
 }

@@ -2,12 +2,12 @@
 
 use crate::api::dialect::Dialect;
 use crate::chat::response::chunk_writer::unreadable_event;
-use crate::chat::response::metadata::ResponseMetadata;
-use crate::operations::stored_ids::{self, IdSealer};
-use crate::providers::{anthropic, bedrock, cohere, gemini, openai};
+use crate::chat::response::fallback_metadata::ResponseMetadata;
+use crate::operations::stored_id_rewrite::{self, IdSealer};
+use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat};
 use crate::wire::sse::{self, Event};
 use crate::wire::upstream_body::BodyFormat;
-use crate::wire::{aws_event_stream, native_response};
+use crate::wire::{attach_native_response, aws_event_stream};
 use bytes::{Bytes, BytesMut};
 use serde::de::IgnoredAny;
 use std::borrow::Cow;
@@ -34,7 +34,7 @@ pub struct StreamDecoder {
 /// The decoding state of each dialect.
 #[derive(Debug)]
 enum DialectDecoder {
-    OpenAi(openai::stream::Decoder),
+    OpenAi(openai_non_chat::stream::Decoder),
     Anthropic(anthropic::stream::Decoder),
     Gemini(gemini::stream::Decoder),
     Bedrock(bedrock::stream::Decoder),
@@ -84,7 +84,7 @@ impl StreamDecoder {
         let lines = Splitter::Lines(sse::Splitter::default());
         let (splitter, decoder) = match dialect {
             Dialect::OpenAi if format == BodyFormat::OpenAis => return None,
-            Dialect::OpenAi => (lines, DialectDecoder::OpenAi(openai::stream::Decoder)),
+            Dialect::OpenAi => (lines, DialectDecoder::OpenAi(openai_non_chat::stream::Decoder)),
             Dialect::Anthropic => {
                 (lines, DialectDecoder::Anthropic(anthropic::stream::Decoder::new(metadata)))
             }
@@ -124,10 +124,10 @@ impl StreamDecoder {
                     output.extend_from_slice(b": unknown\n\n");
                 }
                 match &self.sealer {
-                    None => native_response::attach_event(&event, &mut output, start),
+                    None => attach_native_response::attach_event(&event, &mut output, start),
                     Some(sealer) => {
-                        native_response::attach_event(
-                            &stored_ids::seal_event_ids(&event, &**sealer),
+                        attach_native_response::attach_event(
+                            &stored_id_rewrite::seal_event_ids(&event, &**sealer),
                             &mut output,
                             start,
                         );

@@ -2,8 +2,8 @@
 //! can be decoded.
 
 use crate::api::client_api::ClientApi;
-use crate::wire::google_fields::is_google_name;
-use crate::wire::json::node::Node;
+use crate::wire::google_field_names::is_google_name;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::splice::{Insert, apply_edits};
 use bytes::Bytes;
 

@@ -3,8 +3,8 @@
 //! All other bytes stay as the client sent them. A field that would have had an effect is never dropped
 //! silently.
 
-use crate::vendors::differences::FieldDifference;
-use crate::wire::json::{self, Field};
+use crate::vendors::dialect_differences::FieldDifference;
+use crate::wire::json_scan::{self, Field};
 use crate::wire::request_error::Untranslatable;
 use crate::wire::splice::{Edit, Insert, apply_edits};
 use crate::wire::translated_request::TranslatedRequest;
@@ -113,8 +113,8 @@ struct Fields<'a> {
 
 impl<'a> Fields<'a> {
     fn of(body: &'a [u8]) -> Self {
-        let spans = json::fields(body);
-        let names: Vec<_> = spans.iter().map(|field| json::text(&body[field.name.clone()])).collect();
+        let spans = json_scan::fields(body);
+        let names: Vec<_> = spans.iter().map(|field| json_scan::text(&body[field.name.clone()])).collect();
         let model = names.iter().position(|name| name == "model").unwrap_or_default();
         Self { body, spans, names, model }
     }

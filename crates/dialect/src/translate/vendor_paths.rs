@@ -3,8 +3,8 @@
 use crate::providers::gemini::embeddings::vertex::encode_request;
 use crate::providers::gemini::url_path::method_path;
 use crate::vendors::Vendor;
-use crate::vendors::differences::PathStyle;
-use crate::wire::json;
+use crate::vendors::dialect_differences::PathStyle;
+use crate::wire::json_scan;
 use crate::wire::percent_encoding::encode_segment;
 use crate::wire::splice::{Insert, apply_edits};
 use crate::wire::translated_request::TranslatedRequest;
@@ -47,9 +47,9 @@ impl TranslatedRequest {
             return Self { path: method_path("count-tokens", "rawPredict").into(), ..self };
         }
         let Some((model, field)) = self.model().filter(|_| self.path == "messages") else { return self };
-        let fields = json::fields(&self.body);
+        let fields = json_scan::fields(&self.body);
         let is_stream = fields.iter().any(|field| {
-            json::text(&self.body[field.name.clone()]) == "stream"
+            json_scan::text(&self.body[field.name.clone()]) == "stream"
                 && &self.body[field.value.clone()] == b"true"
         });
         let method = if is_stream { "streamRawPredict" } else { "rawPredict" };
@@ -59,12 +59,13 @@ impl TranslatedRequest {
     }
 
     /// Returns the model name and the byte ranges of its field.
-    fn model(&self) -> Option<(String, json::Field)> {
+    fn model(&self) -> Option<(String, json_scan::Field)> {
         // File requests have no JSON body.
         let is_object = self.body.trim_ascii_start().starts_with(b"{");
-        let fields = if is_object { json::fields(&self.body) } else { Vec::new() };
-        let field = fields.into_iter().find(|field| json::text(&self.body[field.name.clone()]) == "model")?;
-        Some((json::text(&self.body[field.value.clone()]).into_owned(), field))
+        let fields = if is_object { json_scan::fields(&self.body) } else { Vec::new() };
+        let field =
+            fields.into_iter().find(|field| json_scan::text(&self.body[field.name.clone()]) == "model")?;
+        Some((json_scan::text(&self.body[field.value.clone()]).into_owned(), field))
     }
 }
 

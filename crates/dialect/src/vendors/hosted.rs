@@ -3,8 +3,8 @@
 //! Most vendors do not document whether they stop generating when a client disconnects. Those values come
 //! from OpenRouter: <https://openrouter.ai/docs/api_reference/streaming>.
 
-use super::differences::FieldDifference::{Calls, Lacks, LacksWord};
-use super::differences::PathStyle;
+use super::dialect_differences::FieldDifference::{Calls, Lacks, LacksWord};
+use super::dialect_differences::PathStyle;
 use super::row::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation::{Chat, Embeddings, Rerank};

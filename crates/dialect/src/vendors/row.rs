@@ -1,6 +1,6 @@
 //! The fields of a row in the vendor table, and their defaults.
 
-use super::differences::{FieldDifference, PathStyle};
+use super::dialect_differences::{FieldDifference, PathStyle};
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
 

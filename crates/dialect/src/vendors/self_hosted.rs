@@ -1,7 +1,7 @@
 //! The vendor rows of self-hosted inference servers, sorted by name. Each address has the server's default
 //! port.
 
-use super::differences::FieldDifference::Lacks;
+use super::dialect_differences::FieldDifference::Lacks;
 use super::row::{LEGACY_MAX_TOKENS, LIKE_OPENAI, Vendor};
 use crate::api::operation::Operation::Chat;
 

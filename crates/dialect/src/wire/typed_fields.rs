@@ -1,6 +1,6 @@
 //! Reads JSON field values as strings, flags and counts. A type error names the field.
 
-use super::json;
+use super::json_scan;
 use super::request_error::InvalidRequest;
 use super::splice::{Edit, Insert};
 use bytes::Bytes;
@@ -55,12 +55,12 @@ pub(crate) fn optional_string(
     }
     let escaped = memchr::memchr(b'\\', value.get().as_bytes()).is_some();
     let decoded = escaped.then(|| serde_json::from_str(value.get()).map_err(|_| wrong_type())).transpose()?;
-    Ok(Some(StringField { span: json::span_of(value.get(), body), decoded }))
+    Ok(Some(StringField { span: json_scan::span_of(value.get(), body), decoded }))
 }
 
 /// Treats a `null` value as absent.
 pub(crate) fn non_null(value: Option<&RawValue>) -> Option<&RawValue> {
-    value.filter(|value| !json::is_null(value))
+    value.filter(|value| !json_scan::is_null(value))
 }
 
 /// Reads a boolean field, which defaults to `false`.

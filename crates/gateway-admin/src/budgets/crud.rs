@@ -1,9 +1,9 @@
 //! Creates, lists, shows, updates and deletes budgets, and lists their usage.
 
 use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
-use crate::budgets::definition::{BudgetDefinition, BudgetInput, BudgetUpdate};
+use crate::budgets::parse_definition::{BudgetDefinition, BudgetInput, BudgetUpdate};
 use crate::budgets::report_json::{budget_json, usage_json};
-use crate::budgets::window;
+use crate::budgets::reset_window;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
@@ -155,7 +155,7 @@ async fn store(
     expected: Expected,
 ) -> Result<BudgetId, AdminError> {
     let (spec, subject) = (&definition.spec, definition.spec.subject.clone());
-    let (limit, unit, kind) = (spec.limit, spec.unit, window::describe(&spec.kind));
+    let (limit, unit, kind) = (spec.limit, spec.unit, reset_window::describe(&spec.kind));
     let rule = match spec.auto_resolve {
         AutoResolve::Never => String::new(),
         rule @ (AutoResolve::AsSpent { .. } | AutoResolve::AsReportedMayOverspend { .. }) => {

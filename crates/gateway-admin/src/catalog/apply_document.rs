@@ -1,7 +1,7 @@
 //! `POST /apply`: writes many objects atomically, in any order.
 
 use crate::auth::extractors::Administrator;
-use crate::catalog::prices::complete_and_commit;
+use crate::catalog::price_updates::complete_and_commit;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::state::Admin;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 #[serde(default, deny_unknown_fields)]
 pub struct Document {
     /// Providers.
-    #[serde(deserialize_with = "crate::catalog::providers::deserialize_providers")]
+    #[serde(deserialize_with = "crate::catalog::provider_presets::deserialize_providers")]
     pub providers: Vec<ProviderSpec>,
     /// Models.
     #[serde(deserialize_with = "quorate_prices::read_models")]

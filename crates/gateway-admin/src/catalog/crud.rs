@@ -2,8 +2,8 @@
 //! teams and users.
 
 use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
-use crate::catalog::prices::complete_and_commit;
-use crate::catalog::providers::ResolvedProvider;
+use crate::catalog::price_updates::complete_and_commit;
+use crate::catalog::provider_presets::ResolvedProvider;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;

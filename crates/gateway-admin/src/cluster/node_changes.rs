@@ -2,8 +2,8 @@
 //! that a removed one is off.
 
 use crate::auth::extractors::PlanRequest;
+use crate::cluster::list_nodes;
 use crate::cluster::membership_plan::plan_and_apply;
-use crate::cluster::nodes;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::state::Admin;
@@ -51,7 +51,7 @@ pub(crate) async fn change(
 ) -> Result<Json<Value>, AdminError> {
     let Path((name, action)) = path.map_err(|error| AdminError::Request(error.body_text()))?;
     let options: ActionOptions = body.read()?;
-    let node = match (nodes::find(&**admin.replica()?, &name), action) {
+    let node = match (list_nodes::find(&**admin.replica()?, &name), action) {
         // A removed node has no membership record, so only its id identifies it.
         (Err(missing), NodeAction::ConfirmOff) => NodeId::new(name.parse().map_err(|_| missing)?),
         (found, _) => found?,
@@ -59,7 +59,7 @@ pub(crate) async fn change(
     let change = requested_change(&admin, node, action, &options)?;
     let mut body = plan_and_apply(&admin, &request, &change, &format!("{action:?} node {node}")).await?;
     if action == NodeAction::Drain {
-        body["plan"]["in_flight"] = nodes::in_flight(&**admin.replica()?, node);
+        body["plan"]["in_flight"] = list_nodes::in_flight(&**admin.replica()?, node);
     }
     Ok(Json(body))
 }
@@ -94,7 +94,7 @@ fn requested_change(
         NodeAction::Replace => Ask::Replace(node, Successor::Namesake),
         NodeAction::Promote => {
             let replica = admin.replica()?;
-            let instead = options.instead_of.as_deref().map(|name| nodes::find(&**replica, name));
+            let instead = options.instead_of.as_deref().map(|name| list_nodes::find(&**replica, name));
             Ask::Promote(node, instead.transpose()?)
         }
         NodeAction::Demote => Ask::Demote(node),

@@ -1,8 +1,8 @@
 //! `POST /cluster/transfer-leader`: moves Raft leadership to another voter.
 
 use crate::auth::extractors::PlanRequest;
+use crate::cluster::list_nodes;
 use crate::cluster::membership_plan::plan_and_apply;
-use crate::cluster::nodes;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::state::Admin;
@@ -29,7 +29,7 @@ pub(crate) async fn transfer(
 ) -> Result<Json<Value>, AdminError> {
     let TransferRequest { to, from } = body.read()?;
     let replica = admin.replica()?;
-    let find = |name: Option<String>| name.map(|name| nodes::find(&**replica, &name)).transpose();
+    let find = |name: Option<String>| name.map(|name| list_nodes::find(&**replica, &name)).transpose();
     let change = Ask::Lead { from: find(from)?, to: find(to)? };
     plan_and_apply(&admin, &request, &change, "transfer leadership").await.map(Json)
 }

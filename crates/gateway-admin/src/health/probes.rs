@@ -1,7 +1,7 @@
 //! The health probes, which need no key: `/livez`, `/startupz`, `/readyz` and `/clusterz`.
 
 use crate::health::checks::{self, CheckState, NodeHealth, Quorum, Report, Session};
-use crate::node_traits::request_path::RequestPath;
+use crate::node_traits::proxy_state::RequestPath;
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};

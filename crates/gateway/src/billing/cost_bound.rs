@@ -1,8 +1,8 @@
 //! Computes the most that an attempt can cost at a model, for any output limit. Pure.
 
 use super::expected_usage::Expected;
-use super::fair_share::largest;
-use super::unit_bounds;
+use super::reservation_share::largest;
+use super::unit_cost_bounds;
 use crate::error::RequestError;
 use crate::request::{Inference, longest_output, model_bounds};
 use quorate_catalog::{Allowance, MissingRate, ModelSpec, UsageLimits};
@@ -142,7 +142,7 @@ impl Inference {
     /// Returns the most that the request can cost when each choice is limited to `limit`.
     pub(crate) fn bound(&self, model: &ModelSpec, size: &Size, limit: Tokens) -> Cost {
         if let Some(Ok(limits)) = self.unit_limits(model) {
-            return unit_bounds::bound(&limits, model, size.tier);
+            return unit_cost_bounds::bound(&limits, model, size.tier);
         }
         let limits = self.usage_limits(model, size, limit);
         let Allowance { usd, tokens } = size.allowance.unwrap_or_default();

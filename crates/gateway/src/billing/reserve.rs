@@ -1,14 +1,14 @@
 //! Reserves for an attempt: first on the request's own budgets, then on those of its target.
 
+use super::budget_queue::{BudgetQueue, NotReserved, Queued};
 use super::cost_bound::Size;
-use super::estimates::{AttemptSize, Estimates};
-use super::provider_capacity::ProviderCapacity;
-use super::queue::{BudgetQueue, NotReserved, Queued};
+use super::fit_to_budget::{Sizer, needs_a_bound, size_of};
 use super::reservation::AttemptReservation;
-use super::sizing::{Sizer, needs_a_bound, size_of};
+use super::reserve_provider_budgets::ProviderCapacity;
+use super::usage_estimator::{AttemptSize, Estimates};
 use crate::admission::Admission;
 use crate::error::{Denial, RequestError};
-use crate::node::NodeContext;
+use crate::node_context::NodeContext;
 use crate::request::{Admitted, Charged, Client, FailedAttempt};
 use crate::targets::Target;
 use quorate_catalog::Model;

@@ -6,7 +6,7 @@
 use crate::admission::SendGuard;
 use crate::billing::CountTimeout;
 use crate::error::RequestError;
-use crate::pipeline::dispatch::{no_target, plan};
+use crate::pipeline::dispatch::{no_target_error, plan};
 use crate::pipeline::{Accepted, Services, accept, authenticate, authorize, finish, parse};
 use crate::request::{Admitted, Endpoint, Exchange, Kind, response_from};
 use crate::targets::Target;
@@ -53,7 +53,7 @@ async fn count(
 ) -> Result<Response, RequestError> {
     let Services { node, targets, reserver, .. } = services;
     let no_target =
-        || no_target::unsuitable(&targets.models, request).unwrap_or(RequestError::NoUsableProvider);
+        || no_target_error::unsuitable(&targets.models, request).unwrap_or(RequestError::NoUsableProvider);
     let mut target = first_target(services, exchange, request).ok_or_else(no_target)?;
     if let Some(native) = &mut request.native {
         native.set_has_responses_api(target.provider.has_responses());

@@ -1,14 +1,14 @@
 //! Direct calls: requests for stored objects, and passthrough. They have no route, so each call goes to one
 //! provider and is not retried.
 
-mod call;
-mod request;
-mod response;
-mod serve;
-mod url;
+mod client_request;
+mod path_ids;
+mod provider_call;
+mod relay_response;
+mod run_handler;
 
-pub(super) use call::ProviderCall;
-pub(super) use request::DirectRequest;
-pub(super) use response::DirectResponse;
-pub(super) use serve::serve;
-pub(super) use url::{PathParams, encode_id};
+pub(super) use client_request::DirectRequest;
+pub(super) use path_ids::{PathParams, encode_id};
+pub(super) use provider_call::ProviderCall;
+pub(super) use relay_response::DirectResponse;
+pub(super) use run_handler::serve;

@@ -1,9 +1,9 @@
 //! `POST /v1beta/models/MODEL:METHOD`, also below `/v1`. Gemini's API names the model and the method in the
 //! URL.
 
-use super::{count_tokens, local};
+use super::{count_tokens, without_provider};
 use crate::error::RequestError;
-use crate::pipeline::respond::encode;
+use crate::pipeline::respond::client_format;
 use crate::pipeline::{Services, serve_inference};
 use crate::request::{BodyFormat, Endpoint};
 use axum::body::to_bytes;
@@ -30,7 +30,7 @@ pub(super) async fn call(
             let wants_array = is_stream && !wants_events(&request);
             let response =
                 serve_inference(services, endpoint(Operation::Chat, BodyFormat::Standard), request).await;
-            return if wants_array { encode::as_json_array(response) } else { response };
+            return if wants_array { client_format::as_json_array(response) } else { response };
         }
         "countTokens" => {
             return count_tokens::serve(
@@ -42,7 +42,10 @@ pub(super) async fn call(
         }
         "embedContent" => EmbedMethod::Single,
         "batchEmbedContents" => EmbedMethod::Batch,
-        _ => return local::reject(&services, ClientApi::Gemini, request, RequestError::UnknownUrl).await,
+        _ => {
+            return without_provider::reject(&services, ClientApi::Gemini, request, RequestError::UnknownUrl)
+                .await;
+        }
     };
     let endpoint = endpoint(Operation::Embeddings, BodyFormat::GeminiEmbed(embed_method));
     encode_embeddings(embed_method, serve_inference(services, endpoint, request).await).await

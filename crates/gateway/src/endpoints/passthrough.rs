@@ -7,7 +7,7 @@
 
 use super::direct_call::{self, DirectRequest, PathParams, ProviderCall};
 use crate::admission::Coverage;
-use crate::billing::provider_budgets;
+use crate::billing::provider_budget_lookup;
 use crate::error::{RequestError, excerpt};
 use crate::pipeline::Services;
 use crate::request::attribution;
@@ -40,7 +40,7 @@ async fn check_and_send(
     if !request.key.spec.passthrough.contains(&provider) || !Needs::of_key(&request.key.spec).are_none() {
         return Err(not_allowed());
     }
-    if provider_budgets::limit_provider(&request.services.node, &provider)
+    if provider_budget_lookup::limit_provider(&request.services.node, &provider)
         || is_key_limited(request, &provider).await?
     {
         return Err(Unbounded::PassedThrough.into());

@@ -5,14 +5,14 @@
 
 mod close;
 mod connect;
-mod session;
-mod state;
+mod relay_events;
+mod session_state;
 
 use crate::admission::key_text;
 use crate::drain::detach;
 use crate::error::RequestError;
 use crate::pipeline::dispatch::DispatchState;
-use crate::pipeline::headers::details;
+use crate::pipeline::response_headers::serving_details;
 use crate::pipeline::{Accepted, Authenticated, Parsed, Services, accept, authenticate, authorize, finish};
 use crate::request::{Admitted, Client, Exchange, Inference, Kind, Outcome, RequestOptions, Turn};
 use axum::body::Body;
@@ -112,7 +112,7 @@ async fn run(
     // A socket that arrives after the timeout is dropped, which closes it.
     let mut response = upgrade.on_upgrade(move |socket| async move { drop(sender.send(socket)) });
     if services.shows_details {
-        details::add_target(response.headers_mut(), &provider.target.model.spec);
+        serving_details::add_target(response.headers_mut(), &provider.target.model.spec);
     }
     let status = response.status();
     client.respond(response);
@@ -120,7 +120,7 @@ async fn run(
     let Ok(Ok(socket)) = tokio::time::timeout(UPGRADE_TIMEOUT, socket).await else {
         return Outcome::client_gone();
     };
-    exchange.add_charge(Box::pin(session::run(services, *request, provider, socket)).await);
+    exchange.add_charge(Box::pin(relay_events::run(services, *request, provider, socket)).await);
     Outcome::streamed(status)
 }
 

@@ -1,7 +1,7 @@
 //! Every way in which a request can fail, with its message.
 
-use super::denial::{Denial, denial_text};
-use super::not_executed::NotExecuted;
+use super::budget_denial::{Denial, denial_text};
+use super::idempotency::NotExecuted;
 use http::HeaderName;
 use quorate_dialect::Untranslatable;
 use quorate_dialect::chat::Unbounded;

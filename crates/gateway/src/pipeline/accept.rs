@@ -3,7 +3,7 @@
 use super::finish::ExchangeGuard;
 use super::respond::Responder;
 use crate::error::RequestError;
-use crate::node::NodeContext;
+use crate::node_context::NodeContext;
 use crate::request::{Exchange, Kind};
 use axum::extract::Request;
 use quorate_dialect::ClientApi;

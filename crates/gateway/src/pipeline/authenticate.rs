@@ -4,7 +4,7 @@ mod content_encoding;
 
 use crate::admission::{Coverage, Keys};
 use crate::error::RequestError;
-use crate::limits::Limits;
+use crate::limit_settings::Limits;
 use crate::request::Exchange;
 use crate::telemetry::Phase;
 use axum::body::Body;

@@ -3,15 +3,15 @@
 //! The request's record is created in the Raft log before anything is sent, and completed there before the
 //! client has the last byte. A duplicate on any node waits for the original and receives its response.
 
-mod record;
-mod replay;
+mod record_response;
+mod stored_response;
 
-pub(super) use record::IdempotencyRecord;
+pub(super) use record_response::IdempotencyRecord;
 
 use crate::admission::Admission;
 use crate::error::{NotExecuted, RequestError};
-use crate::limits::IdempotencyLimits;
-use crate::node::NodeContext;
+use crate::limit_settings::IdempotencyLimits;
+use crate::node_context::NodeContext;
 use crate::request::{Admitted, Client, Exchange, IdempotencyKey, Outcome};
 use crate::telemetry::Idempotent;
 use axum::response::Response;
@@ -89,7 +89,7 @@ impl Deduplicator {
             if let Some(stored) = self.wait_for_original(key, deadline, client).await? {
                 // The wait may have been long, and the API key revoked meanwhile.
                 self.admission.keys.authenticate(request.payer.headers.expose())?;
-                return Err(NotClaimed::Replayed(replay::to_response(stored)));
+                return Err(NotClaimed::Replayed(stored_response::to_response(stored)));
             }
             // Only a request that is about to be executed needs its budgets.
             let (payer, model) = request.payer_and_model();

@@ -2,25 +2,25 @@
 //! shadows.
 
 mod attempt;
-pub(crate) mod classify;
-mod credentials;
+mod choose_credential;
+pub(crate) mod classify_failure;
 mod failover;
-pub(crate) mod failure;
 mod hedge;
-mod hedge_leg;
-pub(crate) mod no_target;
-mod plan;
-mod receive;
+mod hedge_coordination;
+pub(crate) mod no_target_error;
+mod read_response;
+mod routing_inputs;
+pub(crate) mod settle_failure;
 mod shadow;
 mod state;
 
-pub(crate) use credentials::reserve_with_any_credential;
+pub(crate) use choose_credential::reserve_with_any_credential;
 pub(crate) use failover::record_failure;
-pub(crate) use plan::plan;
+pub(crate) use routing_inputs::plan;
 pub(crate) use state::DispatchState;
 
-use super::headers::{details, rate_limit};
 use super::provider_response::ProviderResponse;
+use super::response_headers::{rate_limit, serving_details};
 use super::services::Services;
 use crate::request::{Admitted, Client, Exchange, Outcome};
 use crate::telemetry::Phase;
@@ -51,7 +51,7 @@ pub(super) async fn dispatch(
     };
     rate_limit::add(response.headers_mut(), &services.node, &request.payer.budgets);
     if services.shows_details {
-        details::add_remaining(response.headers_mut(), &services.node, &request.payer.budgets);
+        serving_details::add_remaining(response.headers_mut(), &services.node, &request.payer.budgets);
     }
     shadow::send_if_sampled(services, exchange, &request);
     Ok(response)

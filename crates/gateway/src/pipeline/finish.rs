@@ -1,6 +1,6 @@
 //! The last stage of every request: reports it in metrics and in the log, exactly once.
 
-use crate::node::NodeContext;
+use crate::node_context::NodeContext;
 use crate::request::{AttemptSummary, Ending, Exchange, Kind, Outcome};
 use crate::telemetry::{Metrics, RequestResult};
 use axum::response::Response;

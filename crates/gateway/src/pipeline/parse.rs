@@ -2,9 +2,11 @@
 
 use super::authenticate::Authenticated;
 use crate::error::RequestError;
-use crate::limits::Limits;
-use crate::node::NodeContext;
-use crate::request::{BodyFormat, Endpoint, Exchange, Inference, NativeCall, RequestOptions, stored_ids};
+use crate::limit_settings::Limits;
+use crate::node_context::NodeContext;
+use crate::request::{
+    BodyFormat, Endpoint, Exchange, Inference, NativeCall, RequestOptions, stored_id_mapping,
+};
 use bytes::Bytes;
 use http::request::Parts;
 use quorate_catalog::ApiKey;
@@ -48,7 +50,7 @@ pub(crate) fn parse(
     };
     // Image generation has its own stream events, but its requests name files as chat requests do.
     let id_api = if operation == Operation::Images { ClientApi::OpenAi } else { api };
-    let (body, stored_at) = stored_ids::open_in_body(node, id_api, &key, body)?;
+    let (body, stored_at) = stored_id_mapping::open_in_body(node, id_api, &key, body)?;
     let decode = |api, body: &Bytes| Inference::decode(api, operation, (&head.headers, body, address));
     // A native call is bounded and routed through a view of it as the ordinary operation.
     let ((inference, native), native_call) = match format {

@@ -4,15 +4,15 @@
 //! Settlement and the record always precede the client's last byte.
 
 mod audio;
-mod events;
-mod events_end;
+mod end_stream;
+mod forward_events;
 mod services;
 
 pub(super) use services::RelayServices;
 
 use super::deduplicate::IdempotencyRecord;
-use super::headers::details;
 use super::provider_response::ProviderResponse;
+use super::response_headers::serving_details;
 use crate::request::{Client, Ending, Exchange, Outcome};
 
 /// Relays a provider's response. A buffered response or a failure is returned for `finish` to pass on.
@@ -24,15 +24,15 @@ pub(super) async fn relay(
     client: &mut Client,
 ) -> Outcome {
     if let (Ok(response), true) = (&mut dispatched, services.shows_details) {
-        details::add_progress(response.headers_mut(), exchange);
+        serving_details::add_progress(response.headers_mut(), exchange);
         if let ProviderResponse::Buffered(response) = response {
-            details::add_usage(response.headers_mut(), exchange);
+            serving_details::add_usage(response.headers_mut(), exchange);
         }
     }
     // The futures are boxed, so that they do not enlarge that of a plain buffered request.
     let outcome = match dispatched {
         Ok(ProviderResponse::Events(stream)) => {
-            return Box::pin(events::relay(services, exchange, stream, record, client)).await;
+            return Box::pin(forward_events::relay(services, exchange, stream, record, client)).await;
         }
         // A request with a record has its audio buffered.
         Ok(ProviderResponse::Audio(stream)) => {

@@ -3,11 +3,11 @@
 //!
 //! This runs in the connection's task, outside the task that owns the reservation.
 
-pub(crate) mod encode;
+pub(crate) mod client_format;
 mod keep_alive;
 
-use crate::limits::Limits;
-use crate::node::NodeContext;
+use crate::limit_settings::Limits;
+use crate::node_context::NodeContext;
 use crate::request::{Admitted, Exchange, RequestId, X_REQUEST_ID};
 use axum::response::Response;
 use http::header::CONNECTION;
@@ -64,6 +64,6 @@ impl Responder {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response.headers_mut().insert(X_REQUEST_ID, self.id.header());
-        encode::for_client(self.api, response).await
+        client_format::for_client(self.api, response).await
     }
 }

@@ -1,14 +1,14 @@
 //! A request that has passed authorization, with the state that its attempts change.
 
-use super::attributes::Attributes;
+use super::concurrency_permits::Permits;
+use super::decoded_inference::Inference;
+use super::header_options::RequestOptions;
 use super::id::{Label, X_REQUEST_ID};
 use super::idempotency_key::IdempotencyKey;
-use super::inference::Inference;
-use super::native_call::NativeCall;
-use super::options::RequestOptions;
+use super::native_format_call::NativeCall;
 use super::payer::Payer;
-use super::permits::Permits;
-use super::preferences::{EncryptedInput, Preferences};
+use super::routing_attributes::Attributes;
+use super::routing_preferences::{EncryptedInput, Preferences};
 use bytes::Bytes;
 use http::HeaderMap;
 use quorate_catalog::{Ability, EndUser, Needs, Route};

@@ -1,6 +1,6 @@
 //! The ways in which an attempt can end without a response for the client.
 
-use super::charged::Charged;
+use super::charged_amount::Charged;
 use crate::error::RequestError;
 use axum::response::{IntoResponse, Response};
 use quorate_routing::{AttemptFailure, Cause, CoolDown};

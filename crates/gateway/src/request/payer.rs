@@ -1,6 +1,6 @@
 //! The key and the budgets that pay for a request.
 
-use super::permits::Permits;
+use super::concurrency_permits::Permits;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Claim};
 use quorate_domain::Secret;

@@ -1,7 +1,7 @@
 //! Builds the body that a provider receives for a request.
 
-use super::inference::Inference;
-use super::output_limit::{adds_limit, stated_limit};
+use super::decoded_inference::Inference;
+use super::requested_output::{adds_limit, stated_limit};
 use quorate_catalog::{ModelSpec, OutputLimitParameter};
 use quorate_dialect::chat::{OutputLimitField, Rewrite};
 use quorate_dialect::{Dialect, NativeRequest, Untranslatable, UpstreamBody};

@@ -1,8 +1,8 @@
 //! Probes providers in the background, so that no client request has to discover an outage (ADR 46).
 
-use super::health::TargetHealth;
-use super::providers::Providers;
-use crate::node::NodeContext;
+use super::circuit_breakers::TargetHealth;
+use super::provider_connections::Providers;
+use crate::node_context::NodeContext;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use http::{HeaderMap, Method, StatusCode};

@@ -1,6 +1,6 @@
 //! The model, provider and credential that one attempt uses.
 
-use super::load::{InFlight, Load};
+use super::load_tracker::{InFlight, Load};
 use crate::request::{Charged, FailedAttempt, Label};
 use axum::response::Response;
 use quorate_catalog::{Model, Provider as ProviderConfig};

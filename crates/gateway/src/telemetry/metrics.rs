@@ -7,7 +7,7 @@ mod labels;
 
 pub(crate) use labels::{Idempotent, RequestResult};
 
-use super::stopwatch::{Phase, Stopwatch};
+use super::overhead_stopwatch::{Phase, Stopwatch};
 use indexed_family::IndexedFamily;
 use labels::{
     AttemptFault, AttemptFaultLabel, IdempotentLabel, KeyFault, KeyFaultLabel, MissingRateLabel, PhaseLabel,

@@ -28,28 +28,37 @@ pub(super) const CHECKED: &[(&str, Option<&[&str]>)] = &[
 
 /// The top-level modules of `gateway`, highest first.
 const GATEWAY: &[&str] = &[
-    "compat",
+    "deprecated_names",
     "admin_listener",
-    "proxy",
+    "proxy_setup",
     "server",
     "simulation",
     "endpoints",
     "pipeline",
-    "gossip",
+    "receive_provider_hints",
     "billing",
     "targets",
     "admission",
     "request",
-    "node",
+    "node_context",
     "telemetry",
     "drain",
-    "limits",
+    "limit_settings",
     "error",
 ];
 
 /// The top-level modules of `dialect`, highest first.
-const DIALECT: &[&str] =
-    &["compat", "translate", "clients", "providers", "operations", "chat", "vendors", "api", "wire"];
+const DIALECT: &[&str] = &[
+    "deprecated_names",
+    "translate",
+    "clients",
+    "providers",
+    "operations",
+    "chat",
+    "vendors",
+    "api",
+    "wire",
+];
 
 /// The text of each source file, by path.
 pub(super) type Files = BTreeMap<String, String>;

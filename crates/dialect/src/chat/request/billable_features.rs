@@ -6,14 +6,14 @@
 
 pub(crate) mod hosted_tools;
 mod messages;
-pub(crate) mod options;
 mod scan_state;
 pub(crate) mod tools;
+pub(crate) mod top_level_options;
 
 pub(crate) use scan_state::Features;
 
 use crate::api::client_api::ClientApi;
-use crate::wire::json::node::Node;
+use crate::wire::json_scan::borrowed_value::Node;
 use scan_state::{Scan, shortened};
 
 impl Features {
@@ -26,13 +26,15 @@ impl Features {
             scan.top_level_field(&name, value);
         }
         scan.apply_shared_call_limit(request);
-        scan.found.reasoning_max = options::reasoning_max(request);
+        scan.found.reasoning_max = top_level_options::reasoning_max(request);
         scan.finish()
     }
 
     /// Returns the first top-level field that is not part of the client's API.
     pub(crate) fn unknown_field(api: ClientApi, body: &[u8]) -> Option<String> {
         let mut fields = Node::of(body).fields().filter(|(_, value)| !value.is_null());
-        fields.find(|(name, _)| !options::is_documented(api, name)).map(|(name, _)| shortened(&name))
+        fields
+            .find(|(name, _)| !top_level_options::is_documented(api, name))
+            .map(|(name, _)| shortened(&name))
     }
 }

@@ -1,6 +1,6 @@
 //! Builds a chat request in the internal format, for clients that use another API.
 
-use super::rewrite::OutputLimitField;
+use super::splice_model_and_limit::OutputLimitField;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use serde::Serialize;

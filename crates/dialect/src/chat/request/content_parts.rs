@@ -1,6 +1,6 @@
 //! Decodes a message's content into parts: text, images, audio and files.
 
-use crate::wire::json::string_value;
+use crate::wire::json_scan::string_value;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;

@@ -1,7 +1,7 @@
 //! Extracts plain text from a request: the last user message, or the text of every message.
 
 use super::ChatRequest;
-use crate::wire::json::string_value;
+use crate::wire::json_scan::string_value;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;

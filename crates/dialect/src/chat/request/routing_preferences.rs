@@ -4,7 +4,7 @@
 //! them.
 
 use super::top_level_fields::Fields;
-use crate::wire::json;
+use crate::wire::json_scan;
 use bytes::Bytes;
 use serde_json::value::RawValue;
 use std::ops::Range;
@@ -22,7 +22,7 @@ pub struct RoutingPreferences {
 pub(crate) fn extract(fields: &Fields<'_>, body: &str) -> Option<(Bytes, Box<RoutingPreferences>)> {
     let found = [fields.models, fields.provider];
     let mut spans: Vec<_> =
-        found.into_iter().flatten().map(|value| json::span_of(value.get(), body)).collect();
+        found.into_iter().flatten().map(|value| json_scan::span_of(value.get(), body)).collect();
     if spans.is_empty() {
         return None;
     }

@@ -1,8 +1,8 @@
 //! Tests of parsing, bounding and rewriting chat requests.
 
-use super::prompt_bound::{MediaBounds, ModelBounds};
-use super::rewrite::{OutputLimitField, Rewrite};
-use super::unbounded::Unbounded;
+use super::prompt_token_bound::{MediaBounds, ModelBounds};
+use super::splice_model_and_limit::{OutputLimitField, Rewrite};
+use super::unbounded_cost::Unbounded;
 use super::*;
 
 fn parse(body: &str) -> Result<ChatRequest, InvalidRequest> {

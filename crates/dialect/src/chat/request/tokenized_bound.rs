@@ -5,9 +5,9 @@
 //! Fields that stay outside the prompt cost nothing.
 
 use super::ChatRequest;
-use super::prompt_bound::ModelBounds;
-use super::unbounded::Unbounded;
-use crate::wire::json::node::Node;
+use super::prompt_token_bound::ModelBounds;
+use super::unbounded_cost::Unbounded;
+use crate::wire::json_scan::borrowed_value::Node;
 use quorate_domain::Tokens;
 use std::ops::Range;
 

@@ -4,7 +4,7 @@
 //! known.
 
 use super::media_counts::{EntryKind, ListCounter, ListLength, MediaCounts};
-use crate::wire::json;
+use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{StringField, optional_string};
 use serde::Deserialize;
@@ -62,7 +62,7 @@ enum FieldName {
     BestOf,
     Prompt,
     Modalities,
-    /// The options in `billable_features::options` that can change the bound of a chat request.
+    /// The options in `billable_features::top_level_options` that can change the bound of a chat request.
     #[serde(
         rename = "web_search_options",
         alias = "enable_code_interpreter",
@@ -129,7 +129,7 @@ pub(crate) fn read(text: &str) -> Result<Fields<'_>, InvalidRequest> {
     let mut fields = Fields::default();
     let mut json = serde_json::Deserializer::from_str(text);
     match (&mut fields).deserialize(&mut json).and_then(|()| json.end()) {
-        Ok(()) if json::nests_too_deep(text) => Err(InvalidRequest::TooDeep),
+        Ok(()) if json_scan::nests_too_deep(text) => Err(InvalidRequest::TooDeep),
         Ok(()) => Ok(fields),
         Err(error) => Err(fields.into_error(&error)),
     }
@@ -142,7 +142,7 @@ pub(super) fn check_object(text: &str) -> Result<(), InvalidRequest> {
     if !text.trim_ascii_start().starts_with('{') {
         return Err(InvalidRequest::NotAnObject);
     }
-    if json::nests_too_deep(text) { Err(InvalidRequest::TooDeep) } else { Ok(()) }
+    if json_scan::nests_too_deep(text) { Err(InvalidRequest::TooDeep) } else { Ok(()) }
 }
 
 impl<'a> Fields<'a> {

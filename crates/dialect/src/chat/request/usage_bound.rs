@@ -6,10 +6,10 @@
 use super::ChatRequest;
 use super::billable_features::Features;
 use super::billable_features::hosted_tools::{Calls, HostedTool};
-use super::bound_options::BoundOptions;
-use super::limit_edits::THINKING_BUDGET_MIN;
-use super::prompt_bound::ModelBounds;
-use super::unbounded::Unbounded;
+use super::cap_thinking_and_tools::THINKING_BUDGET_MIN;
+use super::cost_bound_options::BoundOptions;
+use super::prompt_token_bound::ModelBounds;
+use super::unbounded_cost::Unbounded;
 use crate::api::client_api::ClientApi;
 use crate::wire::upstream_body::UpstreamBody;
 use memchr::memmem::Finder;

@@ -1,6 +1,6 @@
 //! Builds a buffered chat response in the internal format, for providers of other dialects.
 
-use super::metadata::ResponseMetadata;
+use super::fallback_metadata::ResponseMetadata;
 use super::usage_builder::UsageBuilder;
 use bytes::Bytes;
 use serde::Serialize;

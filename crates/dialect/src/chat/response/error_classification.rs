@@ -122,7 +122,7 @@ pub struct ErrorHints {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chat::response::summary::read_response;
+    use crate::chat::response::read_usage_and_error::read_response;
 
     fn reason_of(error: &str) -> Option<RejectionReason> {
         read_response(format!(r#"{{"error":{error}}}"#).as_bytes()).error.unwrap().rejection_reason()

@@ -1,8 +1,8 @@
 //! Encodes a buffered response for a Messages API client. The stream encoder reuses its wire types.
 
 use super::usage::Usage;
+use crate::chat::response::full_decode::{self, Choice, Completion};
 use crate::chat::response::message_content::{first_reasoning, non_empty};
-use crate::chat::response::parsed::{self, Choice, Completion};
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -91,7 +91,7 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     serde_json::to_vec(&message).ok().map(Bytes::from)
 }
 
-fn blocks(message: parsed::Message<'_>) -> Vec<Block<'_>> {
+fn blocks(message: full_decode::Message<'_>) -> Vec<Block<'_>> {
     let mut blocks: Vec<_> = match message.thinking_blocks {
         Some(thinking_blocks) => thinking_blocks.into_iter().map(Block::Native).collect(),
         None => first_reasoning([message.reasoning_content, message.reasoning, message.content.thought])

@@ -8,10 +8,10 @@ use super::error::ErrorResponse;
 use super::response::{Block, Message, empty_object, stop_reason};
 use super::usage::Usage;
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::full_decode::{Chunk, ParsedDelta, ThinkingDelta};
 use crate::chat::response::message_content::{first_reasoning, non_empty};
-use crate::chat::response::parsed::{Chunk, ParsedDelta, ThinkingDelta};
 use crate::chat::response::provider_error::ProviderError;
-use crate::wire::native_response;
+use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};
 use serde::{Deserialize, Serialize};
 
@@ -95,7 +95,7 @@ impl StreamEvent<'_> {
 impl Encoder {
     /// Encodes one event of the internal stream.
     pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
-        if let Some(original) = native_response::extract_event(event) {
+        if let Some(original) = attach_native_response::extract_event(event) {
             self.track_native_event(&original);
             out.extend_from_slice(&original);
             return;

@@ -58,7 +58,7 @@ mod tests {
     use super::*;
     use crate::api::dialect::Dialect;
     use crate::chat::request::ChatRequest;
-    use crate::chat::request::prompt_bound::ModelBounds;
+    use crate::chat::request::prompt_token_bound::ModelBounds;
     use quorate_domain::Tokens;
 
     #[test]

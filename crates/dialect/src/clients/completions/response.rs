@@ -1,6 +1,6 @@
 //! Encodes a chat response as a legacy completion.
 
-use crate::chat::response::parsed::ParsedDelta;
+use crate::chat::response::full_decode::ParsedDelta;
 use crate::wire::object_reader::ObjectReader;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

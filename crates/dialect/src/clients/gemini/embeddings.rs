@@ -6,8 +6,8 @@
 use crate::api::dialect::Dialect;
 use crate::providers::gemini::embeddings::decode_response;
 use crate::providers::gemini::url_path::method_path;
-use crate::wire::json;
-use crate::wire::native_response;
+use crate::wire::attach_native_response;
+use crate::wire::json_scan;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::{InvalidRequest, Untranslatable};
 use crate::wire::splice::{Insert, apply_edits};
@@ -86,7 +86,7 @@ impl EmbedContent {
         });
         let view = to_bytes(&Embeddings { model, input: input.collect(), dimensions: None });
         let model_spans =
-            entries.iter().filter_map(|entry| Some(json::span_of(entry.model?.get(), text))).collect();
+            entries.iter().filter_map(|entry| Some(json_scan::span_of(entry.model?.get(), text))).collect();
         Ok((view, Self { method, body: body.clone(), model_spans }))
     }
 
@@ -137,7 +137,8 @@ impl EmbedContent {
             Ok(Response { predictions: Some(_), .. }) => decode_response(REQUEST, body),
             Ok(Response { usage_metadata, .. }) => {
                 let usage_only = to_bytes(&json!({ "embeddings": [], "usageMetadata": usage_metadata }));
-                decode_response(REQUEST, &usage_only).map(|usage| native_response::attach_body(usage, body))
+                decode_response(REQUEST, &usage_only)
+                    .map(|usage| attach_native_response::attach_body(usage, body))
             }
             Err(_) => None,
         }
@@ -222,7 +223,7 @@ impl<'a> Entry<'a> {
                 options.take::<&RawValue>("outputDimensionality")?.and_then(number).or(entry.dimensions);
             entry.gemini_options.extend(options.remaining().map(str::to_owned));
             if let Some(title) = options.take::<&RawValue>("title")? {
-                entry.title.get_or_insert_default().push_str(&json::text(title.get().as_bytes()));
+                entry.title.get_or_insert_default().push_str(&json_scan::text(title.get().as_bytes()));
             }
         }
         Ok(entry)
@@ -244,7 +245,7 @@ fn list<'a>(fields: &mut ObjectReader<'a>, field: &'static str) -> Result<Vec<&'
 
 /// Reads a whole number. Google also accepts one in quotes.
 fn number(value: &RawValue) -> Option<u64> {
-    json::token_count(value).or_else(|| json::text(value.get().as_bytes()).parse().ok())
+    json_scan::token_count(value).or_else(|| json_scan::text(value.get().as_bytes()).parse().ok())
 }
 
 fn to_bytes(value: &impl Serialize) -> Bytes {
@@ -255,7 +256,7 @@ fn to_bytes(value: &impl Serialize) -> Bytes {
 mod tests {
     use super::*;
     use crate::api::client_api::ClientApi;
-    use crate::chat::response::summary::read_response;
+    use crate::chat::response::read_usage_and_error::read_response;
 
     const BATCH: &str = r#"{"requests":[
         {"model":"models/alias","content":{"parts":[{"text":"a"},{"text":"b"}]},"task_type":"CLUSTERING","outputDimensionality":2},

@@ -1,6 +1,6 @@
 //! Decodes the `generationConfig` of a Gemini API request.
 
-use super::json_schema::json_schema;
+use super::schema_conversion::json_schema;
 use crate::chat::request::builder::{ResponseFormat, Schema};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;

@@ -6,11 +6,11 @@ use super::error::ErrorResponse;
 use super::response::{Candidate, Content, Part, Response, finish_reason, finish_reason_for_partial_call};
 use super::usage::Usage;
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::full_decode::Chunk;
 use crate::chat::response::message_content::{first_reasoning, non_empty};
-use crate::chat::response::parsed::Chunk;
 use crate::chat::response::provider_error::ProviderError;
 use crate::providers::gemini::logprobs::LogprobsResult;
-use crate::wire::native_response;
+use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};
 use serde::Serialize;
 use std::mem;
@@ -34,7 +34,7 @@ pub(crate) struct Encoder {
 impl Encoder {
     /// Encodes one event of the internal stream.
     pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
-        if let Some(original) = native_response::extract_event(event) {
+        if let Some(original) = attach_native_response::extract_event(event) {
             self.is_native = true;
             out.extend_from_slice(&original);
             return;

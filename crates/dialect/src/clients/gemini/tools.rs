@@ -1,6 +1,6 @@
 //! Decodes the tool definitions and the tool choice of a Gemini API request.
 
-use super::json_schema::json_schema;
+use super::schema_conversion::json_schema;
 use crate::chat::request::builder::{Function, Tool, ToolChoice};
 use crate::clients::decode_target::DecodeTarget;
 use crate::wire::object_reader::ObjectReader;

@@ -4,7 +4,7 @@
 
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
 use crate::clients::decode_target::DecodeTarget;
-use crate::wire::json::string_value;
+use crate::wire::json_scan::string_value;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;

@@ -3,7 +3,7 @@
 use super::{messages, tools};
 use crate::chat::request::builder::{Content, Message, RequestBuilder, ResponseFormat, Schema};
 use crate::clients::decode_target::{DecodeTarget, DecodedRequest};
-use crate::wire::json::string_value;
+use crate::wire::json_scan::string_value;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;

@@ -8,10 +8,10 @@ use super::logprobs::Logprob;
 use super::response::{Item, NO_ARGUMENTS, Part, Response, Status};
 use super::usage::Usage;
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
+use crate::chat::response::full_decode::{Chunk, ParsedDelta};
 use crate::chat::response::message_content::{first_reasoning, non_empty};
-use crate::chat::response::parsed::{Chunk, ParsedDelta};
 use crate::chat::response::provider_error::ProviderError;
-use crate::wire::native_response;
+use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -188,7 +188,7 @@ impl OpenItem {
 impl Encoder {
     /// Encodes one event of the internal stream.
     pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
-        if let Some(original) = native_response::extract_event(event) {
+        if let Some(original) = attach_native_response::extract_event(event) {
             self.track_native_event(&original);
             out.extend_from_slice(&original);
             return;

@@ -1,10 +1,10 @@
 //! Checks and rewrites the events that a client sends, and records how they grow the prompt.
 
 use super::EventHeader;
-use super::conversation::{Conversation, ResponseRequest, UnboundedPolicy};
 use super::session_settings::{audio_input, disable_auto_response};
-use crate::chat::request::unbounded::Unbounded;
-use crate::wire::json::nests_too_deep;
+use super::session_state::{Conversation, ResponseRequest, UnboundedPolicy};
+use crate::chat::request::unbounded_cost::Unbounded;
+use crate::wire::json_scan::nests_too_deep;
 use crate::wire::request_error::InvalidRequest;
 use quorate_domain::Tokens;
 use serde_json::{Map, Value};

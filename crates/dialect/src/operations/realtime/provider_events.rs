@@ -1,7 +1,7 @@
 //! Reads provider events and decides how each is forwarded to the client.
 
-use super::conversation::Conversation;
 use super::session_settings::{object_at, turn_detection};
+use super::session_state::Conversation;
 use super::{EventHeader, usage};
 use crate::chat::response::usage::ReportedUsage;
 use serde_json::Value;

@@ -2,7 +2,7 @@
 //! messages.
 
 use crate::chat::request::content_parts::{Part, Source};
-use crate::chat::request::parsed::{Call, Turn};
+use crate::chat::request::full_decode::{Call, Turn};
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;

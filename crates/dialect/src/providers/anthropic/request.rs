@@ -3,7 +3,7 @@
 use super::messages::{Content, Message, encode_messages};
 use super::params::{Sampling, Thinking, encode_thinking};
 use super::tools::{Choice, ToolDefinition, encode_tool, encode_tool_choice};
-use crate::chat::request::parsed::{ParsedRequest, ResponseFormat, ToolChoice};
+use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat, ToolChoice};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;

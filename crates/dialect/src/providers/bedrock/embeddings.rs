@@ -4,7 +4,7 @@
 //! Source: <https://docs.aws.amazon.com/bedrock/latest/userguide/model-parameters.html>.
 
 use crate::chat::response::usage_builder::UsageBuilder;
-use crate::operations::embeddings::{self, take_texts};
+use crate::operations::embeddings_translation::{self, take_texts};
 use crate::providers::cohere;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::percent_encoding;
@@ -60,7 +60,11 @@ pub(crate) fn decode_response(request: &[u8], body: &[u8], billed: Option<Tokens
         None => floats(response.get("embeddings")?)?,
     };
     let tokens = billed.map(Tokens::get).or_else(|| response.take("inputTextTokenCount").ok()?);
-    embeddings::build_response(request, values, tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0))))
+    embeddings_translation::build_response(
+        request,
+        values,
+        tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0))),
+    )
 }
 
 /// Returns Cohere's float embeddings, which are either keyed by type or a plain list.

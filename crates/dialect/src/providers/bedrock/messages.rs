@@ -2,7 +2,7 @@
 //! messages.
 
 use crate::chat::request::content_parts::{Part, Source};
-use crate::chat::request::parsed::Turn;
+use crate::chat::request::full_decode::Turn;
 use crate::wire::request_error::Untranslatable;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

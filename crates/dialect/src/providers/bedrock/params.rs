@@ -1,6 +1,6 @@
 //! Encodes generation parameters for Bedrock: the common ones, and those that only Anthropic's models accept.
 
-use crate::chat::request::parsed::{ParsedRequest, ResponseFormat, ToolChoice};
+use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat, ToolChoice};
 use crate::providers::anthropic::params::{Thinking, encode_thinking};
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;

@@ -3,7 +3,7 @@
 use super::messages::{Block, Message, Messages};
 use super::params::{ClaudeFields, InferenceConfig, OutputConfig};
 use super::tools::Tools;
-use crate::chat::request::parsed::{ParsedRequest, ResponseFormat};
+use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::percent_encoding;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;

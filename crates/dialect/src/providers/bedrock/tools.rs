@@ -1,7 +1,7 @@
 //! Encodes tool definitions and the tool choice for Bedrock.
 
 use super::messages::CachePoint;
-use crate::chat::request::parsed::{Tool, ToolChoice};
+use crate::chat::request::full_decode::{Tool, ToolChoice};
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;

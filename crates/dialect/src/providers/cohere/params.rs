@@ -1,6 +1,6 @@
 //! Cohere's generation parameters: their ranges, the response format and the thinking switch.
 
-use crate::chat::request::parsed::ResponseFormat;
+use crate::chat::request::full_decode::ResponseFormat;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;

@@ -3,7 +3,7 @@
 use super::messages::{Message, Messages};
 use super::params::{JsonObject, TEMPERATURE_MAX, TOP_P, Thinking, penalty, response_format};
 use super::tools::Tools;
-use crate::chat::request::parsed::{ParsedRequest, ResponseFormat};
+use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;

@@ -1,6 +1,6 @@
 //! Encodes tool definitions and the tool choice for Cohere.
 
-use crate::chat::request::parsed::{Tool, ToolChoice};
+use crate::chat::request::full_decode::{Tool, ToolChoice};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;

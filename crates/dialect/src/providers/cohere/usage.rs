@@ -1,7 +1,7 @@
 //! Decodes Cohere's usage. Cohere bills neither its own prompt template nor the model's special tokens.
 
 use crate::chat::response::usage_builder::UsageBuilder;
-use crate::wire::json::token_count;
+use crate::wire::json_scan::token_count;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 

@@ -3,7 +3,7 @@
 
 use super::thought_signature::{ExtraContent, UNSIGNED};
 use crate::chat::request::content_parts::{self, Source};
-use crate::chat::request::parsed::{self, Turn};
+use crate::chat::request::full_decode::{self, Turn};
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -84,9 +84,9 @@ impl<'a> Messages<'a> {
     }
 
     /// Encodes the tool calls of one turn. The first one must have a thought signature.
-    fn calls(&mut self, calls: Vec<parsed::Call<'a>>) -> Vec<Part<'a>> {
+    fn calls(&mut self, calls: Vec<full_decode::Call<'a>>) -> Vec<Part<'a>> {
         let mut unsigned = Some(UNSIGNED.into());
-        let signed = |call: parsed::Call<'a>| {
+        let signed = |call: full_decode::Call<'a>| {
             self.tool_names.insert(call.id.clone(), call.name.clone());
             let thought_signature = call.extra.and_then(ExtraContent::signature).or(unsigned.take());
             let function_call = Call { id: call.id, name: call.name, args: call.arguments };

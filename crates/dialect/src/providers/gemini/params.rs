@@ -1,6 +1,6 @@
 //! Encodes generation parameters as Gemini's `generationConfig`.
 
-use crate::chat::request::parsed::{ParsedRequest, ResponseFormat};
+use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;

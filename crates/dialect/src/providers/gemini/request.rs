@@ -4,7 +4,7 @@ use super::messages::{Content, Messages, Part};
 use super::params::{GenerationConfig, LogprobsConfig, thinking_level};
 use super::tools::{ToolConfig, Tools, encode_tool_choice, encode_tools};
 use super::url_path::method_path;
-use crate::chat::request::parsed::ParsedRequest;
+use crate::chat::request::full_decode::ParsedRequest;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;

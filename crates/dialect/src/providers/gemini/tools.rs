@@ -1,6 +1,6 @@
 //! Encodes tool definitions and the tool choice for Gemini.
 
-use crate::chat::request::parsed::{Tool, ToolChoice};
+use crate::chat::request::full_decode::{Tool, ToolChoice};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;

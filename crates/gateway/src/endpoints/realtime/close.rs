@@ -1,7 +1,7 @@
 //! Closes a realtime session: detects when it must end, reports the reason to the client, and settles the
 //! response in progress.
 
-use super::state::Session;
+use super::session_state::Session;
 use crate::admission::SendGuard;
 use crate::billing::WithoutUsage;
 use crate::error::RequestError;

@@ -1,12 +1,12 @@
 //! Connects a realtime session to a provider, and turns off that provider's automatic responses. Until both
 //! succeed, another target can be tried.
 
-use super::state::is_counted;
+use super::session_state::is_counted;
 use crate::billing::AttemptReservation;
 use crate::error::RequestError;
 use crate::pipeline::Services;
 use crate::pipeline::dispatch::{
-    DispatchState, failure, no_target, plan, record_failure, reserve_with_any_credential,
+    DispatchState, no_target_error, plan, record_failure, reserve_with_any_credential, settle_failure,
 };
 use crate::request::{Admitted, AttemptSummary, Charged, Exchange, FailedAttempt, Outcome};
 use crate::targets::Target;
@@ -58,8 +58,9 @@ pub(super) async fn connect(state: &mut DispatchState<'_>) -> Result<ProviderSes
             },
             Step::Wait(pause) => tokio::time::sleep(pause).await,
             Step::GiveUp(reason) => {
-                let error =
-                    || no_target::error(&services.targets.models, state.request, reason).into_response();
+                let error = || {
+                    no_target_error::error(&services.targets.models, state.request, reason).into_response()
+                };
                 return Err(last_error.unwrap_or_else(error).into());
             }
         }
@@ -131,9 +132,9 @@ async fn open_session(
                 services.node.funds.cancel(reserved.reservation);
                 return Err(unsupported(&target));
             }
-            return Err(failure::error_response(services, &target, reserved, *response).await);
+            return Err(settle_failure::error_response(services, &target, reserved, *response).await);
         }
-        Err(error) => return Err(failure::no_response(services, &target, reserved, &error).await),
+        Err(error) => return Err(settle_failure::no_response(services, &target, reserved, &error).await),
     };
     reserved.permits.take_from(&mut reserved.reservation, &services.node.funds);
     services.node.funds.cancel(reserved.reservation);
@@ -152,7 +153,7 @@ async fn open_session(
         }
         Ok(Ok(Negotiation::Rejected(error, event))) => {
             let response = (HeaderMap::new(), event);
-            Err(failure::embedded_error(services, &target, &error, response, Charged::NOTHING))
+            Err(settle_failure::embedded_error(services, &target, &error, response, Charged::NOTHING))
         }
         Ok(Ok(Negotiation::Unsupported)) => Err(unsupported(&target)),
         Ok(Ok(Negotiation::Disconnected) | Err(_)) | Err(_) => {

@@ -1,15 +1,15 @@
 //! Makes one attempt at one target: chooses the credential, reserves, sends, and records the result.
 
-use super::credentials::reserve_with_any_credential;
-use super::failure;
-use super::hedge_leg::ModelLock;
-use super::receive::receive;
+use super::choose_credential::reserve_with_any_credential;
+use super::hedge_coordination::ModelLock;
+use super::read_response::receive;
+use super::settle_failure;
 use super::state::DispatchState;
 use crate::admission::SendGuard;
 use crate::error::RequestError;
-use crate::pipeline::headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, details};
 use crate::pipeline::provider_response::{ProviderResponse, SentAttempt};
-use crate::request::stored_ids::OwnerIdSealer;
+use crate::pipeline::response_headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, serving_details};
+use crate::request::stored_id_mapping::OwnerIdSealer;
 use crate::request::{Admitted, AttemptSummary, DisconnectPolicy, FailedAttempt};
 use crate::targets::{SentTo, Target};
 use crate::telemetry::Phase;
@@ -45,7 +45,7 @@ pub(super) async fn attempt(
     let call = upstream_call(state, &target, lowered_limit, &guard);
     let sending = match call.and_then(|call| provider.translate(call).map(Box::pin)) {
         Ok(sending) => sending,
-        Err(error) => return Err(failure::no_response(services, &target, reserved, &error).await),
+        Err(error) => return Err(settle_failure::no_response(services, &target, reserved, &error).await),
     };
     services.reserver.capacity.charge_request(&mut reserved).await;
     state.exchange.end_phase(Phase::Prepare);
@@ -67,7 +67,7 @@ pub(super) async fn attempt(
         let calls = state.request.inference.as_chat().and_then(ChatRequest::imposed_calls);
         calls.inspect(|calls| _ = headers.insert(X_MAX_TOOL_CALLS, (*calls).into()));
         if services.shows_details {
-            details::add_target(headers, &sent_to.model.spec);
+            serving_details::add_target(headers, &sent_to.model.spec);
         }
     }
     record_result(state, sent_to, &mut result);

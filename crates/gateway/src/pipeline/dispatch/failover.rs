@@ -2,8 +2,8 @@
 //! routes.
 
 use super::attempt::attempt;
-use super::no_target;
-use super::plan::plan;
+use super::no_target_error;
+use super::routing_inputs::plan;
 use super::state::DispatchState;
 use crate::error::{RequestError, discourage_retry};
 use crate::pipeline::provider_response::ProviderResponse;
@@ -79,8 +79,9 @@ async fn follow(state: &mut DispatchState<'_>, mut plan: Plan) -> Result<Provide
                     return Err(Outcome::client_gone());
                 }
                 let last = last.or(undecryptable.filter(|_| reason == GiveUp::NoTarget));
-                let error =
-                    || no_target::error(&services.targets.models, state.request, reason).into_response();
+                let error = || {
+                    no_target_error::error(&services.targets.models, state.request, reason).into_response()
+                };
                 return Err(last.unwrap_or_else(error).into());
             }
         }

@@ -5,7 +5,7 @@
 //! cost.
 
 use super::failover::try_targets;
-use super::plan::plan;
+use super::routing_inputs::plan;
 use super::state::DispatchState;
 use crate::drain::detach;
 use crate::pipeline::finish::{ExchangeGuard, finish};

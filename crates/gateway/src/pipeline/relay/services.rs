@@ -1,7 +1,7 @@
 //! The services that the `relay` stage uses.
 
 use crate::billing::Settler;
-use crate::node::NodeContext;
+use crate::node_context::NodeContext;
 use crate::targets::TargetHealth;
 
 /// The part of the node's services that relaying needs.

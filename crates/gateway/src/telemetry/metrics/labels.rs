@@ -4,7 +4,7 @@
 //! label's value, and each `ALL` lists the variants in declaration order, because metrics are indexed by
 //! discriminant.
 
-use crate::telemetry::stopwatch::Phase;
+use crate::telemetry::overhead_stopwatch::Phase;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 
 /// The result of a request.

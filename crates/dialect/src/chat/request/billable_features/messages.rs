@@ -2,9 +2,9 @@
 
 use super::scan_state::Scan;
 use crate::api::client_api::ClientApi;
-use crate::chat::request::image_url::is_image_url;
-use crate::wire::google_fields::{google_values, is_google_name};
-use crate::wire::json::node::Node;
+use crate::chat::request::image_url_kind::is_image_url;
+use crate::wire::google_field_names::{google_values, is_google_name};
+use crate::wire::json_scan::borrowed_value::Node;
 
 /// Types of parts and items that hold only text, so that their bytes bound their tokens.
 ///

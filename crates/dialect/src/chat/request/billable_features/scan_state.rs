@@ -2,7 +2,7 @@
 
 use super::hosted_tools::HostedUse;
 use crate::api::client_api::ClientApi;
-use crate::chat::request::unbounded::Unbounded;
+use crate::chat::request::unbounded_cost::Unbounded;
 use quorate_domain::InferenceRegion;
 use std::ops::Range;
 

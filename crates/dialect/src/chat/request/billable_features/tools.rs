@@ -3,9 +3,9 @@
 use super::hosted_tools::{Calls, HostedTool, HostedUse};
 use super::scan_state::{Scan, shortened};
 use crate::api::client_api::ClientApi;
-use crate::chat::request::unbounded::Unbounded;
-use crate::wire::google_fields::is_google_name;
-use crate::wire::json::node::Node;
+use crate::chat::request::unbounded_cost::Unbounded;
+use crate::wire::google_field_names::is_google_name;
+use crate::wire::json_scan::borrowed_value::Node;
 
 /// Anthropic ends a turn with `pause_turn` after this many rounds of server tools.
 const ANTHROPIC_ROUNDS_MAX: u32 = 10;

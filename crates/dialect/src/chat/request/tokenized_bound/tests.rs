@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::api::operation::Operation;
-use crate::chat::request::prompt_bound::{MediaBounds, Overhead};
+use crate::chat::request::prompt_token_bound::{MediaBounds, Overhead};
 use crate::operations::non_chat_request::NonChatRequest;
 use bytes::Bytes;
 use proptest::prelude::*;

@@ -4,8 +4,8 @@
 
 use super::request_body::Batch;
 use crate::chat::response::usage_builder::UsageBuilder;
-use crate::operations::embeddings;
-use crate::wire::json;
+use crate::operations::embeddings_translation;
+use crate::wire::json_scan;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -92,8 +92,9 @@ struct Statistics<'a> {
 pub(super) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
     let PredictResponse { predictions } = serde_json::from_slice(body).ok()?;
     let embeddings = || predictions.iter().map(|prediction| &prediction.embeddings);
-    let tokens = embeddings()
-        .try_fold(0_u64, |sum, entry| sum.checked_add(json::token_count(entry.statistics.token_count?)?));
+    let tokens = embeddings().try_fold(0_u64, |sum, entry| {
+        sum.checked_add(json_scan::token_count(entry.statistics.token_count?)?)
+    });
     let usage = tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0)));
-    embeddings::build_response(request, embeddings().map(|entry| entry.values), usage)
+    embeddings_translation::build_response(request, embeddings().map(|entry| entry.values), usage)
 }

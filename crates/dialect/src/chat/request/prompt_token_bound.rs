@@ -1,0 +1,162 @@
+//! Computes an upper bound on a prompt's tokens from its bytes, before the request is sent.
+//!
+//! A byte-level tokenizer never produces more tokens than there are bytes, so the length of the body bounds
+//! its text. The overhead covers what providers add around messages and tools. Content whose size the body
+//! does not show is bounded by the model's context window.
+
+use super::ChatRequest;
+use super::unbounded_cost::Unbounded;
+use crate::api::operation::Operation;
+use quorate_domain::Tokens;
+
+/// The most tokens that a vendor adds to describe a tool of its own that the client runs, such as `computer`.
+const BUILTIN_TOOL_TOKENS: Tokens = Tokens::new(5_000);
+
+/// The tokens of a typical image. Used for estimates, never for a bound.
+const TYPICAL_MEDIA_TOKENS: Tokens = Tokens::new(1_500);
+
+/// Tokens that a provider adds to a prompt without showing them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Overhead {
+    /// Once for a request.
+    pub request: Tokens,
+    /// For each message.
+    pub message: Tokens,
+    /// For each tool.
+    pub tool: Tokens,
+}
+
+impl Default for Overhead {
+    /// Returns more than any known chat template adds. The JSON around a message adds about 30 bytes too.
+    fn default() -> Self {
+        Self { request: Tokens::new(32), message: Tokens::new(8), tool: Tokens::new(32) }
+    }
+}
+
+/// The most tokens that one part of each media type can cost with a model. `None` if not configured.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MediaBounds {
+    /// An image.
+    pub image: Option<Tokens>,
+    /// An audio clip.
+    pub audio: Option<Tokens>,
+    /// A file.
+    pub file: Option<Tokens>,
+}
+
+/// The limits of a model from which a request's bound is computed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ModelBounds {
+    /// The tokens that the provider adds to a prompt.
+    pub overhead: Overhead,
+    /// The bounds of non-text parts.
+    pub media: MediaBounds,
+    /// The model's context window, or zero if it is unknown.
+    pub context: Tokens,
+}
+
+impl ChatRequest {
+    /// Returns the most tokens that the prompt can have when the provider first runs the model.
+    ///
+    /// [`ChatRequest::usage_bound`] adds what hosted tools read afterwards.
+    ///
+    /// # Errors
+    /// The request asks for something without a bound, or needs a context window that is not known.
+    pub fn prompt_bound(&self, model: &ModelBounds) -> Result<Tokens, Unbounded> {
+        self.with_media(self.text_bound(), model)
+    }
+
+    /// Returns the size that the body shows, with a typical size for media. It is not a bound.
+    #[must_use]
+    pub fn prompt_visible(&self, model: &ModelBounds) -> Tokens {
+        let features = self.features();
+        let media = u64::from(features.images) + u64::from(features.audios) + u64::from(features.files);
+        self.text_bound()
+            .saturating_add(self.overhead(&model.overhead))
+            .saturating_add(TYPICAL_MEDIA_TOKENS.saturating_mul(media))
+    }
+
+    pub(super) fn text_bound(&self) -> Tokens {
+        let sent = if self.is_translated() { self.body() } else { self.native().1 };
+        Tokens::new(self.text_bytes() + normalisation_growth(sent))
+    }
+
+    /// Adds overhead, media and content of unknown size to the tokens of the text.
+    ///
+    /// The text itself is not capped by the context window, which an operator may have understated.
+    pub(super) fn with_media(&self, text: Tokens, model: &ModelBounds) -> Result<Tokens, Unbounded> {
+        if let Some((reason, _)) = self.unbounded_feature() {
+            return Err(reason);
+        }
+        let (features, overhead) = (self.features(), self.overhead(&model.overhead));
+        let window = |reason| Some(model.context).filter(|context| *context != Tokens::ZERO).ok_or(reason);
+        let of = |count: u32, each: Option<Tokens>, reason| match (count, each) {
+            (0, _) => Ok(Tokens::ZERO),
+            (_, Some(each)) => Ok(each.saturating_mul(count.into())),
+            (_, None) => window(reason),
+        };
+        let is_opaque = features.has_opaque_content || self.has_stored_context();
+        let hidden = of(features.images, model.media.image, Unbounded::Image)?
+            .saturating_add(of(features.audios, model.media.audio, Unbounded::Audio)?)
+            .saturating_add(of(features.files, model.media.file, Unbounded::File)?)
+            .saturating_add(of(is_opaque.into(), None, Unbounded::UnknownPart)?);
+        let all = text.saturating_add(hidden);
+        let all = window(Unbounded::UnknownPart).map_or(all, |context| all.min(context).max(text));
+        Ok(all.saturating_add(overhead))
+    }
+
+    /// Returns the most prompt tokens that can be billed as audio: those of audio clips, and of files.
+    #[must_use]
+    pub fn audio_bound(&self, model: &ModelBounds) -> Tokens {
+        let of =
+            |count: u32, each: Option<Tokens>| each.unwrap_or(model.context).saturating_mul(count.into());
+        let features = self.features();
+        of(features.audios, model.media.audio)
+            .saturating_add(of(features.files, model.media.file))
+            .saturating_add(of(features.has_opaque_content.into(), None))
+    }
+
+    /// Returns the tokens that the provider adds to the text of the prompt.
+    pub(super) fn overhead(&self, each: &Overhead) -> Tokens {
+        let features = self.features();
+        each.request
+            .saturating_add(each.message.saturating_mul(self.n_messages.max(features.messages).into()))
+            .saturating_add(each.tool.saturating_mul(self.n_tools.max(features.tools).into()))
+            .saturating_add(BUILTIN_TOOL_TOKENS.saturating_mul(features.builtin_tools.into()))
+            .saturating_add(Tokens::new(features.repeated_bytes))
+            .saturating_add(self.tool_overhead())
+            .saturating_add(self.bound_options.learned_overhead)
+    }
+
+    /// Returns the most output tokens of one run of the model, when each choice is limited to `limit`.
+    ///
+    /// A prediction that turns out wrong is billed as output, so its length counts.
+    #[must_use]
+    pub fn output_bound(&self, limit: Tokens) -> Tokens {
+        limit.saturating_mul(self.billed_choices()).saturating_add(Tokens::new(self.prediction_bytes))
+    }
+
+    /// Returns how many choices the provider can generate, also by fields other than `n`.
+    #[must_use]
+    pub fn billed_choices(&self) -> u64 {
+        let prompts = if self.operation() == Operation::Completions { self.n_messages } else { 1 };
+        self.n_choices().max(self.features().choices_override.saturating_mul(prompts.into()))
+    }
+}
+
+/// Returns how many bytes a text can grow by under NFC normalisation.
+///
+/// Some providers, such as Cohere, normalise before tokenizing. A few characters then decompose into two or
+/// three (UAX 15, composition exclusions).
+pub(crate) fn normalisation_growth(body: &[u8]) -> u64 {
+    if body.is_ascii() {
+        return 0;
+    }
+    let Ok(text) = std::str::from_utf8(body) else { return 2 * body.len() as u64 };
+    let growth = |character: char| match u32::from(character) {
+        0x1_D15E..=0x1_D164 | 0x1_D1BB..=0x1_D1C0 => 8,
+        0x0344 | 0x0958..=0x0A5E | 0x0B5C..=0x0B5D | 0x0F43..=0x0FB9 | 0x2ADC | 0xFB1D..=0xFB4E => 3,
+        _ => 0,
+    };
+    text.chars().map(growth).sum()
+}

@@ -1,0 +1,217 @@
+//! Reads the usage and the error of a buffered response or a chunk, and skips its content.
+
+use super::count_hosted_calls;
+use super::provider_error::ProviderError;
+use super::usage::{ReportedUsage, Usage, of_seconds, read_tier};
+use super::usage_extensions::ServerToolUse;
+use crate::wire::json_scan::token_count;
+use memchr::memmem::Finder;
+use quorate_domain::{BilledUnits, ServiceTier};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+pub(super) static ERROR_KEY: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(br#""error""#));
+
+/// The usage and error state of a buffered response.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResponseSummary {
+    /// The reported usage.
+    pub usage: ReportedUsage,
+    /// The error in the body. Some providers send one with a success status.
+    pub error: Option<ProviderError>,
+    /// Whether a choice has the finish reason `error`, so its output is incomplete.
+    pub is_broken_off: bool,
+}
+
+/// The top-level fields that responses and chunks share. All others are skipped.
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Envelope<'a> {
+    #[serde(borrow, default)]
+    usage: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    error: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    choices: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    service_tier: Option<&'a RawValue>,
+    /// The items of a Responses API response, among them the calls of hosted tools.
+    #[serde(borrow, default)]
+    output: Option<&'a RawValue>,
+    /// Those calls, already counted, in the last chunk of a translated Responses stream.
+    #[serde(borrow, default)]
+    server_tool_use: Option<&'a RawValue>,
+    /// Holds the usage of some of Groq's streams.
+    #[serde(borrow, default)]
+    x_groq: Option<&'a RawValue>,
+    /// Holds the billed units of a rerank response.
+    #[serde(borrow, default)]
+    meta: Option<&'a RawValue>,
+    /// The length of the audio, in a verbose transcript.
+    #[serde(borrow, default)]
+    duration: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    text: Option<&'a RawValue>,
+}
+
+/// Summarises a buffered response. A body that is not JSON gives an empty summary.
+#[must_use]
+pub fn read_response(body: &[u8]) -> ResponseSummary {
+    let envelope = Envelope::read(body).unwrap_or_default();
+    let is_broken_off = envelope.endings().any(|ending| ending.is_broken_off());
+    ResponseSummary { usage: envelope.usage(), error: envelope.error(), is_broken_off }
+}
+
+impl<'a> Envelope<'a> {
+    pub(super) fn read(json: &'a [u8]) -> Option<Self> {
+        serde_json::from_slice(json).ok()
+    }
+
+    pub(super) fn usage(&self) -> ReportedUsage {
+        let mut usage = match self.usage {
+            Some(value) => ReportedUsage::read(value.get()),
+            None => self.usage_elsewhere().unwrap_or_default(),
+        };
+        if let ReportedUsage::Found(usage) = &mut usage {
+            let counted = self.server_tool_use.and_then(|value| serde_json::from_str(value.get()).ok());
+            let calls = count_hosted_calls::count(self.output).max(ServerToolUse::calls(counted));
+            usage.tool_calls = usage.tool_calls.max(calls);
+        }
+        usage.with_tier(self.tier().unwrap_or_default())
+    }
+
+    /// Finds the usage of a response that has no `usage` field.
+    fn usage_elsewhere(&self) -> Option<ReportedUsage> {
+        if let Some(usage) = self.x_groq.and_then(|groq| member(groq, "usage")) {
+            return Some(ReportedUsage::read(usage.get()));
+        }
+        if let Some(billed) = self.meta.and_then(|meta| member(meta, "billed_units")) {
+            let searches = token_count(member(billed, "search_units")?)?.try_into().ok()?;
+            let units = BilledUnits { searches, ..BilledUnits::NONE };
+            return Some(ReportedUsage::Found(Usage { units, ..Usage::default() }));
+        }
+        let duration = self.duration.filter(|_| self.text.is_some() && self.choices.is_none())?;
+        of_seconds(duration.get().trim_matches('"').parse().ok()?).map(ReportedUsage::of)
+    }
+
+    /// Returns the service tier, if the response names one.
+    pub(super) fn tier(&self) -> Option<ServiceTier> {
+        self.service_tier.map(read_tier)
+    }
+
+    pub(super) fn error(&self) -> Option<ProviderError> {
+        self.raw_error().map(|value| ProviderError::read(value.get()))
+    }
+
+    /// Returns the provider's error as raw JSON.
+    pub(super) fn raw_error(&self) -> Option<&'a RawValue> {
+        self.error.or_else(|| self.endings().find_map(|ending| ending.error))
+    }
+
+    /// Returns each choice's error and finish reason. Parses the choices only if they contain `"error"`.
+    fn endings(&self) -> impl Iterator<Item = ChoiceEnding<'a>> {
+        let choices = self.choices.map(RawValue::get);
+        let choices = choices.filter(|text| ERROR_KEY.find(text.as_bytes()).is_some());
+        choices.and_then(|text| serde_json::from_str::<Vec<_>>(text).ok()).into_iter().flatten()
+    }
+
+    /// Checks whether `choices` is missing or empty, as in a usage-only chunk.
+    pub(super) fn has_no_choices(&self) -> bool {
+        self.choices.is_none_or(|choices| {
+            choices.get().strip_prefix('[').is_some_and(|rest| rest.trim_ascii_start().starts_with(']'))
+        })
+    }
+}
+
+/// Returns a member of a JSON object.
+fn member<'a>(object: &'a RawValue, name: &str) -> Option<&'a RawValue> {
+    serde_json::from_str::<BTreeMap<&str, &RawValue>>(object.get()).ok()?.remove(name)
+}
+
+/// The fields in which a choice reports a failure during generation.
+#[derive(Deserialize)]
+struct ChoiceEnding<'a> {
+    /// The cause, which OpenRouter provides.
+    #[serde(borrow, default)]
+    error: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    finish_reason: Option<&'a RawValue>,
+}
+
+impl ChoiceEnding<'_> {
+    fn is_broken_off(&self) -> bool {
+        self.finish_reason.is_some_and(|reason| reason.get() == r#""error""#)
+    }
+}
+
+impl ProviderError {
+    /// Parses any error response body, including one without `error`, a list, or text that is not JSON.
+    pub(crate) fn from_body(body: &[u8]) -> Self {
+        if let Some(error) = Envelope::read(body).and_then(|envelope| envelope.error()) {
+            return error;
+        }
+        let text = String::from_utf8_lossy(body);
+        let listed = serde_json::from_str::<Vec<&RawValue>>(&text).unwrap_or_default();
+        match listed.first() {
+            Some(first) => Self::from_body(first.get().as_bytes()),
+            None => Some(Self::read(&text))
+                .filter(|error| !error.message.is_empty())
+                .unwrap_or_else(|| Self { message: text.into_owned(), ..Self::default() }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_domain::Tokens;
+
+    #[test]
+    fn reads_only_top_level_usage() {
+        let body = br#"{"choices":[{"usage":{"prompt_tokens":9}}],"x":{"usage":{}},
+            "usage":{"prompt_tokens":3,"completion_tokens":4}}"#;
+        assert_eq!(read_response(body).usage.found().unwrap().total(), Tokens::new(7));
+        assert_eq!(read_response(br#"{"choices":[]}"#), ResponseSummary::default());
+        assert_eq!(read_response(b"<html>"), ResponseSummary::default());
+    }
+
+    #[test]
+    fn reads_the_service_tier() {
+        let tier = |field: &str| {
+            let body = format!(r#"{{"usage":{{"prompt_tokens":3}}{field}}}"#);
+            read_response(body.as_bytes()).usage.found().unwrap().tier
+        };
+        for field in ["", r#","service_tier":null"#, r#","service_tier":"default""#, r#","service_tier":"""#]
+        {
+            assert_eq!(tier(field), ServiceTier::Ordinary, "{field}");
+        }
+        assert_eq!(tier(r#","service_tier":"flex""#), ServiceTier::Flex);
+        assert_eq!(tier(r#","service_tier":"priority""#), ServiceTier::Priority);
+        for field in [r#","service_tier":"new""#, r#","service_tier":2"#] {
+            assert_eq!(tier(field), ServiceTier::Other, "{field}");
+        }
+    }
+
+    #[test]
+    fn detects_an_error_in_a_success_response() {
+        let error = read_response(br#"{"error":{"code":429,"message":"slow down"}}"#).error.unwrap();
+        assert_eq!((error.status(), error.message.as_str()), (Some(429), "slow down"));
+        let error = read_response(br#"{"error":{"code":"overloaded","type":"server_error"}}"#).error.unwrap();
+        assert_eq!((error.status(), error.code.as_deref()), (None, Some("overloaded")));
+        let error =
+            read_response(br#"{"error":{"code":"overloaded_error","type":"server_error"}}"#).error.unwrap();
+        assert_eq!(error.status(), Some(529));
+        assert_eq!(read_response(br#"{"error":"out of memory"}"#).error.unwrap().message, "out of memory");
+        assert_eq!(read_response(br#"{"error":null}"#).error, None);
+        let of_choice = br#"{"choices":[{"error":{"code":502,"message":"cut"},"finish_reason":"error"}]}"#;
+        assert_eq!(read_response(of_choice).error.unwrap().status(), Some(502));
+    }
+
+    #[test]
+    fn only_the_finish_reason_marks_a_response_as_broken_off() {
+        let broken = read_response(br#"{"choices":[{},{"error":null,"finish_reason":"error"}]}"#);
+        assert_eq!(broken, ResponseSummary { is_broken_off: true, ..ResponseSummary::default() });
+        assert!(!read_response(br#"{"choices":[{"text":"error","finish_reason":"stop"}]}"#).is_broken_off);
+    }
+}

@@ -1,0 +1,198 @@
+//! Parses and bounds multipart requests: transcriptions, translations, image edits and image variations.
+//!
+//! The body may be large, so only the model name is replaced and nothing is copied.
+
+use super::billable_units::Workload;
+use super::non_chat_request::MULTIPLE_IMAGES_IN_STREAM;
+use crate::api::operation::Operation;
+use crate::chat::request::prompt_token_bound::ModelBounds;
+use crate::chat::request::unbounded_cost::Unbounded;
+use crate::wire::multipart::{Form, text_at};
+use crate::wire::request_error::InvalidRequest;
+use crate::wire::splice::replace_ranges;
+use bytes::Bytes;
+use quorate_domain::Tokens;
+use std::ops::Range;
+
+/// A multipart request: its original body and the fields that affect routing and cost.
+#[derive(Clone, Debug)]
+pub struct FormRequest {
+    operation: Operation,
+    body: Bytes,
+    model: Range<usize>,
+    end_user: Option<Range<usize>>,
+    stream: bool,
+    n_files: u64,
+    files_bytes: u64,
+    workload: Workload,
+}
+
+impl FormRequest {
+    /// Parses a request body with the given `content-type`.
+    ///
+    /// # Errors
+    /// The body is not a form, or a field that affects routing or cost is missing, duplicated or invalid.
+    pub fn parse(operation: Operation, content_type: &str, body: &Bytes) -> Result<Self, InvalidRequest> {
+        let form = Form::parse(content_type, body)?;
+        let model = form.text_span("model")?.filter(|model| !model.is_empty());
+        let stream = match form.text("stream")?.map(str::to_ascii_lowercase).as_deref() {
+            None | Some("" | "false" | "0") => false,
+            Some("true" | "1") => true,
+            Some(_) => return Err(InvalidRequest::WrongType { field: "stream", expected: "true or false" }),
+        };
+        if stream && !matches!(form.text("n")?, None | Some("" | "1")) {
+            return Err(MULTIPLE_IMAGES_IN_STREAM);
+        }
+        let end_users = [form.text_span("safety_identifier")?, form.text_span("user")?];
+        Ok(Self {
+            operation,
+            model: model.ok_or(InvalidRequest::Missing { field: "model" })?,
+            end_user: end_users.into_iter().flatten().find(|span| !span.is_empty()),
+            stream,
+            n_files: form.files().count() as u64,
+            files_bytes: form.files().map(|file| file.content.len() as u64).sum(),
+            workload: Workload::of_form(operation, &form, body.len() as u64)?,
+            body: body.clone(),
+        })
+    }
+
+    /// Returns its size, in the units that providers bill.
+    #[must_use]
+    pub const fn workload(&self) -> Workload {
+        self.workload
+    }
+
+    /// Returns the requested operation.
+    #[must_use]
+    pub const fn operation(&self) -> Operation {
+        self.operation
+    }
+
+    /// Returns the original body.
+    #[must_use]
+    pub const fn body(&self) -> &Bytes {
+        &self.body
+    }
+
+    /// Returns the model that the client requested.
+    #[must_use]
+    pub fn model(&self) -> &str {
+        text_at(&self.body, self.model.clone())
+    }
+
+    /// Returns the end user, if the request names one.
+    #[must_use]
+    pub fn end_user(&self) -> Option<&str> {
+        self.end_user.clone().map(|span| text_at(&self.body, span))
+    }
+
+    /// Returns whether the client requested a stream.
+    #[must_use]
+    pub const fn stream(&self) -> bool {
+        self.stream
+    }
+
+    /// Replaces the model name. Returns chunks that share all other bytes with the original body.
+    #[must_use]
+    pub fn with_model(&self, model: &str) -> Vec<Bytes> {
+        if model == self.model() {
+            return vec![self.body.clone()];
+        }
+        replace_ranges(&self.body, [(self.model.clone(), Bytes::copy_from_slice(model.as_bytes()))])
+    }
+
+    /// Returns the most input tokens that the provider can bill. Each audio file counts as the model's audio
+    /// bound. For a model that bills by duration, a second counts as one token.
+    ///
+    /// # Errors
+    /// The model has no audio bound, or the operation is not billed by tokens.
+    pub fn prompt_bound(&self, model: &ModelBounds) -> Result<Tokens, Unbounded> {
+        let text_bytes = (self.body.len() as u64).saturating_sub(self.files_bytes);
+        let audio_tokens = match self.operation {
+            Operation::Transcriptions | Operation::Translations => {
+                model.media.audio.ok_or(Unbounded::Audio)?
+            }
+            Operation::ImageEdits
+            | Operation::ImageVariations
+            | Operation::Chat
+            | Operation::Completions
+            | Operation::Embeddings
+            | Operation::Moderations
+            | Operation::Rerank
+            | Operation::Images
+            | Operation::Speech => return Err(Unbounded::NotByTokens),
+        };
+        let audio_tokens = audio_tokens.saturating_mul(self.n_files);
+        Ok(Tokens::new(text_bytes).saturating_add(model.overhead.request).saturating_add(audio_tokens))
+    }
+
+    /// Returns the most prompt tokens that may be billed as audio, or zero if the model has no audio bound.
+    #[must_use]
+    pub fn audio_bound(&self, model: &ModelBounds) -> Tokens {
+        model.media.audio.unwrap_or_default().saturating_mul(self.n_files)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::chat::request::prompt_token_bound::MediaBounds;
+
+    fn parse(operation: Operation, fields: &[(&str, &str)]) -> Result<FormRequest, InvalidRequest> {
+        let part = |(name, text): &(&str, &str)| {
+            format!("--x\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{text}\r\n")
+        };
+        let file =
+            "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.mp3\"\r\n\r\n123456789\r\n";
+        let body = format!("{}{file}--x--\r\n", fields.iter().map(part).collect::<String>());
+        FormRequest::parse(operation, "multipart/form-data; boundary=x", &Bytes::from(body))
+    }
+
+    #[test]
+    fn only_the_model_changes_and_nothing_is_copied() {
+        let request = parse(Operation::Transcriptions, &[("prompt", "a"), ("model", "m")]).unwrap();
+        let chunks = request.with_model("whisper-1");
+        let joined = String::from_utf8(chunks.concat()).unwrap();
+        assert_eq!(
+            joined,
+            std::str::from_utf8(request.body()).unwrap().replace("\r\nm\r\n", "\r\nwhisper-1\r\n")
+        );
+        let (first, last) = (&chunks[0], &chunks[2]);
+        assert_eq!(first.as_ptr(), request.body().as_ptr());
+        assert!(request.body().as_ptr_range().contains(&last.as_ptr()));
+        assert_eq!(request.with_model("m").len(), 1);
+    }
+
+    #[test]
+    fn routing_and_cost_fields_are_parsed() {
+        let of = |fields: &[_]| parse(Operation::Transcriptions, fields);
+        let request = of(&[("model", "m"), ("stream", "True"), ("user", "ann")]).unwrap();
+        assert_eq!((request.model(), request.stream(), request.end_user()), ("m", true, Some("ann")));
+        assert_eq!(
+            of(&[("model", "m"), ("stream", "true"), ("n", "2")]).unwrap_err(),
+            MULTIPLE_IMAGES_IN_STREAM
+        );
+        assert_eq!(of(&[]).unwrap_err(), InvalidRequest::Missing { field: "model" });
+        assert_eq!(of(&[("model", "")]).unwrap_err(), InvalidRequest::Missing { field: "model" });
+        assert_eq!(
+            of(&[("model", "m"), ("stream", "x")]).unwrap_err(),
+            InvalidRequest::WrongType { field: "stream", expected: "true or false" }
+        );
+    }
+
+    #[test]
+    fn audio_uses_the_models_bound_and_images_have_no_token_bound() {
+        let bounds = |audio| {
+            let media = MediaBounds { audio, ..MediaBounds::default() };
+            ModelBounds { media, ..ModelBounds::default() }
+        };
+        let request = parse(Operation::Transcriptions, &[("model", "m")]).unwrap();
+        let text_bytes = request.body().len() as u64 - 9 + 32;
+        let thousand = Some(Tokens::new(1_000));
+        assert_eq!(request.prompt_bound(&bounds(thousand)), Ok(Tokens::new(text_bytes + 1_000)));
+        assert_eq!(request.audio_bound(&bounds(thousand)), Tokens::new(1_000));
+        assert_eq!(request.prompt_bound(&bounds(None)), Err(Unbounded::Audio));
+        let edit = parse(Operation::ImageEdits, &[("model", "m")]).unwrap();
+        assert_eq!(edit.prompt_bound(&bounds(thousand)), Err(Unbounded::NotByTokens));
+    }
+}

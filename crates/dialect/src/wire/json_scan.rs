@@ -1,0 +1,176 @@
+//! Scans JSON text for what `serde_json` does not report: nesting depth and the byte ranges of values.
+
+pub(crate) mod borrowed_value;
+
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::ops::Range;
+
+/// The deepest nesting accepted. A provider's parser may reject deeper JSON, or read it differently.
+const DEPTH_MAX: usize = 128;
+
+/// Checks whether `text`, which must be valid JSON, nests deeper than [`DEPTH_MAX`].
+pub(crate) fn nests_too_deep(text: &str) -> bool {
+    // Most bodies have fewer brackets than the limit, and counting them is much cheaper than skipping
+    // strings.
+    memchr::memchr2_iter(b'[', b'{', text.as_bytes()).count() > DEPTH_MAX
+        && depth_of(text.as_bytes()) > DEPTH_MAX
+}
+
+fn depth_of(bytes: &[u8]) -> usize {
+    let (mut depth, mut deepest, mut at) = (0_usize, 0, 0);
+    while let Some(&byte) = bytes.get(at) {
+        match byte {
+            b'"' => at = end_of_string(bytes, at),
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        deepest = deepest.max(depth);
+        at += 1;
+    }
+    deepest
+}
+
+/// Returns the offset of the quote that closes the string opened at `open`.
+fn end_of_string(bytes: &[u8], open: usize) -> usize {
+    let mut at = open + 1;
+    while let Some(found) = bytes.get(at..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
+        at += found;
+        if bytes[at] == b'"' {
+            return at;
+        }
+        at += 2;
+    }
+    bytes.len()
+}
+
+/// The byte ranges of an object field: its name, including the quotes, and its value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Field {
+    pub(crate) name: Range<usize>,
+    pub(crate) value: Range<usize>,
+}
+
+/// Returns the fields of an object, which must be valid JSON, in order.
+pub(crate) fn fields(object: &[u8]) -> Vec<Field> {
+    let (mut fields, mut at) = (Vec::new(), 0);
+    // After a value, the next quote always opens a field name.
+    while let Some(found) = object.get(at..).and_then(|rest| memchr::memchr(b'"', rest)) {
+        let name = at + found..next_offset(end_of_string(object, at + found), object);
+        let is_between = |byte: &u8| byte.is_ascii_whitespace() || *byte == b':';
+        let value = name.end + object[name.end..].iter().take_while(|byte| is_between(byte)).count();
+        at = end_of_value(object, value);
+        fields.push(Field { name, value: value..at });
+    }
+    fields
+}
+
+/// Decodes a JSON string literal, given with its quotes. Returns an empty string if it is invalid.
+pub(crate) fn text(string: &[u8]) -> Cow<'_, str> {
+    let borrowed = serde_json::from_slice(string).map(Cow::Borrowed);
+    borrowed.or_else(|_| serde_json::from_slice(string).map(Cow::Owned)).unwrap_or_default()
+}
+
+/// Parses a token count, which may be written as `37.0`.
+pub(crate) fn token_count(number: &RawValue) -> Option<u64> {
+    number.get().split('.').next()?.parse().ok()
+}
+
+/// Returns the offset just past the value that begins at `start`.
+fn end_of_value(bytes: &[u8], start: usize) -> usize {
+    let (mut depth, mut at) = (0_usize, start);
+    while let Some(&byte) = bytes.get(at) {
+        match byte {
+            b'"' => at = end_of_string(bytes, at),
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' | b',' if depth == 0 => return at,
+            b']' | b'}' => depth -= 1,
+            _ if depth == 0 && byte.is_ascii_whitespace() => return at,
+            _ => {}
+        }
+        at = next_offset(at, bytes);
+        if depth == 0 && matches!(byte, b'"' | b']' | b'}') {
+            return at;
+        }
+    }
+    at
+}
+
+/// Returns the next offset, clamped to the end of `bytes`.
+fn next_offset(at: usize, bytes: &[u8]) -> usize {
+    (at + 1).min(bytes.len())
+}
+
+/// Returns the byte range of `part` within `whole`, from which it must be borrowed.
+pub(crate) fn span_of(part: &str, whole: &(impl AsRef<[u8]> + ?Sized)) -> Range<usize> {
+    let whole = whole.as_ref();
+    let start = part.as_ptr() as usize - whole.as_ptr() as usize;
+    debug_assert!(start + part.len() <= whole.len(), "the part was borrowed from the whole");
+    start..start + part.len()
+}
+
+/// Checks whether a value is the literal `null`.
+pub(crate) fn is_null(value: &RawValue) -> bool {
+    value.get() == "null"
+}
+
+/// Decodes a value if it is a string. Allocates only if the string has escapes.
+pub(crate) fn string_value(value: &RawValue) -> Option<Cow<'_, str>> {
+    let inner = value.get().strip_prefix('"')?.strip_suffix('"')?;
+    if memchr::memchr(b'\\', inner.as_bytes()).is_none() {
+        return Some(Cow::Borrowed(inner));
+    }
+    serde_json::from_str(value.get()).ok().map(Cow::Owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brackets_inside_strings_do_not_nest() {
+        let text = format!(r#"{{"a":"{}\"{}"}}"#, "[".repeat(200), "{".repeat(200));
+        assert!(!nests_too_deep(&text));
+        assert_eq!(depth_of(br#"[{"a":["\\"]},[]]"#), 3);
+    }
+
+    #[test]
+    fn depth_is_rejected_only_past_the_limit() {
+        let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
+        assert!(!nests_too_deep(&nested(DEPTH_MAX)));
+        assert!(nests_too_deep(&nested(DEPTH_MAX + 1)));
+    }
+
+    #[test]
+    fn field_ranges_cover_names_and_values() {
+        let object = br#" { "a\u0062" : "x\"}," ,"n":-1.5e3
+            ,"l": [ {"a":"]"} , 2 ], "o":{},"last":null } "#;
+        let decode = |field: &Field| {
+            let value = String::from_utf8_lossy(&object[field.value.clone()]).into_owned();
+            (text(&object[field.name.clone()]).into_owned(), value)
+        };
+        let fields: Vec<_> = fields(object).iter().map(decode).collect();
+        let expected = [
+            ("ab", r#""x\"},""#),
+            ("n", "-1.5e3"),
+            ("l", r#"[ {"a":"]"} , 2 ]"#),
+            ("o", "{}"),
+            ("last", "null"),
+        ];
+        assert_eq!(fields, expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    }
+
+    #[test]
+    fn a_string_is_copied_only_if_it_has_escapes() {
+        let raw = |text: &'static str| serde_json::from_str::<&'static RawValue>(text).expect("JSON");
+        assert!(matches!(string_value(raw(r#""plain""#)), Some(Cow::Borrowed("plain"))));
+        assert_eq!(string_value(raw(r#""a\nb""#)).as_deref(), Some("a\nb"));
+        assert_eq!(string_value(raw("7")), None);
+    }
+
+    #[test]
+    fn many_shallow_brackets_are_fine() {
+        assert!(!nests_too_deep(&format!("[{}[]]", "[],".repeat(1_000))));
+    }
+}

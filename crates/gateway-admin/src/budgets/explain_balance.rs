@@ -1,0 +1,203 @@
+//! `GET /budgets/ID/explain`: how much of a budget is spent, granted to each node, in doubt and free.
+
+use crate::auth::extractors::ConsistentReader;
+use crate::budgets::enum_names;
+use crate::budgets::report_json::{budget_json, window_end};
+use crate::budgets::reset_window;
+use crate::error::AdminError;
+use crate::json_response;
+use crate::request::path_params::PathId;
+use crate::state::Admin;
+use axum::extract::State;
+use axum::response::Response;
+use http::StatusCode;
+use quorate_domain::{Amount, BudgetId, LogTime, SessionId, Unit, WindowId};
+use quorate_gateway_funds::Funds;
+use quorate_ledger::{
+    AutoResolve, BudgetReport, EndUsers, HolderState, HoldingReport, Kind, Ledger, Resolution,
+};
+use quorate_wallet::Wallet;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A consistent view of one budget on this replica.
+struct Explanation {
+    current: BudgetReport,
+    earlier: Vec<BudgetReport>,
+    resolutions: Vec<Resolution>,
+    /// This node's session and its reservations by window.
+    own_reservations: Option<(SessionId, BTreeMap<WindowId, Amount>)>,
+}
+
+pub(crate) async fn explain(
+    State(admin): State<Arc<Admin>>,
+    _: ConsistentReader,
+    PathId(id): PathId,
+) -> Result<Response, AdminError> {
+    respond(&admin, BudgetId::new(id))
+}
+
+/// Builds the response that explains a budget.
+pub(super) fn respond(admin: &Admin, id: BudgetId) -> Result<Response, AdminError> {
+    let wallet = admin.funds.get().and_then(Funds::wallet);
+    let explanation = Explanation::new(&admin.replica()?.ledger().read(), wallet.as_deref(), id);
+    let explanation = explanation.ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
+    Ok(json_response::with_etag(StatusCode::OK, explanation.current.revision, explanation.to_json()))
+}
+
+impl Explanation {
+    fn new(ledger: &Ledger, wallet: Option<&Wallet>, id: BudgetId) -> Option<Self> {
+        let (current, earlier) = (ledger.report(id)?, ledger.earlier_reports(id));
+        let own_reservations = wallet.map(|wallet| {
+            let windows = std::iter::once(&current).chain(&earlier).map(|report| report.window.id);
+            (wallet.session(), windows.map(|window| (window, wallet.reserved(id, window))).collect())
+        });
+        Some(Self { current, earlier, resolutions: ledger.resolutions(id), own_reservations })
+    }
+
+    fn to_json(&self) -> Value {
+        let unit = self.current.spec.unit;
+        let resolutions = self.resolutions.iter().map(|resolution| resolution_json(unit, resolution));
+        let render = |report| self.window_json(report);
+        let mut object = render(&self.current);
+        if let Value::Object(fields) = &mut object {
+            let earlier = self.earlier.iter().rev().map(render).collect();
+            fields.insert("earlier_windows".to_owned(), Value::Array(earlier));
+            fields.insert("resolutions".to_owned(), Value::Array(resolutions.collect()));
+            fields.insert("explanation".to_owned(), json!(summary(&self.current)));
+        }
+        object
+    }
+
+    /// Renders the breakdown of one window.
+    fn window_json(&self, report: &BudgetReport) -> Value {
+        let amount = |value| json_response::amount(report.spec.unit, value);
+        let holdings = report
+            .holdings
+            .iter()
+            .map(|holding| holding_json(report, holding, self.reserved(report, holding)))
+            .collect();
+        let mut object = budget_json(report);
+        let Value::Object(fields) = &mut object else { return object };
+        fields.insert("mode".to_owned(), json!(if report.is_central { "central" } else { "grant" }));
+        fields.insert("waiting".to_owned(), json!(report.waiting));
+        fields.insert("in_doubt".to_owned(), amount(report.in_doubt));
+        fields.insert("crash_charged".to_owned(), amount(report.crash_charged));
+        fields.insert("overrun".to_owned(), amount(report.overrun));
+        fields.insert("excess".to_owned(), amount(report.excess));
+        fields.insert("debt".to_owned(), amount(report.debt()));
+        fields.insert("spent_at_most".to_owned(), amount(report.spent_at_most));
+        fields.insert("holdings".to_owned(), Value::Array(holdings));
+        object
+    }
+
+    /// Returns the amount reserved by a session's requests in flight. Returns `None` for another node's
+    /// session, because only that node knows it.
+    fn reserved(&self, report: &BudgetReport, holding: &HoldingReport) -> Option<Amount> {
+        let (session, reserved) = self.own_reservations.as_ref()?;
+        (*session == holding.session).then(|| reserved.get(&report.window.id).copied().unwrap_or_default())
+    }
+}
+
+fn holding_json(report: &BudgetReport, holding: &HoldingReport, reserved: Option<Amount>) -> Value {
+    let amount = |value| json_response::amount(report.spec.unit, value);
+    json!({
+        "node": holding.node,
+        "session": holding.session,
+        "state": holding.state,
+        "since": json_response::time(holding.since),
+        "granted": amount(holding.granted),
+        "used": amount(holding.used),
+        "returned": amount(holding.returned),
+        "outstanding": amount(holding.outstanding),
+        "reserved": reserved.map(amount),
+        "spent_at_most": amount(holding.spent_at_most),
+        "doubt_ends": doubt_ends(report, holding),
+    })
+}
+
+fn resolution_json(unit: Unit, resolution: &Resolution) -> Value {
+    json!({
+        "at": json_response::time(resolution.at),
+        "session": resolution.session,
+        "node": resolution.node,
+        "spent": json_response::amount(unit, resolution.spent),
+        "released": json_response::amount(unit, resolution.released),
+        "actor": resolution.actor,
+        "reason": resolution.reason,
+    })
+}
+
+/// Returns when an amount in doubt is resolved automatically. Returns `None` if nothing is in doubt, or if an
+/// operator must resolve it.
+fn doubt_ends(report: &BudgetReport, holding: &HoldingReport) -> Option<Value> {
+    match holding.state {
+        HolderState::Live | HolderState::Silent => None,
+        HolderState::Frozen => report.window.end.map(json_response::time),
+        HolderState::InDoubt => ends_at(report, holding.since).map(json_response::time),
+    }
+}
+
+fn ends_at(report: &BudgetReport, since: LogTime) -> Option<LogTime> {
+    let by_rule = match report.spec.rule() {
+        AutoResolve::Never => None,
+        AutoResolve::AsSpent { after } | AutoResolve::AsReportedMayOverspend { after } => {
+            Some(since.plus(after))
+        }
+    };
+    report.window.end.or(by_rule)
+}
+
+fn summary(report: &BudgetReport) -> String {
+    if let Some(EndUsers { count, most }) = report.end_users {
+        let unit = report.spec.unit;
+        return format!(
+            "each end user of the organisation gets a separate budget of {} {} ({}); {count} of \
+             at most {most} end users have one",
+            enum_names::format_amount(unit, report.spec.limit),
+            enum_names::unit_name(unit),
+            reset_window::describe(&report.spec.kind),
+        );
+    }
+    let unit = report.spec.unit;
+    let amount_text = |amount: Amount| enum_names::format_amount(unit, amount);
+    let doubt = if report.in_doubt.is_zero() {
+        String::new()
+    } else {
+        let ends = doubt_end_condition(report);
+        format!(" ({} of it in doubt {ends})", amount_text(report.in_doubt))
+    };
+    let end = match window_end(report) {
+        Some(end) => format!("; the window ends at {end}"),
+        None if report.debt().is_zero() => String::new(),
+        None => format!("; a debt of {} must refill before new grants", amount_text(report.debt())),
+    };
+    let overspent = if report.overspend.is_zero() {
+        String::new()
+    } else {
+        format!(" ({} of it overspent without a quorum)", amount_text(report.overspend))
+    };
+    format!(
+        "limit {} {} ({}): {} spent{overspent}, {} granted to {} node sessions{doubt}, {} free{end}",
+        amount_text(report.spec.limit),
+        enum_names::unit_name(unit),
+        reset_window::describe(&report.spec.kind),
+        amount_text(report.used.saturating_add(report.overrun).saturating_add(report.overspend)),
+        amount_text(report.outstanding),
+        report.holdings.len(),
+        amount_text(report.free),
+    )
+}
+
+fn doubt_end_condition(report: &BudgetReport) -> &'static str {
+    match (&report.spec.kind, report.spec.unit, report.spec.auto_resolve) {
+        (Kind::Fixed(_) | Kind::Local(_), ..) => "until the window ends",
+        (Kind::Bucket(_), ..) => "until it counts as spent, one refill period after its session ended",
+        (Kind::Lifetime, Unit::Permits, _) => "until the dead nodes restart",
+        (Kind::Lifetime, _, AutoResolve::Never) => "until it is resolved",
+        (Kind::Lifetime, _, AutoResolve::AsSpent { .. } | AutoResolve::AsReportedMayOverspend { .. }) => {
+            "until the auto_resolve rule resolves it"
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! Parses and validates budget definitions, from requests and from configuration files.
+
+use crate::budgets::enum_names;
+use crate::budgets::reset_window::WindowInput;
+use crate::error::AdminError;
+use quorate_domain::{Amount, NanoUsd, Period, Refill, Subject, Unit, Weekday};
+use quorate_ledger::{AutoResolve, BudgetSpec, Command, Expected, Kind, PutBudget, PutTemplate, Reserve};
+use serde::Deserialize;
+
+/// The largest limit, in the budget's unit (nanodollars for money): half the range of a node's account.
+const LIMIT_MAX: Amount = Amount::new((1 << 62) - 1);
+
+/// The largest `end_users_max`. Each end user's budget takes a few kilobytes on every node.
+const END_USERS_LIMIT: u32 = 1_000_000;
+
+/// A budget without a subject, as embedded in a new key.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NewBudget {
+    #[serde(deserialize_with = "enum_names::parse_unit")]
+    unit: Unit,
+    #[serde(default, deserialize_with = "enum_names::parse_window")]
+    window: Option<Period>,
+    #[serde(default, deserialize_with = "enum_names::parse_refill")]
+    bucket: Option<Refill>,
+    #[serde(default)]
+    time_zone: Option<String>,
+    #[serde(default, deserialize_with = "enum_names::parse_weekday")]
+    week_starts: Option<Weekday>,
+    limit: AmountInput,
+    #[serde(default)]
+    auto_resolve: Option<enum_names::AutoResolveRule>,
+    #[serde(default, deserialize_with = "enum_names::parse_reserve")]
+    reserve: Option<Reserve>,
+}
+
+/// A budget as written in a request or a configuration file.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BudgetInput {
+    subject: String,
+    #[serde(deserialize_with = "enum_names::parse_unit")]
+    unit: Unit,
+    #[serde(default, deserialize_with = "enum_names::parse_window")]
+    window: Option<Period>,
+    #[serde(default, deserialize_with = "enum_names::parse_refill")]
+    bucket: Option<Refill>,
+    #[serde(default)]
+    time_zone: Option<String>,
+    #[serde(default, deserialize_with = "enum_names::parse_weekday")]
+    week_starts: Option<Weekday>,
+    limit: AmountInput,
+    #[serde(default)]
+    auto_resolve: Option<enum_names::AutoResolveRule>,
+    #[serde(default, deserialize_with = "enum_names::parse_reserve")]
+    reserve: Option<Reserve>,
+    #[serde(default)]
+    end_users_max: Option<u32>,
+}
+
+/// A validated budget that is ready to be stored.
+#[derive(Clone, Debug)]
+pub struct BudgetDefinition {
+    /// The budget's subject, limit and rules.
+    pub spec: BudgetSpec,
+    /// For an end-user template: the most end users that it creates budgets for, if given.
+    end_users_max: Option<u32>,
+}
+
+impl BudgetDefinition {
+    fn new(spec: BudgetSpec, end_users_max: Option<u32>) -> Result<Self, String> {
+        let is_template = matches!(spec.subject, Subject::EndUserDefault(_));
+        match end_users_max {
+            Some(_) if !is_template => {
+                Err("end_users_max: allowed only for an end-user template, with subject end-user:ORG/*"
+                    .to_owned())
+            }
+            Some(max) if !(1..=END_USERS_LIMIT).contains(&max) => {
+                Err(format!("end_users_max: must be from 1 to {END_USERS_LIMIT}"))
+            }
+            Some(_) | None => Ok(Self { spec, end_users_max }),
+        }
+    }
+
+    /// Returns the ledger command that stores the budget.
+    #[must_use]
+    pub fn command(self, expected: Expected) -> Command {
+        let put = PutBudget { spec: self.spec, expected };
+        match self.end_users_max {
+            Some(end_users_max) => Command::PutTemplate(PutTemplate { put, end_users_max }),
+            None => Command::PutBudget(put),
+        }
+    }
+}
+
+impl From<BudgetSpec> for BudgetDefinition {
+    fn from(spec: BudgetSpec) -> Self {
+        Self { spec, end_users_max: None }
+    }
+}
+
+/// The body of a budget update. Omitted fields keep their values.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct BudgetUpdate {
+    limit: Option<AmountInput>,
+    auto_resolve: Option<enum_names::AutoResolveRule>,
+    #[serde(default, deserialize_with = "enum_names::parse_reserve")]
+    reserve: Option<Reserve>,
+    end_users_max: Option<u32>,
+}
+
+/// An amount: an integer, or a string for dollars with decimals.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(untagged, expecting = "expected a whole number, or dollars as a string such as \"12.50\"")]
+pub(crate) enum AmountInput {
+    Whole(u64),
+    Text(String),
+}
+
+impl AmountInput {
+    /// Converts the input to an amount of `unit`. An error names `field`.
+    pub(crate) fn amount(&self, unit: Unit, field: &str) -> Result<Amount, String> {
+        let text = match self {
+            Self::Whole(number) => number.to_string(),
+            Self::Text(text) => text.clone(),
+        };
+        let invalid = |problem: String| format!("{field}: {problem}");
+        match unit {
+            Unit::NanoUsd => text.parse().map(NanoUsd::amount).map_err(|error| invalid(format!("{error}"))),
+            Unit::Tokens | Unit::Requests | Unit::Permits => {
+                text.parse().map(Amount::new).map_err(|_| invalid(format!("{text:?} is not a whole number")))
+            }
+        }
+    }
+}
+
+impl NewBudget {
+    /// Validates the budget for the given subject.
+    pub(crate) fn spec_for(&self, subject: Subject) -> Result<BudgetSpec, AdminError> {
+        let window_input = WindowInput {
+            window: self.window,
+            bucket: self.bucket,
+            time_zone: self.time_zone.as_deref(),
+            week_starts: self.week_starts,
+        };
+        let rules = (self.auto_resolve, self.reserve);
+        build_spec(subject, self.unit, window_input, &self.limit, rules).map_err(AdminError::Body)
+    }
+}
+
+impl BudgetInput {
+    /// Validates the input and returns the budget that it defines.
+    ///
+    /// # Errors
+    /// The message names the invalid field.
+    pub fn validate(&self) -> Result<BudgetDefinition, String> {
+        let subject = self.subject.parse().map_err(|error| format!("subject: {error}"))?;
+        let window_input = WindowInput {
+            window: self.window,
+            bucket: self.bucket,
+            time_zone: self.time_zone.as_deref(),
+            week_starts: self.week_starts,
+        };
+        let spec =
+            build_spec(subject, self.unit, window_input, &self.limit, (self.auto_resolve, self.reserve))?;
+        BudgetDefinition::new(spec, self.end_users_max)
+    }
+}
+
+impl BudgetUpdate {
+    pub(super) fn apply_to(&self, mut spec: BudgetSpec) -> Result<BudgetDefinition, String> {
+        let Self { limit, auto_resolve, reserve, end_users_max } = self;
+        if limit.is_none() && auto_resolve.is_none() && reserve.is_none() && end_users_max.is_none() {
+            return Err("give limit, auto_resolve, reserve or end_users_max".to_owned());
+        }
+        if let Some(limit) = limit {
+            spec.limit = limit.amount(spec.unit, "limit")?;
+        }
+        spec.auto_resolve = auto_resolve.map_or(spec.auto_resolve, AutoResolve::from);
+        spec.reserve = reserve.unwrap_or(spec.reserve);
+        BudgetDefinition::new(check_rules(spec)?, *end_users_max)
+    }
+}
+
+fn build_spec(
+    subject: Subject,
+    unit: Unit,
+    window_input: WindowInput<'_>,
+    limit: &AmountInput,
+    (rule, reserve): (Option<enum_names::AutoResolveRule>, Option<Reserve>),
+) -> Result<BudgetSpec, String> {
+    let kind = window_input.kind()?;
+    if unit == Unit::Permits && kind != Kind::Lifetime {
+        return Err("window, bucket: not allowed for a concurrency limit; a permit is released when its \
+             request ends"
+            .to_owned());
+    }
+    let auto_resolve = rule.map(AutoResolve::from).unwrap_or_default();
+    let (limit, reserve) = (limit.amount(unit, "limit")?, reserve.unwrap_or_default());
+    check_rules(BudgetSpec { subject, unit, kind, limit, auto_resolve, reserve })
+}
+
+/// Checks the limit, and that `auto_resolve` and `reserve` suit the budget.
+///
+/// Windows, rate limits and permits clear amounts in doubt automatically, so a rule would have no effect.
+/// Only a rate limit can repay the debt that a low estimate causes.
+fn check_rules(spec: BudgetSpec) -> Result<BudgetSpec, String> {
+    if spec.limit > LIMIT_MAX {
+        return Err(format!("limit: must be at most {}", enum_names::format_amount(spec.unit, LIMIT_MAX)));
+    }
+    let resolves_automatically = spec.unit == Unit::Permits || spec.kind != Kind::Lifetime;
+    if resolves_automatically && spec.auto_resolve != AutoResolve::Never {
+        return Err("auto_resolve: allowed only for lifetime budgets of tokens, usd or requests; other \
+             budgets clear amounts in doubt when the window ends, the rate limit refills or the \
+             node restarts"
+            .to_owned());
+    }
+    let repays_debt = spec.unit == Unit::Tokens && spec.kind.refill().is_some();
+    if spec.reserve == Reserve::Estimate && !repays_debt {
+        return Err("reserve: \"estimate\" is allowed only for token rate limits (`bucket`), because only \
+             their refill repays usage above the estimate"
+            .to_owned());
+    }
+    Ok(spec)
+}

@@ -1,0 +1,106 @@
+//! `POST /budgets/ID/resolve`: an operator states how much dead sessions spent.
+
+use crate::auth::extractors::Administrator;
+use crate::budgets::enum_names;
+use crate::budgets::explain_balance;
+use crate::budgets::parse_definition::AmountInput;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::request::path_params::PathId;
+use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use axum::extract::State;
+use axum::response::Response;
+use quorate_domain::{Amount, BudgetId, SessionId, Unit, WindowId};
+use quorate_ledger::{BudgetSpec, Command, Doubt, Rejection, Resolve};
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// The request body: one session and its spending, or one rule for all sessions in doubt.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ResolveRequest {
+    session: Option<u64>,
+    spent: Option<AmountInput>,
+    all: Option<ResolveAll>,
+}
+
+/// The rule for resolving all sessions in doubt.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum ResolveAll {
+    AsSpent,
+    AsReported,
+}
+
+/// A session, the window in which it holds a grant, and the amount that it spent.
+type SessionSpending = (SessionId, WindowId, Amount);
+
+/// Resolves the sessions and responds with the budget's explanation. A repeated request changes nothing.
+pub(crate) async fn resolve(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    PathId(id): PathId,
+    body: JsonBody,
+) -> Result<Response, AdminError> {
+    let input: ResolveRequest = body.read()?;
+    let reason = caller.required_reason()?.to_owned();
+    admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
+    let budget = BudgetId::new(id);
+    let (spec, spendings) = requested_spending(&admin, budget, &input)?;
+    for (session, window, spent) in spendings {
+        let description = describe(&spec, budget, session, spent);
+        let (actor, reason) = (format!("key:{}", caller.key), reason.clone());
+        let command = Command::Resolve(Resolve { session, budget, window, spent, actor, reason });
+        admin
+            .commit_ledger(&caller, description, command)
+            .await
+            .map_err(|error| with_display_unit(error, spec.unit))?;
+    }
+    explain_balance::respond(&admin, budget)
+}
+
+fn describe(spec: &BudgetSpec, budget: BudgetId, session: SessionId, spent: Amount) -> String {
+    let (spent, unit) = (enum_names::format_amount(spec.unit, spent), enum_names::unit_name(spec.unit));
+    format!("resolve budget {budget} of {}: session {session} spent {spent} {unit}", spec.subject)
+}
+
+/// Returns the budget's specification and the spending to record for each session.
+fn requested_spending(
+    admin: &Admin,
+    id: BudgetId,
+    input: &ResolveRequest,
+) -> Result<(BudgetSpec, Vec<SessionSpending>), AdminError> {
+    let ledger = admin.replica()?.ledger().read();
+    let report = ledger.report(id).ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
+    let spendings = match input {
+        ResolveRequest { session: Some(session), spent: Some(spent), all: None } => {
+            let spent = spent.amount(report.spec.unit, "spent").map_err(AdminError::Body)?;
+            vec![(SessionId::new(*session), report.window.id, spent)]
+        }
+        ResolveRequest { session: None, spent: None, all: Some(all) } => {
+            ledger.doubts().filter(|doubt| doubt.budget == id).map(|doubt| all.spending(&doubt)).collect()
+        }
+        ResolveRequest { .. } => {
+            let message = "give session and spent, or all (\"as_spent\" or \"as_reported\")";
+            return Err(AdminError::Body(message.to_owned()));
+        }
+    };
+    Ok((report.spec, spendings))
+}
+
+impl ResolveAll {
+    const fn spending(self, doubt: &Doubt) -> SessionSpending {
+        let spent = match self {
+            Self::AsSpent => doubt.most,
+            Self::AsReported => doubt.least,
+        };
+        (doubt.session, doubt.window, spent)
+    }
+}
+
+/// Restates an out-of-range rejection in the budget's display unit. The ledger counts nanodollars.
+fn with_display_unit(error: AdminError, unit: Unit) -> AdminError {
+    let AdminError::Ledger(Rejection::SpentOutOfRange { session, least, most }) = error else { return error };
+    let [least, most] = [least, most].map(|amount| enum_names::format_amount(unit, amount));
+    AdminError::ImpossibleSpending { session, least, most, unit: enum_names::unit_name(unit) }
+}

@@ -1,0 +1,151 @@
+//! The request bodies that create, update and rotate a key.
+
+use crate::budgets::parse_definition::NewBudget;
+use crate::error::AdminError;
+use quorate_catalog::{
+    AllowedModels, BoundPolicy, EndUserPolicy, KeySpec, OnRevocation, Owner, Role, Text, WithoutQuorum,
+};
+use quorate_domain::{LogTime, Name, Span, Tags};
+use serde::Deserialize;
+use std::collections::BTreeSet;
+
+/// The body of a key update.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct KeyInput {
+    label: Option<Text>,
+    owner: Owner,
+    allowed_models: AllowedModelsInput,
+    /// The expiry time, in RFC 3339.
+    expires_at: Option<String>,
+    /// The expiry relative to now. Excludes `expires_at`.
+    expires_in_ms: Option<Span>,
+    without_quorum: WithoutQuorum,
+    on_revocation: OnRevocation,
+    tags: Tags,
+    request_tags: Tags,
+    end_user: EndUserPolicy,
+    passthrough: BTreeSet<Name>,
+    region: Option<Name>,
+    zero_retention: bool,
+    bounds: BoundPolicy,
+}
+
+/// The body of a key creation.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct NewKeyInput {
+    role: Role,
+    label: Option<Text>,
+    owner: Owner,
+    allowed_models: AllowedModelsInput,
+    expires_at: Option<String>,
+    expires_in_ms: Option<Span>,
+    without_quorum: WithoutQuorum,
+    on_revocation: OnRevocation,
+    tags: Tags,
+    request_tags: Tags,
+    end_user: EndUserPolicy,
+    passthrough: BTreeSet<Name>,
+    region: Option<Name>,
+    zero_retention: bool,
+    bounds: BoundPolicy,
+    /// The key's own budgets. They are stored first, so that the key is never usable without them.
+    budgets: Vec<NewBudget>,
+}
+
+/// The value of `allowed_models`: `"all"` or a list of route names.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "allowed_models: expected \"all\" or a list of route names")]
+enum AllowedModelsInput {
+    Keyword(AllKeyword),
+    Only(BTreeSet<Name>),
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum AllKeyword {
+    All,
+}
+
+#[derive(Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct RotateRequest {
+    pub(super) overlap_ms: Span,
+}
+
+impl Default for AllowedModelsInput {
+    fn default() -> Self {
+        Self::Keyword(AllKeyword::All)
+    }
+}
+
+/// By default, the old secret stops working at once.
+impl Default for RotateRequest {
+    fn default() -> Self {
+        Self { overlap_ms: Span::from_millis(0) }
+    }
+}
+
+impl KeyInput {
+    pub(super) fn into_spec(self, now: LogTime) -> Result<KeySpec, AdminError> {
+        let allowed_models = match self.allowed_models {
+            AllowedModelsInput::Keyword(AllKeyword::All) => AllowedModels::All,
+            AllowedModelsInput::Only(routes) => AllowedModels::Only(routes),
+        };
+        let expires_at = match (self.expires_at, self.expires_in_ms) {
+            (None, None) => None,
+            (None, Some(span)) => Some(now.plus(span)),
+            (Some(at), None) => Some(parse_expiry(&at)?),
+            (Some(_), Some(_)) => {
+                return Err(AdminError::Body("give expires_at or expires_in_ms, not both".to_owned()));
+            }
+        };
+        Ok(KeySpec {
+            label: self.label,
+            owner: self.owner,
+            allowed_models,
+            expires_at,
+            without_quorum: self.without_quorum,
+            on_revocation: self.on_revocation,
+            tags: self.tags,
+            request_tags: self.request_tags,
+            end_user: self.end_user,
+            passthrough: self.passthrough,
+            region: self.region,
+            zero_retention: self.zero_retention,
+            bounds: self.bounds,
+        })
+    }
+}
+
+impl NewKeyInput {
+    pub(super) fn split(self) -> (Role, KeyInput, Vec<NewBudget>) {
+        let Self { role, label, owner, allowed_models, expires_at, expires_in_ms, budgets, .. } = self;
+        let (without_quorum, on_revocation) = (self.without_quorum, self.on_revocation);
+        let input = KeyInput {
+            label,
+            owner,
+            allowed_models,
+            expires_at,
+            expires_in_ms,
+            without_quorum,
+            on_revocation,
+            tags: self.tags,
+            request_tags: self.request_tags,
+            end_user: self.end_user,
+            passthrough: self.passthrough,
+            region: self.region,
+            zero_retention: self.zero_retention,
+            bounds: self.bounds,
+        };
+        (role, input, budgets)
+    }
+}
+
+fn parse_expiry(text: &str) -> Result<LogTime, AdminError> {
+    let invalid =
+        || AdminError::Body(format!("expires_at: {text:?} is not a time such as 2030-01-31T12:00:00Z"));
+    let at: jiff::Timestamp = text.parse().map_err(|_| invalid())?;
+    u64::try_from(at.as_millisecond()).map(LogTime::from_millis).map_err(|_| invalid())
+}

@@ -1,0 +1,275 @@
+//! The handle through which requests reserve and settle budget.
+
+use crate::detect_new_end_user::NewEndUser;
+use crate::ledger_timeouts;
+use crate::shared_state::Shared;
+use crate::wake_queued_requests::{QueuedRequest, Waiters};
+use crate::worker::FundsWorker;
+use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
+use quorate_domain::{Amount, BudgetId, Clock, Span, Subject, Tokens, Unit};
+use quorate_gateway_replica::{Journal, Replica};
+use quorate_ledger::Reserve;
+use quorate_wallet::{Charge, Cost, Need, Overrun, Refusal, Reservation, Wallet, Withheld};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
+
+/// The maximum number of queued requests, each of which takes about 1 KiB. Further requests are rejected at
+/// once with [`Refusal::Unavailable`].
+const MAX_QUEUED_REQUESTS: usize = 16_384;
+
+/// A cheaply cloneable handle for reserving and settling budget on this node.
+#[derive(Clone)]
+pub struct Funds {
+    shared: Arc<Shared>,
+}
+
+impl Funds {
+    /// The time after a lease expires by which the node knows whether the ledger is reachable.
+    pub const KNOWN_AFTER: Duration = ledger_timeouts::REACHABILITY_KNOWN_AFTER;
+
+    /// Creates the handle and its worker. Nothing can be reserved until the worker has opened a session.
+    #[must_use]
+    pub fn new(
+        replica: Arc<dyn Replica>,
+        journal: Arc<dyn Journal>,
+        clock: Arc<dyn Clock>,
+    ) -> (Self, FundsWorker) {
+        let shared = Arc::new(Shared {
+            replica,
+            journal,
+            clock,
+            wallet: ArcSwapOption::empty(),
+            waiters: Waiters::new(MAX_QUEUED_REQUESTS),
+            wake_journal_writer: Notify::new(),
+            wake_ledger_sync: Notify::new(),
+            overdrafts: Mutex::new(None),
+            reachability: Mutex::default(),
+            is_overspending: AtomicBool::new(false),
+            flush_lock: AsyncMutex::new(()),
+            journal_written: watch::Sender::new(()),
+        });
+        (Self { shared: Arc::clone(&shared) }, FundsWorker { shared })
+    }
+
+    /// Returns a new worker, so that the node can serve again after the previous worker has stopped.
+    #[must_use]
+    pub fn worker(&self) -> FundsWorker {
+        FundsWorker { shared: Arc::clone(&self.shared) }
+    }
+
+    /// Returns the budgets that currently limit `subjects`.
+    ///
+    /// Concurrency limits come first, so a request holds no money while it queues for a permit. This also
+    /// keeps the acquisition order the same for a request that retains its permit between attempts.
+    ///
+    /// # Errors
+    /// [`NewEndUser`] if an end user's default budgets must be created first.
+    pub fn budgets_of(&self, subjects: &[Subject]) -> Result<Vec<Charge>, NewEndUser> {
+        let ledger = self.shared.replica.ledger().read();
+        if let Some(new_user) = subjects.iter().find_map(|subject| NewEndUser::find(&ledger, subject)) {
+            return Err(new_user);
+        }
+        let ids = subjects.iter().flat_map(|subject| ledger.budgets_of(subject).iter().copied());
+        let charge = |budget| {
+            let spec = ledger.budget(budget)?.spec();
+            Some(Charge { budget, unit: spec.unit, reserve: spec.reserve })
+        };
+        let mut budgets: Vec<_> = ids.filter_map(charge).collect();
+        budgets.sort_by_key(|charge| charge.unit != Unit::Permits);
+        Ok(budgets)
+    }
+
+    /// Returns whether any of the end user's default budgets is still missing.
+    #[must_use]
+    pub fn is_new_end_user(&self, new_user: &NewEndUser) -> bool {
+        let ledger = self.shared.replica.ledger().read();
+        ledger.unmet(&new_user.organisation, &new_user.end_user).next().is_some()
+    }
+
+    /// Reserves the maximum of `need` from this node's grants, without waiting.
+    ///
+    /// # Errors
+    /// [`Withheld`] gives the reason. [`Funds::reserve`] may still succeed.
+    pub fn try_reserve(&self, budgets: &[Charge], need: &Need) -> Result<Reservation, Withheld> {
+        let wallet = self.shared.wallet.load();
+        let wallet = wallet.as_ref().ok_or(Withheld::Fenced)?;
+        let reservation = wallet.reserve(budgets, *need, self.shared.clock.mono());
+        if wallet.needs_flush() {
+            self.shared.wake_journal_writer.notify_one();
+        }
+        reservation
+    }
+
+    /// Reserves `need`, queueing for grants if necessary.
+    ///
+    /// Waits for up to `wait_timeout`, plus the short time needed to serve the request or to reject it with
+    /// proof (G2). Takes the maximum of `need`. If that cannot be obtained, takes what is available, but no
+    /// less than the minimum.
+    ///
+    /// # Errors
+    /// [`Refusal`] says whether a budget is spent, held by other requests or too small for this one, or
+    /// whether the ledger is unavailable.
+    pub async fn reserve(
+        &self,
+        budgets: &[Charge],
+        need: &Need,
+        wait_timeout: Duration,
+    ) -> Result<Reservation, Refusal> {
+        match self.try_reserve(budgets, need) {
+            Ok(reservation) => Ok(reservation),
+            Err(Withheld::Short(_)) => self.reserve_queued(budgets, need, wait_timeout).await,
+            Err(Withheld::Fenced) => Err(Refusal::Unavailable),
+        }
+    }
+
+    /// Reserves exactly `amount` of one budget, in that budget's unit, for a batch of requests.
+    ///
+    /// The caller must charge the reservation in full or cancel it, and must not settle it with a [`Cost`].
+    ///
+    /// # Errors
+    /// The same as [`Funds::reserve`].
+    pub async fn reserve_amount(
+        &self,
+        budget: BudgetId,
+        amount: Amount,
+        wait_timeout: Duration,
+    ) -> Result<Reservation, Refusal> {
+        // Accounts hold unitless amounts. A charge's unit only selects which field of the cost is read.
+        let charge = Charge { budget, unit: Unit::Tokens, reserve: Reserve::Bound };
+        let cost = Cost { tokens: Tokens::new(amount.get()), ..Cost::NOTHING };
+        self.reserve(&[charge], &cost.into(), wait_timeout).await
+    }
+
+    async fn reserve_queued(
+        &self,
+        budgets: &[Charge],
+        need: &Need,
+        wait_timeout: Duration,
+    ) -> Result<Reservation, Refusal> {
+        let shared = &self.shared;
+        let wallet = shared.wallet.load_full().ok_or(Refusal::Unavailable)?;
+        let now = shared.clock.mono();
+        let request = QueuedRequest { budgets, need, now, deadline: now.plus(Span::of(wait_timeout)) };
+        let waiter = shared.waiters.queue(&wallet, &request).ok_or(Refusal::Unavailable)?;
+        shared.wake_journal_writer.notify_one();
+        shared.wake_ledger_sync.notify_one();
+        waiter.wait().await
+    }
+
+    /// Returns whether calls to the ledger have kept failing for long enough, and until recently. Only calls
+    /// sent after the node's lease expired count.
+    #[must_use]
+    pub fn is_ledger_unreachable(&self) -> bool {
+        let (now, lease) = (self.shared.clock.mono(), self.shared.replica.lease());
+        self.shared
+            .reachability
+            .lock()
+            .failures
+            .is_some_and(|failures| failures.is_current(now, lease) && failures.is_conclusive())
+    }
+
+    /// Reserves what grants cover and overspends the rest, on a node that cannot reach a quorum.
+    ///
+    /// Returns once the overspend is journalled, so that a crash cannot lose it (G1).
+    ///
+    /// # Errors
+    /// [`Refusal::Unavailable`] if there is no open session to journal the overspend.
+    pub async fn overspend(&self, budgets: &[Charge], need: &Need) -> Result<Reservation, Refusal> {
+        let shared = &self.shared;
+        let wallet = shared.wallet.load_full().ok_or(Refusal::Unavailable)?;
+        let mut written = shared.journal_written.subscribe();
+        let reservation =
+            wallet.overdraw(budgets, *need, shared.clock.mono()).map_err(|_fenced| Refusal::Unavailable)?;
+        while !reservation.is_covered() {
+            shared.wake_journal_writer.notify_one();
+            if !wallet.is_open() || written.changed().await.is_err() {
+                reservation.cancel();
+                return Err(Refusal::Unavailable);
+            }
+        }
+        if reservation.overspends() && !shared.is_overspending.swap(true, Ordering::AcqRel) {
+            tracing::warn!(
+                "no quorum: keys with `without_quorum` set to `open` are overspending their budgets"
+            );
+        }
+        Ok(reservation)
+    }
+
+    /// Charges the actual cost and releases the rest of the reservation.
+    ///
+    /// Returns once a crash cannot lose the charge. That is immediate unless the cost exceeds the
+    /// reservation: no watermark covers the excess, so it must be journalled first.
+    pub async fn settle(&self, reservation: Reservation, spent: &Cost) {
+        self.settle_with(reservation, |reservation| reservation.settle(spent)).await;
+    }
+
+    /// Charges the whole reservation, for a request whose actual cost is unknown. Returns under the same
+    /// condition as [`Funds::settle`].
+    pub async fn charge_in_full(&self, reservation: Reservation) {
+        self.settle_with(reservation, Reservation::charge_in_full).await;
+    }
+
+    async fn settle_with(&self, reservation: Reservation, settle: impl FnOnce(Reservation) -> Overrun) {
+        let is_recalled = reservation.is_recalled();
+        let mut overrun = settle(reservation);
+        self.notify_released(is_recalled);
+        if !overrun.is_durable() {
+            self.make_durable(&mut overrun).await;
+        }
+    }
+
+    /// Releases the whole reservation, for an attempt that cost nothing.
+    pub fn cancel(&self, reservation: Reservation) {
+        let is_recalled = reservation.is_recalled();
+        reservation.cancel();
+        self.notify_released(is_recalled);
+    }
+
+    /// Lowers the reservation to `bound` and releases the difference.
+    pub fn shrink(&self, reservation: &mut Reservation, bound: &Cost) {
+        reservation.shrink(bound);
+        self.notify_released(reservation.is_recalled());
+    }
+
+    fn notify_released(&self, is_recalled: bool) {
+        let has_line = self.shared.wallet.load().as_ref().is_some_and(|wallet| wallet.has_line());
+        if is_recalled || has_line {
+            // The released amount can serve queued requests, on this node or another.
+            self.shared.wake_journal_writer.notify_one();
+            self.shared.wake_ledger_sync.notify_one();
+        }
+    }
+
+    /// Waits until the overrun is journalled. Does not wait without a session, because the overrun was
+    /// reported when the session closed.
+    async fn make_durable(&self, overrun: &mut Overrun) {
+        let Some(wallet) = self.shared.wallet.load_full() else { return };
+        let mut written = self.shared.journal_written.subscribe();
+        let _owed = wallet.record_or_owe(overrun);
+        while !overrun.is_durable() && self.shared.wallet.load().is_some() {
+            self.shared.wake_journal_writer.notify_one();
+            if written.changed().await.is_err() {
+                return;
+            }
+            if wallet.is_fenced() {
+                // A fenced session writes no more marks, so the overrun is recorded as overspend.
+                let _owed = wallet.record_or_owe(overrun);
+            }
+        }
+    }
+
+    /// Returns whether a session is open. Nothing can be reserved without one.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.shared.wallet.load().as_ref().is_some_and(|wallet| wallet.is_open())
+    }
+
+    /// Returns the current session's wallet, for inspection.
+    #[must_use]
+    pub fn wallet(&self) -> Option<Arc<Wallet>> {
+        self.shared.wallet.load_full()
+    }
+}

@@ -1,0 +1,86 @@
+//! The state that request handlers and the funds worker share.
+
+use crate::ledger_reachability::{FailureStreak, Reachability, STALL_THRESHOLD};
+use crate::wake_queued_requests::Waiters;
+use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
+use quorate_domain::{Clock, MonoTime};
+use quorate_gateway_replica::{Journal, Replica};
+use quorate_wallet::{Overdrafts, Refusal, Wallet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
+
+/// The state behind [`Funds`](crate::Funds) and its worker.
+pub(crate) struct Shared {
+    pub(crate) replica: Arc<dyn Replica>,
+    pub(crate) journal: Arc<dyn Journal>,
+    pub(crate) clock: Arc<dyn Clock>,
+    /// The current session's wallet. `None` before the first session opens and after the last one closes.
+    pub(crate) wallet: ArcSwapOption<Wallet>,
+    pub(crate) waiters: Waiters,
+    pub(crate) wake_journal_writer: Notify,
+    pub(crate) wake_ledger_sync: Notify,
+    /// This node's overspend, which outlives sessions. `None` before the first session opens.
+    pub(crate) overdrafts: Mutex<Option<Arc<Overdrafts>>>,
+    pub(crate) reachability: Mutex<Reachability>,
+    /// Whether a request has overspent since the ledger last responded.
+    pub(crate) is_overspending: AtomicBool,
+    /// Held while a wallet's marks are being written. A journal read under this lock therefore cannot miss a
+    /// pending write of an earlier session.
+    pub(crate) flush_lock: AsyncMutex<()>,
+    /// Signalled after each write of marks, and when a session ends.
+    pub(crate) journal_written: watch::Sender<()>,
+}
+
+impl Shared {
+    /// Records a response from the ledger, which ends any failure streak.
+    pub(crate) fn record_ledger_response(&self) {
+        *self.reachability.lock() = Reachability { last_response: self.clock.mono(), failures: None };
+        if self.is_overspending.swap(false, Ordering::AcqRel) {
+            tracing::info!("quorum restored: overspending has stopped");
+        }
+    }
+
+    /// Records that a call sent at `sent` got no response within `timeout`.
+    ///
+    /// The failure is ignored if the node had a lease at `sent`, if another call has succeeded since, or if
+    /// the timeout was noticed late because the process was stalled.
+    pub(crate) fn record_ledger_failure(&self, sent: MonoTime, timeout: Duration) {
+        let (now, lease) = (self.clock.mono(), self.replica.lease());
+        let mut reachability = self.reachability.lock();
+        if lease.is_fresh(sent)
+            || sent <= reachability.last_response
+            || now.since(sent) > timeout + STALL_THRESHOLD
+        {
+            return;
+        }
+        let streak = reachability.failures.filter(|streak| streak.is_current(now, lease));
+        let (since, calls) = streak.map_or((sent, 0), |streak| (streak.since, streak.calls));
+        reachability.failures = Some(FailureStreak { since, until: now, calls: calls.saturating_add(1) });
+    }
+
+    /// Ends the local side of a session that the ledger has already ended.
+    pub(crate) fn fence(&self, wallet: &Wallet) {
+        wallet.fence();
+        self.end_waits(wallet);
+    }
+
+    /// Stops new reservations because the node is draining.
+    pub(crate) fn drain(&self, wallet: &Wallet) {
+        wallet.drain();
+        self.end_waits(wallet);
+    }
+
+    /// Rejects the queued requests of an ended session, and wakes requests that wait for a journal write.
+    fn end_waits(&self, wallet: &Wallet) {
+        self.waiters.reject_all(wallet, Refusal::Unavailable);
+        self.journal_written.send_replace(());
+    }
+
+    /// Wakes each queued request that the wallet can now serve.
+    pub(crate) fn serve(&self, wallet: &Wallet) {
+        self.waiters.serve(wallet, self.clock.mono());
+    }
+}

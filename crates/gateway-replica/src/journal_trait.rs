@@ -1,0 +1,53 @@
+//! The gateway's interface to the node's durable watermark journal.
+
+use crate::boxed_future::BoxFuture;
+use quorate_domain::{Amount, BudgetId, SessionId, WindowId};
+use quorate_ledger::{Begun, Mark};
+
+/// The node's durable journal of watermarks and overspend.
+pub trait Journal: Send + Sync + 'static {
+    /// Returns the durable generation, which increases with each write. The ledger uses it to detect a disk
+    /// that was rolled back.
+    fn generation(&self) -> u64;
+
+    /// Loads the marks of earlier sessions, for the windows that the journal records as begun.
+    ///
+    /// # Errors
+    /// The journal cannot be read.
+    fn load(&self) -> Result<Vec<Mark>, String>;
+
+    /// Returns whether the journal came with a copy of the node's data directory and its sessions are still
+    /// unsettled. The original may have spent more since the copy was made.
+    ///
+    /// # Errors
+    /// The journal cannot be read.
+    fn is_copied(&self) -> Result<bool, String>;
+
+    /// Writes the marks and which windows have begun, and returns once both are durable.
+    ///
+    /// An error means that the disk cannot be trusted, and the node must stop.
+    fn write(&self, begun: Begun, marks: Vec<Mark>) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Loads an upper bound on the node's overspend for each budget, over all of its sessions.
+    ///
+    /// # Errors
+    /// The journal cannot be read.
+    fn load_overspent(&self) -> Result<Vec<(BudgetId, Amount)>, String>;
+
+    /// Writes overspend bounds, with the same durability and errors as [`Journal::write`].
+    fn write_overspent(&self, bounds: Vec<(BudgetId, Amount)>) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Removes the overspend of deleted budgets.
+    fn forget_overspent(&self, budgets: Vec<BudgetId>) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Removes a session's marks for windows that are fully reported to the ledger.
+    fn forget(
+        &self,
+        session: SessionId,
+        windows: Vec<(BudgetId, WindowId)>,
+    ) -> BoxFuture<'_, Result<(), String>>;
+
+    /// Removes the marks of sessions before `session`, which the ledger has settled. Also advances the
+    /// generation to at least `ledger_generation`, the last one reported to the ledger.
+    fn forget_before(&self, session: SessionId, ledger_generation: u64) -> BoxFuture<'_, Result<(), String>>;
+}

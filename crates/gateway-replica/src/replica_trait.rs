@@ -1,0 +1,128 @@
+//! The gateway's interface to the replicated state: local reads, proposals, barriers and gossip.
+
+use crate::boxed_future::BoxFuture;
+use crate::cluster_status::ClusterStatus;
+use crate::error::{MembershipError, TransferError, Unavailable};
+use bytes::Bytes;
+use parking_lot::RwLock;
+use quorate_catalog::Catalog;
+use quorate_domain::{BootId, Clock, LogTime, MonoTime, NodeId, Span};
+use quorate_idempotency::Records;
+use quorate_lease::{Lease, Standing};
+use quorate_ledger::Ledger;
+use quorate_membership::{BroughtRoot, JoinToken, Membership, Sight};
+use std::time::Duration;
+use tokio::sync::{broadcast, watch};
+
+/// One node's view of the cluster's replicated state.
+pub trait Replica: Send + Sync + 'static {
+    /// Returns this node's id.
+    fn node(&self) -> NodeId;
+
+    /// Returns the id of this run of the node's process.
+    fn boot(&self) -> BootId;
+
+    /// Returns the local copy of the catalogue. Hold the lock only briefly.
+    fn catalog(&self) -> &RwLock<Catalog>;
+
+    /// Returns the local copy of the ledger. Hold the lock only briefly.
+    fn ledger(&self) -> &RwLock<Ledger>;
+
+    /// Proposes a catalogue command. Returns once it is applied on this node or, if this node is a follower,
+    /// on the leader.
+    fn propose_catalog(
+        &self,
+        command: quorate_catalog::Command,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_catalog::Outcome, Unavailable>>;
+
+    /// Proposes a ledger command and returns its outcome.
+    fn propose_ledger(
+        &self,
+        command: quorate_ledger::Command,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_ledger::Outcome, Unavailable>>;
+
+    /// Returns the local copy of the `Idempotency-Key` records. Hold the lock only briefly. A caller that
+    /// also needs the ledger must lock the ledger first.
+    fn idempotency(&self) -> &RwLock<Records>;
+
+    /// Proposes a change to the idempotency records and returns its outcome.
+    fn propose_idempotency(
+        &self,
+        command: quorate_idempotency::Command,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_idempotency::Outcome, Unavailable>>;
+
+    /// Returns the local copy of the membership table. Hold the lock only briefly.
+    fn membership(&self) -> &RwLock<Membership>;
+
+    /// Proposes a membership command and returns its outcome.
+    fn propose_membership(
+        &self,
+        command: quorate_membership::Command,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<quorate_membership::Outcome, Unavailable>>;
+
+    /// Creates a join token that is valid for `ttl` and admits up to `uses` nodes.
+    fn create_token(
+        &self,
+        ttl: Span,
+        uses: u32,
+        actor: String,
+    ) -> BoxFuture<'_, Result<JoinToken, MembershipError>>;
+
+    /// Starts rotating the cluster's root certificate, to `supplied` or else to a generated one.
+    fn rotate_root(&self, supplied: Option<BroughtRoot>) -> BoxFuture<'_, Result<(), MembershipError>>;
+
+    /// Waits until the local copies contain everything that any node acknowledged before the call.
+    fn read_barrier(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Unavailable>>;
+
+    /// Subscribes to the index of the last applied entry, which changes with every entry.
+    fn applied(&self) -> watch::Receiver<u64>;
+
+    /// Returns the lease, which says until when this node may admit requests by its local copy of the keys.
+    fn lease(&self) -> &Lease;
+
+    /// Returns the maximum length of a lease, which bounds how long a revoked key is still admitted (G3).
+    fn revocation_bound(&self) -> Span;
+
+    /// Runs the revocation barrier: waits until every member has applied a catalogue change or its lease has
+    /// expired, so that no node still uses what the change removed.
+    ///
+    /// The change must have been committed at or before `since`, and the local copy must contain it.
+    fn everywhere(&self, since: MonoTime) -> BoxFuture<'_, Standing>;
+
+    /// Returns the whole local state as the chunks of a snapshot file. It contains every secret of the
+    /// cluster.
+    fn snapshot(&self) -> BoxFuture<'_, Result<Vec<Bytes>, Unavailable>>;
+
+    /// Returns this node's view of the cluster, for display to operators.
+    fn status(&self) -> ClusterStatus;
+
+    /// Fetches the leader's view of the members.
+    fn sight(&self, timeout: Duration) -> BoxFuture<'_, Result<Sight, Unavailable>>;
+
+    /// Gossips a short-lived message to all other nodes.
+    ///
+    /// Delivery is best effort, so correctness must not depend on it. The default does nothing, which suits a
+    /// replica without peers.
+    fn tell(&self, _message: Vec<u8>) {}
+
+    /// Subscribes to the gossip that other nodes send with [`Replica::tell`] from now on.
+    fn news(&self) -> broadcast::Receiver<Vec<u8>> {
+        broadcast::channel(1).1
+    }
+
+    /// Asks the current leader to transfer leadership to `to`, or else to a node that is better suited than
+    /// itself. Returns the new leader.
+    fn transfer_leadership(&self, to: Option<NodeId>) -> BoxFuture<'_, Result<NodeId, TransferError>>;
+}
+
+/// Returns the log time against which key expiry is checked. Once the lease has expired, it advances by the
+/// node's monotonic clock.
+#[must_use]
+pub fn log_time(replica: &dyn Replica, clock: &dyn Clock) -> LogTime {
+    let applied = replica.ledger().read().time();
+    replica.lease().log_time(applied, clock.mono())
+}

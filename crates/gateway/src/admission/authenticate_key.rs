@@ -1,0 +1,155 @@
+//! Authenticates API keys against the local replica, and checks that the node's lease allows trusting it.
+//!
+//! Every check takes hold of the lease before it reads the key, and requires that same lease to last
+//! afterwards. Otherwise a process that paused between the two steps could trust an old key under a renewed
+//! lease.
+
+use crate::error::{RequestError, excerpt};
+use crate::node_context::NodeContext;
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, HeaderName};
+use quorate_catalog::{ApiKey, Role, Route, WithoutQuorum};
+use quorate_domain::Unit;
+use quorate_gateway_replica::log_time;
+use quorate_lease::Held;
+use quorate_wallet::Charge;
+use std::sync::Arc;
+
+/// The headers besides `Authorization` in which SDKs send a key.
+const KEY_HEADERS: [HeaderName; 4] = [
+    HeaderName::from_static("x-quorate-key"),
+    HeaderName::from_static("x-api-key"),
+    HeaderName::from_static("api-key"),
+    HeaderName::from_static("x-goog-api-key"),
+];
+
+/// Whether grants limit what a request can spend.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Coverage {
+    /// A budget of tokens, money or requests applies, so the request spends only what was granted.
+    Grants,
+    /// No budget limits its spending. Permits do not, because they are released when the request ends.
+    Unlimited,
+}
+
+impl Coverage {
+    pub(crate) fn of(budgets: &[Charge]) -> Self {
+        if budgets.iter().any(|charge| charge.unit != Unit::Permits) { Self::Grants } else { Self::Unlimited }
+    }
+}
+
+/// The client keys, as this node knows them.
+#[derive(Clone)]
+pub struct Keys {
+    pub(super) node: Arc<NodeContext>,
+}
+
+impl Keys {
+    /// Returns the client key that the headers carry.
+    ///
+    /// # Errors
+    /// The key is missing, invalid or an admin key, or the lease has ended and the key needs one.
+    pub fn authenticate(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+        let (node, text) = (&self.node, key_text(headers)?);
+        let lease = node.replica.lease().hold();
+        let now = log_time(&*node.replica, &*node.clock);
+        let key = node.catalog().authenticate(text, now);
+        match key {
+            Ok(key) if key.role == Role::Client => {
+                self.check_lease(lease, &key, Coverage::Grants).map(|()| key)
+            }
+            Ok(_admin) => Err(RequestError::InvalidKey),
+            Err(failure) if failure.may_have_changed() && !lease.lasts(node.now()) => {
+                Err(RequestError::NotFresh)
+            }
+            Err(failure) => {
+                node.metrics.authentication_failed(failure);
+                Err(RequestError::InvalidKey)
+            }
+        }
+    }
+
+    /// Authenticates a new request. A node without a ledger session admits none.
+    pub(crate) fn authenticate_new(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+        if self.node.funds.is_open() { self.authenticate(headers) } else { Err(RequestError::NotReady) }
+    }
+
+    /// Checks again a key that these headers opened. The secret is hashed only if the key may have changed.
+    pub(crate) fn recheck(
+        &self,
+        known: &ApiKey,
+        headers: &HeaderMap,
+        coverage: Coverage,
+    ) -> Result<Arc<ApiKey>, RequestError> {
+        let lease = self.node.replica.lease().hold();
+        let current = self.node.catalog().key(known.id);
+        // A key that expires, or is being rotated, can end without a new revision.
+        let key = match current.filter(|key| key.revision == known.revision && !key.ends_by_itself()) {
+            Some(key) => key,
+            None => self.authenticate(headers)?,
+        };
+        self.check_lease(lease, &key, coverage).map(|()| key)
+    }
+
+    /// Checks that the lease still lasts, if the key's `without_quorum` setting needs one for this request.
+    pub(super) fn check_lease(
+        &self,
+        lease: Held,
+        key: &ApiKey,
+        coverage: Coverage,
+    ) -> Result<(), RequestError> {
+        match (key.spec.without_quorum, coverage) {
+            (WithoutQuorum::Open, _) | (WithoutQuorum::GrantOnly, Coverage::Grants) => Ok(()),
+            (WithoutQuorum::Closed, _) | (WithoutQuorum::GrantOnly, Coverage::Unlimited) => {
+                if lease.lasts(self.node.now()) { Ok(()) } else { Err(RequestError::NotFresh) }
+            }
+        }
+    }
+
+    /// Returns whether a route has exactly this name.
+    pub(crate) fn is_route_name(&self, name: &str) -> bool {
+        self.node.catalog().routes().contains_key(name)
+    }
+
+    /// Returns the route for a model name, if the key may use it.
+    pub(crate) fn route(&self, key: &ApiKey, model: &str) -> Result<Arc<Route>, RequestError> {
+        let route = self.node.catalog().route_for(model);
+        let name = route.as_ref().map_or(model, |route| route.spec.name.as_str());
+        // Checked first, so that the error does not reveal whether a forbidden model exists.
+        if !key.spec.allowed_models.contains(name) {
+            return Err(RequestError::ModelNotAllowed(excerpt(model)));
+        }
+        route.ok_or_else(|| RequestError::ModelNotFound(excerpt(model)))
+    }
+}
+
+/// Returns the text of the key in the headers.
+pub(crate) fn key_text(headers: &HeaderMap) -> Result<&str, RequestError> {
+    if let Some(value) = headers.get(AUTHORIZATION) {
+        let text = value.to_str().map_err(|_| RequestError::InvalidKey)?;
+        let (scheme, key) = text.split_once(' ').ok_or(RequestError::InvalidKey)?;
+        return if scheme.eq_ignore_ascii_case("bearer") {
+            Ok(key.trim())
+        } else {
+            Err(RequestError::InvalidKey)
+        };
+    }
+    let value = KEY_HEADERS.iter().find_map(|name| headers.get(name)).ok_or(RequestError::MissingKey)?;
+    value.to_str().map_err(|_| RequestError::InvalidKey)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_domain::BudgetId;
+    use quorate_ledger::Reserve;
+
+    #[test]
+    fn permits_alone_do_not_limit_spending() {
+        let of = |unit| Charge { budget: BudgetId::new(1), unit, reserve: Reserve::Bound };
+        assert_eq!(Coverage::of(&[]), Coverage::Unlimited);
+        assert_eq!(Coverage::of(&[of(Unit::Permits)]), Coverage::Unlimited);
+        assert_eq!(Coverage::of(&[of(Unit::Permits), of(Unit::Tokens)]), Coverage::Grants);
+        assert_eq!(Coverage::of(&[of(Unit::Requests)]), Coverage::Grants);
+    }
+}

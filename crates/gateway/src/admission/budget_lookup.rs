@@ -1,0 +1,98 @@
+//! Finds the budgets that a request is charged to, and checks that its key allows its attribution.
+
+use super::authenticate_key::{Coverage, Keys};
+use super::provision_end_user::EndUsers;
+use crate::error::RequestError;
+use crate::node_context::NodeContext;
+use crate::request::Payer;
+use quorate_catalog::{ApiKey, Claim, EndUser, EndUserPolicy};
+use quorate_wallet::Charge;
+use std::sync::Arc;
+
+/// How often an end user's budgets are created for one request. They vanish again if an operator changes the
+/// template.
+const PROVISIONINGS_MAX: usize = 8;
+
+/// Admits requests: checks their keys and finds their budgets.
+pub struct Admission {
+    /// Authenticates the keys.
+    pub keys: Keys,
+    end_users: EndUsers,
+    node: Arc<NodeContext>,
+}
+
+/// A request's budgets after admission was repeated, compared with those before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BudgetSet {
+    /// A reservation that was made before still covers them.
+    Unchanged,
+    /// The request must reserve again.
+    Changed,
+}
+
+impl Admission {
+    /// Creates the admission service of a node.
+    #[must_use]
+    pub fn new(node: &Arc<NodeContext>) -> Self {
+        Self { keys: Keys { node: Arc::clone(node) }, end_users: EndUsers::default(), node: Arc::clone(node) }
+    }
+
+    /// Returns the budgets that a request is charged to. Waits only if a new end user's budgets must be
+    /// created.
+    ///
+    /// # Errors
+    /// The key does not allow the attribution, the lease has ended, or the end user's budgets cannot be
+    /// created.
+    pub async fn budgets(&self, key: &ApiKey, attribution: &Claim) -> Result<Vec<Charge>, RequestError> {
+        self.check_attribution(key, attribution)?;
+        for _ in 0..PROVISIONINGS_MAX {
+            let subjects = self.node.catalog().subjects_of(key, attribution);
+            match self.node.funds.budgets_of(&subjects) {
+                Ok(budgets) => {
+                    self.keys.check_lease(self.node.replica.lease().hold(), key, Coverage::of(&budgets))?;
+                    return Ok(budgets);
+                }
+                Err(end_user) => self.end_users.provision(&self.node, &end_user).await?,
+            }
+        }
+        Err(RequestError::QuotaUnavailable)
+    }
+
+    /// Repeats admission after a wait, and updates the payer to the current key and budgets.
+    ///
+    /// # Errors
+    /// A new request for `model` would be rejected now.
+    pub async fn readmit(&self, payer: &mut Payer, model: &str) -> Result<BudgetSet, RequestError> {
+        let key = self.keys.authenticate(payer.headers.expose())?;
+        self.keys.route(&key, model)?;
+        let budgets =
+            if payer.is_shadow { Vec::new() } else { self.budgets(&key, &payer.attribution).await? };
+        let change = if budgets == payer.budgets { BudgetSet::Unchanged } else { BudgetSet::Changed };
+        (payer.key, payer.budgets) = (key, budgets);
+        Ok(change)
+    }
+
+    /// Checks the request's tags and end user against its key.
+    ///
+    /// # Errors
+    /// A tag is not allowed, a required end user is missing, or an end user id that matters is invalid.
+    pub(crate) fn check_attribution(&self, key: &ApiKey, attribution: &Claim) -> Result<(), RequestError> {
+        if let Some(tag) = attribution.forbidden_tag(&key.spec) {
+            return Err(RequestError::TagNotAllowed(tag.clone()));
+        }
+        match (&attribution.end_user, key.spec.end_user) {
+            (EndUser::Is(_), _) | (EndUser::Unsaid, EndUserPolicy::Optional) => Ok(()),
+            (EndUser::Unsaid, EndUserPolicy::Required) => Err(RequestError::EndUserRequired),
+            (EndUser::Unusable, EndUserPolicy::Required) => Err(RequestError::InvalidEndUser),
+            (EndUser::Unusable, EndUserPolicy::Optional) if self.limits_end_users(key) => {
+                Err(RequestError::InvalidEndUser)
+            }
+            (EndUser::Unusable, EndUserPolicy::Optional) => Ok(()),
+        }
+    }
+
+    fn limits_end_users(&self, key: &ApiKey) -> bool {
+        let organisation = self.node.catalog().serves_end_users_of(key).cloned();
+        organisation.is_some_and(|organisation| self.node.ledger().limits_end_users(&organisation))
+    }
+}

@@ -1,0 +1,198 @@
+//! Reserves on a request's budgets: at once, after queueing for grants, or by overspending without a quorum.
+//!
+//! A request may queue for seconds. Its key, permissions and budgets are those that apply when it leaves the
+//! queue.
+
+use crate::admission::{Admission, BudgetSet};
+use crate::error::{Denial, RequestError};
+use crate::node_context::NodeContext;
+use crate::request::Payer;
+use quorate_catalog::WithoutQuorum;
+use quorate_domain::{BudgetId, MonoTime, Span};
+use quorate_gateway_funds::{Funds, Refusal};
+use quorate_ledger::Ledger;
+use quorate_wallet::{Charge, Need, Reservation};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How often a queued request checks whether the quorum is lost.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How often a request reserves again because its budgets changed while it queued.
+const BUDGET_CHANGES_MAX: usize = 8;
+
+/// The result of queueing.
+pub enum Queued {
+    /// Grants cover the request.
+    Reserved(Reservation),
+    /// The quorum is lost, and the request's key allows it to overspend.
+    MayOverspend,
+}
+
+/// Why nothing was reserved.
+#[derive(Debug)]
+pub enum NotReserved {
+    /// A budget does not cover the request, or the ledger is unreachable.
+    Refused(Refusal),
+    /// The request is no longer admitted, or the node is draining.
+    Rejected(RequestError),
+    /// The client disconnected while the request queued.
+    ClientGone,
+}
+
+impl From<RequestError> for NotReserved {
+    fn from(error: RequestError) -> Self {
+        Self::Rejected(error)
+    }
+}
+
+/// Reserves a given need on the budgets of a payer.
+#[derive(Clone)]
+pub struct BudgetQueue {
+    node: Arc<NodeContext>,
+    admission: Arc<Admission>,
+}
+
+impl BudgetQueue {
+    /// Creates the queue of a node.
+    #[must_use]
+    pub fn new(node: &Arc<NodeContext>, admission: &Arc<Admission>) -> Self {
+        Self { node: Arc::clone(node), admission: Arc::clone(admission) }
+    }
+
+    /// Reserves the most of the need, if the grants that this node holds cover it. Never waits.
+    #[must_use]
+    pub fn try_reserve(&self, payer: &Payer, need: &Need) -> Option<Reservation> {
+        self.node.funds.try_reserve(&payer.budgets_to_reserve(), need).ok()
+    }
+
+    /// Queues for grants until `deadline`, and repeats admission for `model` once they arrive.
+    ///
+    /// If the key allows overspending, the wait ends as soon as the quorum is known to be lost. While that is
+    /// still undecided, an unreachable ledger does not reject the request.
+    ///
+    /// # Errors
+    /// See [`NotReserved`].
+    pub async fn wait(
+        &self,
+        (payer, model): (&mut Payer, &str),
+        need: &Need,
+        deadline: MonoTime,
+        client_gone: impl Future<Output = ()>,
+    ) -> Result<Queued, NotReserved> {
+        let (node, stop_waiting, mut client_gone) =
+            (&self.node, self.node.drain.stop_waiting(), pin!(client_gone));
+        let (mut changes, mut decided_by) = (0, None);
+        while changes < BUDGET_CHANGES_MAX {
+            let budgets = payer.budgets_to_reserve();
+            let reserved = tokio::select! {
+                biased;
+                () = &mut client_gone => return Err(NotReserved::ClientGone),
+                () = stop_waiting.cancelled() => return Err(RequestError::NotReady.into()),
+                reserved = node.funds.reserve(&budgets, need, deadline.since(node.now())) => reserved,
+                () = self.quorum_lost(), if allows_overspending(payer) => return Ok(Queued::MayOverspend),
+            };
+            let reservation = match reserved {
+                Ok(reservation) => reservation,
+                Err(Refusal::Unavailable)
+                    if allows_overspending(payer)
+                        && node.funds.is_open()
+                        && node.now() < *decided_by.get_or_insert_with(|| self.quorum_decided_by()) =>
+                {
+                    tokio::time::sleep(POLL_INTERVAL).await;
+                    continue;
+                }
+                Err(refusal) => return Err(NotReserved::Refused(refusal)),
+            };
+            changes += 1;
+            let is_complete = covers_each(&reservation, &budgets);
+            let readmitted = self.admission.readmit(payer, model).await;
+            if is_complete && readmitted == Ok(BudgetSet::Unchanged) {
+                return Ok(Queued::Reserved(reservation));
+            }
+            node.funds.cancel(reservation);
+            readmitted?;
+        }
+        Err(RequestError::QuotaUnavailable.into())
+    }
+
+    /// Returns whether the request may spend more than was granted: its key allows it, and the quorum is
+    /// lost.
+    #[must_use]
+    pub fn may_overspend(&self, payer: &Payer) -> bool {
+        allows_overspending(payer) && self.is_quorum_lost()
+    }
+
+    /// Reserves what grants cover, and journals the rest as overspent.
+    ///
+    /// # Errors
+    /// The node has no ledger session.
+    pub async fn overspend(&self, payer: &Payer, need: &Need) -> Result<Reservation, NotReserved> {
+        let budgets = payer.budgets_to_reserve();
+        let reservation = self.node.funds.overspend(&budgets, need).await.map_err(NotReserved::Refused)?;
+        if reservation.overspends() {
+            self.node.metrics.overspends();
+        }
+        Ok(reservation)
+    }
+
+    /// Counts a refusal, and returns the error for the client.
+    pub(crate) fn reject(&self, refusal: &Refusal) -> RequestError {
+        self.node.metrics.budget_refused(refusal);
+        let Refusal::Denied { budget, need, shortage, cause, doubtful } = refusal else {
+            return RequestError::QuotaUnavailable;
+        };
+        let ledger = self.node.ledger();
+        // If the budget was deleted meanwhile, a retry will succeed.
+        let Some(found) = ledger.budget(*budget) else { return RequestError::QuotaUnavailable };
+        RequestError::Denied(Denial {
+            subject: found.spec().subject.clone(),
+            unit: found.spec().unit,
+            cause: *cause,
+            need: need.get(),
+            limit: shortage.limit.get(),
+            in_doubt: doubtful.get(),
+            is_bucket: found.spec().kind.refill().is_some(),
+            resets_in: shortage.refills_in.or_else(|| window_ends_in(&ledger, *budget)),
+        })
+    }
+
+    async fn quorum_lost(&self) {
+        while !self.is_quorum_lost() {
+            tokio::time::sleep(self.lease_left().max(POLL_INTERVAL)).await;
+        }
+    }
+
+    /// Returns whether the lease has ended and the ledger has not responded since.
+    ///
+    /// An ended lease alone proves nothing: the process may have paused, or may only be unable to receive.
+    fn is_quorum_lost(&self) -> bool {
+        !self.node.replica.lease().is_fresh(self.node.now()) && self.node.funds.is_ledger_unreachable()
+    }
+
+    /// Returns the time by which an unreachable ledger has either responded or counts as lost.
+    fn quorum_decided_by(&self) -> MonoTime {
+        self.node.now().plus(Span::of(self.lease_left() + Funds::KNOWN_AFTER))
+    }
+
+    fn lease_left(&self) -> Duration {
+        self.node.replica.lease().left(self.node.now())
+    }
+}
+
+fn allows_overspending(payer: &Payer) -> bool {
+    payer.key.spec.without_quorum == WithoutQuorum::Open
+}
+
+/// Returns whether the reservation takes something of every budget.
+///
+/// The wallet skips a budget that it knows to be deleted, and another budget may have replaced it.
+fn covers_each(reservation: &Reservation, budgets: &[Charge]) -> bool {
+    budgets.iter().all(|charge| reservation.taken().any(|(budget, _, _)| budget == charge.budget))
+}
+
+/// Returns the time until a budget's current window ends, if it does.
+pub(super) fn window_ends_in(ledger: &Ledger, budget: BudgetId) -> Option<Span> {
+    let window = ledger.budget(budget)?.current().window();
+    window.end.map(|end| end.since(ledger.time()))
+}

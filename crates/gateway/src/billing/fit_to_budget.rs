@@ -1,0 +1,260 @@
+//! Sizes an attempt for its budgets: sets its terms, counts its prompt, and limits it to a fair share.
+//!
+//! A request that fits its budgets many times over is only sized by its bytes.
+
+use super::cost_bound::Size;
+use super::reservation_share::{Room, SHARED_OUTPUT_MIN, largest};
+use super::token_counter::{CountTimeout, TokenCounter};
+use super::usage_estimator::Estimates;
+use super::{provider_budget_lookup, provider_token_count};
+use crate::admission::Keys;
+use crate::error::RequestError;
+use crate::node_context::NodeContext;
+use crate::request::{Admitted, Inference};
+use crate::targets::Target;
+use http::HeaderMap;
+use quorate_catalog::{Allowance, ModelSpec, UnknownFields};
+use quorate_dialect::BillingRules;
+use quorate_dialect::chat::{BoundOptions, ChatRequest, Unbounded};
+use quorate_domain::{ServiceTier, Tokens, Unit};
+use quorate_ledger::Reserve;
+use quorate_wallet::{Charge, Cost};
+use std::sync::Arc;
+
+/// Counting a shorter prompt frees too little to be worth a round trip, unless the request does not fit at
+/// all.
+const LONG_PROMPT: Tokens = Tokens::new(2_048);
+/// Vertex AI takes the service tier in this header.
+const VERTEX_TIER: &str = "x-vertex-ai-llm-shared-request-type";
+
+/// Sizes attempts.
+pub(crate) struct Sizer {
+    pub(crate) counter: TokenCounter,
+    node: Arc<NodeContext>,
+    keys: Keys,
+    estimates: Arc<Estimates>,
+}
+
+impl Sizer {
+    pub(super) fn new(node: &Arc<NodeContext>, keys: &Keys, estimates: &Arc<Estimates>) -> Self {
+        Self {
+            counter: TokenCounter::new(),
+            node: Arc::clone(node),
+            keys: keys.clone(),
+            estimates: Arc::clone(estimates),
+        }
+    }
+
+    /// Sets the terms of a chat request for this target: the vendor's rules and the key's policy.
+    pub(crate) fn set_terms(&self, request: &mut Admitted, target: &Target) {
+        let Inference::Chat(chat) = &mut request.inference else { return };
+        let (policy, is_limited) = (request.payer.key.spec.bounds, needs_a_bound(&request.payer.budgets));
+        let limits_calls = chat.has_hosted_tools()
+            && (is_limited || needs_a_bound(&provider_budget_lookup::of_target(&self.node, target)));
+        let rules = BillingRules::of(target.vendor_name(), target.model.spec.upstream_model.as_str());
+        chat.set_bound_options(BoundOptions {
+            rules,
+            adds_output_limit: rules.lacks_output_max
+                && (is_limited || needs_a_bound(&provider_budget_lookup::of_target(&self.node, target))),
+            learned_overhead: self.estimates.overheads.of(&target.model, chat.prompt_kind()),
+            default_calls: limits_calls.then_some(policy.hosted_tool_calls.get()),
+            stated_calls_max: None,
+            tool_result_tokens: policy.hosted_tool_result_tokens,
+            refuses_unknown_fields: is_limited && policy.unknown_fields == UnknownFields::Refuse,
+        });
+    }
+
+    /// Returns the room in the request's budgets if the request is large enough to crowd out others there.
+    pub(crate) fn room_if_crowding(
+        &self,
+        request: &Admitted,
+        model: &ModelSpec,
+        size: &Size,
+    ) -> Option<Room> {
+        let chat = request.inference.as_chat()?;
+        if size.output <= SHARED_OUTPUT_MIN && size.prompt <= LONG_PROMPT && !chat.has_hosted_tools() {
+            return None;
+        }
+        let room = self.room(&request.payer.budgets)?;
+        (!room.fits(request.inference.bound(model, size, size.output), parallel(request))).then_some(room)
+    }
+
+    /// Returns what is left of the budgets that reserve bounds; `None` if there are none.
+    ///
+    /// Grants count as left wherever they are, since the ledger recalls them. Reservations on other nodes are
+    /// not known here. An error only makes a share too large or too small: the wallet still reserves exactly.
+    fn room(&self, budgets: &[Charge]) -> Option<Room> {
+        let mut bounded = budgets
+            .iter()
+            .filter(|charge| charge.reserve == Reserve::Bound && counts_usage(charge))
+            .peekable();
+        bounded.peek()?;
+        let wallet = self.node.funds.wallet()?;
+        let ledger = self.node.ledger();
+        let mut room = Room::UNLIMITED;
+        for charge in bounded {
+            let Some(budget) = ledger.budget(charge.budget) else { continue };
+            let account = budget.current();
+            let left = budget
+                .free_at(ledger.time())
+                .saturating_add(account.outstanding())
+                .saturating_sub(wallet.reserved(charge.budget, account.window().id));
+            let least = if charge.unit == Unit::Tokens { &mut room.tokens } else { &mut room.money };
+            *least = left.get().min(*least);
+        }
+        Some(room)
+    }
+
+    /// Replaces the prompt's bound by bytes with a count, if one is available in time.
+    ///
+    /// The tokenizer counts text. The provider is asked only where the bytes would get the request limited or
+    /// rejected.
+    pub(crate) async fn counted(&self, request: &Admitted, target: &Target, size: Size) -> Size {
+        if size.allowance.is_some() || !needs_a_bound(&request.payer.budgets) {
+            return size;
+        }
+        // A request that is not counted because the node is draining is rejected in the queue.
+        let limit = CountTimeout {
+            timeout: request.options.budget_wait,
+            stop_waiting: &self.node.drain.stop_waiting(),
+        };
+        let began = self.node.now();
+        let tokenized =
+            self.counter.count(&request.inference, &target.model, &limit, &self.node.metrics).await;
+        let size = Size { prompt: tokenized.unwrap_or(size.prompt), ..size };
+        let shows_its_size = size.prompt <= request.inference.prompt_visible(&target.model.spec);
+        if (tokenized.is_some() && shows_its_size)
+            || !self.needs_provider_count(request, &target.model.spec, &size)
+        {
+            return size;
+        }
+        let limit =
+            CountTimeout { timeout: limit.timeout.saturating_sub(self.node.now().since(began)), ..limit };
+        let by_provider = provider_token_count::count(&self.node, &self.keys, request, target, &limit).await;
+        Size { prompt: by_provider.map_or(size.prompt, |counted| counted.min(size.prompt)), ..size }
+    }
+
+    fn needs_provider_count(&self, request: &Admitted, model: &ModelSpec, size: &Size) -> bool {
+        let Some(room) = self.room(&request.payer.budgets) else { return false };
+        let shortest = size.output.min(request.options.output_tokens_min);
+        let fits =
+            |size: &Size, limit, requests| room.fits(request.inference.bound(model, size, limit), requests);
+        let is_crowding = size.prompt > LONG_PROMPT && !fits(size, size.output, parallel(request));
+        // A key whose budget is spent must not keep the provider busy with counts.
+        let could_fit = fits(&Size { prompt: Tokens::ZERO, ..*size }, shortest, 1);
+        could_fit && (is_crowding || !fits(size, shortest, 1))
+    }
+
+    /// Lowers the call limits of hosted tools and the output limit to the request's share of its budgets.
+    pub(crate) fn fair_share(&self, request: &mut Admitted, model: &ModelSpec, size: Size) -> Size {
+        // A route with cheaper models falls back to them before it lowers a limit.
+        let has_cheaper = request.has_cheaper_models();
+        let Some(room) = self.room_if_crowding(request, model, &size).filter(|_| !has_cheaper) else {
+            return size;
+        };
+        let floor = SHARED_OUTPUT_MIN.max(request.options.output_tokens_min).min(size.output);
+        let parallel = parallel(request);
+        let fits =
+            |inference: &Inference, requests| room.fits(inference.bound(model, &size, floor), requests);
+        if request.inference.as_chat().is_some_and(ChatRequest::has_hosted_tools) {
+            // A limit that the client chose is lowered only if it takes more than half of the room.
+            lower_calls(&mut request.inference, |terms| &mut terms.default_calls, |it| fits(it, parallel));
+            lower_calls(
+                &mut request.inference,
+                |terms| &mut terms.stated_calls_max,
+                |it| fits(it, parallel.min(2)),
+            );
+        }
+        let bound = |limit| request.inference.bound(model, &size, limit);
+        Size { output: room.output_share(parallel, (floor, size.output), bound), ..size }
+    }
+}
+
+/// Sizes a request by its bytes. Returns `None` if it has no bound and none of its budgets needs one.
+///
+/// # Errors
+/// The request has no bound, a budget needs one, and its key has no allowance.
+pub(crate) fn size_of(request: &Admitted, model: &ModelSpec) -> Result<Option<Size>, RequestError> {
+    let inference = &request.inference;
+    let allowance = request
+        .payer
+        .key
+        .spec
+        .bounds
+        .allowance
+        .filter(|allowance| covers(*allowance, &request.payer.budgets));
+    match (bounded_size(request, model), allowance) {
+        (Ok(size), _) => Ok(Some(size)),
+        (Err(_), _) if !needs_a_bound(&request.payer.budgets) => Ok(None),
+        // A session has no single end at which an overrun would stop.
+        (Err(error), _) if matches!(inference, Inference::Turn(_)) => Err(error),
+        (Err(_), Some(allowance)) => {
+            Ok(Some(inference.size_by_allowance(model, tier_in(&request.forwarded_headers), allowance)))
+        }
+        (Err(RequestError::Unbounded(reason)), None) => {
+            Err(RequestError::UnboundedField { reason, field: field_of(request, reason) })
+        }
+        (Err(error), None) => Err(error),
+    }
+}
+
+/// Checks whether an allowance reserves something on every budget of tokens or money.
+fn covers(allowance: Allowance, budgets: &[Charge]) -> bool {
+    let reserved = Cost { tokens: allowance.tokens, money: allowance.usd };
+    budgets.iter().all(|charge| !reserved.to_reserve(charge.unit).is_zero())
+}
+
+/// Sizes a request by its bytes, without its key's allowance.
+///
+/// # Errors
+/// The request has no bound.
+pub(crate) fn bounded_size(request: &Admitted, model: &ModelSpec) -> Result<Size, RequestError> {
+    request.inference.size(model, tier_in(&request.forwarded_headers))
+}
+
+/// Names the field in which the client asked for something without a bound.
+fn field_of(request: &Admitted, reason: Unbounded) -> String {
+    let named = request.inference.as_chat().and_then(|chat| chat.field_of(reason));
+    let elsewhere = [(Unbounded::UnknownPart, "input"), (Unbounded::UnpricedTier, VERTEX_TIER)];
+    named.unwrap_or_else(|| {
+        elsewhere.iter().find(|(own, _)| *own == reason).map_or("model", |(_, field)| field).to_owned()
+    })
+}
+
+/// Sets one call limit to the highest value, at least 1, with which the request fits.
+fn lower_calls(
+    inference: &mut Inference,
+    limit: impl Fn(&mut BoundOptions) -> &mut Option<u32>,
+    fits: impl Fn(&Inference) -> bool,
+) {
+    let Some(mut terms) = inference.as_chat().map(|chat| *chat.bound_options()) else { return };
+    let most = limit(&mut terms).unwrap_or(u32::MAX);
+    let mut fits_with = |calls: u64| {
+        *limit(&mut terms) = u32::try_from(calls).ok();
+        inference.set_terms(terms);
+        fits(inference)
+    };
+    let calls = largest(1, most.into(), &mut fits_with);
+    fits_with(calls);
+}
+
+/// Returns the more expensive service tier that a header asks for, if any does.
+fn tier_in(headers: &HeaderMap) -> Option<&str> {
+    let mut named =
+        headers.get_all(VERTEX_TIER).iter().map(|value| value.to_str().unwrap_or("unreadable").trim());
+    named.find(|name| {
+        !matches!(ServiceTier::named(name), ServiceTier::Ordinary | ServiceTier::Flex | ServiceTier::Batch)
+    })
+}
+
+fn parallel(request: &Admitted) -> u64 {
+    request.payer.key.spec.bounds.parallel_requests.get().into()
+}
+
+pub(crate) fn needs_a_bound(budgets: &[Charge]) -> bool {
+    budgets.iter().any(counts_usage)
+}
+
+const fn counts_usage(charge: &Charge) -> bool {
+    matches!(charge.unit, Unit::Tokens | Unit::NanoUsd)
+}

@@ -1,0 +1,58 @@
+//! Asks a provider's free counting endpoint for the size of a prompt, before the request is limited or
+//! rejected.
+
+use super::token_counter::CountTimeout;
+use crate::admission::{Keys, SendGuard};
+use crate::node_context::NodeContext;
+use crate::request::Admitted;
+use crate::targets::Target;
+use http::Method;
+use quorate_dialect::Operation;
+use quorate_dialect::operations::{CountRequest, counted_tokens};
+use quorate_domain::{Span, Tokens};
+use quorate_upstream::{Attempt, Reply};
+use std::time::Duration;
+
+/// The longest wait for a count. The rest of the request's wait timeout is left for the queue.
+const TIMEOUT: Duration = Duration::from_secs(1);
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
+/// Anthropic calls its count an estimate that may differ slightly from the bill. One part in this many is
+/// added.
+const MARGIN_ONE_IN: u64 = 50;
+
+/// Returns a bound of the prompt by the provider's count.
+///
+/// Returns `None` if the provider has no counting endpoint, or that fails or is slow.
+pub(super) async fn count(
+    node: &NodeContext,
+    keys: &Keys,
+    request: &Admitted,
+    target: &Target,
+    limit: &CountTimeout<'_>,
+) -> Option<Tokens> {
+    let chat = request.inference.as_chat().filter(|chat| chat.is_countable() && !limit.timeout.is_zero())?;
+    let (model, dialect) = (&target.model.spec, target.provider.dialect());
+    let body = request.inference.upstream_body(request.native.as_deref(), model, None, dialect).ok()?;
+    let CountRequest { upstream, omitted_bytes } = body.count_request(dialect, target.vendor())?;
+    let timeout = TIMEOUT.min(limit.timeout);
+    let attempt = Attempt {
+        method: Method::POST,
+        operation: Operation::Chat,
+        credential: target.credential.index,
+        headers: request.upstream_headers_for(&target.label, &body, dialect),
+        wording: upstream,
+        deadline: node.now().plus(Span::of(timeout)),
+        permit: SendGuard::new(keys, &request.payer),
+        seal: None,
+    };
+    let call = async {
+        let response = target.provider.send(attempt).await.ok().filter(|it| it.reply() == Reply::Answer)?;
+        counted_tokens(&response.body.whole(RESPONSE_BYTES_MAX).await.ok()?)
+    };
+    let counted = CountTimeout { timeout, ..*limit }.wait_for(call).await;
+    node.metrics.provider_counted(counted.is_some());
+    let counted = counted?;
+    let margin = Tokens::new(counted.get().div_ceil(MARGIN_ONE_IN) + omitted_bytes)
+        .saturating_add(model.prompt_overhead.per_request);
+    Some(counted.saturating_add(margin).saturating_add(chat.bound_options().learned_overhead))
+}

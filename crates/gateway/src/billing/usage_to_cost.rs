@@ -1,0 +1,162 @@
+//! Turns a provider's usage into money. Pure: `settle_attempt` applies the result.
+
+use super::unit_cost_bounds;
+use quorate_catalog::{BillableUsage, MissingRate, ModelSpec, Priced, Prices, TokenClass};
+use quorate_dialect::chat::{OtherModelUsage, Usage};
+use quorate_dialect::operations::Workload;
+use quorate_domain::{PicoUsdPerToken, Tokens};
+use quorate_wallet::Cost;
+
+/// The vendors whose responses are known to state the whole bill in US dollars.
+const COST_REPORTING_VENDORS: [&str; 3] = ["openrouter", "perplexity", "xai"];
+/// The rates assumed for an unknown adviser, in pico-USD per token: the highest that Anthropic has published.
+const OTHER_INPUT_ASSUMED: PicoUsdPerToken = PicoUsdPerToken::new(15_000_000);
+const OTHER_WRITE_ASSUMED: PicoUsdPerToken = PicoUsdPerToken::new(18_750_000);
+const OTHER_OUTPUT_ASSUMED: PicoUsdPerToken = PicoUsdPerToken::new(75_000_000);
+
+/// Returns what a chat request's usage costs at a model's prices.
+pub(crate) fn chat_cost(usage: &Usage, model: &ModelSpec) -> Cost {
+    Cost { tokens: usage.total(), money: Pricing::of(model).price(usage).money }
+}
+
+/// The inputs of a charge, besides the usage.
+#[derive(Clone, Copy)]
+pub(crate) struct Pricing<'a> {
+    pub(crate) model: &'a ModelSpec,
+    /// The vendor of the model's provider.
+    pub(crate) vendor: Option<&'a str>,
+    /// The size of a non-chat request.
+    pub(crate) workload: Option<Workload>,
+    /// The prices of the usage's `other_model`, if they are known.
+    pub(crate) other_prices: Option<&'a Prices>,
+}
+
+impl<'a> Pricing<'a> {
+    /// Creates the pricing of a chat request to this model.
+    pub(crate) const fn of(model: &'a ModelSpec) -> Self {
+        Self { model, vendor: None, workload: None, other_prices: None }
+    }
+
+    /// Computes what a usage costs.
+    pub(crate) fn price(&self, usage: &Usage) -> Priced {
+        let is_trusted = |_: &_| self.vendor.is_some_and(|vendor| COST_REPORTING_VENDORS.contains(&vendor));
+        if let Some(money) = usage.stated_cost.filter(is_trusted) {
+            return Priced { money, ..Priced::default() };
+        }
+        let mut billable = by_class(usage);
+        if let Some(workload) = self.workload {
+            self.adapt(&mut billable, workload);
+        }
+        match &usage.other_model {
+            None => self.model.price.cost(&billable),
+            Some(other) => self.price_two_models(billable, other),
+        }
+    }
+
+    /// Applies the billing rules of a non-chat operation.
+    fn adapt(&self, billable: &mut BillableUsage, workload: Workload) {
+        let price = &self.model.price;
+        let reported =
+            std::mem::replace(&mut billable.units, unit_cost_bounds::requested(workload, self.model));
+        let mut move_tokens = |from: TokenClass, to: TokenClass| {
+            let tokens = std::mem::take(&mut billable.tokens[from as usize]);
+            billable.tokens[to as usize] = billable.tokens[to as usize].saturating_add(tokens);
+        };
+        match workload {
+            // These have no output. Some providers report their input only as `total_tokens`.
+            Workload::Input | Workload::Rerank { .. } => move_tokens(TokenClass::Output, TokenClass::Input),
+            // Output tokens are images, unless the provider tells the two apart.
+            Workload::Images { .. } if price.image_output.is_none() => {
+                move_tokens(TokenClass::ImageOutput, TokenClass::Output);
+            }
+            Workload::Images { .. } => {
+                if billable.tokens[TokenClass::ImageOutput as usize] == Tokens::ZERO {
+                    billable.tokens.swap(TokenClass::Output as usize, TokenClass::ImageOutput as usize);
+                }
+            }
+            Workload::Speech { .. } => move_tokens(TokenClass::Output, TokenClass::AudioOutput),
+            // With only `audio_input`, a second is billed as one audio token.
+            Workload::Transcription { .. } => {
+                if price.per_second.is_some() || price.audio_input.is_none() {
+                    billable.units.seconds = reported.seconds;
+                }
+            }
+        }
+        billable.units.searches = reported.searches;
+        if unit_cost_bounds::replaces_tokens(billable.units) {
+            billable.tokens = Default::default();
+        }
+    }
+
+    /// Prices the other model's tokens at its own rates, and the rest at this model's.
+    fn price_two_models(&self, mut own: BillableUsage, other: &OtherModelUsage) -> Priced {
+        let mut other_part = BillableUsage { region: own.region, ..BillableUsage::default() };
+        for (class, tokens) in [
+            (TokenClass::Input, other.input_tokens),
+            (TokenClass::CachedInput, other.cached_tokens),
+            (TokenClass::CacheWrite, other.cache_write_tokens.saturating_sub(other.cache_write_1h_tokens)),
+            (TokenClass::CacheWrite1h, other.cache_write_1h_tokens),
+            (TokenClass::Output, other.output_tokens),
+        ] {
+            let tokens = tokens.min(own.tokens[class as usize]);
+            own.tokens[class as usize] = own.tokens[class as usize].saturating_sub(tokens);
+            other_part = other_part.with(class, tokens);
+        }
+        own.prompt = own.prompt.saturating_sub(other_part.prompt);
+        let own = self.model.price.cost(&own);
+        let other_part = self
+            .other_prices
+            .map_or_else(|| self.price_unknown_model(&other_part), |known| known.cost(&other_part));
+        Priced {
+            money: own.money.saturating_add(other_part.money),
+            missing: own.missing.union(other_part.missing),
+        }
+    }
+
+    fn price_unknown_model(&self, usage: &BillableUsage) -> Priced {
+        let assumed = Prices {
+            input: OTHER_INPUT_ASSUMED,
+            cache_write: Some(OTHER_WRITE_ASSUMED),
+            output: OTHER_OUTPUT_ASSUMED,
+            ..Prices::default()
+        };
+        let money = assumed.cost(usage).money.max(self.model.price.cost(usage).money);
+        let mut priced = Priced { money, ..Priced::default() };
+        priced.missing.insert(MissingRate::OtherModel);
+        priced
+    }
+}
+
+/// Splits a usage into the classes that have rates.
+fn by_class(usage: &Usage) -> BillableUsage {
+    let (uncached, cached, written, shown) =
+        (usage.uncached(), usage.cached_text(), usage.cache_write_text(), usage.visible_output());
+    let cached_image = usage.cached_image.min(cached);
+    let image = usage.image_prompt.saturating_sub(cached_image).min(uncached);
+    let (written_1h, image_output) = (usage.written_1h.min(written), usage.image_completion.min(shown));
+    let tokens = TokenClass::ALL.map(|class| match class {
+        TokenClass::Input => uncached.saturating_sub(image),
+        TokenClass::CachedInput => cached.saturating_sub(cached_image),
+        TokenClass::CacheWrite => written.saturating_sub(written_1h),
+        TokenClass::CacheWrite1h => written_1h,
+        TokenClass::AudioInput => usage.uncached_audio(),
+        TokenClass::CachedAudioInput => usage.cached_audio,
+        TokenClass::ImageInput => image,
+        TokenClass::CachedImageInput => cached_image,
+        TokenClass::Output => shown.saturating_sub(image_output),
+        TokenClass::Reasoning => usage.reasoning,
+        TokenClass::AudioOutput => usage.audio_completion,
+        TokenClass::ImageOutput => image_output,
+    });
+    BillableUsage {
+        prompt: usage.prompt,
+        tokens,
+        service_tier: usage.tier,
+        region: usage.region,
+        tool_calls: usage.tool_calls,
+        units: usage.units,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,54 @@
+//! The client's side of a direct call: its key, headers, URL and body.
+
+use crate::admission::{Coverage, SendGuard};
+use crate::error::{RequestError, excerpt};
+use crate::pipeline::{ExchangeGuard, Services};
+use crate::request::Attributes;
+use crate::request::stored_id_mapping::OwnerIdSealer;
+use bytes::Bytes;
+use http::{HeaderMap, Uri};
+use parking_lot::Mutex;
+use quorate_catalog::{ApiKey, Deposit, DepositKind};
+use quorate_domain::{Name, Secret};
+use std::sync::Arc;
+
+/// An authenticated request that goes to a provider without a route.
+pub(crate) struct DirectRequest {
+    pub(crate) services: Arc<Services>,
+    pub(crate) key: Arc<ApiKey>,
+    pub(crate) headers: Arc<Secret<HeaderMap>>,
+    pub(crate) body: Bytes,
+    pub(crate) uri: Uri,
+    /// Shared, so that a batch can add its charge even if the client disconnects.
+    pub(crate) exchange: Mutex<ExchangeGuard>,
+    /// The client's headers that providers may see, and the request id.
+    pub(super) upstream_headers: HeaderMap,
+}
+
+impl DirectRequest {
+    /// Returns the attributes that conditional targets match on. A direct call has no body for a model.
+    pub(crate) fn attributes(&self) -> Attributes<'_> {
+        Attributes::new(&self.key, None, self.headers.expose(), &[])
+    }
+
+    /// Unseals the id of a stored object, which must belong to this key's owner and be of one of these kinds.
+    pub(crate) fn unseal(&self, id: &str, kinds: &[DepositKind]) -> Result<Deposit, RequestError> {
+        let found = self.services.node.catalog().open(id, &self.key);
+        let found = found.filter(|object| kinds.contains(&object.kind));
+        found.ok_or_else(|| RequestError::UnknownId(excerpt(id)))
+    }
+
+    pub(crate) fn sealer(&self, provider: &Name) -> OwnerIdSealer {
+        OwnerIdSealer::new(&self.services.node, &self.key, provider)
+    }
+
+    /// Returns the query with its leading `?`, or an empty string.
+    pub(crate) fn query(&self) -> String {
+        self.uri.query().map(|query| format!("?{query}")).unwrap_or_default()
+    }
+
+    /// Creates the guard for one call.
+    pub(crate) fn send_guard(&self) -> Arc<SendGuard> {
+        SendGuard::with_coverage(&self.services.admission.keys, &self.headers, &self.key, Coverage::Unlimited)
+    }
+}

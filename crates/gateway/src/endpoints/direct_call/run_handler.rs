@@ -1,0 +1,41 @@
+//! Runs the handler of a direct call between the pipeline's `authenticate` and `finish` stages.
+
+use super::client_request::DirectRequest;
+use crate::admission::Coverage;
+use crate::error::RequestError;
+use crate::pipeline::{Accepted, Authenticated, Services, accept, authenticate, finish};
+use crate::request::{Kind, X_REQUEST_ID};
+use axum::extract::Request;
+use axum::response::Response;
+use parking_lot::Mutex;
+use quorate_dialect::ClientApi;
+use quorate_domain::Secret;
+use std::sync::Arc;
+
+/// Authenticates a request, and responds with the result of `handle`.
+pub(crate) async fn serve(
+    services: Arc<Services>,
+    request: Request,
+    handle: impl AsyncFnOnce(&DirectRequest) -> Result<Response, RequestError>,
+) -> Response {
+    let Services { node, limits, admission, .. } = &*services;
+    let Accepted { mut exchange, responder, request } =
+        accept(node, Kind::Direct, ClientApi::OpenAi, request);
+    let authenticated = async {
+        let Authenticated { key, head, body } =
+            authenticate(&admission.keys, limits, &mut exchange, request?).await?;
+        // No grant limits a direct call, so it needs a lease unless its key stays open without a quorum.
+        let key = admission.keys.recheck(&key, &head.headers, Coverage::Unlimited)?;
+        Ok::<_, RequestError>(Authenticated { key, head, body })
+    };
+    let Authenticated { key, head, body } = match authenticated.await {
+        Ok(request) => request,
+        Err(error) => return responder.respond(finish(exchange, error.into())).await,
+    };
+    let mut upstream_headers = quorate_upstream::forwardable(&head.headers);
+    upstream_headers.insert(X_REQUEST_ID, exchange.label.id.header());
+    let (uri, headers, exchange) = (head.uri, Arc::new(Secret::new(head.headers)), Mutex::new(exchange));
+    let request = DirectRequest { services, key, headers, body, uri, exchange, upstream_headers };
+    let outcome = handle(&request).await.into();
+    responder.respond(finish(request.exchange.into_inner(), outcome)).await
+}

@@ -1,0 +1,96 @@
+//! Lists a client's files or batches. A provider lists the objects of all the gateway's clients, so only
+//! entries with the client's owner tag are returned.
+
+use super::owner_tag::{StoredObject, client_view, owner_tag};
+use super::provider_lookup::storage_provider;
+use crate::endpoints::direct_call::{DirectRequest, ProviderCall, encode_id};
+use crate::error::RequestError;
+use crate::request::response_from;
+use axum::response::Response;
+use bytes::Bytes;
+use quorate_catalog::DepositKind;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+/// The most pages to search for an entry of the client. After that, the client gets an empty page with the
+/// provider's `has_more`.
+const PAGES_MAX: usize = 50;
+
+/// A page of a provider's list.
+#[derive(Deserialize)]
+struct ProviderPage<'a> {
+    #[serde(borrow)]
+    data: Vec<&'a RawValue>,
+    #[serde(default)]
+    has_more: bool,
+}
+
+/// A page of the list for the client.
+#[derive(Serialize)]
+struct ClientPage<'a> {
+    object: &'static str,
+    data: Vec<&'a RawValue>,
+    has_more: bool,
+    first_id: Option<String>,
+    last_id: Option<String>,
+}
+
+/// Returns the client's entries from the provider's list at `path`.
+pub(super) async fn list_own(
+    request: &DirectRequest,
+    path: &str,
+    kinds: &[DepositKind],
+) -> Result<Response, RequestError> {
+    let (provider, tag) = (storage_provider(request)?, owner_tag(request)?);
+    let (mut after, query) = split_query(request, kinds)?;
+    let mut pages = 0;
+    loop {
+        pages += 1;
+        let cursor = after.as_ref().map(|id| format!("&after={}", encode_id(id))).unwrap_or_default();
+        let response = ProviderCall::get(format!("{path}?{query}{cursor}")).send(request, &provider).await?;
+        let (body, status, headers) = match response.buffer().await {
+            Ok(buffered) => buffered,
+            Err(error) => return error.into_result(),
+        };
+        let bad_response = || RequestError::ProviderBadAnswer(provider.to_string());
+        let page: ProviderPage<'_> = serde_json::from_slice(&body).map_err(|_| bad_response())?;
+        let is_own = |entry: &&&RawValue| entry.get().contains(&tag);
+        let own: Vec<_> = page
+            .data
+            .iter()
+            .filter(is_own)
+            .map(|entry| {
+                client_view(request, &Bytes::copy_from_slice(entry.get().as_bytes()), &provider, &tag)
+            })
+            .collect();
+        let is_last = !page.has_more || page.data.is_empty() || pages == PAGES_MAX;
+        if !own.is_empty() || is_last {
+            let body = encode_page(&own, page.has_more).ok_or_else(bad_response)?;
+            return Ok(response_from(status, headers, body.into()));
+        }
+        after = page.data.last().and_then(|last| id_of(last.get().as_bytes()));
+    }
+}
+
+/// Returns the unsealed `after` cursor, and the rest of the query.
+fn split_query(
+    request: &DirectRequest,
+    kinds: &[DepositKind],
+) -> Result<(Option<String>, String), RequestError> {
+    let query = request.uri.query().unwrap_or_default();
+    let (cursors, rest): (Vec<_>, Vec<_>) = query.split('&').partition(|part| part.starts_with("after="));
+    let after = cursors.last().and_then(|cursor| cursor.strip_prefix("after=")).filter(|id| !id.is_empty());
+    let after = after.map(|id| request.unseal(id, kinds)).transpose()?;
+    Ok((after.map(|object| object.id), rest.join("&")))
+}
+
+fn id_of(entry: &[u8]) -> Option<String> {
+    serde_json::from_slice::<StoredObject>(entry).ok().map(|entry| entry.id)
+}
+
+fn encode_page(own: &[Bytes], has_more: bool) -> Option<Vec<u8>> {
+    let data = own.iter().map(|entry| serde_json::from_slice(entry)).collect::<Result<Vec<&RawValue>, _>>();
+    let ids = [own.first(), own.last()].map(|entry| entry.and_then(|entry| id_of(entry)));
+    let [first_id, last_id] = ids;
+    serde_json::to_vec(&ClientPage { object: "list", data: data.ok()?, has_more, first_id, last_id }).ok()
+}

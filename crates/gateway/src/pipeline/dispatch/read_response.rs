@@ -1,0 +1,204 @@
+//! Reads enough of a provider's response to know whether the attempt succeeded.
+
+use super::settle_failure;
+use super::state::DispatchState;
+use crate::billing::WithoutUsage;
+use crate::error::RequestError;
+use crate::pipeline::provider_response::{
+    AudioStream, EventStream, NoContent, ProviderResponse, SentAttempt,
+};
+use crate::pipeline::services::Services;
+use crate::request::{Charged, FailedAttempt, is_event_stream, response_from};
+use crate::telemetry::Phase;
+use http::HeaderValue;
+use http::header::CONTENT_TYPE;
+use quorate_dialect::chat::{error_event_to_body, read_response};
+use quorate_routing::Cause;
+use quorate_upstream::{AttemptError, Reply, UpstreamResponse};
+
+/// The largest buffered response. It holds the embeddings of thousands of texts.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
+
+/// Processes the result of sending. `response` is `None` if the attempt was abandoned before the response
+/// began.
+///
+/// A failed attempt is settled on return. Wherever the provider's connection is still open, it is closed
+/// before the attempt's permits are released (I11).
+pub(super) async fn receive(
+    state: &mut DispatchState<'_>,
+    sent: SentAttempt,
+    response: Option<Result<UpstreamResponse, AttemptError>>,
+) -> Result<ProviderResponse, FailedAttempt> {
+    let services = state.services;
+    let Some(Ok(response)) = response else {
+        // Boxed, as are the other rare paths, so that they do not enlarge the future of every request.
+        return Err(Box::pin(not_received(services, sent, response.and_then(Result::err))).await);
+    };
+    match response.reply() {
+        // An idempotency record needs the whole audio.
+        Reply::Answer if is_audio(&response) && state.request.idempotency_key.is_none() => {
+            Box::pin(begin_audio(state, sent, response)).await
+        }
+        Reply::Answer if is_event_stream(&response.headers) => begin_events(state, sent, response).await,
+        Reply::Answer => read_buffered(state, sent, response).await,
+        Reply::CredentialsRefused | Reply::Refused | Reply::Unexpected => {
+            Err(Box::pin(settle_failure::error_response(services, &sent.target, sent.reserved, response))
+                .await)
+        }
+    }
+}
+
+/// Settles an attempt without a response. If the guard has not let it through by now, it is never sent and is
+/// free.
+async fn not_received(services: &Services, sent: SentAttempt, error: Option<AttemptError>) -> FailedAttempt {
+    let SentAttempt { target, guard, reserved, .. } = sent;
+    match error {
+        Some(AttemptError::Withheld { .. }) => {
+            services.settler.cancel(reserved);
+            guard.rejection().unwrap_or(RequestError::NotFresh).into()
+        }
+        Some(error) => {
+            let error = if guard.try_cancel() { error.unsent() } else { error };
+            settle_failure::no_response(services, &target, reserved, &error).await
+        }
+        None if guard.try_cancel() => {
+            services.settler.cancel(reserved);
+            FailedAttempt::Abandoned { charged: Charged::NOTHING }
+        }
+        None => FailedAttempt::Abandoned { charged: services.settler.charge_in_full(reserved).await },
+    }
+}
+
+fn is_audio(response: &UpstreamResponse) -> bool {
+    let content_type = response.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    content_type.is_some_and(|kind| kind.starts_with("audio/"))
+}
+
+/// Reads a whole response, and settles it.
+async fn read_buffered(
+    state: &mut DispatchState<'_>,
+    sent: SentAttempt,
+    response: UpstreamResponse,
+) -> Result<ProviderResponse, FailedAttempt> {
+    let (services, SentAttempt { target, reserved, mut disconnect, .. }) = (state.services, sent);
+    let UpstreamResponse { status, headers, body, .. } = response;
+    let read = tokio::select! {
+        biased;
+        read = body.whole(RESPONSE_BYTES_MAX) => Some(read),
+        () = disconnect.expired(state.client, &*services.node.clock) => None,
+    };
+    let body = match read {
+        Some(Ok(body)) => body,
+        Some(Err(error)) => {
+            return Err(settle_failure::no_response(services, &target, reserved, &error).await);
+        }
+        None => {
+            return Err(FailedAttempt::Abandoned {
+                charged: services.settler.charge_in_full(reserved).await,
+            });
+        }
+    };
+    state.exchange.skip_wait();
+    let summary = read_response(&body);
+    let did_work = summary.error.is_none() || summary.is_broken_off;
+    let without_usage = if did_work { WithoutUsage::BOUND } else { WithoutUsage::Nothing };
+    let charged = services.settler.settle(reserved, summary.usage, &target, without_usage).await;
+    if let Some(error) = &summary.error {
+        return Err(settle_failure::embedded_error(services, &target, error, (headers, body), charged));
+    }
+    if summary.is_broken_off {
+        return Err(settle_failure::aborted(&target, charged));
+    }
+    state.exchange.usage = summary.usage.found();
+    state.exchange.add_charge(charged);
+    state.exchange.end_phase(Phase::Settle);
+    Ok(ProviderResponse::Buffered(response_from(status, headers, body.into())))
+}
+
+/// Reads an event stream up to its first content.
+async fn begin_events(
+    state: &mut DispatchState<'_>,
+    sent: SentAttempt,
+    response: UpstreamResponse,
+) -> Result<ProviderResponse, FailedAttempt> {
+    let inference = &state.request.inference;
+    let extent = inference.output_extent(&sent.target.model.spec, sent.reserved.lowered_limit);
+    let mut stream = Box::new(EventStream::new(response, sent, extent, inference.wants_usage_chunk()));
+    match stream.read_to_content(state.client, &*state.services.node.clock).await {
+        Ok(()) => Ok(ProviderResponse::Events(stream)),
+        Err(reason) => Err(Box::pin(abandon_events(state.services, stream, reason)).await),
+    }
+}
+
+/// Settles a stream that brought no content. The client has seen none of it.
+async fn abandon_events(services: &Services, stream: Box<EventStream>, reason: NoContent) -> FailedAttempt {
+    // A model that aborted had started, and may have reasoned for long without any output.
+    let (usage, without_usage) = if stream.reader.progress().is_broken_off {
+        (stream.final_usage(true), WithoutUsage::AtLeast(stream.assumed_cost()))
+    } else {
+        (stream.reader.progress().usage, WithoutUsage::Nothing)
+    };
+    let EventStream {
+        body,
+        reader,
+        attempt: SentAttempt { target, reserved, .. },
+        mut headers,
+        final_event,
+        ..
+    } = *stream;
+    drop(body);
+    let settler = &services.settler;
+    match reason {
+        NoContent::Connection(error) => {
+            settle_failure::no_response(services, &target, reserved, &error).await
+        }
+        NoContent::Empty => {
+            settle_failure::invalid_response(&target, Cause::Broken, settler.charge_in_full(reserved).await)
+        }
+        NoContent::Aborted => {
+            settle_failure::aborted(&target, settler.settle(reserved, usage, &target, without_usage).await)
+        }
+        NoContent::Abandoned => FailedAttempt::Abandoned { charged: settler.charge_in_full(reserved).await },
+        NoContent::ErrorEvent => {
+            let charged = settler.settle(reserved, usage, &target, without_usage).await;
+            let error = reader.progress().error.clone().unwrap_or_default();
+            headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+            settle_failure::embedded_error(
+                services,
+                &target,
+                &error,
+                (headers, error_event_to_body(&final_event)),
+                charged,
+            )
+        }
+    }
+}
+
+/// Waits for the first chunk of audio. Until then another target can still be tried.
+async fn begin_audio(
+    state: &mut DispatchState<'_>,
+    mut attempt: SentAttempt,
+    response: UpstreamResponse,
+) -> Result<ProviderResponse, FailedAttempt> {
+    let services = state.services;
+    let UpstreamResponse { status, headers, mut body, .. } = response;
+    let read = tokio::select! {
+        biased;
+        read = body.piece() => Some(read),
+        () = attempt.disconnect.expired(state.client, &*services.node.clock) => None,
+    };
+    if let Some(Ok(first_chunk)) = read {
+        return Ok(ProviderResponse::Audio(Box::new(AudioStream {
+            status,
+            headers,
+            body,
+            first_chunk,
+            attempt,
+        })));
+    }
+    drop(body);
+    Err(match read.and_then(Result::err) {
+        Some(error) => settle_failure::no_response(services, &attempt.target, attempt.reserved, &error).await,
+        None => FailedAttempt::Abandoned { charged: services.settler.charge_in_full(attempt.reserved).await },
+    })
+}

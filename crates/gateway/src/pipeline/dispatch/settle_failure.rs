@@ -1,0 +1,154 @@
+//! Settles and logs an attempt that its provider failed, and builds the error that the client may get.
+
+use super::classify_failure;
+use crate::billing::{AttemptReservation, WithoutUsage};
+use crate::error::{RequestError, attempt_error, mark_as_providers};
+use crate::pipeline::services::Services;
+use crate::request::{Charged, FailedAttempt, response_from};
+use crate::targets::Target;
+use axum::response::IntoResponse;
+use bytes::Bytes;
+use http::{HeaderMap, StatusCode};
+use quorate_dialect::chat::{ProviderError, ResponseSummary, read_response};
+use quorate_routing::{AttemptFailure, Cause};
+use quorate_upstream::{AttemptError, Refusal, Reply, UpstreamResponse};
+
+/// The largest error body that is passed on.
+pub(crate) const ERROR_BYTES_MAX: usize = 256 << 10;
+
+/// Handles an attempt that got no response. It is charged in full if the provider may have received it.
+pub(crate) async fn no_response(
+    services: &Services,
+    target: &Target,
+    reserved: AttemptReservation,
+    error: &AttemptError,
+) -> FailedAttempt {
+    let charged = if error.may_have_been_charged() {
+        services.settler.charge_in_full(reserved).await
+    } else {
+        services.settler.cancel(reserved);
+        Charged::NOTHING
+    };
+    let label = &target.label;
+    tracing::warn!(request = label.request(), key = label.key(), route = label.route(), %error, "attempt failed");
+    FailedAttempt::target(classify_failure::cause_of_attempt_error(error), attempt_error(error), charged)
+}
+
+/// Handles a response whose status is not a success. The provider's connection is closed before settling
+/// (I11).
+pub(crate) async fn error_response(
+    services: &Services,
+    target: &Target,
+    reserved: AttemptReservation,
+    response: UpstreamResponse,
+) -> FailedAttempt {
+    let status = response.status;
+    match response.reply() {
+        Reply::Refused => {
+            provider_error(services, target, reserved, response.refusal(ERROR_BYTES_MAX).await).await
+        }
+        Reply::CredentialsRefused => {
+            drop(response);
+            credentials_rejected(services, target, reserved, status)
+        }
+        Reply::Answer | Reply::Unexpected => {
+            drop(response);
+            invalid_response(
+                target,
+                Cause::Status(status.as_u16()),
+                services.settler.charge_in_full(reserved).await,
+            )
+        }
+    }
+}
+
+/// Handles a provider's error, which the client gets unchanged if no other target does better.
+///
+/// Reported usage is charged. Without usage the attempt is free, unless the status means that a proxy timed
+/// out.
+async fn provider_error(
+    services: &Services,
+    target: &Target,
+    reserved: AttemptReservation,
+    refusal: Refusal,
+) -> FailedAttempt {
+    let Refusal { reply, status, mut headers, retry_after, body } = refusal;
+    if reply == Reply::CredentialsRefused {
+        return credentials_rejected(services, target, reserved, status);
+    }
+    mark_as_providers(&mut headers, retry_after);
+    let ResponseSummary { usage, error, .. } = read_response(&body);
+    let in_body = error
+        .as_ref()
+        .and_then(classify_failure::cause_in_body)
+        .filter(|_| matches!(status.as_u16(), 400 | 413 | 422));
+    let by_rule = || target.config.spec.retry.of(status.as_u16()).map(Cause::Ruled);
+    let cause = in_body.or_else(by_rule).unwrap_or(Cause::Status(status.as_u16()));
+    let charged = if classify_failure::is_proxy_timeout(status) && usage.found().is_none() {
+        services.settler.charge_in_full(reserved).await
+    } else {
+        services.settler.settle(reserved, usage, target, WithoutUsage::Nothing).await
+    };
+    target.failed(
+        AttemptFailure { retry_after, ..cause.into() },
+        response_from(status, headers, body.into()),
+        charged,
+    )
+}
+
+/// Handles an error inside a response with a success status, as if it had come with its own status.
+pub(crate) fn embedded_error(
+    services: &Services,
+    target: &Target,
+    error: &ProviderError,
+    (mut headers, body): (HeaderMap, Bytes),
+    charged: Charged,
+) -> FailedAttempt {
+    let (cause, status) =
+        (classify_failure::cause_of_embedded(error), classify_failure::status_of_embedded(error));
+    if cause.refuses_us() {
+        report_rejected_credentials(services, target, status);
+        return FailedAttempt::target(cause, RequestError::CredentialsExhausted, charged);
+    }
+    mark_as_providers(&mut headers, None);
+    target.failed(cause.into(), response_from(status, headers, body.into()), charged)
+}
+
+/// Handles a model that aborted before the client had any content.
+pub(super) fn aborted(target: &Target, charged: Charged) -> FailedAttempt {
+    let provider = target.provider.name().to_string();
+    let error = RequestError::ProviderUnreachable { provider, may_have_been_charged: true };
+    target.failed(Cause::BrokenOff.into(), error.into_response(), charged)
+}
+
+/// Handles a response that does not follow the provider's API.
+pub(super) fn invalid_response(target: &Target, cause: Cause, charged: Charged) -> FailedAttempt {
+    let error = RequestError::ProviderBadAnswer(target.provider.name().to_string());
+    target.failed(cause.into(), error.into_response(), charged)
+}
+
+fn credentials_rejected(
+    services: &Services,
+    target: &Target,
+    reserved: AttemptReservation,
+    status: StatusCode,
+) -> FailedAttempt {
+    services.settler.cancel(reserved);
+    report_rejected_credentials(services, target, status);
+    let cause = if status == StatusCode::FORBIDDEN { Cause::NotPermitted } else { Cause::CredentialsRefused };
+    FailedAttempt::target(cause, RequestError::CredentialsExhausted, Charged::NOTHING)
+}
+
+fn report_rejected_credentials(services: &Services, target: &Target, status: StatusCode) {
+    let Target { provider, label, .. } = target;
+    services.targets.providers.reload_credentials(provider.name());
+    tracing::error!(
+        request = label.request(),
+        key = label.key(),
+        route = label.route(),
+        provider = %provider.name(),
+        credential = provider.credential_shown(target.credential.index),
+        status = status.as_u16(),
+        "the provider refuses our credentials"
+    );
+}

@@ -1,0 +1,137 @@
+//! Forwards a provider's event stream to the client.
+//!
+//! A client that disconnects does not end the stream at once. The provider keeps billing, and the usage at
+//! the end of the stream is worth a short wait.
+
+use super::end_stream::{Stop, end};
+use super::services::RelayServices;
+use crate::error::{RequestError, attempt_error};
+use crate::pipeline::deduplicate::IdempotencyRecord;
+use crate::pipeline::provider_response::EventStream;
+use crate::request::{Client, Exchange, Outcome, StreamSender};
+use bytes::Bytes;
+use quorate_dialect::chat::StreamEnd;
+use quorate_domain::Clock;
+
+/// Relays the stream to its end, and settles it.
+pub(super) async fn relay(
+    services: &RelayServices<'_>,
+    exchange: &mut Exchange,
+    mut stream: Box<EventStream>,
+    mut record: Option<Box<IdempotencyRecord>>,
+    client: &mut Client,
+) -> Outcome {
+    let _open = services.node.metrics.stream_open();
+    let status = stream.status;
+    if let Some(record) = &mut record {
+        record.capture_head(status, &stream.headers);
+    }
+    let mut sender = client.start_stream(status, std::mem::take(&mut stream.headers));
+    let mut forwarder = Forwarder { stream: &mut stream, sender: &mut sender, record: record.as_deref_mut() };
+    let stop = forwarder.run(&*services.node.clock).await.unwrap_or_else(Stop::Interrupted);
+    exchange.skip_wait();
+    end(services, exchange, (stream, stop), record, sender).await;
+    Outcome::streamed(status)
+}
+
+/// Copies events from the provider to the client. Its methods fail with the reason when the stream is
+/// interrupted.
+struct Forwarder<'a> {
+    stream: &'a mut EventStream,
+    sender: &'a mut StreamSender,
+    record: Option<&'a mut IdempotencyRecord>,
+}
+
+/// The result of one read from the provider.
+enum Read {
+    Chunk(Bytes),
+    End,
+    Broken(RequestError),
+    /// The client has disconnected, and the grace period is over.
+    Abandoned,
+}
+
+impl Forwarder<'_> {
+    /// Forwards every event but the final one.
+    async fn run(&mut self, clock: &dyn Clock) -> Result<Stop, RequestError> {
+        if self.stream.attempt.guard.cuts_streams() {
+            self.stream.attempt.guard.check()?;
+        }
+        let buffered = self.stream.buffered.split().freeze();
+        self.send(buffered).await?;
+        while self.stream.final_event.is_empty() && !self.stream.reader.progress().done {
+            if self.stream.extent.is_ignored_by(self.stream.reader.progress().min_tokens()) {
+                return Ok(Stop::LimitIgnored);
+            }
+            let (events, is_end) = match self.read(clock).await? {
+                Read::Chunk(chunk) => match self.stream.reader.feed(&chunk) {
+                    Ok(events) => (events, false),
+                    Err(_too_long) => break,
+                },
+                Read::End => (self.stream.reader.close(), true),
+                Read::Broken(error) => return Ok(Stop::ByProvider(Some(error))),
+                Read::Abandoned if matches!(self.stream.reader.end(), StreamEnd::Cut) => {
+                    return Ok(Stop::ClientGone);
+                }
+                // Every choice has finished, so the response is complete even without the provider's final
+                // event.
+                Read::Abandoned => break,
+            };
+            self.send(events.forward).await?;
+            self.stream.final_event = events.last;
+            if is_end {
+                break;
+            }
+        }
+        Ok(Stop::ByProvider(None))
+    }
+
+    /// Sends a chunk. A slow client cannot hold the stream open past a revocation or the response's timeout.
+    async fn send(&mut self, chunk: Bytes) -> Result<(), RequestError> {
+        if let Some(record) = &mut self.record {
+            record.capture_chunk(&chunk);
+        }
+        let (time_left, timeout) = self.stream.body.time_left();
+        tokio::select! {
+            biased;
+            reason = self.stream.attempt.interrupted() => Err(reason),
+            () = self.sender.send(chunk) => Ok(()),
+            () = tokio::time::sleep(time_left) => Err(attempt_error(&timeout)),
+        }
+    }
+
+    async fn read(&mut self, clock: &dyn Clock) -> Result<Read, RequestError> {
+        let EventStream { body, attempt, .. } = &mut *self.stream;
+        let read = if self.sender.is_connected() {
+            tokio::select! {
+                // The interruption comes first, so that no chunk is forwarded after it.
+                biased;
+                reason = attempt.interrupted() => return Err(reason),
+                // The next read takes the branch below.
+                () = self.sender.disconnected() => return Ok(Read::Chunk(Bytes::new())),
+                read = body.piece() => read,
+            }
+        } else {
+            let grace = attempt.disconnect.grace_left(clock.mono());
+            // A zero timeout would still accept every chunk that is ready, without end.
+            if grace.is_zero() {
+                return Ok(Read::Abandoned);
+            }
+            tokio::select! {
+                () = attempt.disconnect.cut_off() => return Ok(Read::Abandoned),
+                read = tokio::time::timeout(grace, body.piece()) => match read {
+                    Ok(read) => read,
+                    Err(_elapsed) => return Ok(Read::Abandoned),
+                },
+            }
+        };
+        Ok(match read {
+            Ok(Some(chunk)) => Read::Chunk(chunk),
+            Ok(None) => Read::End,
+            Err(error) => {
+                attempt.log_broken_stream(&error);
+                Read::Broken(attempt_error(&error))
+            }
+        })
+    }
+}

@@ -1,0 +1,126 @@
+//! The request path as its node sees it: construction, the router, background tasks and draining.
+
+use crate::limit_settings::Limits;
+use crate::node_context::NodeContext;
+use crate::pipeline::Services;
+use crate::targets::health_checks::HealthChecker;
+use crate::telemetry::{Gauges, Metrics};
+use crate::{endpoints, receive_provider_hints};
+use axum::Router;
+use quorate_domain::Clock;
+use quorate_gateway_funds::Funds;
+use quorate_gateway_replica::Replica;
+use quorate_upstream::Upstream;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The dependencies and settings of a [`Proxy`].
+pub struct Parts {
+    /// The node's copy of the configuration and the budgets.
+    pub replica: Arc<dyn Replica>,
+    /// The node's grants.
+    pub funds: Funds,
+    /// The connections to providers.
+    pub upstream: Upstream,
+    /// The node's clock.
+    pub clock: Arc<dyn Clock>,
+    /// The limits of requests.
+    pub limits: Limits,
+    /// The request metrics.
+    pub metrics: Arc<Metrics>,
+    /// Whether responses carry the `x-quorate-*` headers that describe how they were served.
+    pub answer_details: bool,
+}
+
+/// The request path of a node.
+pub struct Proxy {
+    services: Arc<Services>,
+}
+
+impl Proxy {
+    /// Creates a request path that accepts requests at once.
+    #[must_use]
+    pub fn new(
+        Parts { replica, funds, upstream, clock, limits, metrics, answer_details }: Parts,
+    ) -> Arc<Self> {
+        let node = NodeContext::new(replica, funds, clock, metrics);
+        Arc::new(Self { services: Arc::new(Services::new(node, upstream, limits, answer_details)) })
+    }
+
+    /// Returns the routes of the client port.
+    pub fn router(self: &Arc<Self>) -> Router {
+        endpoints::router().with_state(Arc::clone(&self.services))
+    }
+
+    /// Runs the health checks of providers until the future is dropped.
+    pub async fn check_providers(self: Arc<Self>) {
+        self.health_checker().run().await;
+    }
+
+    /// Applies what other nodes gossip about providers, until the replica stops.
+    pub async fn receive_gossip(self: Arc<Self>) {
+        let Services { node, targets, estimates, .. } = &*self.services;
+        receive_provider_hints::receive(node, targets, &estimates.overheads).await;
+    }
+
+    /// Returns whether the node has a ledger session, and can therefore spend budgets.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.services.node.funds.is_open()
+    }
+
+    /// Returns the number of requests in flight, including those whose body is still being read.
+    #[must_use]
+    pub fn in_flight(&self) -> usize {
+        self.services.node.drain.in_flight()
+    }
+
+    /// Returns whether the node has begun to drain.
+    #[must_use]
+    pub fn is_draining(&self) -> bool {
+        self.services.node.drain.is_draining()
+    }
+
+    /// Fails the readiness probe, so that load balancers choose other nodes. Requests are still served.
+    pub fn begin_drain(&self) {
+        self.services.node.drain.begin();
+    }
+
+    /// Rejects requests that queue for budget. Another node can serve them before this one would cut them
+    /// off.
+    pub fn reject_queued(&self) {
+        self.services.node.drain.reject_queued();
+    }
+
+    /// Rejects new and queued requests. Running requests continue, and the listener stays open for
+    /// [`Self::reopen`].
+    pub fn close(&self) {
+        self.services.node.drain.close();
+    }
+
+    /// Accepts requests again after a cancelled drain.
+    pub fn reopen(&self) {
+        self.services.node.drain.reopen();
+    }
+
+    /// Waits until every request has ended and is settled.
+    ///
+    /// Requests that still run after `grace` are cut off: their clients get an error, and unknown usage is
+    /// charged in full. Returns their number.
+    pub async fn finish(&self, grace: Duration) -> usize {
+        self.services.node.drain.finish(grace).await
+    }
+
+    /// Updates the gauges to the current state of budgets, grants and providers.
+    pub(crate) fn observe(&self, gauges: &Gauges) {
+        let Services { node, targets, .. } = &*self.services;
+        gauges.read(&*node.replica, &node.funds, node.now());
+        gauges.read_credentials(targets.providers.credential_states(&targets.health));
+        gauges.read_providers(self.health_checker().results());
+    }
+
+    fn health_checker(&self) -> HealthChecker<'_> {
+        let Services { node, targets, .. } = &*self.services;
+        HealthChecker { node, providers: &targets.providers, health: &targets.health }
+    }
+}

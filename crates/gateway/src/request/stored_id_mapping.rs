@@ -1,0 +1,114 @@
+//! Maps between the ids that clients see for stored objects (responses, files, batches) and the providers'
+//! ids.
+//!
+//! A client's id is sealed, so that only keys of the same owner can open it ([`quorate_catalog::Deposit`]).
+//! Requests have their ids opened and go to the provider that stores the objects. Responses have their ids
+//! sealed.
+
+use crate::error::{RequestError, excerpt};
+use crate::node_context::NodeContext;
+use bytes::Bytes;
+use quorate_catalog::{ApiKey, Deposit, DepositKind};
+use quorate_dialect::ClientApi;
+use quorate_dialect::operations::{IdSealer, UnsealError, may_reference_stored_objects, unseal_ids};
+use quorate_domain::Name;
+use std::fmt;
+use std::sync::Arc;
+
+/// Replaces the sealed ids in a request body with the provider's. Also returns that provider, if there were
+/// any.
+///
+/// # Errors
+/// An id is unknown, belongs to another owner, or is stored at another provider than the rest.
+pub(crate) fn open_in_body(
+    node: &NodeContext,
+    api: ClientApi,
+    key: &ApiKey,
+    body: Bytes,
+) -> Result<(Bytes, Option<Name>), RequestError> {
+    if !may_reference_stored_objects(api, &body) {
+        return Ok((body, None));
+    }
+    let mut provider = None;
+    let open_id = |id: &str| match api {
+        ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions | ClientApi::Responses => {
+            open(node, id, key, &mut provider)
+        }
+        // The gateway issues no ids in these APIs.
+        ClientApi::Anthropic | ClientApi::Gemini => None,
+    };
+    let body = unseal_ids(api, &body, open_id).map_err(open_error)?;
+    Ok((body, provider))
+}
+
+/// Returns the provider's id for an object that is stored at `provider`. Sets `provider` if it is `None`.
+pub(crate) fn open(
+    node: &NodeContext,
+    id: &str,
+    key: &ApiKey,
+    provider: &mut Option<Name>,
+) -> Option<String> {
+    let object = node.catalog().open(id, key)?;
+    (*provider.get_or_insert_with(|| object.provider.clone()) == object.provider).then_some(object.id)
+}
+
+pub(crate) fn open_error(error: UnsealError) -> RequestError {
+    match error {
+        UnsealError::Unknown(id) => RequestError::UnknownId(excerpt(&id)),
+        UnsealError::Invalid(invalid) => invalid.into(),
+    }
+}
+
+/// Seals the ids in one provider's response for the owner of a key.
+pub(crate) struct OwnerIdSealer {
+    node: Arc<NodeContext>,
+    key: Arc<ApiKey>,
+    provider: Name,
+    /// The kind of a file whose field does not tell its kind.
+    pub(crate) file_kind: DepositKind,
+    /// Whether the response itself is stored. A compaction is not, so its id stays the provider's.
+    pub(crate) is_response_stored: bool,
+    /// Called with each encrypted reasoning item in the response.
+    pub(crate) on_encrypted: Option<EncryptedItemHook>,
+}
+
+type EncryptedItemHook = Box<dyn Fn(&str) + Send + Sync>;
+
+impl OwnerIdSealer {
+    pub(crate) fn new(node: &Arc<NodeContext>, key: &Arc<ApiKey>, provider: &Name) -> Self {
+        Self {
+            node: Arc::clone(node),
+            key: Arc::clone(key),
+            provider: provider.clone(),
+            file_kind: DepositKind::File,
+            is_response_stored: true,
+            on_encrypted: None,
+        }
+    }
+}
+
+impl IdSealer for OwnerIdSealer {
+    fn seal(&self, field: &str, id: &str) -> Option<String> {
+        let kind = match id.split_once(['_', '-'])?.0 {
+            "resp" if self.is_response_stored => DepositKind::Response,
+            "batch" => DepositKind::Batch,
+            "file" if field == "input_file_id" => DepositKind::Requests,
+            "file" => self.file_kind,
+            _ => return None,
+        };
+        let object = Deposit { kind, provider: self.provider.clone(), id: id.to_owned() };
+        self.node.catalog().seal(&object, &self.key)
+    }
+
+    fn saw_encrypted(&self, content: &str) {
+        if let Some(hook) = &self.on_encrypted {
+            hook(content);
+        }
+    }
+}
+
+impl fmt::Debug for OwnerIdSealer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OwnerIdSealer").field("provider", &self.provider).finish_non_exhaustive()
+    }
+}

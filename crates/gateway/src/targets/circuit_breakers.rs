@@ -1,0 +1,160 @@
+//! The circuit breakers of providers, models and credentials: the shell around [`quorate_routing::Health`].
+
+use super::target::{CredentialChoice, SentTo, Target};
+use crate::node_context::NodeContext;
+use crate::request::{Admitted, Exchange};
+use parking_lot::Mutex;
+use quorate_catalog::Model;
+use quorate_domain::CredentialId;
+use quorate_routing::{
+    Affinity, AttemptFailure, Cause, CoolDown, Health, Learned, Standing, StreamPart, Turn, Whom,
+};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// What this node has learned from failed and successful attempts.
+pub(crate) struct TargetHealth {
+    node: Arc<NodeContext>,
+    health: Mutex<Health>,
+    /// Whether `health` holds anything. While all targets are healthy, no request takes the lock.
+    has_failures: AtomicBool,
+}
+
+impl TargetHealth {
+    pub(super) fn new(node: &Arc<NodeContext>) -> Self {
+        Self { node: Arc::clone(node), health: Mutex::default(), has_failures: AtomicBool::new(false) }
+    }
+
+    /// Runs `update` on the state.
+    pub(crate) fn update<T>(&self, update: impl FnOnce(&mut Health) -> T) -> T {
+        let mut health = self.health.lock();
+        let result = update(&mut health);
+        self.has_failures.store(!health.is_clean(), Ordering::Relaxed);
+        result
+    }
+
+    /// Runs `update` on the state, unless all targets are healthy.
+    pub(crate) fn if_failing<T>(&self, update: impl FnOnce(&mut Health) -> T) -> Option<T> {
+        self.has_failures.load(Ordering::Relaxed).then(|| self.update(update))
+    }
+
+    /// Runs `query` on the state, or without locking on an empty one if all targets are healthy.
+    fn query<T>(&self, query: impl FnOnce(&mut Health) -> T) -> T {
+        if self.has_failures.load(Ordering::Relaxed) {
+            self.update(query)
+        } else {
+            query(&mut Health::default())
+        }
+    }
+
+    /// Returns whether any target has failed recently.
+    pub(crate) fn has_failures(&self) -> bool {
+        self.has_failures.load(Ordering::Relaxed)
+    }
+
+    /// Returns the health of a model whose provider has these credentials.
+    pub(crate) fn standing(&self, model: &Model, credentials: &[CredentialId]) -> Standing {
+        self.query(|health| health.standing(subject(model, credentials), self.node.now()))
+    }
+
+    /// Starts an attempt at a target, and chooses its credential.
+    ///
+    /// # Errors
+    /// The target is cooling down.
+    pub(crate) fn begin_attempt(
+        &self,
+        request: &Admitted,
+        target: &mut Target,
+        exchange: &mut Exchange,
+    ) -> Result<(), CoolDown> {
+        let provider = &target.provider;
+        let credentials =
+            if request.uses_stored_objects() { provider.main_credential() } else { provider.credentials() };
+        if credentials.is_empty() {
+            // This node cannot use the account that holds the stored objects.
+            return Err(CoolDown { cause: Cause::CredentialsRefused, left: Duration::ZERO });
+        }
+        let affinity = request.affinity().unwrap_or(Affinity::by_lot(exchange.number));
+        let turn = Turn { affinity, tried: &exchange.credentials };
+        let index =
+            self.query(|health| health.enter(subject(&target.model, credentials), turn, self.node.now()))?;
+        exchange.credentials.push(credentials[index]);
+        target.credential = CredentialChoice { index, eligible: credentials.len() };
+        Ok(())
+    }
+
+    /// Chooses a credential that is neither among `tried` nor cooling down, after a failure with this cause.
+    pub(crate) fn other_credential(
+        &self,
+        target: &Target,
+        cause: Cause,
+        tried: &[CredentialId],
+        exchange: &Exchange,
+    ) -> Option<CredentialChoice> {
+        let subject = subject(&target.model, &target.provider.credentials()[..target.credential.eligible]);
+        let (turn, now) = (Turn { affinity: Affinity::by_lot(exchange.number), tried }, self.node.now());
+        let index = self.query(|health| {
+            health.has_spare(subject, cause, tried, now).then(|| health.enter(subject, turn, now).ok())?
+        })?;
+        Some(CredentialChoice { index, ..target.credential })
+    }
+
+    /// Records the latency of a response. An event stream counts as a success only when it ends.
+    pub(crate) fn record_response(&self, sent: &SentTo, is_event_stream: bool) {
+        let now = self.node.now();
+        sent.load.observe(sent.is_stream, now.since(sent.at), now);
+        if is_event_stream {
+            self.record_stream(sent, StreamPart::Beginning);
+        } else {
+            self.record_success(sent);
+        }
+    }
+
+    pub(crate) fn record_success(&self, sent: &SentTo) {
+        self.if_failing(|health| {
+            health.succeeded(subject_of(sent), credential_of(sent), sent.at, self.node.now())
+        });
+    }
+
+    pub(crate) fn record_stream(&self, sent: &SentTo, part: StreamPart) {
+        let target = || (subject_of(sent), credential_of(sent));
+        self.if_failing(|health| health.streamed(target(), part, sent.at, self.node.now()));
+    }
+
+    /// Records a failure, and notes in it whether a credential that is not among `tried` is worth trying.
+    ///
+    /// A pause that the provider asked for is gossiped to the other nodes.
+    pub(crate) fn record_failure(&self, sent: &SentTo, failure: &mut AttemptFailure, tried: &[CredentialId]) {
+        let (subject, now) = (subject_of(sent), self.node.now());
+        let Learned { opens, notice } = self.update(|health| {
+            failure.has_spare = health.has_spare(subject, failure.cause, tried, now);
+            health.failed((subject, credential_of(sent)), *failure, sent.at, now)
+        });
+        if opens {
+            let (Whom { provider, model, .. }, cause) = (subject, failure.cause);
+            if cause.is_of_credential() {
+                let credential = sent.provider.credential_shown(sent.credential.index);
+                tracing::warn!(%provider, %model, credential, ?cause, "credential is cooling down");
+            } else {
+                tracing::warn!(%provider, %model, ?cause, "circuit breaker opened: the target keeps failing");
+            }
+        }
+        if let Some(notice) = notice {
+            tracing::debug!(about = ?notice.about, "sharing a provider's cooldown with the other nodes");
+            self.node.gossip(&notice);
+        }
+    }
+}
+
+fn subject<'a>(model: &'a Model, credentials: &'a [CredentialId]) -> Whom<'a> {
+    Whom { provider: &model.spec.provider, model: &model.spec.name, credentials }
+}
+
+fn subject_of(sent: &SentTo) -> Whom<'_> {
+    subject(&sent.model, &sent.provider.credentials()[..sent.credential.eligible])
+}
+
+fn credential_of(sent: &SentTo) -> CredentialId {
+    sent.provider.credentials()[sent.credential.index]
+}

@@ -1,0 +1,114 @@
+//! Turns the catalogue's providers into connections that `upstream` can send on.
+
+use super::circuit_breakers::TargetHealth;
+use crate::node_context::NodeContext;
+use quorate_catalog::{CredentialPool, Provider as ProviderConfig};
+use quorate_domain::{Name, Secret};
+use quorate_upstream::{
+    Auth, AwsRole, HttpVersion, Naming, Provider, ProviderSettings, ProviderSetup, ProviderUnusable,
+    Timeouts, Upstream,
+};
+use std::sync::Arc;
+
+/// This node's connections to providers.
+pub(crate) struct Providers {
+    node: Arc<NodeContext>,
+    upstream: Upstream,
+}
+
+impl Providers {
+    pub(super) fn new(node: &Arc<NodeContext>, upstream: Upstream) -> Self {
+        Self { node: Arc::clone(node), upstream }
+    }
+
+    /// Returns the connection for this version of a provider, and creates it on first use.
+    ///
+    /// # Errors
+    /// This node cannot use the provider, for example because it cannot read a credential.
+    pub(crate) fn prepare(&self, config: &ProviderConfig) -> Result<Arc<Provider>, ProviderUnusable> {
+        self.upstream.provider(&config.spec.name, config.revision, || {
+            let key = self.node.catalog().credential_key().unwrap_or(Secret::new([0; 16]));
+            ProviderSetup {
+                settings: settings(config, Naming { key, node: self.node.replica.boot().get() }),
+                http: if config.spec.http1_only { HttpVersion::Http1 } else { HttpVersion::Negotiated },
+            }
+        })
+    }
+
+    /// Returns the connection that was prepared last, if this node has used the provider.
+    pub(crate) fn last_prepared(&self, name: &Name) -> Option<Arc<Provider>> {
+        self.upstream.last_prepared(name)
+    }
+
+    /// Makes the next request read the provider's credentials again, since their files may have been
+    /// replaced.
+    pub(crate) fn reload_credentials(&self, name: &Name) {
+        self.upstream.forget(name);
+    }
+
+    /// Lists the credentials that this node has used: the provider, the credential, and whether it is cooling
+    /// down.
+    pub(crate) fn credential_states(&self, health: &TargetHealth) -> Vec<(Name, String, bool)> {
+        let names: Vec<Name> = self.node.catalog().providers().keys().cloned().collect();
+        let mut states = Vec::new();
+        for provider in names.iter().filter_map(|name| self.last_prepared(name)) {
+            for (index, credential) in provider.credentials().iter().enumerate() {
+                let is_cooling = health.if_failing(|health| health.is_aside(*credential, self.node.now()));
+                states.push((
+                    provider.name().clone(),
+                    provider.credential_shown(index),
+                    is_cooling.unwrap_or(false),
+                ));
+            }
+        }
+        states
+    }
+}
+
+fn settings(provider: &ProviderConfig, naming: Naming) -> ProviderSettings {
+    let spec = &provider.spec;
+    let secret = |credential: &quorate_catalog::Credential| Secret::new(String::from(credential.clone()));
+    ProviderSettings {
+        vendor: spec.vendor.clone(),
+        dialect: match spec.dialect {
+            quorate_catalog::Dialect::OpenAi => quorate_dialect::Dialect::OpenAi,
+            quorate_catalog::Dialect::Anthropic => quorate_dialect::Dialect::Anthropic,
+            quorate_catalog::Dialect::Gemini => quorate_dialect::Dialect::Gemini,
+            quorate_catalog::Dialect::Bedrock => quorate_dialect::Dialect::Bedrock,
+            quorate_catalog::Dialect::Cohere => quorate_dialect::Dialect::Cohere,
+        },
+        base_url: spec.base_url.as_str().to_owned(),
+        credentials: spec.credential.iter().flat_map(CredentialPool::iter).map(secret).collect(),
+        naming,
+        auth: spec.auth.as_ref().map(auth),
+        headers: spec.headers.iter().map(|(name, value)| (name.as_str().to_owned(), secret(value))).collect(),
+        timeouts: Timeouts {
+            connect: spec.timeouts.connect.into(),
+            first_byte: spec.timeouts.first_byte.into(),
+            idle: spec.timeouts.idle.into(),
+            total: spec.timeouts.total.into(),
+        },
+    }
+}
+
+/// Converts the provider's cloud authentication settings.
+fn auth(auth: &quorate_catalog::Auth) -> Auth {
+    let text = |text: &quorate_catalog::Text| text.as_str().to_owned();
+    let name = |name: &Name| name.as_str().to_owned();
+    match auth {
+        quorate_catalog::Auth::Aws(aws) => Auth::Aws {
+            region: aws.region.as_str().to_owned(),
+            service: aws.service.as_str().to_owned(),
+            role: aws.role.as_ref().map(|role| AwsRole {
+                arn: text(&role.arn),
+                external_id: role.external_id.as_ref().map(text),
+            }),
+        },
+        quorate_catalog::Auth::Google => Auth::Google,
+        quorate_catalog::Auth::Entra(entra) => Auth::Entra {
+            tenant: entra.tenant.as_ref().map(name),
+            client_id: entra.client_id.as_ref().map(name),
+            scope: entra.scope.as_ref().map(text),
+        },
+    }
+}
