@@ -17,7 +17,7 @@ const OUTPUT_MAX: u64 = 16_000;
 struct Native {
     dialect: Dialect,
     request: ChatRequest,
-    foreign: Option<NativeRequest>,
+    native_request: Option<NativeRequest>,
 }
 
 fn model() -> ModelBounds {
@@ -46,13 +46,18 @@ fn native(api: ClientApi, fields: &Value) -> Native {
 }
 
 fn native_bytes(api: ClientApi, dialect: Dialect, body: String) -> Native {
-    let address = UrlParams { model: "m".to_owned(), is_stream: false };
-    let (mut request, mut foreign) =
-        api.decode_request(&Bytes::from(body), &address).expect("the request is accepted");
-    foreign.iter_mut().for_each(|foreign| foreign.set_has_responses_api(api == ClientApi::Responses));
-    request.set_target_dialect(dialect, foreign.as_ref().and_then(|foreign| foreign.native_len(dialect)));
+    let url_params = UrlParams { model: "m".to_owned(), is_stream: false };
+    let (mut request, mut native_request) =
+        api.decode_request(&Bytes::from(body), &url_params).expect("the request is accepted");
+    native_request
+        .iter_mut()
+        .for_each(|native_request| native_request.set_has_responses_api(api == ClientApi::Responses));
+    request.set_target_dialect(
+        dialect,
+        native_request.as_ref().and_then(|native_request| native_request.native_len(dialect)),
+    );
     request.set_bound_options(budget_terms());
-    Native { dialect, request, foreign }
+    Native { dialect, request, native_request }
 }
 
 impl Native {
@@ -75,23 +80,23 @@ impl Native {
         (reason, self.request.field_of(reason).expect("a field is named"))
     }
 
-    fn wording(&self, dialect: Dialect, limit: Option<u64>) -> Result<UpstreamBody, Untranslatable> {
+    fn body_for(&self, dialect: Dialect, limit: Option<u64>) -> Result<UpstreamBody, Untranslatable> {
         let field = OutputLimitField::MaxTokens;
         let changes =
             Rewrite { output_limit: limit.map(|limit| (field, Tokens::new(limit))), ..Rewrite::default() };
-        match &self.foreign {
-            Some(foreign) => foreign.upstream_body(dialect, &self.request, &changes, field),
+        match &self.native_request {
+            Some(native_request) => native_request.upstream_body(dialect, &self.request, &changes, field),
             None => Ok(UpstreamBody::internal(self.request.rewrite(&changes))),
         }
     }
 
     fn sent(&self, limit: Option<u64>) -> Value {
-        let wording = self.wording(self.dialect, limit).expect("its own API takes it");
-        let wording = match limit {
-            Some(limit) => wording.within_output_limit(Tokens::new(limit)),
-            None => wording,
+        let prepared = self.body_for(self.dialect, limit).expect("its own API takes it");
+        let prepared = match limit {
+            Some(limit) => prepared.within_output_limit(Tokens::new(limit)),
+            None => prepared,
         };
-        serde_json::from_slice(&wording.body).expect("it is JSON")
+        serde_json::from_slice(&prepared.body).expect("it is JSON")
     }
 }
 
@@ -171,7 +176,8 @@ fn media_and_unknown_content_are_bounded_by_the_context_window() {
     let image =
         json!({"type": "image", "source": {"type": "base64", "media_type": "image/png", "data": "aGk="}});
     let screenshot = json!({"type": "computer_call_output", "output": {"type": "computer_screenshot"}});
-    let shown = json!({"name": "f", "parts": [{"inline_data": {"mime_type": "image/png", "data": "aGk="}}]});
+    let image_result =
+        json!({"name": "f", "parts": [{"inline_data": {"mime_type": "image/png", "data": "aGk="}}]});
     for (api, fields) in [
         (ClientApi::Anthropic, user(&json!({"type": "tool_result", "tool_use_id": "t", "content": [image]}))),
         (
@@ -185,7 +191,7 @@ fn media_and_unknown_content_are_bounded_by_the_context_window() {
         (ClientApi::Responses, json!({"input": [{"id": "msg_1"}]})),
         (ClientApi::OpenAi, json!({"extra_body": {"google": {"cached_content": "cachedContents/1"}}})),
         (ClientApi::Responses, json!({"conversation": "conv_1"})),
-        (ClientApi::Gemini, gemini_part(&json!({"functionResponse": shown}))),
+        (ClientApi::Gemini, gemini_part(&json!({"functionResponse": image_result}))),
         (ClientApi::Gemini, json!({"cached_content": "cachedContents/1"})),
     ] {
         let prompt = native(api, &fields).prompt();
@@ -283,9 +289,9 @@ fn a_search_for_deferred_tools_rereads_only_the_request() {
 fn a_duplicate_field_cannot_hide_a_cost() {
     let messages = |rest: &str| format!(r#"{{"model":"m","max_tokens":9,"messages":[],{rest}}}"#);
     let twice = messages(r#""tools":[{"type":"web_search_20250305","name":"s","max_uses":1,"max_uses":99}]"#);
-    let wording =
-        native_bytes(ClientApi::Anthropic, Dialect::Anthropic, twice).wording(Dialect::Anthropic, None);
-    assert!(String::from_utf8_lossy(&wording.unwrap().body).contains(r#""max_uses":8,"max_uses":8"#));
+    let prepared =
+        native_bytes(ClientApi::Anthropic, Dialect::Anthropic, twice).body_for(Dialect::Anthropic, None);
+    assert!(String::from_utf8_lossy(&prepared.unwrap().body).contains(r#""max_uses":8,"max_uses":8"#));
     let two_types = messages(r#""tools":[{"type":"custom","type":"code_execution_20260120","name":"s"}]"#);
     assert_eq!(
         native_bytes(ClientApi::Anthropic, Dialect::Anthropic, two_types).refusal().0,
@@ -346,7 +352,7 @@ fn a_request_with_a_lowered_limit_stays_valid() {
 fn a_shape_that_the_decoder_does_not_know_reaches_only_its_own_api() {
     let native = native(ClientApi::Gemini, &json!({"contents": {"parts": {"text": "hello"}}}));
     assert_eq!(native.sent(None)["contents"]["parts"]["text"], "hello");
-    assert_eq!(native.wording(Dialect::OpenAi, None).unwrap_err().field(), "contents");
+    assert_eq!(native.body_for(Dialect::OpenAi, None).unwrap_err().field(), "contents");
 }
 
 #[test]
@@ -365,8 +371,8 @@ fn a_tokenizer_counts_tools_and_tool_results_of_a_native_request() {
 #[test]
 fn a_count_request_has_the_whole_prompt_and_nothing_that_the_endpoint_rejects() {
     let count = |api, fields: Value, dialect, vendor| {
-        let wording = native(api, &fields).wording(dialect, Some(9)).unwrap();
-        let count = wording.count_request(dialect, Vendor::named(vendor))?.upstream;
+        let prepared = native(api, &fields).body_for(dialect, Some(9)).unwrap();
+        let count = prepared.count_request(dialect, Vendor::named(vendor))?.upstream;
         Some((count.own_path.unwrap().into_owned(), serde_json::from_slice::<Value>(&count.body).unwrap()))
     };
     let messages = json!({"system": "s", "stream": true, "metadata": {}});

@@ -29,35 +29,37 @@ const ANTHROPICS: &[(&str, &[u8])] = &[
     ("kinds_of_tomorrow", include_bytes!("golden/anthropic/kinds_of_tomorrow.sse")),
 ];
 
-fn told<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut teller = StreamEncoder::new(ClientApi::Anthropic).expect("there is much to tell");
-    pieces.into_iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat().into()
+fn encode_stream<'a>(chunks: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
+    let mut encoder = StreamEncoder::new(ClientApi::Anthropic).expect("there is much to tell");
+    chunks.into_iter().map(|chunk| encoder.feed(chunk)).collect::<Vec<_>>().concat().into()
 }
 
-fn heard(fields: &str) -> (Bytes, NativeRequest) {
+fn decode_fields(fields: &str) -> (Bytes, NativeRequest) {
     let body = Bytes::from(format!(r#"{{"model":"m","max_tokens":64,{fields}}}"#));
-    let (ours, foreign) =
+    let (internal, native) =
         ClientApi::Anthropic.decode_request(&body, &UrlParams::default()).expect("it is a request");
-    (ours.body().clone(), foreign.expect("it is not in OpenAI's dialect"))
+    (internal.body().clone(), native.expect("it is not in OpenAI's dialect"))
 }
 
-fn wording(fields: &str, dialect: Dialect) -> Result<UpstreamBody, Untranslatable> {
+fn upstream_body_for(fields: &str, dialect: Dialect) -> Result<UpstreamBody, Untranslatable> {
     let body = Bytes::from(format!(r#"{{"model":"m","max_tokens":64,{fields}}}"#));
-    let (ours, foreign) =
+    let (internal, native) =
         ClientApi::Anthropic.decode_request(&body, &UrlParams::default()).expect("it is a request");
     let field = OutputLimitField::MaxCompletionTokens;
     let output_limit = Some((field, Tokens::new(9)));
     let changes = Rewrite { model: Some("big"), output_limit, include_usage: true };
-    foreign.expect("it is not in OpenAI's dialect").upstream_body(dialect, &ours, &changes, field)
+    native.expect("it is not in OpenAI's dialect").upstream_body(dialect, &internal, &changes, field)
 }
 
 fn check(fields: &str, expected: &Expect) {
-    let (ours, _) = heard(fields);
-    let openais = match wording(fields, Dialect::OpenAi) {
-        Ok(wording) => format!("{}\nignored: {:?}", String::from_utf8_lossy(&wording.body), wording.ignored),
+    let (internal, _) = decode_fields(fields);
+    let openai_body = match upstream_body_for(fields, Dialect::OpenAi) {
+        Ok(upstream) => {
+            format!("{}\nignored: {:?}", String::from_utf8_lossy(&upstream.body), upstream.ignored)
+        }
         Err(refused) => refused.to_string(),
     };
-    expected.assert_eq(&format!("{}\n{openais}\n", String::from_utf8_lossy(&ours)));
+    expected.assert_eq(&format!("{}\n{openai_body}\n", String::from_utf8_lossy(&internal)));
 }
 
 #[test]
@@ -115,9 +117,9 @@ fn anthropic_only_features_are_rejected_for_other_providers() {
         (r#""messages":[{"role":"user","content":[{"type":"search_result"}]}]"#, "messages.content"),
         (r#""messages":[],"speed":"fast""#, "an extension of the client's API"),
     ] {
-        assert_eq!(wording(fields, Dialect::OpenAi), Err(Untranslatable::Unsupported { field }));
+        assert_eq!(upstream_body_for(fields, Dialect::OpenAi), Err(Untranslatable::Unsupported { field }));
         assert_eq!(
-            wording(fields, Dialect::Anthropic).expect("it is its own").format(),
+            upstream_body_for(fields, Dialect::Anthropic).expect("it is its own").format(),
             BodyFormat::Providers
         );
     }
@@ -125,8 +127,10 @@ fn anthropic_only_features_are_rejected_for_other_providers() {
 
 #[test]
 fn anthropic_gets_the_native_body_with_model_and_limit_replaced() {
-    let own =
-        wording(r#""messages" : [ {"role":"user","content":"Hi"}],"new_field":1e0"#, Dialect::Anthropic);
+    let own = upstream_body_for(
+        r#""messages" : [ {"role":"user","content":"Hi"}],"new_field":1e0"#,
+        Dialect::Anthropic,
+    );
     let own = own.expect("it is its own");
     assert_eq!(
         own.body,
@@ -142,9 +146,9 @@ fn separately_priced_features_have_no_bound() {
         ModelBounds { media: MediaBounds { image, ..MediaBounds::default() }, ..ModelBounds::default() };
     let bound = |fields: &str| {
         let body = Bytes::from(format!(r#"{{"model":"m","max_tokens":64,{fields}}}"#));
-        let (ours, _) =
+        let (internal, _) =
             ClientApi::Anthropic.decode_request(&body, &UrlParams::default()).expect("it is a request");
-        ours.prompt_bound(&model).map(Tokens::get)
+        internal.prompt_bound(&model).map(Tokens::get)
     };
     assert_eq!(bound(r#""messages":[],"container":"container_1""#), Err(Unbounded::PaidExtras));
     assert_eq!(
@@ -170,15 +174,15 @@ fn native_only_content_counts_towards_the_bound() {
     let fields =
         format!(r#"{{"model":"m","max_tokens":64,"messages":[{{"role":"user","content":[{block}]}}]}}"#);
     let body = Bytes::from(fields);
-    let (mut ours, foreign) =
+    let (mut internal, native) =
         ClientApi::Anthropic.decode_request(&body, &UrlParams::default()).expect("it is a request");
-    let foreign = foreign.expect("it is not in OpenAI's dialect");
+    let native = native.expect("it is not in OpenAI's dialect");
     let mut bound_at = |dialect| {
-        ours.set_target_dialect(dialect, foreign.native_len(dialect));
+        internal.set_target_dialect(dialect, native.native_len(dialect));
         let model = ModelBounds::default();
         let counted =
-            ours.tokenized_prompt_bound(&model, &|text| Tokens::new(text.len() as u64)).map(Tokens::get);
-        assert!(counted.unwrap() <= ours.prompt_bound(&model).unwrap().get());
+            internal.tokenized_prompt_bound(&model, &|text| Tokens::new(text.len() as u64)).map(Tokens::get);
+        assert!(counted.unwrap() <= internal.prompt_bound(&model).unwrap().get());
         counted.unwrap()
     };
     assert!(bound_at(Dialect::Anthropic) > hidden.len() as u64);
@@ -194,25 +198,25 @@ fn native_only_content_counts_towards_the_bound() {
 #[test]
 fn openai_streams_are_encoded_at_any_split() {
     for (name, stream) in OPENAIS {
-        let whole = told([*stream]);
+        let whole = encode_stream([*stream]);
         expect_file![format!("golden/surface/{name}.anthropic")].assert_eq(&String::from_utf8_lossy(&whole));
         for at in 0..stream.len() {
-            assert_eq!(told([&stream[..at], &stream[at..]]), whole, "{name} cut at {at}");
+            assert_eq!(encode_stream([&stream[..at], &stream[at..]]), whole, "{name} cut at {at}");
         }
     }
 }
 
 /// Relays a stream as the gateway does: decodes, reads and encodes it.
-fn passed<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut translator =
+fn relay_native<'a>(chunks: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
+    let mut decoder =
         StreamDecoder::new(Dialect::Anthropic, BodyFormat::Providers, 0).expect("it is translated");
     let mut reader = StreamReader::new(UsageChunk::Show, 1, 1 << 20);
-    let mut passed = Vec::new();
-    for piece in pieces {
-        let read = reader.feed(&translator.feed(piece).expect("events are short")).expect("events are short");
-        passed.extend([read.forward, read.last]);
+    let mut relayed = Vec::new();
+    for chunk in chunks {
+        let read = reader.feed(&decoder.feed(chunk).expect("events are short")).expect("events are short");
+        relayed.extend([read.forward, read.last]);
     }
-    told(passed.iter().map(|piece| &piece[..]))
+    encode_stream(relayed.iter().map(|chunk| &chunk[..]))
 }
 
 #[test]
@@ -220,9 +224,9 @@ fn native_streams_pass_through_at_any_split() {
     for (name, stream) in ANTHROPICS {
         // Line endings are normalised to LF, which does not change an event's meaning.
         let words = Bytes::from(String::from_utf8_lossy(stream).replace('\r', ""));
-        assert_eq!(passed([*stream]), words, "{name}");
+        assert_eq!(relay_native([*stream]), words, "{name}");
         for at in 0..stream.len() {
-            assert_eq!(passed([&stream[..at], &stream[at..]]), words, "{name} cut at {at}");
+            assert_eq!(relay_native([&stream[..at], &stream[at..]]), words, "{name} cut at {at}");
         }
     }
 }
@@ -231,11 +235,11 @@ fn native_streams_pass_through_at_any_split() {
 fn a_gateway_ending_closes_the_providers_open_blocks() {
     let (_, stream) = ANTHROPICS[1];
     let until = memchr::memmem::find(stream, b"\n\nevent: content_block_stop").expect("a block ends") + 2;
-    let mut translator =
+    let mut decoder =
         StreamDecoder::new(Dialect::Anthropic, BodyFormat::Providers, 0).expect("it is translated");
-    let begun = translator.feed(&stream[..until]).expect("events are short");
+    let begun = decoder.feed(&stream[..until]).expect("events are short");
     let end = length_event(&ChunkHead::default(), 1);
-    let all = told([&begun[..], &end]);
+    let all = encode_stream([&begun[..], &end]);
     expect![[r#"
         event: content_block_stop
         data: {"type":"content_block_stop","index":0}
@@ -251,21 +255,24 @@ fn a_gateway_ending_closes_the_providers_open_blocks() {
 
 #[test]
 fn a_buffered_response_is_encoded_or_passed_through() {
-    let answer =
+    let encode_response =
         |body: &'static str| ClientApi::Anthropic.encode_response(200, Bytes::from_static(body.as_bytes()));
-    let text = |answer: Bytes| String::from_utf8(answer.to_vec()).unwrap();
-    expect![[r#"{"id":"c","type":"message","role":"assistant","model":"m","content":[{"type":"thinking","thinking":"Hm","signature":""},{"type":"text","text":"It rains."},{"type":"tool_use","id":"a","name":"w","input":{"z":1}},{"type":"tool_use","id":"b","name":"v","input":{"INVALID_JSON":"{\"cut"}}],"stop_reason":"max_tokens","stop_sequence":null,"usage":{"input_tokens":4,"cache_creation_input_tokens":0,"cache_read_input_tokens":5,"output_tokens":4}}"#]].assert_eq(&text(answer(
+    let text = |response: Bytes| String::from_utf8(response.to_vec()).unwrap();
+    expect![[r#"{"id":"c","type":"message","role":"assistant","model":"m","content":[{"type":"thinking","thinking":"Hm","signature":""},{"type":"text","text":"It rains."},{"type":"tool_use","id":"a","name":"w","input":{"z":1}},{"type":"tool_use","id":"b","name":"v","input":{"INVALID_JSON":"{\"cut"}}],"stop_reason":"max_tokens","stop_sequence":null,"usage":{"input_tokens":4,"cache_creation_input_tokens":0,"cache_read_input_tokens":5,"output_tokens":4}}"#]].assert_eq(&text(encode_response(
         r#"{"id":"c","model":"m","choices":[{"message":{"role":"assistant","reasoning_content":"Hm","content":"It rains.","tool_calls":[
             {"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\":1}"}},{"id":"b","function":{"name":"v","arguments":"{\"cut"}}]},
             "finish_reason":"length"}],"usage":{"prompt_tokens":9,"completion_tokens":4,"prompt_tokens_details":{"cached_tokens":5}}}"#,
     )));
-    assert_eq!(answer(r#"{"choices":[],"original":{"type" : "message"}}"#), r#"{"type" : "message"}"#);
-    assert_eq!(answer("<html>"), "<html>");
+    assert_eq!(
+        encode_response(r#"{"choices":[],"original":{"type" : "message"}}"#),
+        r#"{"type" : "message"}"#
+    );
+    assert_eq!(encode_response("<html>"), "<html>");
 }
 
 #[test]
 fn an_error_gets_the_anthropic_type_of_its_status() {
-    let refusal = |status, kind: &str| {
+    let encode_error = |status, kind: &str| {
         let body = format!(r#"{{"error":{{"message":"No.","type":"{kind}","param":null,"code":"why"}}}}"#);
         String::from_utf8(ClientApi::Anthropic.encode_response(status, body.into()).to_vec()).unwrap()
     };
@@ -280,7 +287,8 @@ fn an_error_gets_the_anthropic_type_of_its_status() {
         (503, "overloaded_error"),
         (504, "timeout_error"),
     ] {
-        let told = format!(r#"{{"type":"error","error":{{"type":"{kind}","message":"No.","code":"why"}}}}"#);
-        assert_eq!(refusal(status, "server_error"), told);
+        let encoded =
+            format!(r#"{{"type":"error","error":{{"type":"{kind}","message":"No.","code":"why"}}}}"#);
+        assert_eq!(encode_error(status, "server_error"), encoded);
     }
 }

@@ -15,22 +15,25 @@ const STREAMS: &[(&str, &[u8])] = &[
     ("error_inside", include_bytes!("golden/openai/error_inside.sse")),
 ];
 
-fn wording(body: &str, dialect: Dialect) -> Result<UpstreamBody, Untranslatable> {
-    let address = UrlParams { model: "m".to_owned(), is_stream: true };
-    let (ours, foreign) =
-        ClientApi::Gemini.decode_request(&Bytes::from(body.to_owned()), &address).expect("it is a request");
+fn upstream_body_for(body: &str, dialect: Dialect) -> Result<UpstreamBody, Untranslatable> {
+    let url_params = UrlParams { model: "m".to_owned(), is_stream: true };
+    let (internal, native) = ClientApi::Gemini
+        .decode_request(&Bytes::from(body.to_owned()), &url_params)
+        .expect("it is a request");
     let field = OutputLimitField::MaxCompletionTokens;
     let output_limit = Some((field, Tokens::new(9)));
     let changes = Rewrite { model: Some("big/er"), output_limit, include_usage: true };
-    foreign.expect("it is not in OpenAI's dialect").upstream_body(dialect, &ours, &changes, field)
+    native.expect("it is not in OpenAI's dialect").upstream_body(dialect, &internal, &changes, field)
 }
 
 fn check(body: &str, expected: &Expect) {
-    let told = match wording(body, Dialect::OpenAi) {
-        Ok(wording) => format!("{}\nignored: {:?}", String::from_utf8_lossy(&wording.body), wording.ignored),
+    let encoded = match upstream_body_for(body, Dialect::OpenAi) {
+        Ok(upstream) => {
+            format!("{}\nignored: {:?}", String::from_utf8_lossy(&upstream.body), upstream.ignored)
+        }
         Err(refused) => refused.to_string(),
     };
-    expected.assert_eq(&format!("{told}\n"));
+    expected.assert_eq(&format!("{encoded}\n"));
 }
 
 #[test]
@@ -68,8 +71,8 @@ fn a_tool_result_matches_the_first_open_call_of_its_name() {
 
 #[test]
 fn a_response_schema_is_translated() {
-    let of = |manner: &str| {
-        format!(r#"{{"contents":[],"generationConfig":{{"responseMimeType":"application/json"{manner}}}}}"#)
+    let of = |framing: &str| {
+        format!(r#"{{"contents":[],"generationConfig":{{"responseMimeType":"application/json"{framing}}}}}"#)
     };
     check(
         &of(r#","responseSchema":{"type":"ARRAY","items":{"type":"INTEGER"}}"#),
@@ -103,31 +106,38 @@ fn gemini_only_features_are_kept_for_gemini() {
         r#"{"contents":[],"generationConfig":{"responseModalities":["IMAGE"]}}"#,
         r#"{"contents":[{"role":"user","parts":[{"codeExecutionResult":{}}]}]}"#,
     ] {
-        assert!(matches!(wording(body, Dialect::OpenAi), Err(Untranslatable::Unsupported { .. })), "{body}");
-        assert_eq!(wording(body, Dialect::Gemini).expect("it is its own").format(), BodyFormat::Providers);
+        assert!(
+            matches!(upstream_body_for(body, Dialect::OpenAi), Err(Untranslatable::Unsupported { .. })),
+            "{body}"
+        );
+        assert_eq!(
+            upstream_body_for(body, Dialect::Gemini).expect("it is its own").format(),
+            BodyFormat::Providers
+        );
     }
 }
 
 #[test]
 fn gemini_gets_the_native_body_at_its_models_path() {
-    let own = wording(r#"{ "contents" : [],"newField":1e0}"#, Dialect::Gemini).expect("it is its own");
+    let own =
+        upstream_body_for(r#"{ "contents" : [],"newField":1e0}"#, Dialect::Gemini).expect("it is its own");
     assert_eq!(own.body, r#"{"generationConfig":{"maxOutputTokens":9}, "contents" : [],"newField":1e0}"#);
     assert_eq!(own.own_path.as_deref(), Some("models/big%2Fer:streamGenerateContent?alt=sse"));
 }
 
 #[test]
 fn openai_streams_are_encoded_at_any_split() {
-    let told = |pieces: &[&[u8]]| {
-        let mut teller = StreamEncoder::new(ClientApi::Gemini).expect("there is much to tell");
-        pieces.iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat()
+    let encode_stream = |chunks: &[&[u8]]| {
+        let mut encoder = StreamEncoder::new(ClientApi::Gemini).expect("there is much to tell");
+        chunks.iter().map(|chunk| encoder.feed(chunk)).collect::<Vec<_>>().concat()
     };
     for (name, stream) in STREAMS {
-        let whole = told(&[stream]);
+        let whole = encode_stream(&[stream]);
         expect_file![format!("golden/surface/{name}.gemini")]
             // Google ends lines with CRLF. The comparison ignores the CRs.
             .assert_eq(&String::from_utf8_lossy(&whole).replace('\r', ""));
         for at in 0..stream.len() {
-            assert_eq!(told(&[&stream[..at], &stream[at..]]), whole, "{name} cut at {at}");
+            assert_eq!(encode_stream(&[&stream[..at], &stream[at..]]), whole, "{name} cut at {at}");
         }
     }
 }
@@ -138,15 +148,15 @@ fn native_streams_pass_through() {
         &include_bytes!("golden/gemini/text.sse")[..],
         include_bytes!("golden/gemini/thoughts_and_tools.sse"),
     ] {
-        let mut translator =
+        let mut decoder =
             StreamDecoder::new(Dialect::Gemini, BodyFormat::Providers, 0).expect("it is translated");
         let mut reader = StreamReader::new(UsageChunk::Show, 1, 1 << 20);
-        let mut teller = StreamEncoder::new(ClientApi::Gemini).expect("there is much to tell");
-        let read = reader.feed(&translator.feed(stream).unwrap()).unwrap();
-        let told = [read.forward, read.last, Bytes::from_static(b"data: [DONE]\n\n")]
-            .map(|piece| teller.feed(&piece));
+        let mut encoder = StreamEncoder::new(ClientApi::Gemini).expect("there is much to tell");
+        let read = reader.feed(&decoder.feed(stream).unwrap()).unwrap();
+        let encoded = [read.forward, read.last, Bytes::from_static(b"data: [DONE]\n\n")]
+            .map(|chunk| encoder.feed(&chunk));
         assert_eq!(
-            String::from_utf8_lossy(&told.concat()),
+            String::from_utf8_lossy(&encoded.concat()),
             String::from_utf8_lossy(stream).replace('\r', "")
         );
     }
@@ -154,17 +164,17 @@ fn native_streams_pass_through() {
 
 #[test]
 fn buffered_responses_and_errors_use_the_gemini_format() {
-    let answer = |status, body: &'static str| {
-        let told = ClientApi::Gemini.encode_response(status, Bytes::from_static(body.as_bytes()));
-        String::from_utf8(told.to_vec()).unwrap()
+    let encode_response = |status, body: &'static str| {
+        let encoded = ClientApi::Gemini.encode_response(status, Bytes::from_static(body.as_bytes()));
+        String::from_utf8(encoded.to_vec()).unwrap()
     };
-    expect![[r#"{"candidates":[{"content":{"parts":[{"text":"Hm","thought":true},{"text":"It rains."},{"functionCall":{"id":"a","name":"w","args":{"z":1}}}],"role":"model"},"finishReason":"STOP","index":0}],"usageMetadata":{"promptTokenCount":9,"cachedContentTokenCount":0,"candidatesTokenCount":3,"thoughtsTokenCount":1,"totalTokenCount":13},"modelVersion":"m","responseId":"c"}"#]].assert_eq(&answer(
+    expect![[r#"{"candidates":[{"content":{"parts":[{"text":"Hm","thought":true},{"text":"It rains."},{"functionCall":{"id":"a","name":"w","args":{"z":1}}}],"role":"model"},"finishReason":"STOP","index":0}],"usageMetadata":{"promptTokenCount":9,"cachedContentTokenCount":0,"candidatesTokenCount":3,"thoughtsTokenCount":1,"totalTokenCount":13},"modelVersion":"m","responseId":"c"}"#]].assert_eq(&encode_response(
         200,
         r#"{"id":"c","model":"m","choices":[{"message":{"role":"assistant","reasoning_content":"Hm","content":"It rains.","tool_calls":[
             {"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\":1}"}}]},"finish_reason":"tool_calls"}],
             "usage":{"prompt_tokens":9,"completion_tokens":4,"completion_tokens_details":{"reasoning_tokens":1}}}"#,
     ));
-    expect![[r#"{"error":{"code":429,"message":"No.","status":"RESOURCE_EXHAUSTED","details":[{"@type":"type.googleapis.com/google.rpc.ErrorInfo","reason":"credit_balance_exhausted","domain":"quorate"}]}}"#]].assert_eq(&answer(
+    expect![[r#"{"error":{"code":429,"message":"No.","status":"RESOURCE_EXHAUSTED","details":[{"@type":"type.googleapis.com/google.rpc.ErrorInfo","reason":"credit_balance_exhausted","domain":"quorate"}]}}"#]].assert_eq(&encode_response(
         429,
         r#"{"error":{"message":"No.","type":"insufficient_quota","param":null,"code":"credit_balance_exhausted"}}"#,
     ));

@@ -20,21 +20,23 @@ const STREAMS: &[(&str, &[u8])] = &[
     ("keep_alive_comments", include_bytes!("golden/openai/keep_alive_comments.sse")),
 ];
 
-fn wording(fields: &str) -> Result<UpstreamBody, Untranslatable> {
+fn upstream_body_for(fields: &str) -> Result<UpstreamBody, Untranslatable> {
     let body = Bytes::from(format!(r#"{{"model":"m",{fields}}}"#));
-    let (ours, foreign) =
+    let (internal, native) =
         ClientApi::Responses.decode_request(&body, &UrlParams::default()).expect("it is a request");
     let changes = Rewrite { model: Some("big"), ..Rewrite::default() };
     let field = OutputLimitField::MaxCompletionTokens;
-    foreign.expect("it is none of chat completions").upstream_body(Dialect::OpenAi, &ours, &changes, field)
+    native.expect("it is none of chat completions").upstream_body(Dialect::OpenAi, &internal, &changes, field)
 }
 
 fn check(fields: &str, expected: &Expect) {
-    let told = match wording(fields) {
-        Ok(wording) => format!("{}\nignored: {:?}", String::from_utf8_lossy(&wording.body), wording.ignored),
+    let encoded = match upstream_body_for(fields) {
+        Ok(upstream) => {
+            format!("{}\nignored: {:?}", String::from_utf8_lossy(&upstream.body), upstream.ignored)
+        }
         Err(refused) => refused.to_string(),
     };
-    expected.assert_eq(&format!("{told}\n"));
+    expected.assert_eq(&format!("{encoded}\n"));
 }
 
 #[test]
@@ -93,11 +95,11 @@ fn responses_only_features_are_rejected_elsewhere_and_not_bounded_by_bytes() {
         r#""input":"Hi","tools":[{"type":"web_search"}]"#,
         r#""input":[{"type":"item_reference","id":"msg_1"}]"#,
     ] {
-        assert!(matches!(wording(fields), Err(Untranslatable::Unsupported { .. })), "{fields}");
-        let (ours, _) = ClientApi::Responses
+        assert!(matches!(upstream_body_for(fields), Err(Untranslatable::Unsupported { .. })), "{fields}");
+        let (internal, _) = ClientApi::Responses
             .decode_request(&Bytes::from(format!(r#"{{"model":"m",{fields}}}"#)), &UrlParams::default())
             .unwrap();
-        let bound = ours.prompt_bound(&ModelBounds::default());
+        let bound = internal.prompt_bound(&ModelBounds::default());
         assert!(
             matches!(bound, Err(Unbounded::UnlimitedCalls | Unbounded::UnknownPart)),
             "{fields}: {bound:?}"
@@ -110,31 +112,34 @@ fn responses_only_features_are_rejected_elsewhere_and_not_bounded_by_bytes() {
 }
 
 /// Builds the request for a provider that supports the Responses API natively.
-fn natively(fields: &str, limit: Option<u64>) -> (String, Result<u64, Unbounded>) {
+fn native_body_and_bound(fields: &str, limit: Option<u64>) -> (String, Result<u64, Unbounded>) {
     let body = Bytes::from(format!(r#"{{"model":"m",{fields}}}"#));
-    let (mut ours, foreign) = ClientApi::Responses.decode_request(&body, &UrlParams::default()).unwrap();
-    let mut foreign = foreign.unwrap();
-    foreign.set_has_responses_api(true);
-    ours.set_target_dialect(Dialect::OpenAi, foreign.native_len(Dialect::OpenAi));
+    let (mut internal, native) = ClientApi::Responses.decode_request(&body, &UrlParams::default()).unwrap();
+    let mut native = native.unwrap();
+    native.set_has_responses_api(true);
+    internal.set_target_dialect(Dialect::OpenAi, native.native_len(Dialect::OpenAi));
     let field = OutputLimitField::MaxTokens;
     let output_limit = limit.map(|limit| (field, Tokens::new(limit)));
     let changes = Rewrite { model: Some("big"), output_limit, ..Rewrite::default() };
-    let wording = foreign.upstream_body(Dialect::OpenAi, &ours, &changes, field).unwrap();
-    assert_eq!(wording.own_path.as_deref(), Some("responses"));
+    let upstream = native.upstream_body(Dialect::OpenAi, &internal, &changes, field).unwrap();
+    assert_eq!(upstream.own_path.as_deref(), Some("responses"));
     let bounds = ModelBounds { context: Tokens::new(100_000), ..ModelBounds::default() };
-    let bound = ours.prompt_bound(&bounds).map(Tokens::get);
-    (String::from_utf8(wording.body.to_vec()).unwrap(), bound)
+    let bound = internal.prompt_bound(&bounds).map(Tokens::get);
+    (String::from_utf8(upstream.body.to_vec()).unwrap(), bound)
 }
 
 #[test]
 fn a_responses_provider_gets_the_native_body() {
-    let said = r#""input":"Hi","store" : true,"x":1e0"#;
-    let (told, bound) = natively(said, None);
-    assert_eq!(told, format!(r#"{{"model":"big",{said}}}"#));
+    let client_fields = r#""input":"Hi","store" : true,"x":1e0"#;
+    let (encoded, bound) = native_body_and_bound(client_fields, None);
+    assert_eq!(encoded, format!(r#"{{"model":"big",{client_fields}}}"#));
     assert!(bound.unwrap() < 200, "an unknown field costs its bytes");
-    assert!(natively(r#""input":"Hi","store":true"#, None).1.unwrap() < 200);
-    assert_eq!(natively(said, Some(9)).0, format!(r#"{{"max_output_tokens":9,"model":"big",{said}}}"#));
-    let limited = natively(r#""input":"Hi","max_output_tokens":99"#, Some(9)).0;
+    assert!(native_body_and_bound(r#""input":"Hi","store":true"#, None).1.unwrap() < 200);
+    assert_eq!(
+        native_body_and_bound(client_fields, Some(9)).0,
+        format!(r#"{{"max_output_tokens":9,"model":"big",{client_fields}}}"#)
+    );
+    let limited = native_body_and_bound(r#""input":"Hi","max_output_tokens":99"#, Some(9)).0;
     assert_eq!(limited, r#"{"model":"big","input":"Hi","max_output_tokens":9}"#);
 }
 
@@ -144,11 +149,11 @@ fn stored_context_is_bounded_by_the_context_window() {
         r#""input":"Hi","previous_response_id":"resp_1""#,
         r#""input":[{"role":"user","content":"Hi"},{"type":"reasoning","id":"rs_1","summary":[]}]"#,
     ] {
-        assert!((100_000..100_100).contains(&natively(fields, None).1.unwrap()), "{fields}");
+        assert!((100_000..100_100).contains(&native_body_and_bound(fields, None).1.unwrap()), "{fields}");
     }
-    let refused = wording(r#""input":"Hi","previous_response_id":"resp_1""#).unwrap_err();
+    let refused = upstream_body_for(r#""input":"Hi","previous_response_id":"resp_1""#).unwrap_err();
     assert_eq!(refused, Untranslatable::Unsupported { field: "previous_response_id" });
-    assert_eq!(wording(r#""input":"Hi","background":true"#).unwrap_err().field(), "background");
+    assert_eq!(upstream_body_for(r#""input":"Hi","background":true"#).unwrap_err().field(), "background");
 }
 
 #[test]
@@ -156,49 +161,49 @@ fn a_native_stream_passes_through_and_its_usage_is_read() {
     let stream = "event: response.created\ndata: {\"type\":\"response.created\",\"response\":{\"id\":\"resp_1\"}}\n\n\
         event: response.output_text.delta\ndata: {\"type\":\"response.output_text.delta\",\"delta\":\"Hi\"}\n\n\
         event: response.completed\ndata: {\"type\":\"response.completed\",\"response\":{\"usage\":{\"input_tokens\":3,\"output_tokens\":1}}}\n\n";
-    let mut translator = StreamDecoder::new(Dialect::OpenAi, BodyFormat::Providers, 0).unwrap();
-    let ours = translator.feed(stream.as_bytes()).unwrap();
+    let mut decoder = StreamDecoder::new(Dialect::OpenAi, BodyFormat::Providers, 0).unwrap();
+    let internal = decoder.feed(stream.as_bytes()).unwrap();
     let mut reader = StreamReader::new(UsageChunk::Hide, 1, 1 << 20);
-    let passed = reader.feed(&ours).unwrap();
+    let relayed = reader.feed(&internal).unwrap();
     let seen = reader.progress();
     assert_eq!(
         (seen.usage.found().unwrap().total(), seen.done, seen.usage_covers),
         (Tokens::new(4), true, UsageCoverage::All)
     );
-    for surface in [ClientApi::Responses, ClientApi::OpenAiEvents] {
-        let mut teller = StreamEncoder::new(surface).unwrap();
-        let told = [teller.feed(&passed.forward), teller.feed(&passed.last)].concat();
-        assert_eq!(String::from_utf8(told).unwrap(), stream, "{surface:?}");
+    for client_api in [ClientApi::Responses, ClientApi::OpenAiEvents] {
+        let mut encoder = StreamEncoder::new(client_api).unwrap();
+        let encoded = [encoder.feed(&relayed.forward), encoder.feed(&relayed.last)].concat();
+        assert_eq!(String::from_utf8(encoded).unwrap(), stream, "{client_api:?}");
     }
 }
 
 #[test]
 fn streams_are_encoded_at_any_split() {
-    let told = |pieces: &[&[u8]]| {
-        let mut teller = StreamEncoder::new(ClientApi::Responses).expect("there is much to tell");
-        pieces.iter().map(|piece| teller.feed(piece)).collect::<Vec<_>>().concat()
+    let encode_stream = |chunks: &[&[u8]]| {
+        let mut encoder = StreamEncoder::new(ClientApi::Responses).expect("there is much to tell");
+        chunks.iter().map(|chunk| encoder.feed(chunk)).collect::<Vec<_>>().concat()
     };
     for (name, stream) in STREAMS {
-        let whole = told(&[stream]);
+        let whole = encode_stream(&[stream]);
         expect_file![format!("golden/surface/{name}.responses")].assert_eq(&String::from_utf8_lossy(&whole));
         for at in 0..stream.len() {
-            assert_eq!(told(&[&stream[..at], &stream[at..]]), whole, "{name} cut at {at}");
+            assert_eq!(encode_stream(&[&stream[..at], &stream[at..]]), whole, "{name} cut at {at}");
         }
     }
 }
 
 #[test]
 fn a_buffered_response_is_encoded_and_an_error_is_unchanged() {
-    let answer = |status, body: &'static str| {
-        let told = ClientApi::Responses.encode_response(status, Bytes::from_static(body.as_bytes()));
-        String::from_utf8(told.to_vec()).unwrap()
+    let encode_response = |status, body: &'static str| {
+        let encoded = ClientApi::Responses.encode_response(status, Bytes::from_static(body.as_bytes()));
+        String::from_utf8(encoded.to_vec()).unwrap()
     };
-    expect![[r#"{"id":"c","object":"response","created_at":7,"status":"incomplete","error":null,"incomplete_details":{"reason":"max_output_tokens"},"model":"m","output":[{"type":"reasoning","id":"rs_c","summary":[{"type":"summary_text","text":"Hm"}],"status":"incomplete"},{"type":"message","id":"msg_c","role":"assistant","content":[{"type":"output_text","text":"It rains.","annotations":[]}],"status":"incomplete"},{"type":"function_call","id":"fc_a","call_id":"a","name":"w","arguments":"{}","status":"incomplete"}],"usage":{"input_tokens":9,"input_tokens_details":{"cached_tokens":0},"output_tokens":4,"output_tokens_details":{"reasoning_tokens":1},"total_tokens":13},"tools":[],"tool_choice":"auto","parallel_tool_calls":true,"metadata":null,"store":false}"#]].assert_eq(&answer(
+    expect![[r#"{"id":"c","object":"response","created_at":7,"status":"incomplete","error":null,"incomplete_details":{"reason":"max_output_tokens"},"model":"m","output":[{"type":"reasoning","id":"rs_c","summary":[{"type":"summary_text","text":"Hm"}],"status":"incomplete"},{"type":"message","id":"msg_c","role":"assistant","content":[{"type":"output_text","text":"It rains.","annotations":[]}],"status":"incomplete"},{"type":"function_call","id":"fc_a","call_id":"a","name":"w","arguments":"{}","status":"incomplete"}],"usage":{"input_tokens":9,"input_tokens_details":{"cached_tokens":0},"output_tokens":4,"output_tokens_details":{"reasoning_tokens":1},"total_tokens":13},"tools":[],"tool_choice":"auto","parallel_tool_calls":true,"metadata":null,"store":false}"#]].assert_eq(&encode_response(
         200,
         r#"{"id":"c","created":7,"model":"m","choices":[{"message":{"role":"assistant","reasoning":"Hm","content":"It rains.","tool_calls":[
             {"id":"a","type":"function","function":{"name":"w","arguments":"{}"}}]},"finish_reason":"length"}],
             "usage":{"prompt_tokens":9,"completion_tokens":4,"completion_tokens_details":{"reasoning_tokens":1}}}"#,
     ));
-    let refusal = r#"{"error":{"message":"No.","type":"server_error","param":null,"code":"why"}}"#;
-    assert_eq!(answer(503, refusal), refusal);
+    let rejection = r#"{"error":{"message":"No.","type":"server_error","param":null,"code":"why"}}"#;
+    assert_eq!(encode_response(503, rejection), rejection);
 }

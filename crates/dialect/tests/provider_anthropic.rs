@@ -16,25 +16,27 @@ const STREAMS: &[(&str, &[u8])] = &[
     ("kinds_of_tomorrow", include_bytes!("golden/anthropic/kinds_of_tomorrow.sse")),
 ];
 
-fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut translator = StreamDecoder::new(Dialect::Anthropic, BodyFormat::OpenAis, CREATED)
+fn translated<'a>(fragments: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
+    let mut decoder = StreamDecoder::new(Dialect::Anthropic, BodyFormat::OpenAis, CREATED)
         .expect("there is much to translate");
-    let said = pieces.into_iter().map(|piece| translator.feed(piece).expect("events are short"));
-    said.collect::<Vec<_>>().concat().into()
+    let actual = fragments.into_iter().map(|chunk| decoder.feed(chunk).expect("events are short"));
+    actual.collect::<Vec<_>>().concat().into()
 }
 
-fn told(fields: &str, expected: &Expect) {
+fn check_request(fields: &str, expected: &Expect) {
     let body = Bytes::from(format!(r#"{{"model":"claude-x","max_tokens":64,{fields}}}"#));
-    let said = match Dialect::Anthropic.encode_request(Operation::Chat, &body) {
-        Ok(told) => format!("{}\nignored: {:?}\n", String::from_utf8_lossy(&told.body), told.ignored),
+    let actual = match Dialect::Anthropic.encode_request(Operation::Chat, &body) {
+        Ok(translation) => {
+            format!("{}\nignored: {:?}\n", String::from_utf8_lossy(&translation.body), translation.ignored)
+        }
         Err(refused) => format!("{refused}\n"),
     };
-    expected.assert_eq(&said);
+    expected.assert_eq(&actual);
 }
 
 #[test]
 fn system_messages_are_separated_and_empty_texts_omitted() {
-    told(
+    check_request(
         r#""messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":""},
             {"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]}],"temperature":1.7,"stop":"END","stream":true"#,
         &expect![[r#"
@@ -46,7 +48,7 @@ fn system_messages_are_separated_and_empty_texts_omitted() {
 
 #[test]
 fn tool_results_are_merged_into_one_user_turn() {
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":"Weather?"},
             {"role":"assistant","content":null,"thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"}],
              "tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"city\":\"Paris\"}"}},
@@ -64,7 +66,7 @@ fn tool_results_are_merged_into_one_user_turn() {
 
 #[test]
 fn images_and_files_are_sent_inline_or_by_reference() {
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":[
             {"type":"image_url","image_url":{"url":"data:image/png;base64,aGk=","detail":"low"}},
             {"type":"image_url","image_url":{"url":"https:\/\/a\/b.png"}},
@@ -78,7 +80,7 @@ fn images_and_files_are_sent_inline_or_by_reference() {
 
 #[test]
 fn schemas_keep_their_order_and_ignored_fields_are_reported() {
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":"x"}],"seed":7,"logit_bias":null,"frequency_penalty":0.5,"service_tier":"auto",
            "reasoning_effort":"high","safety_identifier":"ann","user":"old",
            "response_format":{"type":"json_schema","json_schema":{"name":"n","schema":{"z":1,"a":2}}}"#,
@@ -87,7 +89,7 @@ fn schemas_keep_their_order_and_ignored_fields_are_reported() {
             ignored: ["frequency_penalty", "seed"]
         "#]],
     );
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":"x"}],"response_format":{"type":"json_object"},"thinking":{"type":"enabled","budget_tokens":32}"#,
         &expect![[r#"
             {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"x"}]}],"thinking":{"type":"enabled","budget_tokens":32},"stream":false}
@@ -106,7 +108,7 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
             .to_string()
     };
     let message = |part: &str| refused(&format!(r#""messages":[{{"role":"user","content":[{part}]}}]"#));
-    for (said, field) in [
+    for (actual, field) in [
         (refused(r#""messages":[],"n":2"#), "n"),
         (refused(r#""messages":[],"logprobs":true"#), "logprobs"),
         (refused(r#""messages":[],"functions":[{"name":"f"}]"#), "functions"),
@@ -117,7 +119,7 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
         ),
         (message(r#"{"type":"hologram"}"#), "messages.content"),
     ] {
-        assert_eq!(said, format!("the provider has nothing like '{field}'"));
+        assert_eq!(actual, format!("the provider has nothing like '{field}'"));
     }
     let call = r#""messages":[{"role":"assistant","tool_calls":[{"id":"a","function":{"name":"f","arguments":"[1]"}}]}]"#;
     assert_eq!(refused(call), "the field 'messages.tool_calls.function.arguments' cannot be read");
@@ -130,8 +132,9 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
 #[test]
 fn recorded_streams_are_translated_as_expected() {
     for (name, stream) in STREAMS {
-        let said = translated([*stream]);
-        expect_file![format!("golden/anthropic/{name}.expected")].assert_eq(&String::from_utf8_lossy(&said));
+        let actual = translated([*stream]);
+        expect_file![format!("golden/anthropic/{name}.expected")]
+            .assert_eq(&String::from_utf8_lossy(&actual));
     }
 }
 
@@ -176,22 +179,22 @@ fn a_buffered_response_keeps_the_state_for_the_next_request() {
         {"type":"thinking","thinking":"Hm","signature":"S"},{"type":"text","text":"It "},{"type":"text","text":"rains."},
         {"type":"tool_use","id":"a","name":"w","input":{"z":1,"a":2}}],
         "stop_reason":"tool_use","usage":{"input_tokens":10,"cache_read_input_tokens":5,"output_tokens":4}}"#;
-    let answer = Dialect::Anthropic.decode_response(Bytes::from_static(body), BodyFormat::OpenAis, CREATED);
-    assert_eq!(read_response(&answer).usage.found().expect("it was said").total(), Tokens::new(19));
-    expect![[r#"{"id":"msg_1","object":"chat.completion","created":1700000000,"model":"claude-x","choices":[{"index":0,"message":{"role":"assistant","content":"It rains.","reasoning_content":"Hm","thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"}],"tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\":1,\"a\":2}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":15,"completion_tokens":4,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":5,"cache_write_tokens":0}}}"#]].assert_eq(&String::from_utf8_lossy(&answer));
+    let response = Dialect::Anthropic.decode_response(Bytes::from_static(body), BodyFormat::OpenAis, CREATED);
+    assert_eq!(read_response(&response).usage.found().expect("it was said").total(), Tokens::new(19));
+    expect![[r#"{"id":"msg_1","object":"chat.completion","created":1700000000,"model":"claude-x","choices":[{"index":0,"message":{"role":"assistant","content":"It rains.","reasoning_content":"Hm","thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"}],"tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\":1,\"a\":2}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":15,"completion_tokens":4,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":5,"cache_write_tokens":0}}}"#]].assert_eq(&String::from_utf8_lossy(&response));
 }
 
 #[test]
 fn errors_are_translated_and_other_bodies_are_unchanged() {
-    let refusal = |body: &'static str| {
+    let error_body = |body: &'static str| {
         Dialect::Anthropic.decode_error(400, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis)
     };
-    let told = refusal(
+    let translation = error_body(
         r#"{"type":"error","error":{"type":"rate_limit_error","message":"Slow down"},"request_id":"r"}"#,
     );
     assert_eq!(
-        told,
+        translation,
         r#"{"error":{"message":"Slow down","type":"rate_limit_exceeded","param":null,"code":"rate_limit_error"}}"#
     );
-    assert_eq!(refusal("<html>"), "<html>");
+    assert_eq!(error_body("<html>"), "<html>");
 }

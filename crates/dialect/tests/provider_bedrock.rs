@@ -15,32 +15,32 @@ fn chat(fields: &str) -> Result<TranslatedRequest, Untranslatable> {
     Dialect::Bedrock.encode_request(Operation::Chat, &body)
 }
 
-fn shown(told: Result<TranslatedRequest, Untranslatable>) -> String {
-    match told {
-        Ok(told) => {
-            let body = String::from_utf8_lossy(&told.body);
-            format!("{}\n{body}\nignored: {:?}\n", told.path, told.ignored)
+fn render(translation: Result<TranslatedRequest, Untranslatable>) -> String {
+    match translation {
+        Ok(translation) => {
+            let body = String::from_utf8_lossy(&translation.body);
+            format!("{}\n{body}\nignored: {:?}\n", translation.path, translation.ignored)
         }
         Err(refused) => format!("{refused}\n"),
     }
 }
 
-fn told(fields: &str, expected: &Expect) {
-    expected.assert_eq(&shown(chat(fields)));
+fn check_request(fields: &str, expected: &Expect) {
+    expected.assert_eq(&render(chat(fields)));
 }
 
 /// Returns the encoded request without its single message.
 fn encoded_params(fields: &str) -> String {
-    let told = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
+    let translation = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
         .expect("it has a word for it");
-    let body = String::from_utf8_lossy(&told.body).into_owned();
+    let body = String::from_utf8_lossy(&translation.body).into_owned();
     let body = body.replace(r#""messages":[{"role":"user","content":[{"text":"x"}]}],"#, "");
-    format!("{body} {}", told.ignored.join(" ")).trim_end().to_owned()
+    format!("{body} {}", translation.ignored.join(" ")).trim_end().to_owned()
 }
 
 #[test]
 fn system_messages_are_separated_turns_alternate_and_cache_points_follow_their_content() {
-    told(
+    check_request(
         r#""messages":[{"role":"system","content":[{"type":"text","text":"Be brief.","cache_control":{"type":"ephemeral","ttl":"1h"}}]},
             {"role":"user","content":[{"type":"text","text":" \n"},{"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]},
             {"role":"developer","content":"And kind."},{"role":"user","content":"You?"},{"role":"assistant","content":""},
@@ -52,7 +52,7 @@ fn system_messages_are_separated_turns_alternate_and_cache_points_follow_their_c
             ignored: []
         "#]],
     );
-    told(
+    check_request(
         r#""messages":[{"role":"system","content":"Say hello."}]"#,
         &expect![[r#"
         model/us.anthropic.claude-x-v1%3A0/converse
@@ -64,7 +64,7 @@ fn system_messages_are_separated_turns_alternate_and_cache_points_follow_their_c
 
 #[test]
 fn tool_calls_results_and_signed_reasoning_are_preserved() {
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":"Weather?"},
             {"role":"assistant","content":"I look.","thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"},
                 {"type":"redacted_thinking","data":"R"},{"type":"thinking","thinking":"unsigned"}],"tool_calls":[
@@ -86,7 +86,7 @@ fn tool_calls_results_and_signed_reasoning_are_preserved() {
 
 #[test]
 fn images_audio_and_files_are_sent_inline() {
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":[
             {"type":"image_url","image_url":{"url":"data:image/png;base64,aGk=","detail":"low"}},
             {"type":"input_audio","input_audio":{"data":"aGk=","format":"wav"}},
@@ -102,7 +102,7 @@ fn images_audio_and_files_are_sent_inline() {
 
 #[test]
 fn generation_parameters_are_mapped() {
-    let said = [
+    let actual = [
         r#""temperature":1.7,"top_p":0.5,"top_k":40"#,
         r#""stop":"END""#,
         r#""response_format":{"type":"json_object"}"#,
@@ -114,7 +114,7 @@ fn generation_parameters_are_mapped() {
         r#""service_tier":"flex","seed":7,"user":"ann","metadata":null"#,
         r#""service_tier":"auto","parallel_tool_calls":false,"stream_options":{"include_usage":true}"#,
     ];
-    let lines = said.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
+    let lines = actual.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
     expect![[r#"
         "temperature":1.7,"top_p":0.5,"top_k":40
             {"inferenceConfig":{"maxTokens":64,"temperature":1.0,"topP":0.5},"additionalModelRequestFields":{"top_k":40}}
@@ -143,7 +143,7 @@ fn generation_parameters_are_mapped() {
         {"messages":[{"role":"user","content":[{"text":"x"}]}],"inferenceConfig":{}}
         ignored: ["reasoning_effort", "top_k"]
     "#]]
-    .assert_eq(&shown(Dialect::Bedrock.encode_request(Operation::Chat, &body)));
+    .assert_eq(&render(Dialect::Bedrock.encode_request(Operation::Chat, &body)));
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     let message = |part: &str| refused(&format!(r#""messages":[{{"role":"user","content":[{part}]}}]"#));
     let call = r#"{"role":"assistant","tool_calls":[{"id":"a","function":{"name":"f","arguments":"{}"}}]}"#;
     let tools = r#""tools":[{"type":"function","function":{"name":"f"}}],"tool_choice":"none""#;
-    for (said, field) in [
+    for (actual, field) in [
         (refused(r#""messages":[],"n":2"#), "n"),
         (refused(&format!(r#""messages":[{call}]"#)), "messages.tool_calls"),
         (refused(&format!(r#""messages":[{call}],{tools}"#)), "tool_choice"),
@@ -176,14 +176,14 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
             "messages.content.image_url",
         ),
     ] {
-        assert_eq!(said, format!("the provider has nothing like '{field}'"));
+        assert_eq!(actual, format!("the provider has nothing like '{field}'"));
     }
     let embeddings = Dialect::Bedrock.encode_request(Operation::Embeddings, &Bytes::from_static(b"{}"));
     assert_eq!(embeddings, Err(Untranslatable::Unsupported { field: "embeddings" }));
 }
 
 fn stream(events: &[(&str, &str)]) -> Vec<u8> {
-    let lines: Vec<_> = events.iter().map(|(name, said)| format!("{name} {said}\n")).collect();
+    let lines: Vec<_> = events.iter().map(|(name, actual)| format!("{name} {actual}\n")).collect();
     aws_event_stream::stream(&lines.concat())
 }
 
@@ -228,7 +228,7 @@ const THOUGHTS_AND_TOOLS: &[(&str, &str)] = &[
 fn streams() -> Vec<(&'static str, Vec<u8>)> {
     let begun = stream(&TEXT[..3]);
     let broken =
-        |name: &str, said: &str| [&begun[..], &stream(&[(name, said)]), &stream(&TEXT[3..])].concat();
+        |name: &str, actual: &str| [&begun[..], &stream(&[(name, actual)]), &stream(&TEXT[3..])].concat();
     let mut changed = stream(TEXT);
     changed[begun.len() - 9] ^= 1;
     vec![
@@ -249,21 +249,21 @@ fn streams() -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
+fn translated<'a>(fragments: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
     let heading = ResponseMetadata { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 };
-    let mut translator = StreamDecoder::new(Dialect::Bedrock, BodyFormat::OpenAis, heading)
+    let mut decoder = StreamDecoder::new(Dialect::Bedrock, BodyFormat::OpenAis, heading)
         .expect("there is much to translate");
-    let said = pieces.into_iter().map(|piece| translator.feed(piece).expect("events are short"));
-    said.collect::<Vec<_>>().concat().into()
+    let actual = fragments.into_iter().map(|chunk| decoder.feed(chunk).expect("events are short"));
+    actual.collect::<Vec<_>>().concat().into()
 }
 
 #[test]
 fn streams_are_translated_message_by_message() {
-    let said = |name: &str| {
+    let decode_stream = |name: &str| {
         let stream = streams().into_iter().find(|(other, _)| *other == name).expect("a stream").1;
-        let said = String::from_utf8_lossy(&translated([&stream[..]])).into_owned();
+        let actual = String::from_utf8_lossy(&translated([&stream[..]])).into_owned();
         // Omit the fields that all chunks share.
-        said.replace(r#""id":"c","object":"chat.completion.chunk","created":1700000000,"model":"m","#, "")
+        actual.replace(r#""id":"c","object":"chat.completion.chunk","created":1700000000,"model":"m","#, "")
     };
     expect![[r#"
         data: {"choices":[{"index":0,"delta":{"role":"assistant","content":""},"finish_reason":null}]}
@@ -280,7 +280,7 @@ fn streams_are_translated_message_by_message() {
 
         data: [DONE]
 
-    "#]].assert_eq(&said("text"));
+    "#]].assert_eq(&decode_stream("text"));
     expect![[r#"
         data: {"choices":[{"index":0,"delta":{"role":"assistant","content":""},"finish_reason":null}]}
 
@@ -310,7 +310,7 @@ fn streams_are_translated_message_by_message() {
 
         data: [DONE]
 
-    "#]].assert_eq(&said("thoughts and tools"));
+    "#]].assert_eq(&decode_stream("thoughts and tools"));
     expect![[r#"
         data: {"choices":[{"index":0,"delta":{"role":"assistant","content":""},"finish_reason":null}]}
 
@@ -320,11 +320,11 @@ fn streams_are_translated_message_by_message() {
 
         data: {"error":{"message":"Too many tokens, please wait before trying again.","type":"rate_limit_exceeded","param":null,"code":"throttlingException"}}
 
-    "#]].assert_eq(&said("throttled"));
+    "#]].assert_eq(&decode_stream("throttled"));
     expect![[r#"
         data: {"error":{"message":"the provider sent an event that cannot be read","type":"server_error","param":null,"code":null}}
 
-    "#]].assert_eq(&said("no messages at all"));
+    "#]].assert_eq(&decode_stream("no messages at all"));
 }
 
 #[test]
@@ -365,24 +365,25 @@ fn the_stream_reader_accepts_decoded_streams() {
     }
 }
 
-fn answer(body: &str) -> String {
+fn decode_response(body: &str) -> String {
     let heading = ResponseMetadata { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 };
-    let answer = Dialect::Bedrock.decode_response(Bytes::from(body.to_owned()), BodyFormat::OpenAis, heading);
-    String::from_utf8_lossy(&answer).into_owned()
+    let response =
+        Dialect::Bedrock.decode_response(Bytes::from(body.to_owned()), BodyFormat::OpenAis, heading);
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 #[test]
 fn a_buffered_response_keeps_the_state_for_the_next_request() {
-    let answer = answer(
+    let response = decode_response(
         r#"{"metrics":{"latencyMs":1},"output":{"message":{"content":[{"reasoningContent":{"reasoningText":{"signature":"S","text":"Hm"}}},
             {"reasoningContent":{"redactedContent":"R"}},{"text":"It "},{"text":"rains."},{"toolUse":{"input":{"z": 1,"a":2},"name":"w","toolUseId":"a"}}],
             "role":"assistant"}},"stopReason":"tool_use","usage":{"inputTokens":10,"outputTokens":9,"totalTokens":19}}"#,
     );
-    expect![[r#"{"id":"c","object":"chat.completion","created":1700000000,"model":"m","choices":[{"index":0,"message":{"role":"assistant","content":"It rains.","reasoning_content":"Hm","thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"},{"type":"redacted_thinking","data":"R"}],"tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\": 1,\"a\":2}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"cache_write_tokens":0}}}"#]].assert_eq(&answer);
-    let completion: serde_json::Value = serde_json::from_str(&answer).expect("it is JSON");
+    expect![[r#"{"id":"c","object":"chat.completion","created":1700000000,"model":"m","choices":[{"index":0,"message":{"role":"assistant","content":"It rains.","reasoning_content":"Hm","thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"},{"type":"redacted_thinking","data":"R"}],"tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\": 1,\"a\":2}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"cache_write_tokens":0}}}"#]].assert_eq(&response);
+    let completion: serde_json::Value = serde_json::from_str(&response).expect("it is JSON");
     let message = &completion["choices"][0]["message"];
     let more = r#"{"role":"tool","tool_call_id":"a","content":"ok"}],"tools":[{"type":"function","function":{"name":"w"}}]"#;
-    told(
+    check_request(
         &format!(r#""messages":[{message},{more}"#),
         &expect![[r#"
         model/us.anthropic.claude-x-v1%3A0/converse
@@ -396,9 +397,9 @@ fn a_buffered_response_keeps_the_state_for_the_next_request() {
 fn finish_reasons_are_mapped() {
     let ended = |reason: &str| {
         let output = r#""output":{"message":{"role":"assistant","content":[{"text":"a"}]}}"#;
-        let answer = answer(&format!(r#"{{{output},"stopReason":"{reason}"}}"#));
-        let answer: serde_json::Value = serde_json::from_str(&answer).expect("it is JSON");
-        format!("{reason}: {}\n", answer["choices"][0]["finish_reason"])
+        let response = decode_response(&format!(r#"{{{output},"stopReason":"{reason}"}}"#));
+        let response: serde_json::Value = serde_json::from_str(&response).expect("it is JSON");
+        format!("{reason}: {}\n", response["choices"][0]["finish_reason"])
     };
     let reasons = [
         "end_turn",
@@ -421,24 +422,24 @@ fn finish_reasons_are_mapped() {
         new: "stop"
     "#]]
     .assert_eq(&reasons.map(ended).concat());
-    assert_eq!(answer("<html>"), "<html>");
+    assert_eq!(decode_response("<html>"), "<html>");
 }
 
 #[test]
 fn the_error_type_follows_the_status() {
-    let told = |status, body: &'static str| {
-        let told =
+    let translate = |status, body: &'static str| {
+        let translation =
             Dialect::Bedrock.decode_error(status, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis);
-        String::from_utf8_lossy(&told).into_owned() + "\n"
+        String::from_utf8_lossy(&translation).into_owned() + "\n"
     };
     let lines = [
-        told(400, r#"{"message":"Input is too long for requested model."}"#),
-        told(403, r#"{"Message":"Authentication failed"}"#),
-        told(408, r#"{"message":"a"}"#),
-        told(424, r#"{"message":"a","originalStatusCode":500}"#),
-        told(429, r#"{"message":"a"}"#),
-        told(503, r#"{"message":"a"}"#),
-        told(502, "<html>"),
+        translate(400, r#"{"message":"Input is too long for requested model."}"#),
+        translate(403, r#"{"Message":"Authentication failed"}"#),
+        translate(408, r#"{"message":"a"}"#),
+        translate(424, r#"{"message":"a","originalStatusCode":500}"#),
+        translate(429, r#"{"message":"a"}"#),
+        translate(503, r#"{"message":"a"}"#),
+        translate(502, "<html>"),
     ];
     expect![[r#"
         {"error":{"message":"Input is too long for requested model.","type":"invalid_request_error","param":null,"code":null}}

@@ -13,33 +13,33 @@ fn chat(fields: &str) -> Result<TranslatedRequest, Untranslatable> {
     Dialect::Cohere.encode_request(Operation::Chat, &body)
 }
 
-fn shown(told: Result<TranslatedRequest, Untranslatable>) -> String {
-    match told {
-        Ok(told) => {
-            let body = String::from_utf8_lossy(&told.body);
-            format!("{}\n{body}\nignored: {:?}\n", told.path, told.ignored)
+fn render(translation: Result<TranslatedRequest, Untranslatable>) -> String {
+    match translation {
+        Ok(translation) => {
+            let body = String::from_utf8_lossy(&translation.body);
+            format!("{}\n{body}\nignored: {:?}\n", translation.path, translation.ignored)
         }
         Err(refused) => format!("{refused}\n"),
     }
 }
 
-fn told(fields: &str, expected: &Expect) {
-    expected.assert_eq(&shown(chat(fields)));
+fn check_request(fields: &str, expected: &Expect) {
+    expected.assert_eq(&render(chat(fields)));
 }
 
 /// Returns the encoded request without its single message.
 fn encoded_params(fields: &str) -> String {
-    let told = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
+    let translation = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
         .expect("it has a word for it");
-    let body = String::from_utf8_lossy(&told.body).into_owned();
+    let body = String::from_utf8_lossy(&translation.body).into_owned();
     let common =
         r#""model":"command-x","messages":[{"role":"user","content":[{"type":"text","text":"x"}]}],"#;
-    format!("{} {}", body.replace(common, ""), told.ignored.join(" ")).trim_end().to_owned()
+    format!("{} {}", body.replace(common, ""), translation.ignored.join(" ")).trim_end().to_owned()
 }
 
 #[test]
 fn messages_are_unchanged_except_for_tool_plans() {
-    told(
+    check_request(
         r#""messages":[{"role":"developer","content":"Be brief."},{"role":"user","content":[{"type":"text","text":""},
             {"type":"text","text":"See","cache_control":{"type":"ephemeral"}},{"type":"image_url","image_url":{"url":"data:image/png;base64,aGk="}},
             {"type":"image_url","image_url":{"url":"https://a/b.png"}}]},{"role":"assistant","content":""},
@@ -57,7 +57,7 @@ fn messages_are_unchanged_except_for_tool_plans() {
 
 #[test]
 fn generation_parameters_are_mapped() {
-    let said = [
+    let actual = [
         r#""temperature":1.7,"top_p":1,"top_k":40,"seed":-1"#,
         r#""top_p":0.5,"stop":["a","b"]"#,
         r#""frequency_penalty":0.5,"presence_penalty":2"#,
@@ -69,7 +69,7 @@ fn generation_parameters_are_mapped() {
         r#""reasoning_effort":"high""#,
         r#""logit_bias":{"1":2},"user":"ann","service_tier":"flex","parallel_tool_calls":false"#,
     ];
-    let lines = said.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
+    let lines = actual.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
     expect![[r#"
         "temperature":1.7,"top_p":1,"top_k":40,"seed":-1
             {"max_tokens":64,"temperature":1.0,"p":0.99,"k":40,"seed":18446744073709551615,"stream":false}
@@ -127,8 +127,8 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     };
     let file = r#"{"type":"file","file":{"file_data":"data:application/pdf;base64,aGk="}}"#;
     assert_eq!(refused(file), "messages.content.file");
-    let sound = r#"{"type":"input_audio","input_audio":{"data":"aGk=","format":"wav"}}"#;
-    assert_eq!(refused(sound), "messages.content.input_audio");
+    let audio = r#"{"type":"input_audio","input_audio":{"data":"aGk=","format":"wav"}}"#;
+    assert_eq!(refused(audio), "messages.content.input_audio");
     assert_eq!(
         chat(r#""messages":[],"logprobs":true"#).expect_err("it is no such thing").field(),
         "logprobs"
@@ -202,21 +202,21 @@ fn heading() -> ResponseMetadata {
     ResponseMetadata { id: "c".to_owned(), model: "m".to_owned(), created: 1_700_000_000 }
 }
 
-fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut translator = StreamDecoder::new(Dialect::Cohere, BodyFormat::OpenAis, heading())
+fn translated<'a>(fragments: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
+    let mut decoder = StreamDecoder::new(Dialect::Cohere, BodyFormat::OpenAis, heading())
         .expect("there is much to translate");
-    let said = pieces.into_iter().map(|piece| translator.feed(piece).expect("events are short"));
-    said.collect::<Vec<_>>().concat().into()
+    let actual = fragments.into_iter().map(|chunk| decoder.feed(chunk).expect("events are short"));
+    actual.collect::<Vec<_>>().concat().into()
 }
 
 #[test]
 fn streams_are_translated_event_by_event() {
-    let said = STREAMS.map(|(name, stream)| {
-        let said = String::from_utf8_lossy(&translated([stream.as_bytes()])).into_owned();
-        format!("== {name}\n{said}")
+    let actual = STREAMS.map(|(name, stream)| {
+        let actual = String::from_utf8_lossy(&translated([stream.as_bytes()])).into_owned();
+        format!("== {name}\n{actual}")
     });
-    let said =
-        said.concat().replace(r#""object":"chat.completion.chunk","created":1700000000,"model":"m","#, "");
+    let actual =
+        actual.concat().replace(r#""object":"chat.completion.chunk","created":1700000000,"model":"m","#, "");
     expect![[r#"
         == text
         data: {"id":"29f14a5a","choices":[{"index":0,"delta":{"role":"assistant","content":""},"finish_reason":null}]}
@@ -270,7 +270,7 @@ fn streams_are_translated_event_by_event() {
 
         data: {"error":{"message":"the provider sent an event that cannot be read","type":"server_error","param":null,"code":null}}
 
-    "#]].assert_eq(&said);
+    "#]].assert_eq(&actual);
 }
 
 #[test]
@@ -301,22 +301,22 @@ fn the_stream_reader_accepts_decoded_streams() {
     assert_eq!(read(&TEXT[..600]).0, StreamEnd::Cut);
 }
 
-fn answer(body: &str) -> String {
-    let answer =
+fn decode_response(body: &str) -> String {
+    let response =
         Dialect::Cohere.decode_response(Bytes::from(body.to_owned()), BodyFormat::OpenAis, heading());
-    String::from_utf8_lossy(&answer).into_owned()
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 #[test]
 fn a_buffered_response_is_translated() {
     let usage = r#""usage":{"billed_units":{"input_tokens":10,"output_tokens":9}}"#;
-    let said = [
+    let actual = [
         r#""finish_reason":"COMPLETE","message":{"role":"assistant","content":[{"type":"thinking","thinking":"Hm"},{"type":"text","text":"Hi"}]}"#,
         r#""finish_reason":"TOOL_CALL","message":{"role":"assistant","tool_plan":"I look.","tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\": 1}"}}]}"#,
         r#""finish_reason":"MAX_TOKENS","message":{"role":"assistant","content":null}"#,
         r#""finish_reason":"TIMEOUT","message":{"role":"assistant"}"#,
     ];
-    let lines = said.map(|fields| answer(&format!(r#"{{"id":"r",{fields},{usage}}}"#)) + "\n");
+    let lines = actual.map(|fields| decode_response(&format!(r#"{{"id":"r",{fields},{usage}}}"#)) + "\n");
     expect![[r#"
         {"id":"r","object":"chat.completion","created":1700000000,"model":"m","choices":[{"index":0,"message":{"role":"assistant","content":"Hi","reasoning_content":"Hm"},"finish_reason":"stop"}],"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"cache_write_tokens":0}}}
         {"id":"r","object":"chat.completion","created":1700000000,"model":"m","choices":[{"index":0,"message":{"role":"assistant","content":"I look.","tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\": 1}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"cache_write_tokens":0}}}
@@ -325,23 +325,23 @@ fn a_buffered_response_is_translated() {
     "#]].assert_eq(&lines.concat());
     let broken = read_response(lines[3].as_bytes());
     assert!(broken.error.is_some() && broken.usage.found().is_some(), "it costs what it says");
-    assert_eq!(answer("<html>"), "<html>");
+    assert_eq!(decode_response("<html>"), "<html>");
 }
 
 #[test]
 fn the_error_type_follows_the_status() {
-    let told = |status, body: &'static str| {
-        let told =
+    let translate = |status, body: &'static str| {
+        let translation =
             Dialect::Cohere.decode_error(status, Bytes::from_static(body.as_bytes()), BodyFormat::OpenAis);
-        String::from_utf8_lossy(&told).into_owned() + "\n"
+        String::from_utf8_lossy(&translation).into_owned() + "\n"
     };
     let lines = [
-        told(
+        translate(
             400,
             r#"{"id":"x","message":"too many tokens: total number of tokens in the prompt cannot exceed 4081 - received 4292."}"#,
         ),
-        told(429, r#"{"message":"a"}"#),
-        told(500, r#"{"message":"a"}"#),
+        translate(429, r#"{"message":"a"}"#),
+        translate(500, r#"{"message":"a"}"#),
     ];
     expect![[r#"
         {"error":{"message":"too many tokens: total number of tokens in the prompt cannot exceed 4081 - received 4292.","type":"invalid_request_error","param":null,"code":null}}
@@ -351,18 +351,19 @@ fn the_error_type_follows_the_status() {
     assert!(read_response(lines[0].as_bytes()).error.expect("it is one").rejection_reason().is_some());
 }
 
-fn asked(operation: Operation, fields: &str) -> (String, Bytes) {
+fn encode_operation(operation: Operation, fields: &str) -> (String, Bytes) {
     let body = Bytes::from(format!(r#"{{"model":"e",{fields}}}"#));
-    (shown(Dialect::Cohere.encode_request(operation, &body)), body)
+    (render(Dialect::Cohere.encode_request(operation, &body)), body)
 }
 
 #[test]
 fn embeddings_default_to_documents_and_are_never_truncated() {
-    let (one, numbers) = asked(Operation::Embeddings, r#""input":"a\"b","user":"ann""#);
+    let (one, numbers) = encode_operation(Operation::Embeddings, r#""input":"a\"b","user":"ann""#);
     let own = r#""input":["a","b"],"dimensions":256,"encoding_format":"base64","input_type":"search_query","truncate":"END""#;
-    let (several, packed) = asked(Operation::Embeddings, own);
-    let (tokens, _) = asked(Operation::Embeddings, r#""input":[[1,2],[3]]"#);
-    let (many, _) = asked(Operation::Embeddings, &format!(r#""input":[{}"b"]"#, r#""a","#.repeat(96)));
+    let (several, packed) = encode_operation(Operation::Embeddings, own);
+    let (tokens, _) = encode_operation(Operation::Embeddings, r#""input":[[1,2],[3]]"#);
+    let (many, _) =
+        encode_operation(Operation::Embeddings, &format!(r#""input":[{}"b"]"#, r#""a","#.repeat(96)));
     expect![[r#"
         embed
         {"model":"e","texts":["a\"b"],"input_type":"search_document","embedding_types":["float"],"truncate":"NONE"}
@@ -374,24 +375,27 @@ fn embeddings_default_to_documents_and_are_never_truncated() {
         the provider has nothing like 'input'
     "#]].assert_eq(&(one + &several + &tokens + &many));
     let body = r#"{"id":"i","embeddings":{"float":[[0.5,-1]]},"texts":["a"],"meta":{"api_version":{"version":"2"},"billed_units":{"input_tokens":3}}}"#;
-    let told = |request: &Bytes, body: &'static str| {
-        let told = Dialect::Cohere.decode_embeddings(request, Bytes::from_static(body.as_bytes()), None);
-        String::from_utf8_lossy(&told).into_owned() + "\n"
+    let translate = |request: &Bytes, body: &'static str| {
+        let translation =
+            Dialect::Cohere.decode_embeddings(request, Bytes::from_static(body.as_bytes()), None);
+        String::from_utf8_lossy(&translation).into_owned() + "\n"
     };
     expect![[r#"
         {"object":"list","data":[{"object":"embedding","index":0,"embedding":[0.5,-1]}],"model":"e","usage":{"prompt_tokens":3,"completion_tokens":0,"total_tokens":3,"prompt_tokens_details":{"cached_tokens":0,"cache_write_tokens":0}}}
         {"object":"list","data":[{"object":"embedding","index":0,"embedding":"AAAAPwAAgL8="}],"model":"e","usage":{"prompt_tokens":3,"completion_tokens":0,"total_tokens":3,"prompt_tokens_details":{"cached_tokens":0,"cache_write_tokens":0}}}
         {}
-    "#]].assert_eq(&(told(&numbers, body) + &told(&packed, body) + &told(&packed, "{}")));
+    "#]].assert_eq(&(translate(&numbers, body) + &translate(&packed, body) + &translate(&packed, "{}")));
 }
 
 #[test]
 fn a_rerank_response_includes_documents_on_request() {
     let documents = r#""query":"q","documents":["a",{"text":"b\"c"}],"top_n":2"#;
-    let (plain, without) = asked(Operation::Rerank, documents);
-    let (shown, with) =
-        asked(Operation::Rerank, &format!(r#"{documents},"return_documents":true,"rank_fields":["text"]"#));
-    let (pictures, _) = asked(Operation::Rerank, r#""query":"q","documents":[{"image":"b"}]"#);
+    let (plain, without) = encode_operation(Operation::Rerank, documents);
+    let (rendered, with) = encode_operation(
+        Operation::Rerank,
+        &format!(r#"{documents},"return_documents":true,"rank_fields":["text"]"#),
+    );
+    let (pictures, _) = encode_operation(Operation::Rerank, r#""query":"q","documents":[{"image":"b"}]"#);
     expect![[r#"
         rerank
         {"model":"e","query":"q","documents":["a","b\"c"],"top_n":2}
@@ -401,9 +405,10 @@ fn a_rerank_response_includes_documents_on_request() {
         ignored: ["rank_fields"]
         the provider has nothing like 'documents'
     "#]]
-    .assert_eq(&(plain + &shown + &pictures));
+    .assert_eq(&(plain + &rendered + &pictures));
     let body = r#"{"id":"r","results":[{"index":1,"relevance_score":9e-1},{"index":0,"relevance_score":0.1}],"meta":{}}"#;
-    let told = |request: &Bytes| Dialect::Cohere.decode_rerank(request, Bytes::from_static(body.as_bytes()));
-    assert_eq!(told(&without), body);
-    expect![[r#"{"id":"r","meta":{},"results":[{"document":{"text":"b\"c"},"index":1,"relevance_score":9e-1},{"document":{"text":"a"},"index":0,"relevance_score":0.1}]}"#]].assert_eq(&String::from_utf8_lossy(&told(&with)));
+    let translate =
+        |request: &Bytes| Dialect::Cohere.decode_rerank(request, Bytes::from_static(body.as_bytes()));
+    assert_eq!(translate(&without), body);
+    expect![[r#"{"id":"r","meta":{},"results":[{"document":{"text":"b\"c"},"index":1,"relevance_score":9e-1},{"document":{"text":"a"},"index":0,"relevance_score":0.1}]}"#]].assert_eq(&String::from_utf8_lossy(&translate(&with)));
 }

@@ -27,33 +27,33 @@ fn chat(fields: &str) -> Result<TranslatedRequest, Untranslatable> {
     Dialect::Gemini.encode_request(Operation::Chat, &body)
 }
 
-fn shown(told: Result<TranslatedRequest, Untranslatable>) -> String {
-    match told {
-        Ok(told) => {
-            let body = String::from_utf8_lossy(&told.body);
-            format!("{}\n{body}\nignored: {:?}\n", told.path, told.ignored)
+fn render(translation: Result<TranslatedRequest, Untranslatable>) -> String {
+    match translation {
+        Ok(translation) => {
+            let body = String::from_utf8_lossy(&translation.body);
+            format!("{}\n{body}\nignored: {:?}\n", translation.path, translation.ignored)
         }
         Err(refused) => format!("{refused}\n"),
     }
 }
 
-fn told(fields: &str, expected: &Expect) {
-    expected.assert_eq(&shown(chat(fields)));
+fn check_request(fields: &str, expected: &Expect) {
+    expected.assert_eq(&render(chat(fields)));
 }
 
 /// Returns the encoded request without its single message.
 fn encoded_params(fields: &str) -> String {
-    let told = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
+    let translation = chat(&format!(r#""messages":[{{"role":"user","content":"x"}}],{fields}"#))
         .expect("it has a word for it");
-    let body = String::from_utf8_lossy(&told.body).into_owned();
+    let body = String::from_utf8_lossy(&translation.body).into_owned();
     let body = body.replace(r#""contents":[{"role":"user","parts":[{"text":"x"}]}],"#, "");
     let body = body.replace(r#""maxOutputTokens":64,"#, "").replace(r#""maxOutputTokens":64"#, "");
-    format!("{body} {}", told.ignored.join(" ")).trim_end().to_owned()
+    format!("{body} {}", translation.ignored.join(" ")).trim_end().to_owned()
 }
 
 #[test]
 fn system_messages_are_separated_and_turns_alternate() {
-    told(
+    check_request(
         r#""messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":""},
             {"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]},{"role":"developer","content":"And kind."},
             {"role":"user","content":"You?"},{"role":"assistant","content":""},{"role":"user","content":"There?"},
@@ -68,7 +68,7 @@ fn system_messages_are_separated_and_turns_alternate() {
 
 #[test]
 fn a_request_with_only_system_messages_is_accepted() {
-    told(
+    check_request(
         r#""messages":[{"role":"system","content":"Say hello."}]"#,
         &expect![[r#"
         models/gemini-x:generateContent
@@ -80,7 +80,7 @@ fn a_request_with_only_system_messages_is_accepted() {
 
 #[test]
 fn tool_results_get_their_own_turn_and_calls_keep_their_signatures() {
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":"Weather?"},
             {"role":"assistant","content":"I look.","tool_calls":[
                 {"id":"a","type":"function","function":{"name":"w","arguments":"{\"z\":1,\"a\":\"Paris\"}"},
@@ -100,7 +100,7 @@ fn tool_results_get_their_own_turn_and_calls_keep_their_signatures() {
 
 #[test]
 fn the_first_call_from_another_model_gets_a_placeholder_signature() {
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":"x"},
             {"role":"assistant","content":"a","extra_content":{"google":{"thought_signature":"T"}}},{"role":"user","content":"y"},
             {"role":"assistant","content":null,"tool_calls":[
@@ -118,7 +118,7 @@ fn the_first_call_from_another_model_gets_a_placeholder_signature() {
 
 #[test]
 fn images_audio_and_files_are_sent_inline_or_by_reference() {
-    told(
+    check_request(
         r#""messages":[{"role":"user","content":[
             {"type":"image_url","image_url":{"url":"data:image/png;base64,aGk=","detail":"low"}},
             {"type":"image_url","image_url":{"url":"https:\/\/a\/b.JPG?size=2"}},
@@ -135,7 +135,7 @@ fn images_audio_and_files_are_sent_inline_or_by_reference() {
 
 #[test]
 fn generation_parameters_are_mapped() {
-    let said = [
+    let actual = [
         r#""temperature":1.7,"top_p":0.5,"top_k":40"#,
         r#""stop":"END""#,
         r#""stop":["a","b"]"#,
@@ -152,7 +152,7 @@ fn generation_parameters_are_mapped() {
         r#""parallel_tool_calls":false"#,
         r#""modalities":["text","image"]"#,
     ];
-    let lines = said.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
+    let lines = actual.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
     expect![[r#"
         "temperature":1.7,"top_p":0.5,"top_k":40
             {"generationConfig":{"temperature":1.7,"topP":0.5,"topK":40}}
@@ -244,7 +244,7 @@ fn tool_choice_is_mapped() {
 fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     let refused = |fields: &str| chat(fields).expect_err("it has no such thing").to_string();
     let message = |part: &str| refused(&format!(r#""messages":[{{"role":"user","content":[{part}]}}]"#));
-    for (said, field) in [
+    for (actual, field) in [
         (refused(r#""messages":[],"n":2"#), "n"),
         (refused(r#""messages":[],"functions":[{"name":"f"}]"#), "functions"),
         (refused(r#""messages":[],"tools":[{"type":"custom","custom":{"name":"f"}}]"#), "tools"),
@@ -252,7 +252,7 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
         (refused(r#""messages":[],"extra_body":{"google":{"cached_content":"c"}}"#), "extra_body"),
         (message(r#"{"type":"hologram"}"#), "messages.content"),
     ] {
-        assert_eq!(said, format!("the provider has nothing like '{field}'"));
+        assert_eq!(actual, format!("the provider has nothing like '{field}'"));
     }
     let result = r#""messages":[{"role":"tool","tool_call_id":"nobody's","content":"x"}]"#;
     assert_eq!(refused(result), "the field 'messages.tool_call_id' cannot be read");
@@ -261,8 +261,8 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
 #[test]
 fn recorded_streams_are_translated_as_expected() {
     for (name, stream) in STREAMS {
-        let said = translated([*stream]);
-        expect_file![format!("golden/gemini/{name}.expected")].assert_eq(&String::from_utf8_lossy(&said));
+        let actual = translated([*stream]);
+        expect_file![format!("golden/gemini/{name}.expected")].assert_eq(&String::from_utf8_lossy(&actual));
     }
 }
 
@@ -277,11 +277,11 @@ fn decoding_is_independent_of_chunk_boundaries() {
     }
 }
 
-fn translated<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
-    let mut translator = StreamDecoder::new(Dialect::Gemini, BodyFormat::OpenAis, CREATED)
+fn translated<'a>(fragments: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
+    let mut decoder = StreamDecoder::new(Dialect::Gemini, BodyFormat::OpenAis, CREATED)
         .expect("there is much to translate");
-    let said = pieces.into_iter().map(|piece| translator.feed(piece).expect("events are short"));
-    said.collect::<Vec<_>>().concat().into()
+    let actual = fragments.into_iter().map(|chunk| decoder.feed(chunk).expect("events are short"));
+    actual.collect::<Vec<_>>().concat().into()
 }
 
 #[test]
@@ -309,9 +309,10 @@ fn the_stream_reader_accepts_decoded_streams() {
     assert_eq!(read("unreadable").0, StreamEnd::Failed, "it is not passed off as whole");
 }
 
-fn answer(body: &str) -> String {
-    let answer = Dialect::Gemini.decode_response(Bytes::from(body.to_owned()), BodyFormat::OpenAis, CREATED);
-    String::from_utf8_lossy(&answer).into_owned()
+fn decode_response(body: &str) -> String {
+    let response =
+        Dialect::Gemini.decode_response(Bytes::from(body.to_owned()), BodyFormat::OpenAis, CREATED);
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 const CALLS: &str = r#"{"candidates":[{"content":{"role":"model","parts":[{"text":"Hm","thought":true},{"text":"It "},{"text":"rains."},
@@ -320,12 +321,12 @@ const CALLS: &str = r#"{"candidates":[{"content":{"role":"model","parts":[{"text
 
 #[test]
 fn a_buffered_response_keeps_the_state_for_the_next_request() {
-    let answer = answer(CALLS);
-    expect![[r#"{"id":"r","object":"chat.completion","created":1700000000,"model":"gemini-x","choices":[{"index":0,"message":{"role":"assistant","content":"It rains.","reasoning_content":"Hm","tool_calls":[{"id":"call_r_0","type":"function","function":{"name":"w","arguments":"{\"z\": 1,\"a\":2}"},"extra_content":{"google":{"thought_signature":"EqQB"}}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":5,"audio_tokens":0}}}"#]].assert_eq(&answer);
-    let completion: serde_json::Value = serde_json::from_str(&answer).expect("it is JSON");
+    let response = decode_response(CALLS);
+    expect![[r#"{"id":"r","object":"chat.completion","created":1700000000,"model":"gemini-x","choices":[{"index":0,"message":{"role":"assistant","content":"It rains.","reasoning_content":"Hm","tool_calls":[{"id":"call_r_0","type":"function","function":{"name":"w","arguments":"{\"z\": 1,\"a\":2}"},"extra_content":{"google":{"thought_signature":"EqQB"}}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},"finish_reason":"tool_calls"}],"usage":{"prompt_tokens":10,"completion_tokens":9,"total_tokens":19,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":5,"audio_tokens":0}}}"#]].assert_eq(&response);
+    let completion: serde_json::Value = serde_json::from_str(&response).expect("it is JSON");
     let message = &completion["choices"][0]["message"];
     let result = |id: &str| format!(r#"{{"role":"tool","tool_call_id":"{id}","content":"ok"}}"#);
-    told(
+    check_request(
         &format!(r#""messages":[{message},{},{}]"#, result("call_r_0"), result("b")),
         &expect![[r#"
             models/gemini-x:generateContent
@@ -339,9 +340,9 @@ fn a_buffered_response_keeps_the_state_for_the_next_request() {
 fn finish_reasons_are_mapped() {
     let ended = |reason: &str| {
         let part = r#"{"content":{"parts":[{"text":"a"}]},"finishMessage":"so","finishReason""#;
-        let answer = answer(&format!(r#"{{"candidates":[{part}:"{reason}"}}]}}"#));
-        let answer: serde_json::Value = serde_json::from_str(&answer).expect("it is JSON");
-        let choice = &answer["choices"][0];
+        let response = decode_response(&format!(r#"{{"candidates":[{part}:"{reason}"}}]}}"#));
+        let response: serde_json::Value = serde_json::from_str(&response).expect("it is JSON");
+        let choice = &response["choices"][0];
         format!("{reason}: {} {}\n", choice["finish_reason"], choice["message"]["refusal"])
     };
     let reasons = [
@@ -368,30 +369,31 @@ fn finish_reasons_are_mapped() {
 #[test]
 fn a_blocked_prompt_is_reported_with_its_usage() {
     let usage = r#""usageMetadata":{"promptTokenCount":9,"totalTokenCount":9}"#;
-    let blocked =
-        answer(&format!(r#"{{"promptFeedback":{{"blockReason":"SAFETY"}},{usage},"responseId":"r"}}"#));
+    let blocked = decode_response(&format!(
+        r#"{{"promptFeedback":{{"blockReason":"SAFETY"}},{usage},"responseId":"r"}}"#
+    ));
     expect![[r#"{"id":"r","object":"chat.completion","created":1700000000,"model":"","choices":[{"index":0,"message":{"role":"assistant","content":null,"refusal":"SAFETY"},"finish_reason":"content_filter"}],"usage":{"prompt_tokens":9,"completion_tokens":0,"total_tokens":9,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":0,"audio_tokens":0}}}"#]].assert_eq(&blocked);
-    let nothing = answer(&format!("{{{usage}}}"));
+    let nothing = decode_response(&format!("{{{usage}}}"));
     expect![[r#"{"id":"","object":"chat.completion","created":1700000000,"model":"","choices":[{"index":0,"message":{"role":"assistant","content":null},"finish_reason":"content_filter"}],"usage":{"prompt_tokens":9,"completion_tokens":0,"total_tokens":9,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":0,"audio_tokens":0}}}"#]].assert_eq(&nothing);
     assert_eq!(
         read_response(nothing.as_bytes()).usage.found().map(|usage| usage.total()),
         Some(Tokens::new(9))
     );
-    assert_eq!(answer("<html>"), "<html>");
-    assert_eq!(answer(r#"{"what":"else"}"#), r#"{"what":"else"}"#);
+    assert_eq!(decode_response("<html>"), "<html>");
+    assert_eq!(decode_response(r#"{"what":"else"}"#), r#"{"what":"else"}"#);
 }
 
 #[test]
 fn every_token_is_charged_once_and_in_its_class() {
     let charged = |metadata: &str| {
         let body = format!(r#"{{"candidates":[{{"finishReason":"STOP"}}],"usageMetadata":{{{metadata}}}}}"#);
-        let Some(usage) = read_response(answer(&body).as_bytes()).usage.found() else {
+        let Some(usage) = read_response(decode_response(&body).as_bytes()).usage.found() else {
             return "nothing".to_owned();
         };
-        let [prompt, cached, sound] = [usage.prompt, usage.cached, usage.audio_prompt].map(Tokens::get);
+        let [prompt, cached, audio] = [usage.prompt, usage.cached, usage.audio_prompt].map(Tokens::get);
         let [output, thoughts] = [usage.completion, usage.reasoning].map(Tokens::get);
         format!(
-            "{prompt} ({cached} cached, {sound} sound) + {output} ({thoughts} thoughts), {:?}",
+            "{prompt} ({cached} cached, {audio} sound) + {output} ({thoughts} thoughts), {:?}",
             usage.tier
         )
     };
@@ -434,17 +436,21 @@ fn every_token_is_charged_once_and_in_its_class() {
     }
 }
 
-fn refusal(status: &str, details: &str) -> String {
+fn error_body(status: &str, details: &str) -> String {
     format!(r#"{{"error":{{"code":429,"message":"No","status":"{status}","details":[{details}]}}}}"#)
 }
 
 #[test]
 fn errors_are_translated_and_other_bodies_are_unchanged() {
     let kind = |status: &str| {
-        let told = Dialect::Gemini.decode_error(400, Bytes::from(refusal(status, "")), BodyFormat::OpenAis);
-        let told: serde_json::Value = serde_json::from_slice(&told).expect("it is JSON");
-        assert_eq!((&told["error"]["code"], &told["error"]["message"]), (&status.into(), &"No".into()));
-        told["error"]["type"].as_str().expect("a word").to_owned()
+        let translation =
+            Dialect::Gemini.decode_error(400, Bytes::from(error_body(status, "")), BodyFormat::OpenAis);
+        let translation: serde_json::Value = serde_json::from_slice(&translation).expect("it is JSON");
+        assert_eq!(
+            (&translation["error"]["code"], &translation["error"]["message"]),
+            (&status.into(), &"No".into())
+        );
+        translation["error"]["type"].as_str().expect("a word").to_owned()
     };
     assert_eq!(kind("RESOURCE_EXHAUSTED"), "rate_limit_exceeded");
     assert_eq!(kind("UNAVAILABLE"), "server_error");
@@ -452,7 +458,7 @@ fn errors_are_translated_and_other_bodies_are_unchanged() {
     assert_eq!(kind("DEADLINE_EXCEEDED"), "timeout_error");
     assert_eq!(kind("INVALID_ARGUMENT"), "invalid_request_error");
     assert_eq!(kind("NOT_FOUND"), "invalid_request_error");
-    let in_a_list = Bytes::from(format!("[{}\n]", refusal("UNAVAILABLE", "")));
+    let in_a_list = Bytes::from(format!("[{}\n]", error_body("UNAVAILABLE", "")));
     assert_eq!(
         Dialect::Gemini.decode_error(400, in_a_list, BodyFormat::OpenAis),
         r#"{"error":{"message":"No","type":"server_error","param":null,"code":"UNAVAILABLE"}}"#
@@ -466,7 +472,7 @@ fn errors_are_translated_and_other_bodies_are_unchanged() {
 #[test]
 fn account_errors_and_retry_delays_are_read_from_the_error() {
     let hints =
-        |status: &str, details: &str| Dialect::Gemini.error_hints(refusal(status, details).as_bytes());
+        |status: &str, details: &str| Dialect::Gemini.error_hints(error_body(status, details).as_bytes());
     let retry = r#"{"@type":"type.googleapis.com/google.rpc.QuotaFailure","violations":[{}]},{"@type":"type.googleapis.com/google.rpc.RetryInfo","retryDelay":"34.5s"}"#;
     let after = Some(Duration::from_millis(34_500));
     assert_eq!(hints("RESOURCE_EXHAUSTED", retry), ErrorHints { retry_after: after, refuses_us: false });
@@ -479,13 +485,13 @@ fn account_errors_and_retry_delays_are_read_from_the_error() {
 
 #[test]
 fn embeddings_are_batched_and_returned_in_the_requested_encoding() {
-    let ask = |fields: &str| {
+    let encode = |fields: &str| {
         let body = Bytes::from(format!(r#"{{"model":"e/1",{fields}}}"#));
-        (shown(Dialect::Gemini.encode_request(Operation::Embeddings, &body)), body)
+        (render(Dialect::Gemini.encode_request(Operation::Embeddings, &body)), body)
     };
-    let (one, numbers) = ask(r#""input":"a\"b","user":"ann""#);
-    let (several, packed) = ask(r#""input":["a","b"],"dimensions":2,"encoding_format":"base64""#);
-    let (tokens, _) = ask(r#""input":[[1,2],[3]]"#);
+    let (one, numbers) = encode(r#""input":"a\"b","user":"ann""#);
+    let (several, packed) = encode(r#""input":["a","b"],"dimensions":2,"encoding_format":"base64""#);
+    let (tokens, _) = encode(r#""input":[[1,2],[3]]"#);
     expect![[r#"
         models/e%2F1:batchEmbedContents
         {"requests":[{"model":"models/e/1","content":{"parts":[{"text":"a\"b"}]}}]}
@@ -496,9 +502,10 @@ fn embeddings_are_batched_and_returned_in_the_requested_encoding() {
         the provider has nothing like 'input'
     "#]].assert_eq(&(one + &several + &tokens));
     let body = r#"{"embeddings":[{"values":[0.5,-1]},{"values":[0.1,2e0,0]}],"usageMetadata":{"promptTokenCount":3}}"#;
-    let told = |request: &Bytes, body: &'static str| {
-        let told = Dialect::Gemini.decode_embeddings(request, Bytes::from_static(body.as_bytes()), None);
-        String::from_utf8_lossy(&told).into_owned() + "\n"
+    let translate = |request: &Bytes, body: &'static str| {
+        let translation =
+            Dialect::Gemini.decode_embeddings(request, Bytes::from_static(body.as_bytes()), None);
+        String::from_utf8_lossy(&translation).into_owned() + "\n"
     };
     expect![[r#"
         {"object":"list","data":[{"object":"embedding","index":0,"embedding":[0.5,-1]},{"object":"embedding","index":1,"embedding":[0.1,2e0,0]}],"model":"e/1","usage":{"prompt_tokens":3,"completion_tokens":0,"total_tokens":3,"prompt_tokens_details":{"cached_tokens":0,"audio_tokens":0},"completion_tokens_details":{"reasoning_tokens":0,"audio_tokens":0}}}
@@ -506,13 +513,13 @@ fn embeddings_are_batched_and_returned_in_the_requested_encoding() {
         {"object":"list","data":[],"model":"e/1"}
         {}
     "#]].assert_eq(
-        &(told(&numbers, body)
-            + &told(&packed, body)
-            + &told(&packed, r#"{"embeddings":[]}"#)
-            + &told(&packed, "{}")),
+        &(translate(&numbers, body)
+            + &translate(&packed, body)
+            + &translate(&packed, r#"{"embeddings":[]}"#)
+            + &translate(&packed, "{}")),
     );
     assert_eq!(
-        read_response(told(&packed, body).as_bytes()).usage.found().map(|usage| usage.total()),
+        read_response(translate(&packed, body).as_bytes()).usage.found().map(|usage| usage.total()),
         Some(Tokens::new(3))
     );
 }

@@ -18,20 +18,20 @@ fn strict() -> Conversation {
     Conversation::open(CREATED, "talk", UnboundedPolicy::Refused).unwrap()
 }
 
-fn forwarded(told: ProviderEvent<'_>) -> Value {
-    serde_json::from_str(&told.forward.unwrap()).unwrap()
+fn forwarded(handled: ProviderEvent<'_>) -> Value {
+    serde_json::from_str(&handled.forward.unwrap()).unwrap()
 }
 
-fn passed(said: Result<ClientEvent<'_>, ClientEventError>) -> Value {
-    match said.unwrap() {
+fn forwarded_client_event(result: Result<ClientEvent<'_>, ClientEventError>) -> Value {
+    match result.unwrap() {
         ClientEvent::Plain(event) => serde_json::from_str(&event).unwrap(),
-        ClientEvent::Answer(wish) => panic!("{wish:?}"),
+        ClientEvent::Answer(response_request) => panic!("{response_request:?}"),
     }
 }
 
-fn wish(conversation: &mut Conversation, event: &str) -> ResponseRequest {
+fn request_response(conversation: &mut Conversation, event: &str) -> ResponseRequest {
     match conversation.on_client_event(event).unwrap() {
-        ClientEvent::Answer(wish) => wish,
+        ClientEvent::Answer(response_request) => response_request,
         ClientEvent::Plain(event) => panic!("{event}"),
     }
 }
@@ -45,11 +45,11 @@ fn automatic_responses_are_disabled_but_the_client_sees_its_own_settings() {
     assert!(!conversation.confirms_update(&updated), "it answers still");
     let updated = updated.replace("true", "false");
     assert!(conversation.confirms_update(&updated));
-    let shown = forwarded(conversation.on_provider_event(&updated));
-    assert_eq!(shown["session"]["model"], "talk");
-    assert_eq!(shown["session"]["audio"]["input"]["turn_detection"]["create_response"], true);
+    let client_view = forwarded(conversation.on_provider_event(&updated));
+    assert_eq!(client_view["session"]["model"], "talk");
+    assert_eq!(client_view["session"]["audio"]["input"]["turn_detection"]["create_response"], true);
     let update = r#"{"type":"session.update","session":{"type":"realtime","model":"talk","audio":{"input":{"turn_detection":{"type":"semantic_vad"}}}}}"#;
-    let sent = passed(conversation.on_client_event(update));
+    let sent = forwarded_client_event(conversation.on_client_event(update));
     assert_eq!(sent["session"]["audio"]["input"]["turn_detection"]["create_response"], false);
     assert!(sent["session"].get("model").is_none());
 }
@@ -66,18 +66,18 @@ fn an_unsupported_first_event_opens_no_session() {
 #[test]
 fn committed_speech_triggers_a_response_unless_the_client_requests_it() {
     let mut conversation = strict();
-    let news = |conversation: &mut Conversation, kind: &str| {
+    let turn_event = |conversation: &mut Conversation, kind: &str| {
         conversation
             .on_provider_event(&format!(r#"{{"type":"input_audio_buffer.{kind}","item_id":"i"}}"#))
             .news
     };
-    assert_eq!(news(&mut conversation, "committed"), TurnEvent::Nothing, "by the client");
-    assert_eq!(news(&mut conversation, "speech_stopped"), TurnEvent::Nothing);
-    assert_eq!(news(&mut conversation, "committed"), TurnEvent::Spoken);
+    assert_eq!(turn_event(&mut conversation, "committed"), TurnEvent::Nothing, "by the client");
+    assert_eq!(turn_event(&mut conversation, "speech_stopped"), TurnEvent::Nothing);
+    assert_eq!(turn_event(&mut conversation, "committed"), TurnEvent::Spoken);
     let quiet = r#"{"type":"session.update","session":{"audio":{"input":{"turn_detection":{"type":"server_vad","create_response":false}}}}}"#;
-    passed(conversation.on_client_event(quiet));
-    news(&mut conversation, "speech_stopped");
-    assert_eq!(news(&mut conversation, "committed"), TurnEvent::Nothing);
+    forwarded_client_event(conversation.on_client_event(quiet));
+    turn_event(&mut conversation, "speech_stopped");
+    assert_eq!(turn_event(&mut conversation, "committed"), TurnEvent::Nothing);
 }
 
 #[test]
@@ -86,13 +86,19 @@ fn a_response_gets_the_applicable_output_limit() {
     let limit_of = |event: String| {
         serde_json::from_str::<Value>(&event).unwrap()["response"]["max_output_tokens"].clone()
     };
-    let plain = wish(&mut conversation, r#"{"type":"response.create"}"#);
+    let plain = request_response(&mut conversation, r#"{"type":"response.create"}"#);
     assert_eq!(limit_of(conversation.request_response(plain.clone(), None)), Value::Null);
     assert_eq!(limit_of(conversation.request_response(plain, Some(Tokens::new(9)))), 9);
-    passed(conversation.on_client_event(r#"{"type":"session.update","session":{"max_output_tokens":50}}"#));
-    let by_session = wish(&mut conversation, r#"{"type":"response.create","response":{"metadata":{}}}"#);
+    forwarded_client_event(
+        conversation.on_client_event(r#"{"type":"session.update","session":{"max_output_tokens":50}}"#),
+    );
+    let by_session =
+        request_response(&mut conversation, r#"{"type":"response.create","response":{"metadata":{}}}"#);
     assert_eq!(limit_of(conversation.request_response(by_session, None)), 50);
-    let own = wish(&mut conversation, r#"{"type":"response.create","response":{"max_output_tokens":70}}"#);
+    let own = request_response(
+        &mut conversation,
+        r#"{"type":"response.create","response":{"max_output_tokens":70}}"#,
+    );
     assert_eq!(limit_of(conversation.request_response(own, None)), 70);
     for limit in ["0", "-1", "1.5", "\"many\""] {
         let event = format!(r#"{{"type":"response.create","response":{{"max_output_tokens":{limit}}}}}"#);
@@ -103,15 +109,16 @@ fn a_response_gets_the_applicable_output_limit() {
 #[test]
 fn only_an_error_about_the_pending_response_rejects_it_with_the_clients_id() {
     let mut conversation = strict();
-    let wish = wish(&mut conversation, r#"{"type":"response.create","event_id":"mine"}"#);
-    let sent: Value = serde_json::from_str(&conversation.request_response(wish, None)).unwrap();
-    let complaint =
+    let response_request =
+        request_response(&mut conversation, r#"{"type":"response.create","event_id":"mine"}"#);
+    let sent: Value = serde_json::from_str(&conversation.request_response(response_request, None)).unwrap();
+    let rejection =
         |about: &Value| json!({"type": "error", "error": {"code": "no", "event_id": about}}).to_string();
-    assert_eq!(conversation.on_provider_event(&complaint(&"mine".into())).news, TurnEvent::Nothing);
-    let event = complaint(&sent["event_id"]);
-    let told = conversation.on_provider_event(&event);
-    assert_eq!(told.news, TurnEvent::NotBegun);
-    assert_eq!(forwarded(told)["error"]["event_id"], "mine");
+    assert_eq!(conversation.on_provider_event(&rejection(&"mine".into())).news, TurnEvent::Nothing);
+    let event = rejection(&sent["event_id"]);
+    let handled = conversation.on_provider_event(&event);
+    assert_eq!(handled.news, TurnEvent::NotBegun);
+    assert_eq!(forwarded(handled)["error"]["event_id"], "mine");
     assert_eq!(conversation.on_provider_event(&event).news, TurnEvent::Nothing, "once");
     let forged = json!({"type": "input_audio_buffer.clear", "event_id": sent["event_id"]}).to_string();
     assert!(conversation.on_client_event(&forged).is_err());
@@ -183,10 +190,12 @@ fn a_non_object_in_place_of_an_object_does_not_panic() {
         let events = paths.into_iter().flat_map(|path| odd.map(|value| (path, value))).map(nested);
         for event in events.chain([format!(r#"["{kind}"]"#)]) {
             let mut conversation = strict();
-            if let Ok(ClientEvent::Answer(wish)) = conversation.on_client_event(&event) {
-                let asked: Value =
-                    serde_json::from_str(&conversation.request_response(wish, Some(Tokens::new(5)))).unwrap();
-                assert_eq!(asked["response"]["max_output_tokens"], 5, "{event}");
+            if let Ok(ClientEvent::Answer(response_request)) = conversation.on_client_event(&event) {
+                let requested: Value = serde_json::from_str(
+                    &conversation.request_response(response_request, Some(Tokens::new(5))),
+                )
+                .unwrap();
+                assert_eq!(requested["response"]["max_output_tokens"], 5, "{event}");
             }
             assert!(conversation.on_provider_event(&event).forward.is_some(), "{event}");
         }
@@ -199,7 +208,7 @@ fn the_bound_grows_with_input_and_output() {
     let begun = conversation.bound();
     assert!(begun.text.get() > CREATED.len() as u64 && begun.sound == Tokens::ZERO);
     let item = r#"{"type":"conversation.item.create","item":{"type":"message","content":[{"type":"input_text","text":"hello"}]}}"#;
-    passed(conversation.on_client_event(item));
+    forwarded_client_event(conversation.on_client_event(item));
     assert!(conversation.bound().text.get() > begun.text.get() + 100);
     let second = format!(r#"{{"type":"input_audio_buffer.append","audio":"{}"}}"#, "A".repeat(64_000));
     passed_as_it_is(&mut conversation, &second);
@@ -211,7 +220,7 @@ fn the_bound_grows_with_input_and_output() {
     let after = conversation.bound();
     assert_eq!((after.text.get() - before.text.get(), after.sound.get() - before.sound.get()), (26, 20));
     let referring = r#"{"type":"response.create","response":{"input":[{"type":"item_reference","id":"a"}]}}"#;
-    wish(&mut conversation, referring);
+    request_response(&mut conversation, referring);
     assert_eq!(conversation.bound().sound, Tokens::new(u64::MAX), "one item may be there many times");
 }
 

@@ -26,39 +26,39 @@ const STREAMS: &[(&str, &[u8])] = &[
 ];
 
 #[derive(Debug, PartialEq, Eq)]
-struct Played {
+struct RelayResult {
     forward: Vec<u8>,
     last: Vec<u8>,
     seen: StreamProgress,
     end: StreamEnd,
 }
 
-fn play<'a>(pieces: impl Iterator<Item = &'a [u8]>, usage_chunk: UsageChunk) -> Played {
+fn relay_chunks<'a>(fragments: impl Iterator<Item = &'a [u8]>, usage_chunk: UsageChunk) -> RelayResult {
     let mut reader = StreamReader::new(usage_chunk, 1, EVENT_BYTES_MAX);
     let (mut forward, mut last) = (Vec::new(), Vec::new());
-    for piece in pieces {
-        let passed = reader.feed(&Bytes::copy_from_slice(piece)).expect("every event is short");
-        assert!(last.is_empty() || passed.forward.is_empty(), "nothing goes on after the end");
-        forward.extend_from_slice(&passed.forward);
-        last.extend_from_slice(&passed.last);
+    for fragment in fragments {
+        let output = reader.feed(&Bytes::copy_from_slice(fragment)).expect("every event is short");
+        assert!(last.is_empty() || output.forward.is_empty(), "nothing goes on after the end");
+        forward.extend_from_slice(&output.forward);
+        last.extend_from_slice(&output.last);
     }
-    let passed = reader.close();
-    forward.extend_from_slice(&passed.forward);
-    last.extend_from_slice(&passed.last);
-    Played { forward, last, seen: reader.progress().clone(), end: reader.end() }
+    let output = reader.close();
+    forward.extend_from_slice(&output.forward);
+    last.extend_from_slice(&output.last);
+    RelayResult { forward, last, seen: reader.progress().clone(), end: reader.end() }
 }
 
 fn check(stream: &[u8], expected: &ExpectFile) {
-    let played = play(std::iter::once(stream), UsageChunk::Hide);
+    let result = relay_chunks(std::iter::once(stream), UsageChunk::Hide);
     let text =
         |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("whole events are UTF-8").replace('\r', "␍");
     // The golden files label this struct `Seen`.
-    let progress = format!("{:#?}", played.seen).replacen("StreamProgress", "Seen", 1);
+    let progress = format!("{:#?}", result.seen).replacen("StreamProgress", "Seen", 1);
     expected.assert_eq(&format!(
         "end: {:?}\nseen: {progress}\n--- forward ---\n{}--- last ---\n{}",
-        played.end,
-        text(&played.forward),
-        text(&played.last)
+        result.end,
+        text(&result.forward),
+        text(&result.last)
     ));
 }
 
@@ -72,19 +72,19 @@ fn recorded_streams_are_read_as_expected() {
 #[test]
 fn a_client_that_asked_for_usage_gets_every_byte() {
     for (name, stream) in STREAMS {
-        let played = play(std::iter::once(*stream), UsageChunk::Show);
-        let all = [played.forward, played.last].concat();
+        let result = relay_chunks(std::iter::once(*stream), UsageChunk::Show);
+        let all = [result.forward, result.last].concat();
         let common = all.len().min(stream.len());
         assert_eq!(all[..common], stream[..common], "{name}");
-        assert!(played.end != StreamEnd::Done || all.len() >= stream.len(), "{name}");
+        assert!(result.end != StreamEnd::Done || all.len() >= stream.len(), "{name}");
     }
 }
 
 #[test]
 fn a_chunk_of_complete_events_is_forwarded_without_a_copy() {
-    let piece = Bytes::from_static(STREAMS[0].1);
-    let passed = StreamReader::new(UsageChunk::Hide, 1, EVENT_BYTES_MAX).feed(&piece).unwrap();
-    assert_eq!(passed.forward.as_ptr(), piece.as_ptr());
+    let fragment = Bytes::from_static(STREAMS[0].1);
+    let output = StreamReader::new(UsageChunk::Hide, 1, EVENT_BYTES_MAX).feed(&fragment).unwrap();
+    assert_eq!(output.forward.as_ptr(), fragment.as_ptr());
 }
 
 #[test]
@@ -125,10 +125,10 @@ fn usage_and_stream_are_final_only_after_all_choices_finish() {
 #[test]
 fn each_content_chunk_counts_as_at_least_one_token() {
     for (name, stream) in STREAMS {
-        let seen = play(std::iter::once(*stream), UsageChunk::Hide).seen;
+        let seen = relay_chunks(std::iter::once(*stream), UsageChunk::Hide).seen;
         assert!(seen.n_chunks_without_tokens <= seen.n_chunks, "{name}");
     }
-    let plain = play(std::iter::once(STREAMS[0].1), UsageChunk::Hide).seen;
+    let plain = relay_chunks(std::iter::once(STREAMS[0].1), UsageChunk::Hide).seen;
     assert_eq!((plain.n_chunks, plain.min_tokens().get()), (3, 1), "a role, words, and the end");
 }
 
@@ -170,12 +170,12 @@ proptest! {
         cuts.extend([0, stream.len()]);
         cuts.iter_mut().for_each(|cut| *cut = (*cut).min(stream.len()));
         cuts.sort_unstable();
-        let pieces = cuts.windows(2).map(|cut| &stream[cut[0]..cut[1]]);
-        prop_assert_eq!(play(pieces, usage_chunk), play(std::iter::once(stream), usage_chunk));
+        let fragments = cuts.windows(2).map(|cut| &stream[cut[0]..cut[1]]);
+        prop_assert_eq!(relay_chunks(fragments, usage_chunk), relay_chunks(std::iter::once(stream), usage_chunk));
     }
 
     #[test]
-    fn arbitrary_bytes_neither_fail_the_reader_nor_lose_complete_events(pieces in prop::collection::vec(
+    fn arbitrary_bytes_neither_fail_the_reader_nor_lose_complete_events(fragments in prop::collection::vec(
         prop_oneof![
             prop::collection::vec(any::<u8>(), 0..20),
             Just(b"data: ".to_vec()), Just(b"\n\n".to_vec()), Just(b"\r".to_vec()), Just(b"\n".to_vec()),
@@ -183,11 +183,11 @@ proptest! {
         ],
         0..40,
     )) {
-        let all = pieces.concat();
-        let played = play(pieces.iter().map(Vec::as_slice), UsageChunk::Show);
-        let passed = [played.forward, played.last].concat();
-        let common = passed.len().min(all.len());
-        prop_assert_eq!(&passed[..common], &all[..common]);
-        prop_assert!(passed[common..].iter().all(|byte| *byte == b'\n'));
+        let all = fragments.concat();
+        let result = relay_chunks(fragments.iter().map(Vec::as_slice), UsageChunk::Show);
+        let output = [result.forward, result.last].concat();
+        let common = output.len().min(all.len());
+        prop_assert_eq!(&output[..common], &all[..common]);
+        prop_assert!(output[common..].iter().all(|byte| *byte == b'\n'));
     }
 }

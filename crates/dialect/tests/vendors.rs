@@ -29,21 +29,24 @@ const ESSENTIAL_FIELDS: [&str; 11] = [
     r#""dimensions":256"#,
 ];
 
-fn told(vendor: &Vendor, body: &str) -> Result<TranslatedRequest, Untranslatable> {
-    let told = vendor.dialect.encode_request(Operation::Chat, &Bytes::copy_from_slice(body.as_bytes()))?;
-    Ok(told.with_vendor_fields(vendor.differences)?.with_vendor_path(vendor, None))
+fn encode_for(vendor: &Vendor, body: &str) -> Result<TranslatedRequest, Untranslatable> {
+    let encoded = vendor.dialect.encode_request(Operation::Chat, &Bytes::copy_from_slice(body.as_bytes()))?;
+    Ok(encoded.with_vendor_fields(vendor.differences)?.with_vendor_path(vendor, None))
 }
 
 fn refused(vendor: &Vendor) -> Vec<&'static str> {
-    let body = |ask: &str| format!(r#"{{"model":"m","max_tokens":1,"messages":[],{ask}}}"#);
-    ESSENTIAL_FIELDS.into_iter().filter(|ask| told(vendor, &body(ask)).is_err()).collect()
+    let body = |extra_field: &str| format!(r#"{{"model":"m","max_tokens":1,"messages":[],{extra_field}}}"#);
+    ESSENTIAL_FIELDS
+        .into_iter()
+        .filter(|extra_field| encode_for(vendor, &body(extra_field)).is_err())
+        .collect()
 }
 
 #[test]
 fn each_vendor_receives_only_supported_fields() {
     let mut all = format!("{REQUEST}\n");
     for vendor in Vendor::all() {
-        let TranslatedRequest { path, body, ignored } = told(vendor, REQUEST).unwrap();
+        let TranslatedRequest { path, body, ignored } = encode_for(vendor, REQUEST).unwrap();
         let header = vendor.credential.unwrap_or_else(|| vendor.dialect.credential()).0;
         writeln!(all, "\n== {}: {}/{path}, {header}", vendor.name, vendor.address).unwrap();
         let is_same = body == REQUEST;
@@ -76,16 +79,16 @@ fn every_row_can_be_found_and_looked_up() {
 #[test]
 fn renaming_never_drops_the_output_limit() {
     let body = |limits: &str| format!(r#"{{{limits}"model":"m","messages":[]}}"#);
-    let told = |limits| {
-        let told = told(Vendor::named("deepseek").unwrap(), &body(limits)).unwrap();
-        assert_eq!(told.ignored, Vec::<String>::new());
-        String::from_utf8(told.body.to_vec()).unwrap()
+    let encode_for = |limits| {
+        let encoded = encode_for(Vendor::named("deepseek").unwrap(), &body(limits)).unwrap();
+        assert_eq!(encoded.ignored, Vec::<String>::new());
+        String::from_utf8(encoded.body.to_vec()).unwrap()
     };
-    assert_eq!(told(r#""max_completion_tokens":5,"#), body(r#""max_tokens":5,"#));
-    assert_eq!(told(r#""max\u005fcompletion_tokens":5,"#), body(r#""max_tokens":5,"#));
-    assert_eq!(told(r#""max_completion_tokens":5,"max_tokens":7,"#), body(r#""max_tokens":7,"#));
-    assert_eq!(told(r#""max_tokens":null,"max_completion_tokens":5,"#), body(r#""max_tokens":5,"#));
-    assert_eq!(told(r#""max_completion_tokens":5, "max_tokens":null,"#), body(r#""max_tokens":5, "#));
+    assert_eq!(encode_for(r#""max_completion_tokens":5,"#), body(r#""max_tokens":5,"#));
+    assert_eq!(encode_for(r#""max\u005fcompletion_tokens":5,"#), body(r#""max_tokens":5,"#));
+    assert_eq!(encode_for(r#""max_completion_tokens":5,"max_tokens":7,"#), body(r#""max_tokens":7,"#));
+    assert_eq!(encode_for(r#""max_tokens":null,"max_completion_tokens":5,"#), body(r#""max_tokens":5,"#));
+    assert_eq!(encode_for(r#""max_completion_tokens":5, "max_tokens":null,"#), body(r#""max_tokens":5, "#));
 }
 
 proptest! {
@@ -100,12 +103,12 @@ proptest! {
         written.insert(model.min(written.len()), ("model", r#""model":"m""#.to_owned()));
         let body = |fields: Vec<String>| format!("{{ {} }}", fields.join(","));
         let whole = body(written.iter().map(|(_, field)| field.clone()).collect());
-        let told = told(Vendor::named("mistral").unwrap(), &whole).unwrap();
+        let encoded = encode_for(Vendor::named("mistral").unwrap(), &whole).unwrap();
 
         let has = |name: &str| ["model", "seed", "x", "y"].contains(&name);
         let left = written.iter().filter(|(name, _)| has(name));
         let left = left.map(|(_, field)| field.replacen("\"seed\"", "\"random_seed\"", 1)).collect();
-        prop_assert_eq!(told.body, body(left));
+        prop_assert_eq!(encoded.body, body(left));
     }
 }
 
@@ -143,22 +146,22 @@ fn matrix() -> String {
 }
 
 fn differences(vendor: &Vendor) -> String {
-    let mut said = Vec::new();
+    let mut remarks = Vec::new();
     if !vendor.dialect.is_openai() {
-        said.push("own dialect".to_owned());
+        remarks.push("own dialect".to_owned());
     }
-    said.extend(vendor.credential.map(|(header, _)| format!("key in `{header}`")));
+    remarks.extend(vendor.credential.map(|(header, _)| format!("key in `{header}`")));
     let mut lacks = Vec::new();
     for difference in vendor.differences {
         match difference {
-            FieldDifference::Calls(field, other) => said.push(format!("`{field}` is `{other}`")),
+            FieldDifference::Calls(field, other) => remarks.push(format!("`{field}` is `{other}`")),
             FieldDifference::Lacks(field) => lacks.push(format!("`{field}`")),
             FieldDifference::LacksWord(field, word) => lacks.push(format!("`{field}` of `{word}`")),
         }
     }
     if !lacks.is_empty() {
-        said.push(format!("no {}", lacks.join(", ")));
+        remarks.push(format!("no {}", lacks.join(", ")));
     }
-    said.extend((!vendor.remark.is_empty()).then(|| vendor.remark.to_owned()));
-    said.join("; ")
+    remarks.extend((!vendor.remark.is_empty()).then(|| vendor.remark.to_owned()));
+    remarks.join("; ")
 }

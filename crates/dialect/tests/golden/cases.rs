@@ -45,13 +45,13 @@ pub(crate) fn files() -> impl Iterator<Item = (PathBuf, String)> {
 }
 
 /// The contents of one case file.
-pub(crate) struct Theme {
+pub(crate) struct CaseFile {
     title: String,
-    pub(crate) scenes: Vec<Scene>,
+    pub(crate) test_cases: Vec<Case>,
 }
 
 /// One request or response.
-pub(crate) enum Scene {
+pub(crate) enum Case {
     Request(RequestCase),
     Response(ResponseCase),
 }
@@ -84,16 +84,16 @@ pub(crate) enum Form {
     Error(u16),
 }
 
-impl Theme {
+impl CaseFile {
     pub(crate) fn read(text: &str) -> Self {
         let mut parts = text.split("\n== ");
         let title = parts.next().expect("a text has a first part").to_owned();
-        let scenes = parts.map(|part| {
+        let test_cases = parts.map(|part| {
             let by_hand = part.split("\n-- ").next().expect("a text has a first part");
             let (header, written) = by_hand.split_once('\n').unwrap_or((by_hand, ""));
-            Scene::read(header, written.trim_end())
+            Case::read(header, written.trim_end())
         });
-        Self { title, scenes: scenes.collect() }
+        Self { title, test_cases: test_cases.collect() }
     }
 
     /// Renders the file: each input followed by its translations.
@@ -102,15 +102,15 @@ impl Theme {
         // The earlier requests sent to each dialect, with their clients.
         let mut sent_before = [const { Vec::new() }; DIALECTS.len()];
         // The earlier responses returned in each client API, with their scene headers.
-        let mut got_before = [const { Vec::new() }; CLIENT_APIS.len()];
+        let mut received_before = [const { Vec::new() }; CLIENT_APIS.len()];
         // The completions API has only text, so its clients appear in separate themes.
-        let is_of_completions = matches!(self.scenes.first(), Some(Scene::Request(request)) if request.api == ClientApi::Completions);
+        let is_of_completions = matches!(self.test_cases.first(), Some(Case::Request(request)) if request.api == ClientApi::Completions);
         let is_shown = |api| (api == ClientApi::Completions) == is_of_completions;
-        for scene in &self.scenes {
-            text += &format!("\n== {}\n{}", scene.header(), scene.written());
-            match scene {
-                Scene::Request(request) => request.render(&mut sent_before, &mut text),
-                Scene::Response(response) => response.render(is_shown, &mut got_before, &mut text),
+        for test_case in &self.test_cases {
+            text += &format!("\n== {}\n{}", test_case.header(), test_case.written());
+            match test_case {
+                Case::Request(request) => request.render(&mut sent_before, &mut text),
+                Case::Response(response) => response.render(is_shown, &mut received_before, &mut text),
             }
             text.push('\n');
         }
@@ -118,7 +118,7 @@ impl Theme {
     }
 }
 
-impl Scene {
+impl Case {
     fn read(header: &str, written: &str) -> Self {
         let (who, what) = header.split_once(' ').expect("somebody says it");
         if let Some(how) = what.strip_prefix("client says") {
@@ -274,27 +274,27 @@ impl ResponseCase {
             CLIENT_APIS.into_iter().zip(before).filter(|((_, api), _)| is_shown(*api))
         {
             *text += &format!("\n-- {name} client gets");
-            let got = match self.form {
+            let received = match self.form {
                 Form::Stream => self.render_stream(api),
                 Form::Buffered => self.render_buffered(&relay_response(api, self.dialect, &self.bytes).1),
                 Form::Error(status) => {
                     self.render_buffered(&relay_error(api, self.dialect, status, &self.bytes).1)
                 }
             };
-            let got = got.trim_end();
-            match before.iter().find(|(other, _)| other == got).filter(|_| got.contains('\n')) {
+            let received = received.trim_end();
+            match before.iter().find(|(other, _)| other == received).filter(|_| received.contains('\n')) {
                 Some((_, when)) => *text += &format!(" what it got when {when}"),
-                None => *text += got,
+                None => *text += received,
             }
-            before.push((got.to_owned(), self.header()));
+            before.push((received.to_owned(), self.header()));
         }
     }
 
-    fn render_buffered(&self, got: &Bytes) -> String {
-        if *got == self.bytes {
+    fn render_buffered(&self, received: &Bytes) -> String {
+        if *received == self.bytes {
             return " that".to_owned();
         }
-        format!("\n{}", wrap_json(&String::from_utf8_lossy(got).replace(RESPONSE_SUFFIX, "}")))
+        format!("\n{}", wrap_json(&String::from_utf8_lossy(received).replace(RESPONSE_SUFFIX, "}")))
     }
 
     /// Describes the billed usage of a stream and how it ended.
@@ -325,10 +325,10 @@ impl ResponseCase {
     }
 
     fn render_stream(&self, api: ClientApi) -> String {
-        let got = self.stream(api, [&*self.bytes].into_iter()).got;
-        let got = String::from_utf8(got).expect("whole events are text");
+        let received = self.stream(api, [&*self.bytes].into_iter()).received;
+        let received = String::from_utf8(received).expect("whole events are text");
         let came = String::from_utf8_lossy(&self.bytes);
-        if got == came {
+        if received == came {
             return " that".to_owned();
         }
         let frame = match api {
@@ -338,13 +338,13 @@ impl ResponseCase {
             ClientApi::Gemini if self.dialect == Dialect::Gemini => Frame::Data,
             ClientApi::Gemini => Frame::Crlf,
         };
-        let left_out: Vec<_> = events(&came).filter(|event| !got.contains(*event)).collect();
+        let left_out: Vec<_> = events(&came).filter(|event| !received.contains(*event)).collect();
         let came_without = events(&came).filter(|event| !left_out.contains(event)).collect::<String>();
-        if got == came_without && !got.is_empty() {
+        if received == came_without && !received.is_empty() {
             return format!(" that, but for\n{}", frame.written(&left_out.concat()));
         }
-        let got = if api == ClientApi::Responses { without_numbers(&got) } else { got };
-        format!("\n{}", frame.written(&got.replace(KEEP_ALIVE, "")))
+        let received = if api == ClientApi::Responses { without_numbers(&received) } else { received };
+        format!("\n{}", frame.written(&received.replace(KEEP_ALIVE, "")))
     }
 
     /// Describes a split of the stream that changes the client's output, if there is one.

@@ -64,7 +64,7 @@ impl Embedder {
             .with_vendor_path(self.row(), None))
     }
 
-    pub(crate) fn got(&self, request: &Bytes, response: Bytes) -> Bytes {
+    pub(crate) fn received(&self, request: &Bytes, response: Bytes) -> Bytes {
         self.row().dialect.decode_embeddings(request, response, None)
     }
 
@@ -90,8 +90,8 @@ fn embeddings_match_the_golden_file() {
             };
         }
         for response in embedder.responses {
-            let got = embedder.got(&embedder.request(REQUEST_FIELDS[0]), Bytes::from(*response));
-            text += &format!("{response}\n-- client gets {}\n", String::from_utf8_lossy(&got));
+            let received = embedder.received(&embedder.request(REQUEST_FIELDS[0]), Bytes::from(*response));
+            text += &format!("{response}\n-- client gets {}\n", String::from_utf8_lossy(&received));
         }
     }
     expect_file!["embeddings.expected"].assert_eq(&text);

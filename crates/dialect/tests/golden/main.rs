@@ -12,7 +12,7 @@ mod mutated;
 mod round_trip;
 mod text_format;
 
-use cases::{Scene, Theme};
+use cases::{Case, CaseFile};
 use std::collections::BTreeMap;
 use std::fs;
 
@@ -25,7 +25,7 @@ fn is_rewriting() -> bool {
 fn translations_match_the_golden_files() {
     let mut differences = String::new();
     for (path, text) in cases::files() {
-        let rendered = Theme::read(&text).render();
+        let rendered = CaseFile::read(&text).render();
         if rendered != text && is_rewriting() {
             fs::write(&path, &rendered).expect("the file can be written");
         } else if rendered != text {
@@ -42,9 +42,9 @@ fn translations_match_the_golden_files() {
 fn no_case_is_duplicated() {
     let mut seen = BTreeMap::new();
     for (path, text) in cases::files() {
-        for scene in Theme::read(&text).scenes {
-            let before = seen.insert(scene.identity(), path.clone());
-            assert_eq!(before, None, "{}: said twice: {}", path.display(), scene.header());
+        for test_case in CaseFile::read(&text).test_cases {
+            let before = seen.insert(test_case.identity(), path.clone());
+            assert_eq!(before, None, "{}: said twice: {}", path.display(), test_case.header());
         }
     }
     let is_case = |line: &&str| {
@@ -58,14 +58,14 @@ fn no_case_is_duplicated() {
 #[test]
 fn stream_output_is_independent_of_chunk_boundaries() {
     for (path, text) in cases::files() {
-        for scene in Theme::read(&text).scenes {
-            let Scene::Response(response) = &scene else { continue };
+        for test_case in CaseFile::read(&text).test_cases {
+            let Case::Response(response) = &test_case else { continue };
             for (name, api) in round_trip::CLIENT_APIS {
                 if let Some(at) = response.split_dependence(api) {
                     panic!(
                         "{}: {}: a {name} client gets another stream, {at}",
                         path.display(),
-                        scene.header()
+                        test_case.header()
                     );
                 }
             }

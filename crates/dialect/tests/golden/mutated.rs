@@ -6,7 +6,7 @@
 //! as a scene for a case file.
 
 use crate::aws_event_stream;
-use crate::cases::{self, Form, RequestCase, ResponseCase, Scene, Theme, frame_of};
+use crate::cases::{self, Case, CaseFile, Form, RequestCase, ResponseCase, frame_of};
 use crate::embeddings::{EMBEDDERS, REQUEST_FIELDS};
 use crate::round_trip::{CLIENT_APIS, DIALECTS, DecodedRequest, relay_error, relay_response, relay_stream};
 use crate::text_format::minified;
@@ -63,18 +63,18 @@ impl Corpus {
         let (mut requests, mut responses, mut names) = (Vec::new(), Vec::new(), Vec::new());
         let mut values: Vec<_> = EDGE_VALUES.map(str::to_owned).into();
         for (_, text) in cases::files() {
-            for scene in Theme::read(&text).scenes {
-                let bytes = match &scene {
-                    Scene::Request(case) => case.body.clone(),
-                    Scene::Response(response) => response.text(),
+            for test_case in CaseFile::read(&text).test_cases {
+                let bytes = match &test_case {
+                    Case::Request(case) => case.body.clone(),
+                    Case::Response(response) => response.text(),
                 };
                 let text = String::from_utf8(bytes.to_vec()).expect("cases are text");
                 let Parts { names: of_names, values: of_values } = Parts::of(&text);
                 names.extend(of_names.into_iter().map(|span| text[span].to_owned()));
                 values.extend(of_values.into_iter().map(|span| minified(&text[span])));
-                match scene {
-                    Scene::Request(case) => requests.push(case),
-                    Scene::Response(case) => responses.push(case),
+                match test_case {
+                    Case::Request(case) => requests.push(case),
+                    Case::Response(case) => responses.push(case),
                 }
             }
         }
@@ -334,14 +334,14 @@ fn mutated_responses_stay_json() {
         let body = with(&mutations, &response.bytes);
         let is_json = |body: &[u8]| serde_json::from_slice::<IgnoredAny>(body).is_ok();
         for (name, api) in CLIENT_APIS {
-            let got = match response.form {
+            let received = match response.form {
                 Form::Stream => return Ok(()),
                 Form::Buffered => relay_response(api, response.dialect, &body).1,
                 Form::Error(status) => relay_error(api, response.dialect, status, &body).1,
             };
-            if is_json(&body) && !is_json(&got) {
-                let got = String::from_utf8_lossy(&got);
-                return Err(fail(&response.header(), &body, &format!("a {name} client gets {got}")));
+            if is_json(&body) && !is_json(&received) {
+                let received = String::from_utf8_lossy(&received);
+                return Err(fail(&response.header(), &body, &format!("a {name} client gets {received}")));
             }
         }
         Ok(())
@@ -366,7 +366,7 @@ fn mutated_streams_terminate_and_are_independent_of_chunk_boundaries() {
         if relay_stream(api, response.dialect, chunks) != whole {
             return fail(&format!("gets another stream when it is cut at {cuts:?}"));
         }
-        let got = String::from_utf8_lossy(&whole.got);
+        let received = String::from_utf8_lossy(&whole.received);
         let end_markers = [
             "[DONE]",
             "message_stop",
@@ -376,8 +376,8 @@ fn mutated_streams_terminate_and_are_independent_of_chunk_boundaries() {
             "blockReason",
             "finishReason",
         ];
-        if !end_markers.iter().any(|last| got.contains(last)) {
-            return fail(&format!("is told of no end: {got}"));
+        if !end_markers.iter().any(|last| received.contains(last)) {
+            return fail(&format!("is told of no end: {received}"));
         }
         Ok(())
     });
@@ -413,15 +413,15 @@ fn mutated_embeddings_stay_json() {
     let mutations = || vec(Mutation::of_json(), 0..3);
     search(
         (any::<[Index; 3]>(), mutations(), mutations()),
-        |([who, asked, which], in_request, in_response)| {
+        |([who, requested, which], in_request, in_response)| {
             let embedder = who.get(&EMBEDDERS);
             let request =
-                with(&in_request, &embedder.request(REQUEST_FIELDS[asked.index(REQUEST_FIELDS.len())]));
+                with(&in_request, &embedder.request(REQUEST_FIELDS[requested.index(REQUEST_FIELDS.len())]));
             let response = with(&in_response, &Bytes::from(*which.get(embedder.responses)));
             let sent = embedder.encode(&request).map_or_else(|_| request.clone(), |sent| sent.body);
-            let got = embedder.got(&request, response.clone());
+            let received = embedder.received(&request, response.clone());
             let is_json = |body: &[u8]| serde_json::from_slice::<IgnoredAny>(body).is_ok();
-            for (before, after) in [(request, sent), (response, got)] {
+            for (before, after) in [(request, sent), (response, received)] {
                 if is_json(&before) && !is_json(&after) {
                     return Err(fail(embedder.vendor, &before, "it is JSON no more"));
                 }

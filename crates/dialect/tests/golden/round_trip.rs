@@ -122,7 +122,7 @@ fn metadata() -> ResponseMetadata {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct RelayedStream {
     /// The bytes that the client received.
-    pub(crate) got: Vec<u8>,
+    pub(crate) received: Vec<u8>,
     pub(crate) progress: StreamProgress,
     pub(crate) end: StreamEnd,
 }
@@ -141,32 +141,32 @@ pub(crate) fn relay_stream<'a>(
     };
     let mut reader = StreamReader::new(usage_chunk, 1, EVENT_BYTES_MAX);
     let mut encoder = StreamEncoder::new(api);
-    let (mut got, mut last) = (Vec::new(), Bytes::new());
+    let (mut received, mut last) = (Vec::new(), Bytes::new());
     let mut send = |chunk: &[u8]| match &mut encoder {
-        Some(encoder) => got.extend_from_slice(&encoder.feed(chunk)),
-        None => got.extend_from_slice(chunk),
+        Some(encoder) => received.extend_from_slice(&encoder.feed(chunk)),
+        None => received.extend_from_slice(chunk),
     };
     for chunk in chunks {
         let events = match &mut decoder {
             Some(decoder) => decoder.feed(chunk).expect("events are short"),
             None => Bytes::copy_from_slice(chunk),
         };
-        let passed = reader.feed(&events).expect("events are short");
-        send(&passed.forward);
-        last = passed.last;
+        let output = reader.feed(&events).expect("events are short");
+        send(&output.forward);
+        last = output.last;
         if !last.is_empty() || reader.progress().done {
             break;
         }
     }
     if let Some(decoder) = decoder.as_mut().filter(|_| last.is_empty() && !reader.progress().done) {
-        let passed = reader.feed(&decoder.close()).expect("events are short");
-        send(&passed.forward);
-        last = passed.last;
+        let output = reader.feed(&decoder.close()).expect("events are short");
+        send(&output.forward);
+        last = output.last;
     }
     if last.is_empty() && !reader.progress().done {
-        let passed = reader.close();
-        send(&passed.forward);
-        last = passed.last;
+        let output = reader.close();
+        send(&output.forward);
+        last = output.last;
     }
     send(&last);
     match reader.end() {
@@ -178,9 +178,9 @@ pub(crate) fn relay_stream<'a>(
         }
     }
     if let Some(encoder) = &mut encoder {
-        got.extend_from_slice(&encoder.close());
+        received.extend_from_slice(&encoder.close());
     }
-    RelayedStream { got, end: reader.end(), progress: reader.progress().clone() }
+    RelayedStream { received, end: reader.end(), progress: reader.progress().clone() }
 }
 
 /// Returns a buffered response in the internal format and as the client receives it.

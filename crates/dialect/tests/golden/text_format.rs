@@ -195,7 +195,7 @@ pub(crate) fn difference(old: &str, new: &str) -> String {
         sections
     };
     let (old, new) = (sections(old), sections(new));
-    let mut shown = String::new();
+    let mut rendered = String::new();
     for place in 0..old.len().max(new.len()) {
         let [old, new] = [&old, &new].map(|all| all.get(place).cloned().unwrap_or_default());
         if old == new {
@@ -203,13 +203,13 @@ pub(crate) fn difference(old: &str, new: &str) -> String {
         }
         let same = |at: &usize| old.get(*at) == new.get(*at);
         let begun = (0..old.len().min(new.len())).take_while(same).count();
-        shown += &new.first().or(old.first()).cloned().unwrap_or_default();
+        rendered += &new.first().or(old.first()).cloned().unwrap_or_default();
         for (sign, lines) in [('-', &old), ('+', &new)] {
-            lines[begun..].iter().for_each(|line| shown += &format!("\n{sign} {line}"));
+            lines[begun..].iter().for_each(|line| rendered += &format!("\n{sign} {line}"));
         }
-        shown.push('\n');
+        rendered.push('\n');
     }
-    shown
+    rendered
 }
 
 #[cfg(test)]
