@@ -108,7 +108,8 @@ impl Limit {
         parsed.ok_or_else(|| {
             format!(
                 "{text:?} is not a valid limit: write tokens (200000, 5M), dollars ($12.50), \
-                 \"100 requests\", \"10 permits\", or a rate limit such as \"60 rpm\""
+                 \"100 requests\", \"10 permits\", or a rate limit such as \"60 rpm\". To change an \
+                 existing budget or rate limit, write only the amount, without a period"
             )
         })
     }

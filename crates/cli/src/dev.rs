@@ -117,8 +117,9 @@ impl Dev {
             layout::write_at_once(file, &format!("{ready:#}\n"))?;
         }
         tell(&format!(
-            "{} nodes are ready; logs and data are in {}",
+            "{} {} ready; logs and data are in {}",
             members.len(),
+            if members.len() == 1 { "node is" } else { "nodes are" },
             layout.folder().display()
         ));
         for member in members {

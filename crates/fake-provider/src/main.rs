@@ -14,6 +14,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+const USAGE: &str = "usage: quorate-fake-provider [--listen ADDRESS] [--behaviour JSON] [--ready-file FILE]";
+
 /// What the command line says.
 struct Arguments {
     listen: SocketAddr,
@@ -26,6 +28,9 @@ impl Arguments {
         let listen = SocketAddr::from(([127, 0, 0, 1], 0));
         let mut arguments = Self { listen, behaviour: Behaviour::default(), ready_file: None };
         while let Some(option) = words.next() {
+            if option == "--help" {
+                return Err(USAGE.into());
+            }
             let value = words.next().ok_or_else(|| format!("{option} needs a value"))?;
             match option.as_str() {
                 "--listen" => arguments.listen = value.parse()?,
