@@ -28,7 +28,7 @@ where
         let Some(outcome) = stop.run_until_cancelled(proposal).await else { return };
         match outcome {
             Ok(Outcome::Rejected(rejection)) => {
-                tracing::debug!(%rejection, "the ledger rejected an auto-resolve as outdated")
+                tracing::debug!(%rejection, "the ledger rejected an auto-resolve as outdated");
             }
             Ok(
                 Outcome::Done

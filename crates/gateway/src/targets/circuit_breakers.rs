@@ -113,7 +113,7 @@ impl TargetHealth {
 
     pub(crate) fn record_success(&self, sent: &SentTo) {
         self.if_failing(|health| {
-            health.succeeded(subject_of(sent), credential_of(sent), sent.at, self.node.now())
+            health.succeeded(subject_of(sent), credential_of(sent), sent.at, self.node.now());
         });
     }
 

@@ -103,7 +103,7 @@ async fn attempt(
     match &mut result {
         Ok(_) => targets.health.record_success(&sent_to),
         Err(FailedAttempt::Target { failure, .. }) => {
-            targets.health.record_failure(&sent_to, failure, &state.exchange.credentials)
+            targets.health.record_failure(&sent_to, failure, &state.exchange.credentials);
         }
         Err(_) => {}
     }

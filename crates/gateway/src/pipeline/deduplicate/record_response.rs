@@ -108,7 +108,7 @@ impl IdempotencyRecord {
                         | Outcome::OwnerGone,
                     ) => left -= 1,
                     Err(unavailable) => {
-                        tracing::debug!(%unavailable, "cannot release an idempotency record yet")
+                        tracing::debug!(%unavailable, "cannot release an idempotency record yet");
                     }
                 }
                 tokio::time::sleep(RETRY_PAUSE).await;

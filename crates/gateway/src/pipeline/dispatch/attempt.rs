@@ -97,9 +97,10 @@ async fn select_target(
     if would_drop_reasoning(request, &target) {
         return Err(skipped(Cause::OtherAccount));
     }
-    let model_lock = leg
-        .map(|leg| leg.lock_model(&target.model.spec.name).ok_or(FailedAttempt::TakenByOtherLeg))
-        .transpose()?;
+    let model_lock = match leg {
+        Some(leg) => Some(leg.lock_model(&target.model.spec.name).ok_or(FailedAttempt::TakenByOtherLeg)?),
+        None => None,
+    };
     if let Some(native) = &mut request.native {
         native.set_has_responses_api(target.provider.has_responses());
     }
@@ -180,10 +181,10 @@ fn record_result(
     let targets = &state.services.targets;
     match result {
         Ok(response) => {
-            targets.health.record_response(&sent_to, matches!(response, ProviderResponse::Events(_)))
+            targets.health.record_response(&sent_to, matches!(response, ProviderResponse::Events(_)));
         }
         Err(FailedAttempt::Target { failure, .. }) => {
-            targets.health.record_failure(&sent_to, failure, &state.exchange.credentials)
+            targets.health.record_failure(&sent_to, failure, &state.exchange.credentials);
         }
         Err(_) => {}
     }

@@ -27,7 +27,7 @@ pub(crate) async fn reserve_with_any_credential(
     loop {
         match reserver.reserve(request, target, Duration::ZERO, client).await {
             Err(FailedAttempt::HeldBack(full)) if full.left < soonest.0.left => {
-                soonest = (full, target.credential)
+                soonest = (full, target.credential);
             }
             Err(FailedAttempt::HeldBack(_)) => {}
             reserved => return reserved,
