@@ -6,8 +6,8 @@
 mod billable_features;
 pub(crate) mod builder;
 mod cap_thinking_and_tools;
-pub(crate) mod content_parts;
 pub(crate) mod cost_bound_options;
+pub(crate) mod decode_content_parts;
 pub(crate) mod full_decode;
 mod image_url_kind;
 mod media_counts;
@@ -18,9 +18,9 @@ mod prompt_token_minimum;
 mod required_capabilities;
 mod response_format;
 pub(crate) mod routing_preferences;
+pub(crate) mod scan_top_level_fields;
 pub(crate) mod splice_model_and_limit;
 pub(crate) mod tokenized_bound;
-pub(crate) mod top_level_fields;
 pub(crate) mod unbounded_cost;
 pub(crate) mod usage_bound;
 
@@ -40,11 +40,11 @@ use media_counts::{ListLength, MediaCounts};
 use quorate_domain::Tokens;
 use response_format::OutputFormat;
 use routing_preferences::RoutingPreferences;
+use scan_top_level_fields::Fields;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::ops::Range;
 use std::sync::Arc;
-use top_level_fields::Fields;
 
 /// The most bytes that a legacy completion request grows by when it is converted to a chat request.
 const FRAMING_BYTES: usize = r#""messages":[{"role":"user","content":}]"#.len() - r#""prompt":"#.len();
@@ -150,7 +150,7 @@ impl ChatRequest {
     /// wrong type.
     pub fn parse(body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
-        let fields = top_level_fields::read(text)?;
+        let fields = scan_top_level_fields::read(text)?;
         if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse(&rest)? });
         }
@@ -166,7 +166,7 @@ impl ChatRequest {
         native: &Bytes,
     ) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
-        let fields = top_level_fields::read(text)?;
+        let fields = scan_top_level_fields::read(text)?;
         let counts = (n_messages(fields.messages)?, n_choices(fields.n)?);
         let request = Self::of(Operation::Chat, (body, text), &fields, counts)?;
         Ok(Self { scanned: Some(Scanned::of(api, native)), ..request })
@@ -179,7 +179,7 @@ impl ChatRequest {
     /// is the only limit.
     pub fn parse_completion(body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
-        let fields = top_level_fields::read(text)?;
+        let fields = scan_top_level_fields::read(text)?;
         if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse_completion(&rest)? });
         }
@@ -224,7 +224,7 @@ impl ChatRequest {
             output_limit: output_limit(fields)?,
             n_choices,
             service_tier: optional_string(fields.service_tier, "service_tier", text)?.map(Box::new),
-            end_user: top_level_fields::end_user(fields, text)?,
+            end_user: scan_top_level_fields::end_user(fields, text)?,
             n_messages,
             n_tools: [fields.tools, fields.functions]
                 .map(|list| list.map_or(0, ListLength::count))

@@ -4,8 +4,8 @@ use super::billable_units::Workload;
 use crate::api::operation::Operation;
 use crate::chat::request::prompt_token_bound::{ModelBounds, normalisation_growth};
 use crate::chat::request::routing_preferences::{self, RoutingPreferences};
+use crate::chat::request::scan_top_level_fields;
 use crate::chat::request::tokenized_bound::{BodyCounter, TokenCounter};
-use crate::chat::request::top_level_fields;
 use crate::chat::request::unbounded_cost::Unbounded;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{
@@ -58,7 +58,7 @@ impl NonChatRequest {
     /// detected.
     pub fn parse(operation: Operation, body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
-        let fields = top_level_fields::read(text)?;
+        let fields = scan_top_level_fields::read(text)?;
         if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse(operation, &rest)? });
         }
@@ -88,7 +88,7 @@ impl NonChatRequest {
             .is_some_and(|form| form == "sse");
         let stream = stream_flag || (operation == Operation::Speech && is_sse);
         let (model, end_user) =
-            (required_string(fields.model, "model", text)?, top_level_fields::end_user(&fields, text)?);
+            (required_string(fields.model, "model", text)?, scan_top_level_fields::end_user(&fields, text)?);
         let workload = Workload::of_json(operation, text)?;
         Ok(Self {
             operation,

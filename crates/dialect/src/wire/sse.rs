@@ -3,7 +3,7 @@
 use serde::Serialize;
 use std::borrow::Cow;
 
-/// The event that ends every stream.
+/// The event that ends a stream in OpenAI's format.
 pub const DONE: &[u8] = b"data: [DONE]\n\n";
 
 const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";

@@ -74,7 +74,7 @@ impl Keys {
         if self.node.funds.is_open() { self.authenticate(headers) } else { Err(RequestError::NotReady) }
     }
 
-    /// Checks again a key that these headers opened. The secret is hashed only if the key may have changed.
+    /// Rechecks a key that these headers authenticated. The secret is hashed only if the key may have changed.
     pub(crate) fn recheck(
         &self,
         known: &ApiKey,

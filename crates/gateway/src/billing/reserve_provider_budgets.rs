@@ -5,9 +5,9 @@
 
 use super::budget_queue::{BudgetQueue, window_ends_in};
 use super::cost_bound::Size;
-use super::fit_to_budget::{bounded_size, needs_a_bound};
 use super::provider_budget_lookup;
 use super::reservation::AttemptReservation;
+use super::size_attempt::{bounded_size, needs_a_bound};
 use super::usage_estimator::Estimates;
 use crate::admission::{Admission, BudgetSet};
 use crate::error::RequestError;

@@ -160,7 +160,7 @@ impl Settler {
         );
     }
 
-    /// Counts a response that was charged at assumed rates. A tier that costs a multiple is also logged.
+    /// Counts a response that was charged at assumed rates. An unpriced service tier is also logged.
     fn report_missing_rates(&self, missing: MissingRates, tier: ServiceTier, target: &Target) {
         missing.iter().for_each(|rate| self.node.metrics.usage_unpriced(rate));
         if !missing.contains(MissingRate::ServiceTier)

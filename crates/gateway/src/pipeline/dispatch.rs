@@ -26,7 +26,7 @@ use crate::request::{Admitted, Client, Exchange, Outcome};
 use crate::telemetry::Phase;
 use std::sync::Arc;
 
-/// Tries the route's targets until one responds.
+/// Tries the route's targets until one succeeds.
 ///
 /// The request is dropped on return, so a client that has its buffered response finds its permits free again.
 ///

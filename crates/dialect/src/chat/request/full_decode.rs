@@ -3,7 +3,7 @@
 //! Schemas and arguments keep their original bytes, because the order of their fields affects the model.
 //! Fields that no translator reads remain, so they can be reported as ignored.
 
-use super::content_parts::{Part, parts_of};
+use super::decode_content_parts::{Part, parts_of};
 use crate::wire::json_scan::string_value;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;

@@ -1,6 +1,6 @@
 //! A request body in the client's own API, in which only the model name and output limit are replaced.
 
-use super::top_level_fields;
+use super::scan_top_level_fields;
 use crate::api::client_api::ClientApi;
 use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
@@ -57,7 +57,7 @@ impl NativeBody {
     /// The body is not a JSON object, has no model, or duplicates a field that decides route or cost.
     pub(crate) fn parse(api: ClientApi, body: &Bytes) -> Result<Self, InvalidRequest> {
         let text = body_as_str(body)?;
-        let fields = top_level_fields::read(text)?;
+        let fields = scan_top_level_fields::read(text)?;
         let (stated, name) = if api == ClientApi::Responses {
             (fields.max_output_tokens, r#""max_output_tokens":"#)
         } else {
@@ -90,7 +90,7 @@ impl NativeBody {
         }
         const FIELD: &str = "generationConfig";
         let text = body_as_str(body)?;
-        top_level_fields::check_object(text)?;
+        scan_top_level_fields::check_object(text)?;
         let duplicate = |_| InvalidRequest::Duplicate { field: FIELD };
         let Body { generation_config } = serde_json::from_str(text).map_err(duplicate)?;
         let limit = match generation_config {

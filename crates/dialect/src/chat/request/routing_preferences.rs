@@ -3,7 +3,7 @@
 //! They are meant for the gateway. They are removed before anything else is read, so no provider receives
 //! them.
 
-use super::top_level_fields::Fields;
+use super::scan_top_level_fields::Fields;
 use crate::wire::json_scan;
 use bytes::Bytes;
 use serde_json::value::RawValue;

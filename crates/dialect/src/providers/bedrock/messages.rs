@@ -1,7 +1,7 @@
 //! Encodes messages for Bedrock: a separate system prompt, alternating roles, and tool results in user
 //! messages.
 
-use crate::chat::request::content_parts::{Part, Source};
+use crate::chat::request::decode_content_parts::{Part, Source};
 use crate::chat::request::full_decode::Turn;
 use crate::wire::request_error::Untranslatable;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! Encodes messages for Cohere. They resemble OpenAI's, but text before tool calls becomes the `tool_plan`.
 
-use crate::chat::request::content_parts::{Part, Source};
+use crate::chat::request::decode_content_parts::{Part, Source};
 use crate::chat::request::full_decode::{Call, Turn};
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;

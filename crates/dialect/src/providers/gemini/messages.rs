@@ -2,7 +2,7 @@
 //! their own.
 
 use super::thought_signature::{ExtraContent, UNSIGNED};
-use crate::chat::request::content_parts::{self, Source};
+use crate::chat::request::decode_content_parts::{self, Source};
 use crate::chat::request::full_decode::{self, Turn};
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
@@ -98,7 +98,7 @@ impl<'a> Messages<'a> {
     fn result(
         &mut self,
         id: Cow<'a, str>,
-        parts: Vec<content_parts::Part<'a>>,
+        parts: Vec<decode_content_parts::Part<'a>>,
         response: impl FnOnce(String) -> Response,
     ) -> Result<Part<'a>, Untranslatable> {
         let name = self.tool_names.get(&id).cloned();
@@ -117,20 +117,20 @@ impl<'a> Messages<'a> {
     }
 
     /// Encodes content parts. Omits empty text, which Gemini rejects.
-    fn parts(&mut self, parts: Vec<content_parts::Part<'a>>) -> Vec<Part<'a>> {
-        let has_content = |part: &content_parts::Part<'_>| !matches!(part, content_parts::Part::Text { text, .. } if text.is_empty());
+    fn parts(&mut self, parts: Vec<decode_content_parts::Part<'a>>) -> Vec<Part<'a>> {
+        let has_content = |part: &decode_content_parts::Part<'_>| !matches!(part, decode_content_parts::Part::Text { text, .. } if text.is_empty());
         parts.into_iter().filter(has_content).map(|part| self.part(part)).collect()
     }
 
-    fn part(&mut self, part: content_parts::Part<'a>) -> Part<'a> {
+    fn part(&mut self, part: decode_content_parts::Part<'a>) -> Part<'a> {
         match part {
-            content_parts::Part::Text { text, cache } => {
+            decode_content_parts::Part::Text { text, cache } => {
                 self.ignore_if(cache.is_some(), "messages.content.cache_control");
                 Part::Text { text, thought_signature: None }
             }
-            content_parts::Part::Image(source) => Part::image(source),
-            content_parts::Part::Audio(source) => source.into(),
-            content_parts::Part::File { source, name } => {
+            decode_content_parts::Part::Image(source) => Part::image(source),
+            decode_content_parts::Part::Audio(source) => source.into(),
+            decode_content_parts::Part::File { source, name } => {
                 self.ignore_if(name.is_some(), "messages.content.file.filename");
                 source.into()
             }

@@ -11,7 +11,7 @@ use crate::request::{Charged, FailedAttempt, Outcome};
 use axum::response::IntoResponse;
 use quorate_routing::{AttemptFailure, Cause, GiveUp, Plan, Step};
 
-/// Tries the plan's targets until one responds.
+/// Tries the plan's targets until one succeeds.
 ///
 /// # Errors
 /// The outcome holds the last failure, a rejection, or the client's disconnect.

@@ -105,7 +105,7 @@ impl Sizer {
         Some(room)
     }
 
-    /// Replaces the prompt's bound by bytes with a count, if one is available in time.
+    /// Replaces the byte-based bound of the prompt with a token count, if one is available in time.
     ///
     /// The tokenizer counts text. The provider is asked only where the bytes would get the request limited or
     /// rejected.
