@@ -667,7 +667,7 @@ mod tests {
         check(
             &in_zone("window = \"week\"\nweek_starts = \"dimanche\""),
             &expect![[
-                r#"line 7, column 15: "dimanche" is none of monday, tuesday, wednesday, thursday, friday, saturday, sunday"#
+                r#"line 7, column 15: "dimanche" is not one of monday, tuesday, wednesday, thursday, friday, saturday, sunday"#
             ]],
         );
         check(
@@ -679,7 +679,7 @@ mod tests {
         check(
             &budget("unit = \"tokens\"\nlimit = 5\nwindow = \"fortnight\""),
             &expect![[
-                r#"line 6, column 10: "fortnight" is none of lifetime, minute, hour, day, week, month"#
+                r#"line 6, column 10: "fortnight" is not one of lifetime, minute, hour, day, week, month"#
             ]],
         );
     }
