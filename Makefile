@@ -133,14 +133,8 @@ tests/js/node_modules/ready: tests/js/package-lock.json
 	  (cd "$$tools/source"; cargo build --locked --release --package quorate-cli --target-dir target); \
 	  mv "$$tools/source/target/release/quorate" "$$tools"; rm -rf "$$tools/source")
 
-# End-to-end tests mostly wait, so the others run beside them. They stay in the foreground because some send SIGINT,
-# which a background job ignores.
 .PHONY: test
-test: gate-binaries test-tools ## the quick, deterministic tests: Rust, simulations, real processes (docs/testing.md)
-	@log=$$(mktemp); trap 'rm -f "$$log"' EXIT; code=0; \
-	$(MAKE) --no-print-directory --keep-going test-rust test-simulation >"$$log" 2>&1 & others=$$!; \
-	$(MAKE) --no-print-directory test-end-to-end || code=$$?; \
-	wait $$others || code=$$?; cat "$$log"; exit $$code
+test: test-rust test-simulation test-end-to-end ## the quick, deterministic tests: Rust, simulations, real processes (docs/testing.md)
 
 # The same feature set as `cargo test --workspace`, so that neither rebuilds what the other has built.
 .PHONY: gate-binaries
