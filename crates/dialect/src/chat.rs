@@ -14,9 +14,9 @@ pub use request::tokenized_bound::TokenCounter;
 pub use request::unbounded_cost::Unbounded;
 pub use request::usage_bound::{PromptKind, RateOptions, UsageBound};
 pub use request::{ChatRequest, OutputLimit};
+pub use response::cutoff_events::{ChunkHead, error_event, length_event};
 pub use response::error_classification::RejectionReason;
 pub use response::error_event_conversion::{error_body_to_event, error_event_to_body};
-pub use response::final_events::{ChunkHead, error_event, length_event};
 pub use response::provider_error::ProviderError;
 pub use response::read_usage_and_error::{ResponseSummary, read_response};
 pub use response::stream_passthrough::{

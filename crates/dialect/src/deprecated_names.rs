@@ -17,9 +17,9 @@ pub use crate::wire::{BodyFields, ErrorBody, ErrorKind};
 #[doc(hidden)]
 pub use crate::api::client_api::ClientApi as Surface;
 #[doc(hidden)]
-pub use crate::chat::response::error_classification::ErrorHints as Hints;
+pub use crate::chat::response::default_id_and_model::ResponseMetadata as Heading;
 #[doc(hidden)]
-pub use crate::chat::response::fallback_metadata::ResponseMetadata as Heading;
+pub use crate::chat::response::error_classification::ErrorHints as Hints;
 #[doc(hidden)]
 pub use crate::clients::url_params::UrlParams as Address;
 #[doc(hidden)]
@@ -58,8 +58,8 @@ pub use crate::wire::upstream_body::UpstreamBody as Wording;
 use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
+use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::chat::response::error_classification::ErrorHints;
-use crate::chat::response::fallback_metadata::ResponseMetadata;
 use crate::chat::{
     BoundOptions, ChatRequest, ModelBounds, OutputLimitField, ProviderError, RejectionReason, Rewrite,
     StreamProgress, StreamReader, TokenCounter, Unbounded, Usage,

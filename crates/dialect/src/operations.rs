@@ -6,7 +6,7 @@ mod billable_units;
 mod compaction;
 pub(crate) mod count_tokens;
 pub(crate) mod embeddings_translation;
-mod encrypted_reasoning;
+mod encrypted_reasoning_fingerprint;
 mod multipart_request;
 pub(crate) mod non_chat_request;
 pub mod realtime;
@@ -16,7 +16,7 @@ pub use batch_validation::{Batch, BatchLineError, add_batch_metadata, rewrite_ba
 pub use billable_units::Workload;
 pub use compaction::Compaction;
 pub use count_tokens::{CountRequest, counted_tokens, unwrap_count_request};
-pub use encrypted_reasoning::Fingerprint;
+pub use encrypted_reasoning_fingerprint::Fingerprint;
 pub use multipart_request::FormRequest;
 pub use non_chat_request::NonChatRequest;
 pub use stored_id_rewrite::{IdSealer, UnsealError, may_reference_stored_objects, seal_ids, unseal_ids};

@@ -1,6 +1,6 @@
 //! The admin listener's router: `/metrics`, the health probes and the admin API.
 
-use crate::proxy_setup::Proxy;
+use crate::proxy_lifecycle::Proxy;
 use crate::telemetry::Gauges;
 use axum::Router;
 use axum::extract::State;

@@ -1,7 +1,7 @@
 //! Released names of renamed items.
 
 use crate::error::{ErrorCode, RequestError, Retry, Source};
-use crate::proxy_setup::Proxy;
+use crate::proxy_lifecycle::Proxy;
 use http::StatusCode;
 use quorate_dialect::wire::ErrorKind;
 use std::sync::Arc;

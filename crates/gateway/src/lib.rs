@@ -5,7 +5,7 @@
 //!
 //! | Module | Job |
 //! |---|---|
-//! | `admin_listener`, `proxy_setup`, `server` | Construction, routers and listeners |
+//! | `admin_listener`, `proxy_lifecycle`, `server` | Construction, routers and listeners |
 //! | `simulation` | The steps that the cluster simulator calls |
 //! | `endpoints` | One handler per client route |
 //! | `pipeline` | The stages of a request, in order |
@@ -28,7 +28,7 @@ mod error;
 mod limit_settings;
 mod node_context;
 mod pipeline;
-mod proxy_setup;
+mod proxy_lifecycle;
 mod receive_provider_hints;
 mod request;
 pub mod server;
@@ -43,7 +43,7 @@ pub use axum::Router;
 pub use drain::CUT_LIMIT;
 pub use error::{Denial, ErrorCode, NotExecuted, RequestError, Retry, Source};
 pub use limit_settings::{IdempotencyLimits, Limits, RealtimeLimits};
-pub use proxy_setup::{Parts, Proxy};
+pub use proxy_lifecycle::{Parts, Proxy};
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;
 #[doc(hidden)]

@@ -4,7 +4,7 @@
 //! get sealed ids in place of the provider's, and no id that a client sends reaches the provider as it is.
 //! Ids are found by the names of their JSON fields and replaced in place.
 
-use super::encrypted_reasoning::ENCRYPTED_CONTENT;
+use super::encrypted_reasoning_fingerprint::ENCRYPTED_CONTENT;
 use crate::api::client_api::ClientApi;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::{Insert, apply_edits};

@@ -1,7 +1,7 @@
 //! Decodes a request of any client API into the internal format.
 
 use super::native_or_translated::NativeRequest;
-use super::strip_conversation;
+use super::strip_undecodable_conversation;
 use crate::api::client_api::ClientApi;
 use crate::chat::request::ChatRequest;
 use crate::chat::request::native_body_rewrite::NativeBody;
@@ -63,8 +63,9 @@ impl ClientApi {
             |error| {
                 // The Messages API has no item without a known role.
                 let has_known_roles = error.field() != "messages.role";
-                let stripped =
-                    strip_conversation::strip(self, body).filter(|_| has_known_roles).ok_or(error)?;
+                let stripped = strip_undecodable_conversation::strip(self, body)
+                    .filter(|_| has_known_roles)
+                    .ok_or(error)?;
                 Ok((self.decode_for(&stripped, url_params, DecodeTarget::Gateway)?, Some(error)))
             },
         )

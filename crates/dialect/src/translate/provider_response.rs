@@ -1,8 +1,8 @@
 //! Decodes a provider's buffered responses and errors into the internal format.
 
 use crate::api::dialect::Dialect;
+use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::chat::response::error_classification::ErrorHints;
-use crate::chat::response::fallback_metadata::ResponseMetadata;
 use crate::chat::response::provider_error;
 use crate::providers::{anthropic, bedrock, cohere, gemini};
 use crate::wire::attach_native_response;

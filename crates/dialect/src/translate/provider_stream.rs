@@ -2,7 +2,7 @@
 
 use crate::api::dialect::Dialect;
 use crate::chat::response::chunk_writer::unreadable_event;
-use crate::chat::response::fallback_metadata::ResponseMetadata;
+use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::operations::stored_id_rewrite::{self, IdSealer};
 use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat};
 use crate::wire::sse::{self, Event};

@@ -1,6 +1,6 @@
 //! The reservation of one attempt, with what is needed to settle it.
 
-use super::usage_estimator::AttemptSize;
+use super::learned_usage_estimates::AttemptSize;
 use crate::request::Permits;
 use quorate_dialect::operations::Workload;
 use quorate_domain::Tokens;

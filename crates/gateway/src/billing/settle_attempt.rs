@@ -1,9 +1,9 @@
 //! Settles an attempt: by the provider's usage, or by its bound if there is no credible usage.
 
 use super::apply_settlement::Settlement;
+use super::learned_usage_estimates::Estimates;
 use super::reservation::AttemptReservation;
 use super::unit_cost_bounds;
-use super::usage_estimator::Estimates;
 use super::usage_to_cost::Pricing;
 use crate::node_context::NodeContext;
 use crate::request::Charged;

@@ -3,9 +3,9 @@
 //! A request that fits its budgets many times over is only sized by its bytes.
 
 use super::cost_bound::Size;
+use super::learned_usage_estimates::Estimates;
 use super::reservation_share::{Room, SHARED_OUTPUT_MIN, largest};
 use super::token_counter::{CountTimeout, TokenCounter};
-use super::usage_estimator::Estimates;
 use super::{provider_budget_lookup, provider_token_count};
 use crate::admission::Keys;
 use crate::error::RequestError;

@@ -3,10 +3,10 @@
 mod batch_cost_bound;
 mod batch_reservation;
 mod batches;
+mod choose_storage_provider;
 mod files;
 mod list_owned;
 mod owner_tag;
-mod provider_lookup;
 mod responses;
 
 use crate::pipeline::Services;

@@ -1,11 +1,11 @@
 //! A request that has passed authorization, with the state that its attempts change.
 
+use super::compaction_and_gemini_embeddings::NativeCall;
 use super::concurrency_permits::Permits;
 use super::decoded_inference::Inference;
 use super::header_options::RequestOptions;
 use super::id::{Label, X_REQUEST_ID};
 use super::idempotency_key::IdempotencyKey;
-use super::native_format_call::NativeCall;
 use super::payer::Payer;
 use super::routing_attributes::Attributes;
 use super::routing_preferences::{EncryptedInput, Preferences};

@@ -30,7 +30,7 @@ pub(super) const CHECKED: &[(&str, Option<&[&str]>)] = &[
 const GATEWAY: &[&str] = &[
     "deprecated_names",
     "admin_listener",
-    "proxy_setup",
+    "proxy_lifecycle",
     "server",
     "simulation",
     "endpoints",

@@ -1,6 +1,6 @@
 //! Builds a buffered chat response in the internal format, for providers of other dialects.
 
-use super::fallback_metadata::ResponseMetadata;
+use super::default_id_and_model::ResponseMetadata;
 use super::usage_builder::UsageBuilder;
 use bytes::Bytes;
 use serde::Serialize;

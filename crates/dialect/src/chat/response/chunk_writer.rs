@@ -1,7 +1,7 @@
 //! Writes stream chunks in the internal format, for providers of other dialects.
 
 use super::builder::{Call, FinishReason, Function, ThinkingBlock};
-use super::fallback_metadata::ResponseMetadata;
+use super::default_id_and_model::ResponseMetadata;
 use super::usage_builder::UsageBuilder;
 use crate::wire::error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{DONE, write_event, write_json_event, write_keep_alive};

@@ -4,8 +4,8 @@
 //! call's arguments are incomplete are held until the arguments are complete or the stream ends. All others
 //! pass at once.
 
+use super::decode_message_content::non_empty;
 use super::full_decode::{CallDelta, ParsedDelta};
-use super::message_content::non_empty;
 use super::provider_error::ProviderError;
 use std::collections::VecDeque;
 use std::mem;

@@ -1,6 +1,6 @@
 //! Decodes chat responses and chunks fully, for translation to a client of another API.
 
-use super::message_content::MessageContent;
+use super::decode_message_content::MessageContent;
 use super::provider_error::ProviderError;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;

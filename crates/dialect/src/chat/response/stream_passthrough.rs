@@ -5,7 +5,7 @@
 //! incomplete response. `"usage":null` in other chunks stays, because SDKs treat it as a missing field.
 
 use super::chunk_progress::{Choices, NewContent};
-use super::final_events::ChunkHead;
+use super::cutoff_events::ChunkHead;
 use super::provider_error::ProviderError;
 use super::read_usage_and_error::{ERROR_KEY, Envelope};
 use super::usage::ReportedUsage;

@@ -7,9 +7,9 @@
 use super::error::ErrorResponse;
 use super::response::{Block, Message, empty_object, stop_reason};
 use super::usage::Usage;
+use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
 use crate::chat::response::full_decode::{Chunk, ParsedDelta, ThinkingDelta};
-use crate::chat::response::message_content::{first_reasoning, non_empty};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};

@@ -1,8 +1,8 @@
 //! Encodes a buffered response for a Gemini API client. The stream encoder reuses its wire types.
 
 use super::usage::Usage;
+use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::full_decode::{Completion, Message};
-use crate::chat::response::message_content::{first_reasoning, non_empty};
 use crate::providers::gemini::logprobs::LogprobsResult;
 use bytes::Bytes;
 use serde::Serialize;

@@ -5,9 +5,9 @@
 use super::error::ErrorResponse;
 use super::response::{Candidate, Content, Part, Response, finish_reason, finish_reason_for_partial_call};
 use super::usage::Usage;
+use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
 use crate::chat::response::full_decode::Chunk;
-use crate::chat::response::message_content::{first_reasoning, non_empty};
 use crate::chat::response::provider_error::ProviderError;
 use crate::providers::gemini::logprobs::LogprobsResult;
 use crate::wire::attach_native_response;

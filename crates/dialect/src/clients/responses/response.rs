@@ -3,8 +3,8 @@
 use super::error::ResponseError;
 use super::logprobs::Logprob;
 use super::usage::Usage;
+use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::full_decode::{Completion, Message};
-use crate::chat::response::message_content::{first_reasoning, non_empty};
 use bytes::Bytes;
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 
 use super::usage::Usage;
 use crate::chat::response::builder::{self, FinishReason};
-use crate::chat::response::fallback_metadata::ResponseMetadata;
+use crate::chat::response::default_id_and_model::ResponseMetadata;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;

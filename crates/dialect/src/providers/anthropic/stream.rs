@@ -4,7 +4,7 @@ use super::error::ErrorResponse;
 use super::response::finish_reason;
 use super::usage::Usage;
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event};
-use crate::chat::response::fallback_metadata::ResponseMetadata;
+use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::sse::{Event, write_event, write_keep_alive};
 use serde::Deserialize;
 

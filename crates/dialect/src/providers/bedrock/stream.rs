@@ -4,7 +4,7 @@ use super::error;
 use super::response::finish_reason;
 use super::usage::{ServiceTier, Usage};
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event_error};
-use crate::chat::response::fallback_metadata::ResponseMetadata;
+use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::aws_event_stream::Message;
 use crate::wire::error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{write_json_event, write_keep_alive};

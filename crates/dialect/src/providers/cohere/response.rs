@@ -3,7 +3,7 @@
 use super::error;
 use super::usage::Usage;
 use crate::chat::response::builder::{FinishReason, ResponseBuilder};
-use crate::chat::response::fallback_metadata::ResponseMetadata;
+use crate::chat::response::default_id_and_model::ResponseMetadata;
 use bytes::Bytes;
 use serde::Deserialize;
 

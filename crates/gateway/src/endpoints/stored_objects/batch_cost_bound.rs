@@ -1,6 +1,6 @@
 //! Computes the maximum cost of a batch, and the amount to reserve from each budget.
 
-use super::provider_lookup::usable_models;
+use super::choose_storage_provider::usable_models;
 use crate::billing::provider_budget_lookup;
 use crate::endpoints::direct_call::DirectRequest;
 use crate::error::{RequestError, excerpt};

@@ -2,9 +2,9 @@
 //!
 //! A batch input file is checked on upload, so that a batch cannot reach a model that its key may not use.
 
+use super::choose_storage_provider::{storage_provider, usable_models};
 use super::list_owned::list_own;
 use super::owner_tag::{client_view, owner_tag};
-use super::provider_lookup::{storage_provider, usable_models};
 use crate::endpoints::direct_call::{self, DirectRequest, PathParams, ProviderCall, encode_id};
 use crate::error::{RequestError, excerpt};
 use crate::pipeline::Services;

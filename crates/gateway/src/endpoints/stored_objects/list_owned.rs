@@ -1,8 +1,8 @@
 //! Lists a client's files or batches. A provider lists the objects of all the gateway's clients, so only
 //! entries with the client's owner tag are returned.
 
+use super::choose_storage_provider::storage_provider;
 use super::owner_tag::{StoredObject, client_view, owner_tag};
-use super::provider_lookup::storage_provider;
 use crate::endpoints::direct_call::{DirectRequest, ProviderCall, encode_id};
 use crate::error::RequestError;
 use crate::request::response_from;
