@@ -24,6 +24,7 @@ mod reply;
 mod server;
 mod stats;
 mod stream;
+pub mod strict;
 mod text;
 
 pub use behaviour::{Behaviour, OnDisconnect, UsageReport};
