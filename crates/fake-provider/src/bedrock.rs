@@ -185,7 +185,7 @@ pub(crate) fn ended(generation: &Generation, id: &str) -> Vec<u8> {
 }
 
 /// A message: its lengths and their checksum, its headers, what it says, and a checksum of all.
-fn event(name: &str, said: &Value) -> Vec<u8> {
+pub(crate) fn event(name: &str, said: &Value) -> Vec<u8> {
     let headers = [(":event-type", name), (":content-type", "application/json"), (":message-type", "event")];
     let mut written = Vec::new();
     for (name, value) in headers {

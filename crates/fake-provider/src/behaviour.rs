@@ -1,5 +1,6 @@
 //! What the provider does with a request: settable at start, at run time, by a request's header and by its prompt.
 
+use crate::strict::Vendor;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -51,6 +52,28 @@ pub struct Behaviour {
     pub service_tier: Option<String>,
     /// What becomes of a stream whose client has left.
     pub on_disconnect: OnDisconnect,
+    /// Rejects what the real vendor rejects, serves its URL forms, and returns reasoning and call ids as it does.
+    pub strict: bool,
+    /// The vendor that strict mode imitates. If unset, it follows from the URL or else from the model's name.
+    pub vendor: Option<Vendor>,
+    /// The calls of a tool loop in strict mode. A request with n tool results gets the call of step n.
+    pub script: Vec<ScriptStep>,
+    /// The text after the script's last step in strict mode. If unset, it is the usual generated words.
+    pub final_text: Option<String>,
+}
+
+/// One tool call of [`Behaviour::script`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ScriptStep {
+    /// The name of an offered tool, or the end of its name.
+    pub tool: String,
+    /// An object, or a text for a custom tool. A function gets a text as its first parameter.
+    #[serde(default)]
+    pub arguments: Value,
+    /// Text that the JSON of the call's result must contain. Otherwise the loop ends with a text that says so.
+    #[serde(default)]
+    pub expect: Option<String>,
 }
 
 impl Default for Behaviour {
@@ -78,6 +101,10 @@ impl Default for Behaviour {
             usage: UsageReport::Right,
             service_tier: None,
             on_disconnect: OnDisconnect::Stop,
+            strict: false,
+            vendor: None,
+            script: Vec::new(),
+            final_text: None,
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::reply::{self, Body, Reply};
 use crate::stats::Inside;
 use crate::stream;
 use crate::text;
+use crate::turn::Encoded;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use http_body_util::{BodyExt, StreamBody};
@@ -205,22 +206,28 @@ impl Generation {
     }
 }
 
-/// Writes the answer, whole or as a stream.
-pub(crate) fn answer(is_stream: bool, generation: Generation, entry: OpenEntry, inside: Inside) -> Reply {
+/// Writes the answer, whole or as a stream. Strict mode passes its own encoding.
+pub(crate) fn answer(
+    is_stream: bool,
+    generation: Generation,
+    encoded: Option<Encoded>,
+    entry: OpenEntry,
+    inside: Inside,
+) -> Reply {
     let request_id = entry.request_id().to_owned();
     let reply = if is_stream {
         let media_type = generation.words.stream_type();
-        let body = stream::body(generation, entry, inside);
+        let body = stream::body(generation, encoded, entry, inside);
         reply::with_header(reply::reply(StatusCode::OK, media_type, body), "cache-control", "no-cache")
     } else {
-        reply::reply(StatusCode::OK, "application/json", whole(&generation, entry))
+        reply::reply(StatusCode::OK, "application/json", whole(&generation, encoded, entry))
     };
     reply::with_header(reply, "x-request-id", &request_id)
 }
 
-fn whole(generation: &Generation, mut entry: OpenEntry) -> Body {
+fn whole(generation: &Generation, encoded: Option<Encoded>, mut entry: OpenEntry) -> Body {
     entry.generate(generation.completion_tokens());
-    let answer = match &generation.words {
+    let lenient = || match &generation.words {
         Words::OpenAi => completion(generation, entry.request_id()),
         Words::Anthropic => messages::message(generation, entry.request_id()),
         Words::Gemini { .. } => gemini::whole(generation, entry.request_id()),
@@ -228,6 +235,7 @@ fn whole(generation: &Generation, mut entry: OpenEntry) -> Body {
         Words::Cohere => cohere::whole(generation, entry.request_id()),
         Words::Responses { .. } | Words::Transcript { .. } => newer::whole(generation, entry.request_id()),
     };
+    let answer = encoded.map_or_else(lenient, |encoded| encoded.buffered);
     let answer = Bytes::from(answer.to_string());
     if generation.behaviour.cut_after_chunks.is_some() {
         entry.close(Outcome::Cut);

@@ -1,7 +1,7 @@
 //! The paths that tests use: behaviour, bill, counts, and the last request as it came.
 //!
 //! `GET|POST|DELETE /_control`, `GET|DELETE /_bill`, `GET /_stats`, `GET /_last_request` (its bytes),
-//! `GET /_last_request/headers`.
+//! `GET /_last_request/headers`, `GET|DELETE /_rejections` (those of strict mode, oldest first).
 
 use crate::reply::{self, Reply};
 use crate::server::Shared;
@@ -21,6 +21,11 @@ pub(crate) fn answer(shared: &Shared, method: &Method, path: &str, body: &[u8]) 
         ("DELETE", "/_bill") => {
             shared.bill.clear();
             bill(shared)
+        }
+        ("GET", "/_rejections") => reply::json(StatusCode::OK, &*shared.rejections.lock()),
+        ("DELETE", "/_rejections") => {
+            shared.rejections.lock().clear();
+            reply::json(StatusCode::OK, &json!([]))
         }
         ("GET", "/_stats") => reply::json(StatusCode::OK, &shared.stats.counts()),
         ("GET", "/_last_request") => {

@@ -1,4 +1,5 @@
-//! `quorate-fake-provider [--listen ADDRESS] [--behaviour JSON] [--ready-file FILE]`: the provider as a process.
+//! `quorate-fake-provider [--listen ADDRESS] [--behaviour JSON] [--strict] [--ready-file FILE]`: the provider as a
+//! process.
 //!
 //! Prints `{"url": "http://…"}` once it serves, and writes the same to the file.
 #![expect(
@@ -14,7 +15,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-const USAGE: &str = "usage: quorate-fake-provider [--listen ADDRESS] [--behaviour JSON] [--ready-file FILE]";
+const USAGE: &str =
+    "usage: quorate-fake-provider [--listen ADDRESS] [--behaviour JSON] [--strict] [--ready-file FILE]";
 
 /// What the command line says.
 struct Arguments {
@@ -27,9 +29,14 @@ impl Arguments {
     fn parse(mut words: impl Iterator<Item = String>) -> Result<Self, Box<dyn Error>> {
         let listen = SocketAddr::from(([127, 0, 0, 1], 0));
         let mut arguments = Self { listen, behaviour: Behaviour::default(), ready_file: None };
+        let mut is_strict = false;
         while let Some(option) = words.next() {
             if option == "--help" {
                 return Err(USAGE.into());
+            }
+            if option == "--strict" {
+                is_strict = true;
+                continue;
             }
             let value = words.next().ok_or_else(|| format!("{option} needs a value"))?;
             match option.as_str() {
@@ -39,6 +46,7 @@ impl Arguments {
                 _ => return Err(format!("unknown option {option}").into()),
             }
         }
+        arguments.behaviour.strict |= is_strict;
         Ok(arguments)
     }
 }

@@ -55,6 +55,11 @@ pub(crate) fn tokens(text: &str) -> u64 {
     u64::try_from(text.len()).unwrap_or(u64::MAX).div_ceil(BYTES_PER_TOKEN)
 }
 
+/// Returns whether a body may carry a directive, without parsing it.
+pub(crate) fn has_directive(body: &[u8]) -> bool {
+    memchr::memmem::find(body, DIRECTIVE.0.as_bytes()).is_some()
+}
+
 /// The changes that a prompt carries, if it carries any.
 pub(crate) fn directive(texts: &[String]) -> Option<Value> {
     texts.iter().find_map(|text| {

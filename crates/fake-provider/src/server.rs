@@ -1,5 +1,7 @@
 //! Accepts connections and takes each request from its bytes to its answer.
 
+mod strict_mode;
+
 use crate::bedrock::{self, ConverseRequest};
 use crate::behaviour::{Behaviour, OnDisconnect};
 use crate::bill::{self, Bill, OpenEntry};
@@ -15,9 +17,11 @@ use crate::messages::{self, MessagesRequest};
 use crate::newer::{self, ResponsesRequest};
 use crate::prompt;
 use crate::realtime::{self, Talk};
+use crate::rejections::Rejected;
 use crate::reply::{self, Reply};
 use crate::stats::{Inside, Stats};
 use crate::text;
+use crate::turn::Accepted;
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -57,6 +61,9 @@ pub(crate) struct Shared {
     pub(crate) instant: Instant,
     kept: Kept,
     pub(crate) last_request: Mutex<(HeaderMap, Bytes)>,
+    pub(crate) rejections: Mutex<Vec<Rejected>>,
+    /// How many requests strict mode has accepted.
+    accepted: AtomicU64,
     /// How many requests could have failed: the position in the seed's sequence.
     draws: AtomicU64,
     /// How often each prompt has failed that was to fail first; by its model and its texts.
@@ -72,6 +79,8 @@ impl Shared {
             instant: Instant::new(start.seed),
             kept: Kept::default(),
             last_request: Mutex::default(),
+            rejections: Mutex::default(),
+            accepted: AtomicU64::new(0),
             draws: AtomicU64::new(0),
             failed: Mutex::default(),
             start,
@@ -153,7 +162,12 @@ async fn answer(shared: &Shared, mut request: Request<Incoming>, talk: &Mutex<Op
         let (status, message) = (behaviour.other_keys_status, "the fake provider rejects this key");
         return in_words_of(path, refusal(&behaviour, status, "invalid_api_key", message));
     }
-    let call = Call { shared, behaviour, headers: &head.headers, inside };
+    let mut call = Call { shared, behaviour, headers: &head.headers, inside, accepted: None };
+    let rewritten = match call.validate(path, &body) {
+        Ok(rewritten) => rewritten,
+        Err(rejection) => return *rejection,
+    };
+    let (path, body) = rewritten.as_ref().map_or((path, body), |(path, body)| (path.as_str(), body.clone()));
     if let Some((embedder, model)) = Embedder::asked(path) {
         return call.embed_in_cloud(embedder, &model, &body).await.unwrap_or_else(|refusal| *refusal);
     }
@@ -215,13 +229,15 @@ struct Call<'a> {
     behaviour: Arc<Behaviour>,
     headers: &'a HeaderMap,
     inside: Inside,
+    /// The request, if strict mode has accepted it.
+    accepted: Option<Accepted>,
 }
 
 impl Call<'_> {
     async fn chat(self, body: &[u8]) -> Result<Reply, Box<Reply>> {
         let request: ChatRequest = parse(body)?;
         let behaviour = self.admit(&request.model, &request.texts())?;
-        at_fault(request.fault())?;
+        at_fault(self.lenient(request.fault()))?;
         Ok(self.generate(request.stream, request.generation(behaviour)).await)
     }
 
@@ -232,7 +248,7 @@ impl Call<'_> {
             return Err(Box::new(reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", message)));
         }
         let behaviour = self.admit(&request.model, &request.texts())?;
-        at_fault(request.fault())?;
+        at_fault(self.lenient(request.fault()))?;
         Ok(self.generate(request.stream, request.generation(behaviour)).await)
     }
 
@@ -254,7 +270,7 @@ impl Call<'_> {
         }
         let request: GenerateRequest = parse(body).map_err(refused)?;
         let behaviour = self.admit(model, &request.texts()).map_err(refused)?;
-        if let Some(fault) = request.fault() {
+        if let Some(fault) = self.lenient(request.fault()) {
             return Err(Box::new(gemini::at_fault(fault)));
         }
         if method == "countTokens" {
@@ -268,7 +284,7 @@ impl Call<'_> {
         let refused = |refusal: Box<Reply>| Box::new(bedrock::refusal(&refusal));
         let request: ConverseRequest = parse(body).map_err(refused)?;
         let behaviour = self.admit(model, &request.texts()).map_err(refused)?;
-        if let Some(fault) = request.fault() {
+        if let Some(fault) = self.lenient(request.fault()) {
             return Err(Box::new(bedrock::at_fault(fault)));
         }
         Ok(self.generate(is_stream, request.generation(model, behaviour)).await)
@@ -291,18 +307,19 @@ impl Call<'_> {
             _ => {
                 let request: cohere::ChatRequest = parse(body)?;
                 let behaviour = self.admit(&request.model, &request.texts())?;
-                at_fault(request.fault())?;
+                at_fault(self.lenient(request.fault()))?;
                 Ok(self.generate(request.stream, request.generation(behaviour)).await)
             }
         }
     }
 
-    async fn generate(self, is_stream: bool, generation: Generation) -> Reply {
+    async fn generate(self, is_stream: bool, mut generation: Generation) -> Reply {
+        let encoded = self.accepted.as_ref().and_then(|accepted| accepted.encode(&mut generation));
         let mut entry = self.shared.bill.open(self.headers, &generation.model, generation.prompt_tokens);
         let stops = is_stream && generation.behaviour.on_disconnect == OnDisconnect::Stop;
         entry.owe_on_disconnect(if stops { 0 } else { generation.completion_tokens() });
         wait(&generation.behaviour).await;
-        chat::answer(is_stream, generation, entry, self.inside)
+        chat::answer(is_stream, generation, encoded, entry, self.inside)
     }
 
     async fn respond(self, body: &[u8]) -> Result<Reply, Box<Reply>> {
@@ -315,9 +332,11 @@ impl Call<'_> {
                 Box::new(reply::refusal(StatusCode::BAD_REQUEST, "previous_response_not_found", &message))
             })?,
         };
-        let generation = request.generation(behaviour, before);
+        let mut generation = request.generation(behaviour, before);
         let entry_id = self.headers.get("x-request-id").and_then(|id| id.to_str().ok()).unwrap_or("0");
-        let response = newer::whole(&generation, entry_id);
+        let encoded = self.accepted.as_ref().and_then(|accepted| accepted.encode(&mut generation));
+        let response =
+            encoded.map_or_else(|| newer::whole(&generation, entry_id), |encoded| encoded.buffered);
         self.shared.kept.keep(response.clone(), request.input.to_string().into());
         if request.background {
             let mut entry = self.shared.bill.open(self.headers, &generation.model, generation.prompt_tokens);

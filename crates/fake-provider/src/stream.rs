@@ -11,6 +11,7 @@ use crate::newer;
 use crate::reply::Body;
 use crate::stats::Inside;
 use crate::text;
+use crate::turn::Encoded;
 use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::{BodyExt, StreamBody};
@@ -21,9 +22,14 @@ use std::io;
 use std::time::Duration;
 
 /// The body of a streamed answer.
-pub(crate) fn body(generation: Generation, entry: OpenEntry, inside: Inside) -> Body {
+pub(crate) fn body(
+    generation: Generation,
+    encoded: Option<Encoded>,
+    entry: OpenEntry,
+    inside: Inside,
+) -> Body {
     let id = format!("chatcmpl-{}", entry.request_id());
-    let stream = Stream { generation, id, next: Next::Chunk(0), inside: Some(inside) };
+    let stream = Stream { generation, encoded, id, next: Next::Chunk(0), inside: Some(inside) };
     let frames = stream::unfold((stream, Some(entry)), |(mut stream, mut entry)| async move {
         let frame = stream.step(&mut entry).await?;
         Some((frame.map(Frame::data), (stream, entry)))
@@ -34,6 +40,8 @@ pub(crate) fn body(generation: Generation, entry: OpenEntry, inside: Inside) -> 
 /// A stream on its way.
 struct Stream {
     generation: Generation,
+    /// The events of strict mode, which replace those that are encoded here.
+    encoded: Option<Encoded>,
     id: String,
     next: Next,
     /// `None` once the end is told: nobody who has heard it finds the request inside.
@@ -69,8 +77,10 @@ impl Stream {
                     return Some(Err(self.cut(entry)));
                 }
                 match self.generation.words {
-                    Words::OpenAi | Words::Anthropic => self.finish(),
-                    Words::Gemini { .. }
+                    Words::OpenAi | Words::Anthropic if self.encoded.is_none() => self.finish(),
+                    Words::OpenAi
+                    | Words::Anthropic
+                    | Words::Gemini { .. }
                     | Words::Bedrock { .. }
                     | Words::Cohere
                     | Words::Responses { .. }
@@ -93,6 +103,9 @@ impl Stream {
         self.next = Next::Nothing;
         entry.take()?.close(Outcome::Finished);
         self.inside = None;
+        if let Some(encoded) = self.encoded.take() {
+            return Some(encoded.end);
+        }
         Some(match self.generation.words {
             Words::OpenAi => Bytes::from_static(b"data: [DONE]\n\n"),
             Words::Anthropic => messages::ended().into(),
@@ -163,6 +176,9 @@ impl Stream {
         }
         let seed = self.generation.behaviour.seed;
         self.next = if number + 1 == self.chunks() { Next::Finish } else { Next::Chunk(number + 1) };
+        if let Some(encoded) = &self.encoded {
+            return encoded.chunks[usize::try_from(number).unwrap_or_default()].clone();
+        }
         match self.generation.words {
             Words::OpenAi => {}
             Words::Anthropic => {
