@@ -122,7 +122,7 @@ def assert_part_of(documented, tested):
 
 @with_nodes
 @runs("docs/idempotency.md", 1)
-@runs("docs/clients.md", 8)
+@runs("docs/clients.md", 9)
 def test_clients_connect_and_agents_get_the_settings_that_their_tests_use(reader):
     reader.start_provider()
     reader.start_node()
@@ -147,6 +147,9 @@ def test_clients_connect_and_agents_get_the_settings_that_their_tests_use(reader
     run_exports("GOOGLE_GEMINI_BASE_URL", agents.gemini_cli)
     tested = json.loads((reader.home / ".gemini/settings.json").read_text())
     assert_part_of(json.loads(reader.take("selectedType")), tested)
+    opencode = json.loads(reader.take("openai-compatible"))["provider"]["quorate"]
+    assert opencode["options"] == {"baseURL": f"{CLIENT_URL}/v1", "apiKey": "{env:QUORATE_KEY}"}
+    assert [chat(key, route).status_code for route in opencode["models"]] == [200]
     agent_tests = (ROOT / "tests/agents/test_agents.py").read_text()
     for route in {route["name"] for route in reader.admin().items("/routes")} - {"smart"}:
         assert f'"{route}"' in agent_tests, f"no agent asks for {route}"

@@ -77,6 +77,14 @@ impl Catalog {
         })
     }
 
+    /// Returns the key that authenticates the reasoning tokens of a model at a provider. Only this cluster can make
+    /// it. Returns `None` before the cluster is founded.
+    #[must_use]
+    pub fn reasoning_key(&self, provider: &Name, upstream_model: &str) -> Option<[u8; 16]> {
+        let parts = [provider.as_str().as_bytes(), upstream_model.as_bytes()];
+        Some(self.foundation.as_ref()?.pepper.code(b"reasoning", &parts))
+    }
+
     /// By what the owner of a key is known where a provider shows what it keeps to everybody: only this cluster can make it.
     #[must_use]
     pub fn mark_of(&self, key: &ApiKey) -> Option<String> {

@@ -98,6 +98,7 @@ pub(crate) fn put_provider(named: &str, credential: Option<&str>) -> Change {
 pub(crate) fn put_model(model: &str, provider: &str) -> Change {
     let free = PicoUsdPerToken::FREE;
     let spec = ModelSpec {
+        request_rules: None,
         completion: None,
         name: name(model),
         provider: name(provider),
@@ -126,6 +127,7 @@ pub(crate) fn route(route: &str, models: &[&str]) -> RouteSpec {
         prefix: false,
         hedge: None,
         shadow: None,
+        auto_cache_marks: false,
     }
 }
 

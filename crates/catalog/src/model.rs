@@ -1,7 +1,7 @@
 //! Models: what a provider serves, what it costs, and how large a request can be.
 
 use crate::{Ability, Completion, Object, ObjectId, Prices, Rejection, Text};
-use quorate_domain::{Name, Tokens};
+use quorate_domain::{Name, RequestRules, Tokens};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -49,6 +49,9 @@ pub struct ModelSpec {
     /// Whether it is certain that nothing of a request is kept there.
     #[serde(default)]
     pub zero_retention: bool,
+    /// What it accepts in a request, where that differs from the built-in rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_rules: Option<Box<RequestRules>>,
     /// What the operator left out, and the catalogue entries that supply it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completion: Option<Box<Completion>>,

@@ -31,6 +31,9 @@ pub struct RouteSpec {
     /// A model that is tried out with copies of some requests.
     #[serde(default)]
     pub shadow: Option<Shadow>,
+    /// Whether the gateway adds prompt cache marks to requests that have none.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub auto_cache_marks: bool,
 }
 
 /// A model that is sent copies of requests. Nobody hears its answers, and no client pays for them.
@@ -140,6 +143,7 @@ impl RouteSpec {
             prefix: false,
             hedge: None,
             shadow: None,
+            auto_cache_marks: false,
         }
     }
 

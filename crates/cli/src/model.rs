@@ -77,6 +77,18 @@ pub(crate) struct ModelFields {
     /// Whether the provider retains no request data. Keys and requests can require it.
     #[arg(long)]
     zero_retention: Option<bool>,
+    /// Overrides of what the model accepts in a request, as JSON such as '{"forced_tool":false}'.
+    #[arg(long, value_parser = request_rules)]
+    request_rules: Option<Value>,
+}
+
+fn request_rules(text: &str) -> Result<Value, String> {
+    if text == "-" {
+        return Ok(json!("-"));
+    }
+    let rules: quorate_domain::RequestRules =
+        serde_json::from_str(text).map_err(|error| error.to_string())?;
+    Ok(json!(rules))
 }
 
 /// What was given of a list; `none` alone is an empty one, and `-` alone takes it away.
@@ -175,6 +187,7 @@ impl Fields for ModelFields {
             .with("takes", takes(&self.takes))
             .with("region", self.region.clone())
             .with("zero_retention", self.zero_retention)
+            .with("request_rules", self.request_rules.clone())
     }
 
     fn list(models: &Value, output: &Output) {

@@ -44,6 +44,9 @@ pub(crate) struct RouteFields {
     /// Shadow traffic: copy a percentage of requests to a model and discard its responses, MODEL=PERCENT.
     #[arg(long, value_parser = weighted)]
     shadow: Option<(Name, u32)>,
+    /// Add prompt cache marks to requests that have none, for models that cache only what is marked.
+    #[arg(long)]
+    auto_cache_marks: Option<bool>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -137,6 +140,7 @@ impl Fields for RouteFields {
             .with("prefix", self.prefix)
             .with("hedge_ms", self.hedge_ms)
             .with("shadow", shadow)
+            .with("auto_cache_marks", self.auto_cache_marks)
             .within("fallbacks", fallbacks)
     }
 }

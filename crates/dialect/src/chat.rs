@@ -3,6 +3,7 @@
 //! The gateway routes, bounds and bills in this format alone. Start with [`ChatRequest`], then
 //! [`StreamReader`].
 
+pub(crate) mod reasoning_token;
 pub(crate) mod request;
 pub(crate) mod response;
 

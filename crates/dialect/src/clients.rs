@@ -8,7 +8,8 @@
 
 pub(crate) mod anthropic;
 pub(crate) mod completions;
-pub(crate) mod decode_target;
+mod field_names;
 pub(crate) mod gemini;
 pub(crate) mod responses;
+pub(crate) mod unsupported_fields;
 pub(crate) mod url_params;

@@ -2,13 +2,13 @@
 //!
 //! The gateway routes and bills in one internal format, OpenAI's chat completions. If the client and the
 //! provider use the same API, the request reaches the provider byte for byte, except for the few values that
-//! the gateway must change. The response is then read for its usage and forwarded unchanged.
+//! the gateway must change or the model would reject. The response is then read for its usage and forwarded unchanged.
 //!
 //! | Direction | Entry points |
 //! |---|---|
 //! | From the client | [`ClientApi::decode_request`] |
-//! | To the provider | [`NativeRequest::upstream_body`], [`Dialect::encode_request`] |
-//! | From the provider | [`Dialect::decode_response`], [`Dialect::decode_error`], [`StreamDecoder`] |
+//! | To the provider | [`chat::ChatRequest::set_target`], [`chat::ChatRequest::prepare`] |
+//! | From the provider | [`Translation`], [`Dialect::decode_response`], [`Dialect::decode_error`], [`StreamDecoder`] |
 //! | To the client | [`ClientApi::encode_response`], [`StreamEncoder`] |
 //!
 //! # Folders
@@ -19,11 +19,12 @@
 //! |---|---|
 //! | `deprecated_names` | Old public names |
 //! | `translate` | The entry points above, which select a client API or a dialect |
+//! | `fit` | Fits a request to its model: parameters, schemas, names and the conversation |
 //! | `clients` | One folder per client API: decodes requests, encodes responses |
 //! | `providers` | One folder per dialect: encodes requests, decodes responses |
 //! | [`operations`] | Non-chat requests, batches, realtime sessions and the ids of stored objects |
 //! | [`chat`] | The internal format: cost bounds of requests, usage and errors of responses |
-//! | `vendors` | The table of [`Vendor`]s and their billing rules |
+//! | `vendors` | The table of [`Vendor`]s and the rules of their models |
 //! | `api` | The enums [`ClientApi`], [`Dialect`] and [`Operation`] |
 //! | [`wire`] | JSON, server-sent events, multipart forms and error bodies |
 
@@ -31,6 +32,7 @@ mod api;
 pub mod chat;
 mod clients;
 mod deprecated_names;
+mod fit;
 pub mod operations;
 mod providers;
 mod translate;
@@ -40,13 +42,17 @@ pub mod wire;
 pub use api::client_api::ClientApi;
 pub use api::dialect::Dialect;
 pub use api::operation::Operation;
+pub use chat::reasoning_token::ReasoningKey;
 pub use chat::response::default_id_and_model::ResponseMetadata;
 pub use chat::response::error_classification::ErrorHints;
 pub use clients::gemini::embeddings::{EmbedContent, EmbedMethod};
 pub use clients::url_params::UrlParams;
 pub use translate::client_stream::StreamEncoder;
 pub use translate::native_or_translated::NativeRequest;
+pub use translate::prepare_request::PreparedRequest;
 pub use translate::provider_stream::{EventTooLong, StreamDecoder};
+pub use translate::restore_response::Translation;
+pub use translate::target_model::TargetModel;
 pub use vendors::Vendor;
 pub use vendors::billing_rules::BillingRules;
 pub use vendors::dialect_differences::{FieldDifference, PathStyle};

@@ -11,4 +11,6 @@ pub(crate) mod anthropic;
 pub(crate) mod bedrock;
 pub(crate) mod cohere;
 pub(crate) mod gemini;
+pub(crate) mod openai;
 pub(crate) mod openai_non_chat;
+pub(crate) mod responses;

@@ -6,6 +6,7 @@
 pub(crate) mod billing_rules;
 pub(crate) mod dialect_differences;
 mod hosted;
+pub(crate) mod model_rules;
 mod row;
 mod self_hosted;
 

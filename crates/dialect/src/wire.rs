@@ -3,10 +3,14 @@
 
 pub(crate) mod attach_native_response;
 pub(crate) mod aws_event_stream;
+pub(crate) mod base64_data;
 pub(crate) mod error_body;
 mod field_lookup;
 pub(crate) mod google_field_names;
 pub(crate) mod json_scan;
+pub(crate) mod json_schema;
+pub(crate) mod json_text;
+pub(crate) mod json_tree;
 pub(crate) mod multipart;
 pub(crate) mod object_reader;
 pub(crate) mod percent_encoding;

@@ -69,7 +69,7 @@ fn text_and_hints_are_decoded_and_openai_gets_the_supported_fields() {
            "messages":[{"role":"user","content":"Hi"}],"top_k":5,"temperature":0.5,"stop_sequences":["END"],
            "thinking":{"type":"adaptive"},"output_config":{"effort":"low"},"metadata":{"user_id":"ann"}"#,
         &expect![[r#"
-            {"model":"m","max_tokens":64,"messages":[{"role":"system","content":[{"type":"text","text":"Be brief.","cache_control":{"type":"ephemeral"}}]},{"role":"user","content":"Hi"}],"user":"ann","reasoning_effort":"low","stop":["END"],"temperature":0.5,"thinking":{"type":"adaptive"},"top_k":5,"stream":true,"stream_options":{"include_usage":true}}
+            {"model":"m","max_tokens":64,"messages":[{"role":"system","content":[{"type":"text","text":"Be brief.","cache_control":{"type":"ephemeral"}}]},{"role":"user","content":"Hi"}],"user":"ann","thinking":{"type":"adaptive"},"reasoning_effort":"low","stop":["END"],"temperature":0.5,"top_k":5,"stream":true,"stream_options":{"include_usage":true}}
             {"model":"big","max_completion_tokens":9,"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"Hi"}],"user":"ann","reasoning_effort":"low","stop":["END"],"temperature":0.5,"stream":true,"stream_options":{"include_usage":true}}
             ignored: ["cache_control", "thinking", "top_k"]
         "#]],
@@ -89,8 +89,8 @@ fn tools_calls_and_results_are_translated_to_openai() {
            "tool_choice":{"type":"tool","name":"w","disable_parallel_tool_use":true}"#,
         &expect![[r#"
             {"model":"m","max_tokens":64,"messages":[{"role":"user","content":"Weather?"},{"role":"assistant","content":"Let me see.","thinking_blocks":[{"type":"thinking","thinking":"Hm","signature":"S"}],"tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"city\": \"Paris\"}"}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},{"role":"tool","content":[{"type":"text","text":"rain"},{"type":"image_url","image_url":{"url":"data:image/png;base64,aGk="}}],"tool_call_id":"a"},{"role":"tool","content":"","tool_call_id":"b","is_error":true},{"role":"user","content":"So?"}],"tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2}}},{"type":"function","function":{"name":"now","parameters":{}}}],"tool_choice":{"type":"function","function":{"name":"w"}},"parallel_tool_calls":false,"stream":false}
-            {"model":"big","max_completion_tokens":9,"messages":[{"role":"user","content":"Weather?"},{"role":"assistant","content":"Let me see.","tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"city\": \"Paris\"}"}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},{"role":"tool","content":"rain","tool_call_id":"a"},{"role":"tool","content":"","tool_call_id":"b"},{"role":"user","content":[{"type":"image_url","image_url":{"url":"data:image/png;base64,aGk="}},{"type":"text","text":"So?"}]}],"tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2}}},{"type":"function","function":{"name":"now","parameters":{}}}],"tool_choice":{"type":"function","function":{"name":"w"}},"parallel_tool_calls":false,"stream":false}
-            ignored: ["is_error"]
+            {"model":"big","max_completion_tokens":9,"messages":[{"role":"user","content":"Weather?"},{"role":"assistant","content":"Let me see.","tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"city\": \"Paris\"}"}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},{"role":"tool","content":"rain","tool_call_id":"a"},{"role":"tool","content":"","tool_call_id":"b"},{"role":"user","content":[{"type":"image_url","image_url":{"url":"data:image/png;base64,aGk="}},{"type":"text","text":"So?"}]}],"tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2,"type":"object","properties":{}}}},{"type":"function","function":{"name":"now","parameters":{"type":"object","properties":{}}}}],"tool_choice":{"type":"function","function":{"name":"w"}},"parallel_tool_calls":false,"stream":false}
+            ignored: ["is_error", "messages.content.thinking"]
         "#]],
     );
 }
@@ -115,7 +115,7 @@ fn anthropic_only_features_are_rejected_for_other_providers() {
     for (fields, field) in [
         (r#""messages":[],"tools":[{"type":"web_search_20250305","name":"web_search"}]"#, "tools"),
         (r#""messages":[{"role":"user","content":[{"type":"search_result"}]}]"#, "messages.content"),
-        (r#""messages":[],"speed":"fast""#, "an extension of the client's API"),
+        (r#""messages":[],"inference_geo":"us""#, "inference_geo"),
     ] {
         assert_eq!(upstream_body_for(fields, Dialect::OpenAi), Err(Untranslatable::Unsupported { field }));
         assert_eq!(

@@ -45,7 +45,7 @@ fn contents_and_generation_parameters_are_translated_to_openai() {
             "generationConfig":{"maxOutputTokens":64,"temperature":0.5,"topP":0.9,"topK":3,"stopSequences":["END"],"seed":7,
               "thinkingConfig":{"thinkingLevel":"LOW"}},"safetySettings":[]}"#,
         &expect![[r#"
-            {"model":"big/er","max_completion_tokens":9,"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":"Hi"},{"type":"image_url","image_url":{"url":"data:image/png;base64,aGk="}},{"type":"file","file":{"filename":"file","file_data":"data:application/pdf;base64,aGk="}}]},{"role":"assistant","content":"Hello."},{"role":"user","content":"So?"}],"reasoning_effort":"low","seed":7,"stop":["END"],"temperature":0.5,"top_p":0.9,"stream":true,"stream_options":{"include_usage":true}}
+            {"model":"big/er","max_completion_tokens":9,"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":"Hi"},{"type":"image_url","image_url":{"url":"data:image/png;base64,aGk="}},{"type":"file","file":{"filename":"document.pdf","file_data":"data:application/pdf;base64,aGk="}}]},{"role":"assistant","content":"Hello."},{"role":"user","content":"So?"}],"reasoning_effort":"low","stop":["END"],"seed":7,"temperature":0.5,"top_p":0.9,"stream":true,"stream_options":{"include_usage":true}}
             ignored: ["safetySettings", "topK"]
         "#]],
     );
@@ -63,8 +63,8 @@ fn a_tool_result_matches_the_first_open_call_of_its_name() {
               {"name":"now","parametersJsonSchema":{"type":"object"}}]}],
             "toolConfig":{"functionCallingConfig":{"mode":"ANY","allowedFunctionNames":["w"]}}}"#,
         &expect![[r#"
-            {"max_completion_tokens":9,"model":"big/er","messages":[{"role":"user","content":"Weather?"},{"role":"assistant","content":null,"tool_calls":[{"id":"call_0","type":"function","function":{"name":"w","arguments":"{\"city\":\"Rome\"}"}},{"id":"call_1","type":"function","function":{"name":"w","arguments":"{\"city\":\"Paris\"}"}},{"id":"own","type":"function","function":{"name":"now","arguments":"{}"}}]},{"role":"tool","content":"{\"sky\":\"rain\"}","tool_call_id":"call_0"},{"role":"tool","content":"{}","tool_call_id":"own"},{"role":"tool","content":"{\"sky\":\"sun\"}","tool_call_id":"call_1"}],"tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"type":"object","properties":{"city":{"type":"string"}}}}},{"type":"function","function":{"name":"now","parameters":{"type":"object"}}}],"tool_choice":{"type":"function","function":{"name":"w"}},"stream":true,"stream_options":{"include_usage":true}}
-            ignored: []
+            {"model":"big/er","max_completion_tokens":9,"messages":[{"role":"user","content":"Weather?"},{"role":"assistant","content":null,"tool_calls":[{"id":"call_0","type":"function","function":{"name":"w","arguments":"{\"city\":\"Rome\"}"}},{"id":"call_1","type":"function","function":{"name":"w","arguments":"{\"city\":\"Paris\"}"}},{"id":"own","type":"function","function":{"name":"now","arguments":"{}"}}]},{"role":"tool","content":"{\"sky\":\"rain\"}","tool_call_id":"call_0"},{"role":"tool","content":"{\"sky\":\"sun\"}","tool_call_id":"call_1"},{"role":"tool","content":"{}","tool_call_id":"own"}],"tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"type":"object","properties":{"city":{"type":"string"}}}}},{"type":"function","function":{"name":"now","parameters":{"type":"object","properties":{}}}}],"tool_choice":{"type":"function","function":{"name":"w"}},"stream":true,"stream_options":{"include_usage":true}}
+            ignored: ["thoughtSignature"]
         "#]],
     );
 }
@@ -77,23 +77,23 @@ fn a_response_schema_is_translated() {
     check(
         &of(r#","responseSchema":{"type":"ARRAY","items":{"type":"INTEGER"}}"#),
         &expect![[r#"
-        {"max_completion_tokens":9,"model":"big/er","messages":[],"response_format":{"type":"json_schema","json_schema":{"name":"answer","schema":{"type":"array","items":{"type":"integer"}}}},"stream":true,"stream_options":{"include_usage":true}}
-        ignored: []
-    "#]],
+            {"model":"big/er","max_completion_tokens":9,"messages":[{"role":"user","content":"Continue."}],"response_format":{"type":"json_schema","json_schema":{"name":"answer","schema":{"type":"array","items":{"type":"integer"}}}},"stream":true,"stream_options":{"include_usage":true}}
+            ignored: []
+        "#]],
     );
     check(
         &of(r#","responseJsonSchema":{"type":"array"}"#),
         &expect![[r#"
-        {"max_completion_tokens":9,"model":"big/er","messages":[],"response_format":{"type":"json_schema","json_schema":{"name":"answer","schema":{"type":"array"}}},"stream":true,"stream_options":{"include_usage":true}}
-        ignored: []
-    "#]],
+            {"model":"big/er","max_completion_tokens":9,"messages":[{"role":"user","content":"Continue."}],"response_format":{"type":"json_schema","json_schema":{"name":"answer","schema":{"type":"array"}}},"stream":true,"stream_options":{"include_usage":true}}
+            ignored: []
+        "#]],
     );
     check(
         &of(""),
         &expect![[r#"
-        {"max_completion_tokens":9,"model":"big/er","messages":[],"response_format":{"type":"json_object"},"stream":true,"stream_options":{"include_usage":true}}
-        ignored: []
-    "#]],
+            {"model":"big/er","max_completion_tokens":9,"messages":[{"role":"user","content":"Continue."}],"response_format":{"type":"json_object"},"stream":true,"stream_options":{"include_usage":true}}
+            ignored: []
+        "#]],
     );
 }
 
@@ -101,7 +101,7 @@ fn a_response_schema_is_translated() {
 fn gemini_only_features_are_kept_for_gemini() {
     for body in [
         r#"{"contents":[],"tools":[{"googleSearch":{}}]}"#,
-        r#"{"contents":[{"parts":[{"inlineData":{"mimeType":"audio/wav","data":"aGk="}}]}]}"#,
+        r#"{"contents":[{"parts":[{"inlineData":{"mimeType":"video/mp4","data":"aGk="}}]}]}"#,
         r#"{"contents":[],"cachedContent":"cachedContents/1"}"#,
         r#"{"contents":[],"generationConfig":{"responseModalities":["IMAGE"]}}"#,
         r#"{"contents":[{"role":"user","parts":[{"codeExecutionResult":{}}]}]}"#,

@@ -46,7 +46,7 @@ fn the_input_may_be_a_string() {
            "text":{"format":{"type":"text"},"verbosity":"low"},"temperature":0.2,"include":["reasoning.encrypted_content"]"#,
         &expect![[r#"
             {"model":"big","max_completion_tokens":9,"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"Hi"}],"reasoning_effort":"low","temperature":0.2,"verbosity":"low","stream":true,"stream_options":{"include_usage":true}}
-            ignored: ["include", "store"]
+            ignored: ["store"]
         "#]],
     );
 }
@@ -64,8 +64,8 @@ fn items_become_messages_and_calls_join_the_preceding_message() {
            "tools":[{"type":"function","name":"w","description":"d","parameters":{"z":1,"a":2},"strict":true}],
            "tool_choice":{"type":"function","name":"w"},"parallel_tool_calls":false"#,
         &expect![[r#"
-            {"model":"big","messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":"Weather?"},{"type":"image_url","image_url":{"url":"https://a/b.png","detail":"low"}},{"type":"file","file":{"filename":"a.pdf","file_data":"data:application/pdf;base64,aGk="}}]},{"role":"assistant","content":"Let me see.","tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"city\":\"Rome\"}"}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},{"role":"tool","content":"rain","tool_call_id":"a"},{"role":"tool","content":"noon","tool_call_id":"b"}],"tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2},"strict":true}}],"tool_choice":{"type":"function","function":{"name":"w"}},"parallel_tool_calls":false,"stream":false}
-            ignored: []
+            {"model":"big","messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":"Weather?"},{"type":"image_url","image_url":{"url":"https://a/b.png","detail":"low"}},{"type":"file","file":{"filename":"a.pdf","file_data":"data:application/pdf;base64,aGk="}}]},{"role":"assistant","content":"Let me see.","tool_calls":[{"id":"a","type":"function","function":{"name":"w","arguments":"{\"city\":\"Rome\"}"}},{"id":"b","type":"function","function":{"name":"now","arguments":"{}"}}]},{"role":"tool","content":"rain","tool_call_id":"a"},{"role":"tool","content":"noon","tool_call_id":"b"}],"tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2,"type":"object","properties":{}},"strict":true}}],"tool_choice":{"type":"function","function":{"name":"w"}},"parallel_tool_calls":false,"stream":false}
+            ignored: ["input.reasoning"]
         "#]],
     );
 }

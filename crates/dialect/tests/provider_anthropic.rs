@@ -40,8 +40,8 @@ fn system_messages_are_separated_and_empty_texts_omitted() {
         r#""messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":""},
             {"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]}],"temperature":1.7,"stop":"END","stream":true"#,
         &expect![[r#"
-            {"model":"claude-x","max_tokens":64,"system":[{"type":"text","text":"Be brief."}],"messages":[{"role":"user","content":[{"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]}],"stop_sequences":["END"],"temperature":1.0,"stream":true}
-            ignored: []
+            {"model":"claude-x","max_tokens":64,"system":[{"type":"text","text":"Be brief."}],"messages":[{"role":"user","content":[{"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]}],"stop_sequences":["END"],"stream":true}
+            ignored: ["temperature"]
         "#]],
     );
 }
@@ -58,8 +58,7 @@ fn tool_results_are_merged_into_one_user_turn() {
            "tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2}}},{"type":"function","function":{"name":"now"}}],
            "tool_choice":"required","parallel_tool_calls":false"#,
         &expect![[r#"
-            {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"Weather?"}]},{"role":"assistant","content":[{"type":"thinking","thinking":"Hm","signature":"S"},{"type":"tool_use","id":"a","name":"w","input":{"city":"Paris"}},{"type":"tool_use","id":"b","name":"now","input":{}}]},{"role":"user","content":[{"type":"tool_result","tool_use_id":"a","content":[{"type":"text","text":"rain"}]},{"type":"tool_result","tool_use_id":"b","content":[{"type":"text","text":"noon"}]},{"type":"text","text":"So?"}]}],"tools":[{"name":"w","description":"d","input_schema":{"z":1,"a":2}},{"name":"now","input_schema":{"type":"object","properties":{}}}],"tool_choice":{"type":"any","disable_parallel_tool_use":true},"stream":false}
-            ignored: []
+            the provider has nothing like 'tool_choice'
         "#]],
     );
 }
@@ -85,14 +84,14 @@ fn schemas_keep_their_order_and_ignored_fields_are_reported() {
            "reasoning_effort":"high","safety_identifier":"ann","user":"old",
            "response_format":{"type":"json_schema","json_schema":{"name":"n","schema":{"z":1,"a":2}}}"#,
         &expect![[r#"
-            {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"x"}]}],"thinking":{"type":"adaptive"},"output_config":{"effort":"high","format":{"type":"json_schema","schema":{"z":1,"a":2}}},"metadata":{"user_id":"ann"},"stream":false}
+            {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"x"}]}],"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"high","format":{"type":"json_schema","schema":{"z":1,"a":2}}},"metadata":{"user_id":"ann"},"stream":false}
             ignored: ["frequency_penalty", "seed"]
         "#]],
     );
     check_request(
         r#""messages":[{"role":"user","content":"x"}],"response_format":{"type":"json_object"},"thinking":{"type":"enabled","budget_tokens":32}"#,
         &expect![[r#"
-            {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"x"}]}],"thinking":{"type":"enabled","budget_tokens":32},"stream":false}
+            {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"x"}]}],"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"low"},"stream":false}
             ignored: ["response_format"]
         "#]],
     );
@@ -121,8 +120,6 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     ] {
         assert_eq!(actual, format!("the provider has nothing like '{field}'"));
     }
-    let call = r#""messages":[{"role":"assistant","tool_calls":[{"id":"a","function":{"name":"f","arguments":"[1]"}}]}]"#;
-    assert_eq!(refused(call), "the field 'messages.tool_calls.function.arguments' cannot be read");
     assert_eq!(
         Dialect::Anthropic.encode_request(Operation::Embeddings, &Bytes::new()),
         Err(Untranslatable::Unsupported { field: "embeddings" })

@@ -11,7 +11,8 @@ use quorate_dialect::{
 use quorate_domain::Tokens;
 
 fn chat(fields: &str) -> Result<TranslatedRequest, Untranslatable> {
-    let body = Bytes::from(format!(r#"{{"model":"us.anthropic.claude-x-v1:0","max_tokens":64,{fields}}}"#));
+    let body =
+        Bytes::from(format!(r#"{{"model":"us.anthropic.claude-sonnet-4-6-v1:0","max_tokens":64,{fields}}}"#));
     Dialect::Bedrock.encode_request(Operation::Chat, &body)
 }
 
@@ -47,7 +48,7 @@ fn system_messages_are_separated_turns_alternate_and_cache_points_follow_their_c
             {"role":"user","content":"There?"}],"stream":true,
            "tools":[{"type":"function","function":{"name":"f"},"cache_control":{"type":"ephemeral"}}]"#,
         &expect![[r#"
-            model/us.anthropic.claude-x-v1%3A0/converse-stream
+            model/us.anthropic.claude-sonnet-4-6-v1%3A0/converse-stream
             {"system":[{"text":"Be brief."},{"cachePoint":{"type":"default","ttl":"1h"}},{"text":"And kind."}],"messages":[{"role":"user","content":[{"text":"Hi"},{"cachePoint":{"type":"default"}},{"text":"You?"},{"text":"There?"}]}],"inferenceConfig":{"maxTokens":64},"toolConfig":{"tools":[{"toolSpec":{"name":"f","inputSchema":{"json":{"type":"object","properties":{}}}}},{"cachePoint":{"type":"default"}}]}}
             ignored: []
         "#]],
@@ -55,7 +56,7 @@ fn system_messages_are_separated_turns_alternate_and_cache_points_follow_their_c
     check_request(
         r#""messages":[{"role":"system","content":"Say hello."}]"#,
         &expect![[r#"
-        model/us.anthropic.claude-x-v1%3A0/converse
+        model/us.anthropic.claude-sonnet-4-6-v1%3A0/converse
         {"messages":[{"role":"user","content":[{"text":"Say hello."}]}],"inferenceConfig":{"maxTokens":64}}
         ignored: []
     "#]],
@@ -77,8 +78,8 @@ fn tool_calls_results_and_signed_reasoning_are_preserved() {
            "tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2},"strict":true}},
                 {"type":"function","function":{"name":"now","description":"","strict":false}}]"#,
         &expect![[r#"
-            model/us.anthropic.claude-x-v1%3A0/converse
-            {"messages":[{"role":"user","content":[{"text":"Weather?"}]},{"role":"assistant","content":[{"reasoningContent":{"reasoningText":{"text":"Hm","signature":"S"}}},{"reasoningContent":{"redactedContent":"R"}},{"text":"I look."},{"toolUse":{"toolUseId":"a","name":"w","input":{"z":1,"a":"Paris"}}},{"toolUse":{"toolUseId":"b","name":"now","input":{}}}]},{"role":"user","content":[{"toolResult":{"toolUseId":"a","content":[{"text":"rain"}]}},{"toolResult":{"toolUseId":"b","content":[{"text":"see"},{"image":{"format":"jpeg","source":{"bytes":"aGk="}}}]}},{"cachePoint":{"type":"default"}},{"text":"So?"}]}],"inferenceConfig":{"maxTokens":64},"toolConfig":{"tools":[{"toolSpec":{"name":"w","description":"d","inputSchema":{"json":{"z":1,"a":2}},"strict":true}},{"toolSpec":{"name":"now","inputSchema":{"json":{"type":"object","properties":{}}}}}]}}
+            model/us.anthropic.claude-sonnet-4-6-v1%3A0/converse
+            {"messages":[{"role":"user","content":[{"text":"Weather?"}]},{"role":"assistant","content":[{"reasoningContent":{"reasoningText":{"text":"Hm","signature":"S"}}},{"reasoningContent":{"redactedContent":"R"}},{"text":"I look."},{"toolUse":{"toolUseId":"a","name":"w","input":{"z":1,"a":"Paris"}}},{"toolUse":{"toolUseId":"b","name":"now","input":{}}}]},{"role":"user","content":[{"toolResult":{"toolUseId":"a","content":[{"text":"rain"}]}},{"toolResult":{"toolUseId":"b","content":[{"text":"see"},{"image":{"format":"jpeg","source":{"bytes":"aGk="}}}]}},{"cachePoint":{"type":"default"}},{"text":"So?"}]}],"inferenceConfig":{"maxTokens":64},"toolConfig":{"tools":[{"toolSpec":{"name":"w","description":"d","inputSchema":{"json":{"z":1,"a":2,"type":"object","properties":{},"additionalProperties":false}},"strict":true}},{"toolSpec":{"name":"now","inputSchema":{"json":{"type":"object","properties":{}}}}}]}}
             ignored: ["messages.thinking_blocks"]
         "#]],
     );
@@ -93,7 +94,7 @@ fn images_audio_and_files_are_sent_inline() {
             {"type":"file","file":{"filename":"a b.pdf","file_data":"data:application/pdf;base64,aGk="}},
             {"type":"file","file":{"filename":"a b.pdf","file_data":"data:text/plain;base64,aGk="}}]}]"#,
         &expect![[r#"
-            model/us.anthropic.claude-x-v1%3A0/converse
+            model/us.anthropic.claude-sonnet-4-6-v1%3A0/converse
             {"messages":[{"role":"user","content":[{"image":{"format":"png","source":{"bytes":"aGk="}}},{"audio":{"format":"wav","source":{"bytes":"aGk="}}},{"text":"a-b-pdf"},{"document":{"format":"pdf","name":"a-b-pdf","source":{"bytes":"aGk="}}},{"document":{"format":"txt","name":"a-b-pdf (2)","source":{"bytes":"aGk="}}}]}],"inferenceConfig":{"maxTokens":64}}
             ignored: ["messages.content.image_url.detail"]
         "#]],
@@ -117,7 +118,7 @@ fn generation_parameters_are_mapped() {
     let lines = actual.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
     expect![[r#"
         "temperature":1.7,"top_p":0.5,"top_k":40
-            {"inferenceConfig":{"maxTokens":64,"temperature":1.0,"topP":0.5},"additionalModelRequestFields":{"top_k":40}}
+            {"inferenceConfig":{"maxTokens":64}} temperature top_k top_p
         "stop":"END"
             {"inferenceConfig":{"maxTokens":64,"stopSequences":["END"]}}
         "response_format":{"type":"json_object"}
@@ -125,15 +126,15 @@ fn generation_parameters_are_mapped() {
         "response_format":{"type":"json_schema","json_schema":{"name":"n","schema":{"z":1,"a":"b"}}}
             {"inferenceConfig":{"maxTokens":64},"outputConfig":{"textFormat":{"type":"json_schema","structure":{"jsonSchema":{"schema":"{\"z\":1,\"a\":\"b\"}"}}}}}
         "reasoning_effort":"none"
-            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"disabled"}}}
+            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"output_config":{"effort":"low"}}} reasoning_effort
         "reasoning_effort":"minimal"
-            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"adaptive"},"output_config":{"effort":"low"}}}
+            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"low"}}}
         "reasoning_effort":"high"
-            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"adaptive"},"output_config":{"effort":"high"}}}
+            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"high"}}}
         "reasoning_effort":"high","thinking":{"type":"enabled","budget_tokens":1024}
-            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"enabled","budget_tokens":1024},"output_config":{"effort":"high"}}}
+            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"high"}}}
         "service_tier":"flex","seed":7,"user":"ann","metadata":null
-            {"inferenceConfig":{"maxTokens":64},"serviceTier":{"type":"flex"}} user seed
+            {"inferenceConfig":{"maxTokens":64},"serviceTier":{"type":"flex"}} seed user
         "service_tier":"auto","parallel_tool_calls":false,"stream_options":{"include_usage":true}
             {"inferenceConfig":{"maxTokens":64}}
     "#]].assert_eq(&lines.concat());
@@ -165,12 +166,8 @@ fn tool_choice_is_mapped() {
 fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     let refused = |fields: &str| chat(fields).expect_err("it has no such thing").to_string();
     let message = |part: &str| refused(&format!(r#""messages":[{{"role":"user","content":[{part}]}}]"#));
-    let call = r#"{"role":"assistant","tool_calls":[{"id":"a","function":{"name":"f","arguments":"{}"}}]}"#;
-    let tools = r#""tools":[{"type":"function","function":{"name":"f"}}],"tool_choice":"none""#;
     for (actual, field) in [
         (refused(r#""messages":[],"n":2"#), "n"),
-        (refused(&format!(r#""messages":[{call}]"#)), "messages.tool_calls"),
-        (refused(&format!(r#""messages":[{call}],{tools}"#)), "tool_choice"),
         (
             message(r#"{"type":"image_url","image_url":{"url":"https://a/b.png"}}"#),
             "messages.content.image_url",
@@ -386,10 +383,10 @@ fn a_buffered_response_keeps_the_state_for_the_next_request() {
     check_request(
         &format!(r#""messages":[{message},{more}"#),
         &expect![[r#"
-        model/us.anthropic.claude-x-v1%3A0/converse
-        {"messages":[{"role":"assistant","content":[{"reasoningContent":{"reasoningText":{"text":"Hm","signature":"S"}}},{"reasoningContent":{"redactedContent":"R"}},{"text":"It rains."},{"toolUse":{"toolUseId":"a","name":"w","input":{"z": 1,"a":2}}}]},{"role":"user","content":[{"toolResult":{"toolUseId":"a","content":[{"text":"ok"}]}}]}],"inferenceConfig":{"maxTokens":64},"toolConfig":{"tools":[{"toolSpec":{"name":"w","inputSchema":{"json":{"type":"object","properties":{}}}}}]}}
-        ignored: []
-    "#]],
+            model/us.anthropic.claude-sonnet-4-6-v1%3A0/converse
+            {"messages":[{"role":"user","content":[{"text":"Continue."}]},{"role":"assistant","content":[{"reasoningContent":{"reasoningText":{"text":"Hm","signature":"S"}}},{"reasoningContent":{"redactedContent":"R"}},{"text":"It rains."},{"toolUse":{"toolUseId":"a","name":"w","input":{"z": 1,"a":2}}}]},{"role":"user","content":[{"toolResult":{"toolUseId":"a","content":[{"text":"ok"}]}}]}],"inferenceConfig":{"maxTokens":64},"toolConfig":{"tools":[{"toolSpec":{"name":"w","inputSchema":{"json":{"type":"object","properties":{}}}}}]}}
+            ignored: []
+        "#]],
     );
 }
 
@@ -418,8 +415,8 @@ fn finish_reasons_are_mapped() {
         model_context_window_exceeded: "length"
         guardrail_intervened: "content_filter"
         content_filtered: "content_filter"
-        malformed_tool_use: "content_filter"
-        new: "stop"
+        malformed_tool_use: "malformed_tool_use"
+        new: "new"
     "#]]
     .assert_eq(&reasons.map(ended).concat());
     assert_eq!(decode_response("<html>"), "<html>");

@@ -90,7 +90,7 @@ fn generation_parameters_are_mapped() {
         "reasoning_effort":"high"
             {"max_tokens":64,"stream":false}
         "logit_bias":{"1":2},"user":"ann","service_tier":"flex","parallel_tool_calls":false
-            {"max_tokens":64,"stream":false} parallel_tool_calls service_tier user logit_bias
+            {"max_tokens":64,"stream":false} logit_bias parallel_tool_calls service_tier user
     "#]].assert_eq(&lines.concat());
 }
 
@@ -115,8 +115,8 @@ fn strictness_covers_all_tools_and_a_forced_tool_is_sent_alone() {
         {"tools":[{"type":"function","function":{"name":"f","parameters":{"type":"object","properties":{}}}}],"tool_choice":"NONE","max_tokens":64,"stream":false}
         {"tools":[{"type":"function","function":{"name":"f","parameters":{"type":"object","properties":{}}}},{"type":"function","function":{"name":"g","parameters":{"type":"object","properties":{}}}}],"tool_choice":"REQUIRED","max_tokens":64,"stream":false}
         {"tools":[{"type":"function","function":{"name":"g","parameters":{"type":"object","properties":{}}}}],"tool_choice":"REQUIRED","max_tokens":64,"stream":false}
-        {"tools":[{"type":"function","function":{"name":"f","parameters":{"required":["a"]}}},{"type":"function","function":{"name":"g","parameters":{"required":["a"]}}}],"strict_tools":true,"max_tokens":64,"stream":false}
-        {"tools":[{"type":"function","function":{"name":"f","parameters":{"required":["a"]}}},{"type":"function","function":{"name":"g","parameters":{"type":"object","properties":{}}}}],"max_tokens":64,"stream":false} tools.function.strict"#]].assert_eq(&lines.join("\n"));
+        {"tools":[{"type":"function","function":{"name":"f","parameters":{"required":["a"],"type":"object","properties":{}}}},{"type":"function","function":{"name":"g","parameters":{"required":["a"],"type":"object","properties":{}}}}],"strict_tools":true,"max_tokens":64,"stream":false}
+        {"tools":[{"type":"function","function":{"name":"f","parameters":{"required":["a"],"type":"object","properties":{}}}},{"type":"function","function":{"name":"g","parameters":{"type":"object","properties":{}}}}],"max_tokens":64,"stream":false} tools.function.strict"#]].assert_eq(&lines.join("\n"));
 }
 
 #[test]

@@ -110,7 +110,7 @@ fn the_first_call_from_another_model_gets_a_placeholder_signature() {
             {"role":"tool","tool_call_id":"a","content":"{\"ok\":true}"}]"#,
         &expect![[r#"
             models/gemini-x:generateContent
-            {"contents":[{"role":"user","parts":[{"text":"x"}]},{"role":"model","parts":[{"text":"a","thoughtSignature":"T"}]},{"role":"user","parts":[{"text":"y"}]},{"role":"model","parts":[{"functionCall":{"id":"a","name":"f","args":{}},"thoughtSignature":"skip_thought_signature_validator"},{"functionCall":{"id":"b","name":"f","args":{}}}]},{"role":"user","parts":[{"functionResponse":{"id":"b","name":"f","response":{"output":"see"},"parts":[{"inlineData":{"mimeType":"image/png","data":"aGk="}}]}},{"functionResponse":{"id":"a","name":"f","response":{"output":"{\"ok\":true}"}}}]}],"generationConfig":{"maxOutputTokens":64}}
+            {"contents":[{"role":"user","parts":[{"text":"x"}]},{"role":"model","parts":[{"text":"a","thoughtSignature":"T"}]},{"role":"user","parts":[{"text":"y"}]},{"role":"model","parts":[{"functionCall":{"id":"a","name":"f","args":{}},"thoughtSignature":"skip_thought_signature_validator"},{"functionCall":{"id":"b","name":"f","args":{}}}]},{"role":"user","parts":[{"functionResponse":{"id":"a","name":"f","response":{"output":"{\"ok\":true}"}}},{"functionResponse":{"id":"b","name":"f","response":{"output":"see"},"parts":[{"inlineData":{"mimeType":"image/png","data":"aGk="}}]}}]}],"generationConfig":{"maxOutputTokens":64}}
             ignored: []
         "#]],
     );
@@ -179,7 +179,7 @@ fn generation_parameters_are_mapped() {
         "logit_bias":{"1":2},"top_logprobs":null,"service_tier":"auto","stream_options":{"include_usage":true}
             {"generationConfig":{}} logit_bias
         "user":"ann","service_tier":"flex","metadata":{}
-            {"generationConfig":{}} service_tier user metadata
+            {"generationConfig":{}} metadata service_tier user
         "parallel_tool_calls":false
             {"generationConfig":{}}
         "modalities":["text","image"]
@@ -254,8 +254,6 @@ fn unsupported_fields_that_affect_the_response_are_rejected_by_name() {
     ] {
         assert_eq!(actual, format!("the provider has nothing like '{field}'"));
     }
-    let result = r#""messages":[{"role":"tool","tool_call_id":"nobody's","content":"x"}]"#;
-    assert_eq!(refused(result), "the field 'messages.tool_call_id' cannot be read");
 }
 
 #[test]
@@ -330,7 +328,7 @@ fn a_buffered_response_keeps_the_state_for_the_next_request() {
         &format!(r#""messages":[{message},{},{}]"#, result("call_r_0"), result("b")),
         &expect![[r#"
             models/gemini-x:generateContent
-            {"contents":[{"role":"model","parts":[{"text":"It rains."},{"functionCall":{"id":"call_r_0","name":"w","args":{"z": 1,"a":2}},"thoughtSignature":"EqQB"},{"functionCall":{"id":"b","name":"now","args":{}}}]},{"role":"user","parts":[{"functionResponse":{"id":"call_r_0","name":"w","response":{"output":"ok"}}},{"functionResponse":{"id":"b","name":"now","response":{"output":"ok"}}}]}],"generationConfig":{"maxOutputTokens":64}}
+            {"contents":[{"role":"user","parts":[{"text":"Continue."}]},{"role":"model","parts":[{"text":"It rains."},{"functionCall":{"id":"call_r_0","name":"w","args":{"z": 1,"a":2}},"thoughtSignature":"EqQB"},{"functionCall":{"id":"b","name":"now","args":{}}}]},{"role":"user","parts":[{"functionResponse":{"id":"call_r_0","name":"w","response":{"output":"ok"}}},{"functionResponse":{"id":"b","name":"now","response":{"output":"ok"}}}]}],"generationConfig":{"maxOutputTokens":64}}
             ignored: []
         "#]],
     );
@@ -360,8 +358,8 @@ fn finish_reasons_are_mapped() {
         SAFETY: "content_filter" "so"
         RECITATION: "content_filter" "so"
         PROHIBITED_CONTENT: "content_filter" "so"
-        MALFORMED_FUNCTION_CALL: "content_filter" "so"
-        NEW: "content_filter" "so"
+        MALFORMED_FUNCTION_CALL: "malformed_function_call" null
+        NEW: "new" null
     "#]]
     .assert_eq(&reasons.map(ended).concat());
 }

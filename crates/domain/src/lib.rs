@@ -11,6 +11,7 @@ mod id;
 mod money;
 mod name;
 mod refill;
+mod request_rules;
 mod secret;
 mod subject;
 mod tags;
@@ -28,6 +29,10 @@ pub use id::{
 pub use money::{NanoUsd, ParseMoneyError, PicoUsdPerToken, Tokens, UnitPrice};
 pub use name::{Name, NameError};
 pub use refill::Refill;
+pub use request_rules::{
+    Effort, IdentifierPattern, MediaKind, OpenAiApi, ReasoningHistory, RequestRules, SamplingParameter,
+    SchemaObjects, ThinkingControl, Thinks,
+};
 pub use secret::Secret;
 pub use subject::{ParseSubjectError, Subject};
 pub use tags::{TAGS_MAX, Tags, TagsError};

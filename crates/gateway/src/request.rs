@@ -43,3 +43,4 @@ pub(crate) use requested_output::{OutputExtent, longest_output};
 pub(crate) use response_channel::{Client, StreamSender, is_event_stream, response_from};
 pub(crate) use routing_attributes::Attributes;
 pub(crate) use routing_preferences::{EncryptedInput, Preferences};
+pub(crate) use upstream_body::target_model;

@@ -10,7 +10,7 @@ use crate::{AddressRefused, AttemptError, Permit, Provider};
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use quorate_dialect::{Operation, Seal, Translated, Untranslatable, Wording};
+use quorate_dialect::{Operation, Seal, Translated, Translation, Untranslatable, Wording};
 use quorate_domain::MonoTime;
 use reqwest::{Body, Request, Response, Url};
 use std::sync::Arc;
@@ -58,17 +58,34 @@ impl Provider {
         &self,
         attempt: Attempt,
     ) -> Result<impl Future<Output = Result<UpstreamResponse, AttemptError>>, AttemptError> {
-        let told = self.told(&attempt)?;
-        Ok(self.send_as(told, attempt))
+        self.prepare(attempt, None)
     }
 
-    async fn send_as(&self, told: Translated, attempt: Attempt) -> Result<UpstreamResponse, AttemptError> {
+    /// The same for a body that may be a finished translation, whose response `translation` decodes.
+    ///
+    /// # Errors
+    /// As [`Provider::translate`].
+    pub fn prepare(
+        &self,
+        attempt: Attempt,
+        translation: Option<Arc<Translation>>,
+    ) -> Result<impl Future<Output = Result<UpstreamResponse, AttemptError>>, AttemptError> {
+        let told = self.told(&attempt)?;
+        Ok(self.send_as(told, attempt, translation))
+    }
+
+    async fn send_as(
+        &self,
+        told: Translated,
+        attempt: Attempt,
+        translation: Option<Arc<Translation>>,
+    ) -> Result<UpstreamResponse, AttemptError> {
         let Translated { path, body, ignored } = told;
         let Wording { body: asked, .. } = &attempt.wording;
         let (operation, words) = (attempt.operation, attempt.wording.format());
         let id = attempt.headers.get(X_REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or_default();
         let (id, seal) = (id.to_owned(), attempt.seal.clone());
-        let asked = Asked { operation, id, body: asked.clone(), words, ignored, seal };
+        let asked = Asked { operation, id, body: asked.clone(), words, ignored, seal, translation };
         let deadlines = Deadlines::new(self.timeouts, self.clock.mono(), attempt.deadline);
         let proof = self.proof(attempt.credential, &deadlines).await?;
         let now = self.clock.mono();

@@ -7,7 +7,9 @@ use crate::{AttemptError, Provider, headers};
 use bytes::{Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, StatusCode};
-use quorate_dialect::{Dialect, EmbedContent, Heading, Operation, Seal, Translator, Words, sealed};
+use quorate_dialect::{
+    Dialect, EmbedContent, Heading, Operation, Seal, Translation, Translator, Words, sealed,
+};
 use quorate_domain::{Clock, Name, Tokens};
 use reqwest::Response;
 use std::fmt;
@@ -39,6 +41,8 @@ pub(crate) struct Asked {
     pub(crate) ignored: Vec<String>,
     /// What gives the client ids of its own.
     pub(crate) seal: Option<Arc<dyn Seal>>,
+    /// Decodes the response, if the body is a finished translation.
+    pub(crate) translation: Option<Arc<Translation>>,
 }
 
 /// A refusal, read whole.
@@ -97,10 +101,22 @@ enum Rendering {
     Ranking(Dialect, Bytes),
     /// As a whole refusal of this status.
     Refusal(Dialect, u16, Words),
+    /// As the buffered response to a translated request.
+    Translated(Arc<Translation>, Heading),
+    /// As the error response of this status to a translated request.
+    TranslatedError(Arc<Translation>, u16),
 }
 
 impl Rendering {
     fn of(dialect: Dialect, status: StatusCode, headers: &HeaderMap, created: u64, asked: &Asked) -> Self {
+        if let Some(translation) = asked.translation.clone() {
+            let metadata = translation.metadata(format!("chatcmpl-{}", asked.id), created);
+            return match (status.is_success(), is_stream(dialect, headers)) {
+                (false, _) => Self::TranslatedError(translation, status.as_u16()),
+                (true, false) => Self::Translated(translation, metadata),
+                (true, true) => Self::Events(Box::new(Translator::of_translation(translation, metadata))),
+            };
+        }
         if dialect.is_openai() && asked.words == Words::OpenAis || asked.words == Words::Unread {
             return Self::AsItIs;
         }
@@ -123,10 +139,8 @@ impl Rendering {
             | Operation::ImageEdits
             | Operation::ImageVariations => {}
         }
-        let content_type = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
-        let content_type = content_type.trim_ascii().to_ascii_lowercase();
         let heading = Heading::of(&asked.body, format!("chatcmpl-{}", asked.id), created);
-        let translator = if content_type.starts_with(dialect.stream_type().as_bytes()) {
+        let translator = if is_stream(dialect, headers) {
             let translator = Translator::new(dialect, asked.words, heading.clone());
             translator.map(|translator| translator.with_sealer(asked.seal.clone()))
         } else {
@@ -137,6 +151,11 @@ impl Rendering {
             None => Self::Answer(dialect, asked.words, heading),
         }
     }
+}
+
+fn is_stream(dialect: Dialect, headers: &HeaderMap) -> bool {
+    let content_type = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+    content_type.trim_ascii().to_ascii_lowercase().starts_with(dialect.stream_type().as_bytes())
 }
 
 fn input_tokens(dialect: Dialect, headers: &HeaderMap) -> Option<Tokens> {
@@ -197,7 +216,9 @@ impl UpstreamResponse {
         let hints = body.dialect.error_hints(&said);
         let body = match body.rendering {
             Rendering::Refusal(dialect, status, words) => dialect.decode_error(status, said, words),
+            Rendering::TranslatedError(translation, status) => translation.decode_error(status, said),
             Rendering::AsItIs
+            | Rendering::Translated(..)
             | Rendering::Events(_)
             | Rendering::Answer(..)
             | Rendering::Vectors(..)
@@ -279,6 +300,8 @@ impl UpstreamBody {
             Rendering::Vectors(dialect, request, billed) => {
                 dialect.decode_embeddings(&request, whole, billed)
             }
+            Rendering::Translated(translation, metadata) => translation.decode_response(whole, metadata),
+            Rendering::TranslatedError(translation, status) => translation.decode_error(status, whole),
             Rendering::NativeVectors => EmbedContent::decode_response(&whole),
             Rendering::Ranking(dialect, request) => dialect.decode_rerank(&request, whole),
             Rendering::Refusal(dialect, status, words) => dialect.decode_error(status, whole, words),

@@ -85,6 +85,7 @@ impl Provider {
                 words: Words::OpenAis,
                 ignored: Vec::new(),
                 seal: None,
+                translation: None,
             };
             let deadlines = self.within(self.timeouts.idle);
             return Ok(Connected::Refused(Box::new(UpstreamResponse::new(

@@ -133,6 +133,7 @@ impl Layout for ModelSpec {
             takes: v1.takes.map(|takes| takes.into_iter().map(Into::into).collect()),
             region: v1.region,
             zero_retention: v1.zero_retention,
+            request_rules: None,
             completion: None,
         })
     }

@@ -47,6 +47,7 @@ impl Layout for RouteSpec {
             prefix: v1.prefix,
             hedge: v1.hedge,
             shadow: v1.shadow,
+            auto_cache_marks: false,
         })
     }
 }

@@ -8,6 +8,8 @@ pub(crate) mod builder;
 mod cap_thinking_and_tools;
 pub(crate) mod cost_bound_options;
 pub(crate) mod decode_content_parts;
+pub(crate) mod decode_tools;
+pub(crate) mod destination;
 pub(crate) mod full_decode;
 mod image_url_kind;
 mod media_counts;
@@ -36,6 +38,7 @@ use crate::wire::typed_fields::{
 use billable_features::Features;
 use bytes::Bytes;
 use cost_bound_options::BoundOptions;
+use destination::Destination;
 use media_counts::{ListLength, MediaCounts};
 use quorate_domain::Tokens;
 use response_format::OutputFormat;
@@ -85,6 +88,7 @@ pub struct ChatRequest {
     /// `None` for a chat request that is plain text, which is not scanned.
     scanned: Option<Arc<Scanned>>,
     bound_options: BoundOptions,
+    destination: Destination,
     preferences: Option<Box<RoutingPreferences>>,
 }
 
@@ -239,6 +243,7 @@ impl ChatRequest {
             prediction_bytes: non_null(fields.prediction).map_or(0, |value| value.get().len() as u64),
             scanned: None,
             bound_options: BoundOptions::default(),
+            destination: Destination::NATIVE,
             preferences: None,
             body: body.clone(),
         })
@@ -251,6 +256,7 @@ impl ChatRequest {
     pub const fn set_target_dialect(&mut self, dialect: Dialect, native_len: Option<usize>) {
         self.dialect_tool_overhead = dialect.tool_overhead();
         self.native_len = native_len;
+        self.destination = Destination::NATIVE;
         self.wraps_prompt = matches!(self.operation, Operation::Completions) && !dialect.is_openai();
     }
 

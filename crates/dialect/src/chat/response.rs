@@ -14,6 +14,7 @@ pub(crate) mod default_id_and_model;
 pub(crate) mod delta_sequencer;
 pub(crate) mod error_classification;
 pub(crate) mod error_event_conversion;
+pub(crate) mod finish_reason;
 pub(crate) mod full_decode;
 pub(crate) mod provider_error;
 pub(crate) mod read_usage_and_error;

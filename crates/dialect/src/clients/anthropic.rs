@@ -1,7 +1,7 @@
 //! Clients of Anthropic's Messages API (`anthropic-version: 2023-06-01`).
 
 pub(crate) mod error;
-mod messages;
+pub(crate) mod messages;
 pub(crate) mod request;
 pub(crate) mod response;
 pub(crate) mod stream;

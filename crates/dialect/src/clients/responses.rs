@@ -1,5 +1,6 @@
 //! Clients of OpenAI's Responses API.
 
+mod call_item;
 pub(crate) mod detect_stored_state;
 mod error;
 mod logprobs;

@@ -1,5 +1,6 @@
 //! Encrypted reasoning and compaction items, which only the account that produced them can read.
 
+use crate::chat::reasoning_token::is_token;
 use crate::chat::response::provider_error::ProviderError;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -46,7 +47,10 @@ impl Fingerprint {
         let items =
             serde_json::from_slice(body).map(|request: Request<'_>| request.input).unwrap_or_default();
         let texts = items.into_iter().filter_map(|item| item.encrypted_content);
-        texts.filter(|Text(text)| !text.is_empty()).map(|Text(text)| Self::of(&text)).collect()
+        texts
+            .filter(|Text(text)| !text.is_empty() && !is_token(text))
+            .map(|Text(text)| Self::of(&text))
+            .collect()
     }
 }
 

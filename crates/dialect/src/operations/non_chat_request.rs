@@ -7,6 +7,7 @@ use crate::chat::request::routing_preferences::{self, RoutingPreferences};
 use crate::chat::request::scan_top_level_fields;
 use crate::chat::request::tokenized_bound::{BodyCounter, TokenCounter};
 use crate::chat::request::unbounded_cost::Unbounded;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{
     StringField, body_as_str, non_null, optional_bool, optional_count, required_string,
@@ -142,6 +143,12 @@ impl NonChatRequest {
     #[must_use]
     pub fn end_user(&self) -> Option<&str> {
         self.end_user.as_ref().map(|text| text.read(&self.body))
+    }
+
+    /// Returns the number of inputs. A list of tokens is one input.
+    pub(crate) fn n_inputs(&self) -> u32 {
+        let inputs = Node::of(&self.body).all("input").flat_map(Node::items);
+        inputs.filter(|input| input.count().is_none()).count().try_into().unwrap_or(u32::MAX)
     }
 
     /// Replaces the model name. The body is not copied if the name is unchanged.

@@ -2,7 +2,7 @@
 
 pub(crate) mod error;
 mod messages;
-pub(crate) mod params;
+mod params;
 pub(crate) mod request;
 pub(crate) mod response;
 pub(crate) mod stream;

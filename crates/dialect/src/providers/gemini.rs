@@ -9,7 +9,7 @@ mod params;
 pub(crate) mod request;
 pub(crate) mod response;
 pub(crate) mod stream;
-mod thought_signature;
+pub(crate) mod thought_signature;
 mod tools;
 pub(crate) mod url_path;
 mod usage;

@@ -5,8 +5,8 @@ use super::strip_undecodable_conversation;
 use crate::api::client_api::ClientApi;
 use crate::chat::request::ChatRequest;
 use crate::chat::request::native_body_rewrite::NativeBody;
-use crate::clients::decode_target::{DecodeTarget, DecodedRequest};
 use crate::clients::responses::detect_stored_state::StoredState;
+use crate::clients::unsupported_fields::{DecodedRequest, Losses};
 use crate::clients::url_params::UrlParams;
 use crate::clients::{anthropic, gemini, responses};
 use crate::wire::request_error::{InvalidRequest, Untranslatable};
@@ -36,13 +36,13 @@ impl ClientApi {
             if self == Self::Responses { StoredState::of(body) } else { StoredState::default() };
         let mut internal = ChatRequest::parse_translation(&decoded.body, self, body)?;
         internal.set_uses_stored_context(stored_state.uses_stored_context);
-        let (url_params, ignored) = (url_params.clone(), decoded.ignored);
         let native = NativeRequest {
             api: self,
             request,
-            url_params,
+            url_params: url_params.clone(),
             stored_state,
-            ignored,
+            losses: decoded.losses,
+            has_web_search: decoded.has_web_search,
             untranslatable,
             has_responses: false,
         };
@@ -59,31 +59,23 @@ impl ClientApi {
         body: &Bytes,
         url_params: &UrlParams,
     ) -> Result<(DecodedRequest, Option<Untranslatable>), Untranslatable> {
-        self.decode_for(body, url_params, DecodeTarget::Gateway).map(|decoded| (decoded, None)).or_else(
-            |error| {
-                // The Messages API has no item without a known role.
-                let has_known_roles = error.field() != "messages.role";
-                let stripped = strip_undecodable_conversation::strip(self, body)
-                    .filter(|_| has_known_roles)
-                    .ok_or(error)?;
-                Ok((self.decode_for(&stripped, url_params, DecodeTarget::Gateway)?, Some(error)))
-            },
-        )
+        self.decode_chat(body, url_params).map(|decoded| (decoded, None)).or_else(|error| {
+            // The Messages API has no item without a known role.
+            let has_known_roles = error.field() != "messages.role";
+            let stripped =
+                strip_undecodable_conversation::strip(self, body).filter(|_| has_known_roles).ok_or(error)?;
+            Ok((self.decode_chat(&stripped, url_params)?, Some(error)))
+        })
     }
 
-    pub(super) fn decode_for(
-        self,
-        body: &Bytes,
-        url_params: &UrlParams,
-        target: DecodeTarget,
-    ) -> Result<DecodedRequest, Untranslatable> {
+    fn decode_chat(self, body: &Bytes, url_params: &UrlParams) -> Result<DecodedRequest, Untranslatable> {
         match self {
             Self::OpenAi | Self::OpenAiEvents | Self::Completions => {
-                Ok(DecodedRequest { body: body.clone(), ignored: Vec::new() })
+                Ok(DecodedRequest { body: body.clone(), losses: Losses::default(), has_web_search: false })
             }
-            Self::Responses => responses::request::decode(body, target),
-            Self::Anthropic => anthropic::request::decode(body, target),
-            Self::Gemini => gemini::request::decode(body, url_params, target),
+            Self::Responses => responses::request::decode(body),
+            Self::Anthropic => anthropic::request::decode(body),
+            Self::Gemini => gemini::request::decode(body, url_params),
         }
     }
 }

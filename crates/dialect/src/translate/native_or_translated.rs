@@ -7,9 +7,9 @@ use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::chat::request::ChatRequest;
 use crate::chat::request::native_body_rewrite::NativeBody;
-use crate::chat::request::splice_model_and_limit::{OutputLimitField, Rewrite};
-use crate::clients::decode_target::{DecodeTarget, DecodedRequest};
+use crate::chat::request::splice_model_and_limit::Rewrite;
 use crate::clients::responses::detect_stored_state::StoredState;
+use crate::clients::unsupported_fields::Losses;
 use crate::clients::url_params::UrlParams;
 use crate::providers::gemini;
 use crate::wire::request_error::Untranslatable;
@@ -25,7 +25,8 @@ pub struct NativeRequest {
     pub(super) url_params: UrlParams,
     pub(super) stored_state: StoredState,
     /// The fields that only a provider of the client's own API supports.
-    pub(super) ignored: Vec<String>,
+    pub(super) losses: Losses,
+    pub(super) has_web_search: bool,
     /// The decoding error, if any. Only a provider of the client's own API can then serve the request.
     pub(super) untranslatable: Option<Untranslatable>,
     /// Whether the selected provider supports the Responses API natively.
@@ -85,42 +86,32 @@ impl NativeRequest {
         self.path_at(dialect, "").map(|_| self.request.body().len())
     }
 
-    /// Builds the body for a provider of `dialect`, with `changes` applied. A provider of the client's own
-    /// API gets the native body. For any other, the result is in the internal format and may need
-    /// translating.
-    ///
-    /// # Errors
-    /// The request uses a feature that the internal format cannot express.
-    pub fn upstream_body(
+    /// Returns the client's own body with `changes` applied, if a provider of `dialect` takes it.
+    pub(super) fn native_body(
         &self,
         dialect: Dialect,
         chat_request: &ChatRequest,
         changes: &Rewrite<'_>,
-        limit_field: OutputLimitField,
-    ) -> Result<UpstreamBody, Untranslatable> {
+    ) -> Option<UpstreamBody> {
         let model = changes.model.unwrap_or(chat_request.model());
-        if let Some(path) = self.path_at(dialect, model) {
-            let limit = changes.output_limit.map(|(_, limit)| limit);
-            return Ok(chat_request
-                .with_reserved_calls(UpstreamBody::native(self.request.rewrite(model, limit), path)));
-        }
-        if let Some(error) = self.untranslatable {
-            return Err(error);
-        }
-        if let Some(field) = self.stored_state.field {
-            return Err(Untranslatable::Unsupported { field });
-        }
-        if !dialect.is_openai() {
-            return Ok(UpstreamBody {
-                ignored: self.ignored.clone(),
-                ..UpstreamBody::internal(chat_request.rewrite(changes))
-            });
-        }
-        let DecodedRequest { body, ignored } =
-            self.api.decode_for(self.request.body(), &self.url_params, DecodeTarget::OpenAi(limit_field))?;
-        let decoded = ChatRequest::parse(&body)
-            .map_err(|error| Untranslatable::Unreadable { field: error.param().unwrap_or_default() })?;
-        Ok(UpstreamBody { ignored, ..UpstreamBody::internal(decoded.rewrite(changes)) })
+        let (path, limit) = (self.path_at(dialect, model)?, changes.output_limit.map(|(_, limit)| limit));
+        Some(chat_request.with_reserved_calls(UpstreamBody::native(self.request.rewrite(model, limit), path)))
+    }
+
+    /// Names the one of Gemini's two fields for a response's schema that the client used.
+    pub(super) fn with_own_schema_name(&self, error: Untranslatable) -> Untranslatable {
+        let has = |name: &str| memchr::memmem::find(self.body(), name.as_bytes()).is_some();
+        let is_other = error.field() == "responseSchema" && !has("responseSchema") && !has("response_schema");
+        if is_other { error.naming("responseJsonSchema") } else { error }
+    }
+
+    /// # Errors
+    /// The request uses a feature that the internal format cannot express.
+    pub(super) fn check_translatable(&self) -> Result<(), Untranslatable> {
+        let unsupported = self.stored_state.field.or(self.losses.unsupported);
+        self.untranslatable
+            .or(unsupported.map(|field| Untranslatable::Unsupported { field }))
+            .map_or(Ok(()), Err)
     }
 }
 

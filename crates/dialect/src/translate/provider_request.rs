@@ -1,11 +1,24 @@
-//! Encodes a request of the internal format in a provider's dialect.
+//! Encodes a request for a dialect alone, without a vendor, overrides or a key for reasoning tokens.
+//!
+//! The gateway does so for every operation but chat, for which it has `prepare_request`.
 
+use super::native_or_translated::NativeRequest;
+use super::prepare_request::translate;
+use super::target_model::TargetModel;
+use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
+use crate::api::provider_api::ProviderApi;
+use crate::chat::reasoning_token::ReasoningKey;
+use crate::chat::request::ChatRequest;
+use crate::chat::request::splice_model_and_limit::{OutputLimitField, Rewrite};
 use crate::clients::completions;
-use crate::providers::{anthropic, bedrock, cohere, gemini};
+use crate::fit::translated::Search;
+use crate::providers::{bedrock, cohere, gemini};
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
+use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
 
 impl Dialect {
@@ -27,17 +40,58 @@ impl Dialect {
             (_, Operation::Completions) => {
                 self.encode_request(Operation::Chat, &completions::request::decode(body)?)
             }
-            (Self::Anthropic, Operation::Chat) => anthropic::request::encode(body),
-            (Self::Gemini, Operation::Chat) => gemini::request::encode(body),
+            (_, Operation::Chat) => self.encode_chat(ClientApi::OpenAi, body, OutputLimitField::MaxTokens),
             (Self::Gemini, Operation::Embeddings) => gemini::embeddings::encode_request(body),
-            (Self::Bedrock, Operation::Chat) => bedrock::request::encode(body),
             (Self::Bedrock, Operation::Embeddings) => bedrock::embeddings::encode_request(body),
-            (Self::Cohere, Operation::Chat) => cohere::request::encode(body),
             (Self::Cohere, Operation::Embeddings) => cohere::embeddings::encode_request(body),
             (Self::Cohere, Operation::Rerank) => cohere::rerank::encode_request(body),
             (Self::Anthropic | Self::Gemini | Self::Bedrock | Self::Cohere, _) => {
                 Err(Untranslatable::Unsupported { field: operation.path() })
             }
         }
+    }
+
+    fn encode_chat(
+        self,
+        client: ClientApi,
+        body: &Bytes,
+        limit_field: OutputLimitField,
+    ) -> Result<TranslatedRequest, Untranslatable> {
+        // Bodies from outside the crate have not been parsed yet.
+        let is_json = serde_json::from_slice::<serde::de::IgnoredAny>(body).is_ok();
+        let name = is_json.then(|| Node::of(body).text_at("model")).flatten();
+        let name = name.ok_or(Untranslatable::Unreadable { field: "model" })?;
+        let target = TargetModel { dialect: self, name: &name, limit_field, ..TargetModel::default() };
+        let fit = target.fit(client, ProviderApi::of(self));
+        Ok(translate(fit, &target, body, ReasoningKey::default(), Search::Unavailable)?.0)
+    }
+}
+
+impl NativeRequest {
+    /// Builds the body for a provider of `dialect`, with `changes` applied. A provider of the client's own
+    /// API gets the native body. For any other, the result is in the internal format and goes through
+    /// [`Dialect::encode_request`].
+    ///
+    /// # Errors
+    /// The request uses a feature that the internal format cannot express.
+    pub fn upstream_body(
+        &self,
+        dialect: Dialect,
+        chat_request: &ChatRequest,
+        changes: &Rewrite<'_>,
+        limit_field: OutputLimitField,
+    ) -> Result<UpstreamBody, Untranslatable> {
+        if let Some(body) = self.native_body(dialect, chat_request, changes) {
+            return Ok(body);
+        }
+        self.check_translatable()?;
+        let (mut body, mut ignored) =
+            (chat_request.rewrite(changes), Vec::from_iter(self.losses.ignored.clone()));
+        if dialect.is_openai() {
+            let request = dialect.encode_chat(self.api, &body, limit_field)?;
+            body = request.body;
+            ignored.extend(request.ignored);
+        }
+        Ok(UpstreamBody { ignored, ..UpstreamBody::internal(body) })
     }
 }

@@ -1,14 +1,18 @@
 //! Decodes a provider's buffered responses and errors into the internal format.
 
+use super::restore_response::{Restorer, Translation};
 use crate::api::dialect::Dialect;
+use crate::api::provider_api::ProviderApi;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
-use crate::chat::response::error_classification::ErrorHints;
+use crate::chat::response::error_classification::{CONTEXT_LENGTH_EXCEEDED, ErrorHints, RejectionReason};
 use crate::chat::response::provider_error;
-use crate::providers::{anthropic, bedrock, cohere, gemini};
+use crate::providers::{anthropic, bedrock, cohere, gemini, responses};
 use crate::wire::attach_native_response;
+use crate::wire::error_body::{ErrorBody, ErrorKind};
 use crate::wire::upstream_body::BodyFormat;
 use bytes::Bytes;
 use quorate_domain::Tokens;
+use std::sync::Arc;
 
 impl Dialect {
     /// Decodes a buffered chat response. A body that cannot be parsed is returned unchanged.
@@ -77,6 +81,39 @@ impl Dialect {
             refuses_us: hints.refuses_us || provider_error::ProviderError::from_body(body).is_account_error(),
             ..hints
         }
+    }
+}
+
+impl Translation {
+    /// Returns the metadata for a provider that omits them. `created` is in seconds since the Unix epoch.
+    #[must_use]
+    pub fn metadata(&self, id: String, created: u64) -> ResponseMetadata {
+        ResponseMetadata { id, model: self.model.clone(), created }
+    }
+
+    /// Decodes a buffered response. A body that cannot be parsed is returned unchanged.
+    #[must_use]
+    pub fn decode_response(self: Arc<Self>, body: Bytes, metadata: ResponseMetadata) -> Bytes {
+        let decoded = if self.api == ProviderApi::Responses {
+            responses::response::decode(&body, metadata.created).unwrap_or(body)
+        } else {
+            self.dialect.decode_response(body, BodyFormat::OpenAis, metadata.clone())
+        };
+        Restorer::new(self, metadata).response(&decoded).unwrap_or(decoded)
+    }
+
+    /// Decodes the body of an error response. An exceeded context window gets OpenAI's code for it.
+    #[must_use]
+    pub fn decode_error(&self, status: u16, body: Bytes) -> Bytes {
+        let decoded = self.dialect.decode_error(status, body, BodyFormat::OpenAis);
+        let error = provider_error::ProviderError::from_body(&decoded);
+        let is_overflow = error.rejection_reason() == Some(RejectionReason::ContextWindow);
+        if !is_overflow || error.code.as_deref() == Some(CONTEXT_LENGTH_EXCEEDED) {
+            return decoded;
+        }
+        ErrorBody::new(ErrorKind::InvalidRequestError, error.message)
+            .with_code(CONTEXT_LENGTH_EXCEEDED)
+            .to_bytes()
     }
 }
 

@@ -1,10 +1,12 @@
 //! Decodes a provider's stream into chat chunks, event by event.
 
+use super::restore_response::{Restorer, Translation};
 use crate::api::dialect::Dialect;
+use crate::api::provider_api::ProviderApi;
 use crate::chat::response::chunk_writer::unreadable_event;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::operations::stored_id_rewrite::{self, IdSealer};
-use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat};
+use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat, responses};
 use crate::wire::sse::{self, Event};
 use crate::wire::upstream_body::BodyFormat;
 use crate::wire::{attach_native_response, aws_event_stream};
@@ -29,11 +31,15 @@ pub struct StreamDecoder {
     decoder: DialectDecoder,
     format: BodyFormat,
     sealer: Option<Arc<dyn IdSealer>>,
+    restorer: Option<Restorer>,
 }
 
 /// The decoding state of each dialect.
 #[derive(Debug)]
 enum DialectDecoder {
+    /// Chat chunks, which need no decoding.
+    Chat,
+    Responses(responses::stream::Decoder),
     OpenAi(openai_non_chat::stream::Decoder),
     Anthropic(anthropic::stream::Decoder),
     Gemini(gemini::stream::Decoder),
@@ -42,8 +48,21 @@ enum DialectDecoder {
 }
 
 impl DialectDecoder {
+    fn of(api: ProviderApi, metadata: ResponseMetadata) -> Self {
+        match api {
+            ProviderApi::Chat => Self::Chat,
+            ProviderApi::Responses => Self::Responses(responses::stream::Decoder::new(metadata)),
+            ProviderApi::Anthropic => Self::Anthropic(anthropic::stream::Decoder::new(metadata)),
+            ProviderApi::Gemini => Self::Gemini(gemini::stream::Decoder::new(metadata.created)),
+            ProviderApi::Bedrock => Self::Bedrock(bedrock::stream::Decoder::new(metadata)),
+            ProviderApi::Cohere => Self::Cohere(cohere::stream::Decoder::new(metadata)),
+        }
+    }
+
     fn decode(&mut self, event: &[u8], into: &mut Vec<u8>) {
         match self {
+            Self::Chat => into.extend_from_slice(event),
+            Self::Responses(decoder) => decoder.decode(&Event::read(event), into),
             Self::OpenAi(decoder) => decoder.decode(&Event::read(event), into),
             Self::Anthropic(decoder) => decoder.decode(&Event::read(event), into),
             Self::Gemini(decoder) => decoder.decode(&Event::read(event), into),
@@ -77,27 +96,35 @@ impl StreamDecoder {
     /// [`BodyFormat::Providers`], native events are attached to their translations.
     #[must_use]
     pub fn new(dialect: Dialect, format: BodyFormat, metadata: impl Into<ResponseMetadata>) -> Option<Self> {
-        if format == BodyFormat::Unread {
-            return None;
-        }
-        let metadata = metadata.into();
-        let lines = Splitter::Lines(sse::Splitter::default());
-        let (splitter, decoder) = match dialect {
-            Dialect::OpenAi if format == BodyFormat::OpenAis => return None,
-            Dialect::OpenAi => (lines, DialectDecoder::OpenAi(openai_non_chat::stream::Decoder)),
-            Dialect::Anthropic => {
-                (lines, DialectDecoder::Anthropic(anthropic::stream::Decoder::new(metadata)))
+        let decoder = match (dialect, format) {
+            (_, BodyFormat::Unread) | (Dialect::OpenAi, BodyFormat::OpenAis) => return None,
+            (Dialect::OpenAi, BodyFormat::Providers) => {
+                DialectDecoder::OpenAi(openai_non_chat::stream::Decoder)
             }
-            Dialect::Gemini => {
-                (lines, DialectDecoder::Gemini(gemini::stream::Decoder::new(metadata.created)))
-            }
-            Dialect::Cohere => (lines, DialectDecoder::Cohere(cohere::stream::Decoder::new(metadata))),
-            Dialect::Bedrock => {
-                let frames = Splitter::Frames(aws_event_stream::Splitter::default());
-                (frames, DialectDecoder::Bedrock(bedrock::stream::Decoder::new(metadata)))
+            (_, BodyFormat::OpenAis | BodyFormat::Providers) => {
+                DialectDecoder::of(ProviderApi::of(dialect), metadata.into())
             }
         };
-        Some(Self { splitter, buffer: BytesMut::new(), decoder, format, sealer: None })
+        Some(Self::with_decoder(decoder, format))
+    }
+
+    /// Creates a decoder for the response to a translated request.
+    #[must_use]
+    pub fn of_translation(translation: Arc<Translation>, metadata: ResponseMetadata) -> Self {
+        let decoder = DialectDecoder::of(translation.api, metadata.clone());
+        Self {
+            restorer: Some(Restorer::new(translation, metadata)),
+            ..Self::with_decoder(decoder, BodyFormat::OpenAis)
+        }
+    }
+
+    fn with_decoder(decoder: DialectDecoder, format: BodyFormat) -> Self {
+        let splitter = if matches!(decoder, DialectDecoder::Bedrock(_)) {
+            Splitter::Frames(aws_event_stream::Splitter::default())
+        } else {
+            Splitter::Lines(sse::Splitter::default())
+        };
+        Self { splitter, buffer: BytesMut::new(), decoder, format, sealer: None, restorer: None }
     }
 
     /// Sets the sealer for the ids in attached native events.
@@ -116,7 +143,7 @@ impl StreamDecoder {
         while let Some(end) = self.splitter.find_end(rest) {
             self.buffer.extend_from_slice(&rest[..end]);
             let (event, start) = (self.buffer.split(), output.len());
-            self.decoder.decode(&event, &mut output);
+            self.decode(&event, &mut output);
             if self.format == BodyFormat::Providers {
                 // The client may understand an event that the gateway does not.
                 if output[start..] == *unreadable_event() {
@@ -143,9 +170,27 @@ impl StreamDecoder {
         Ok(output.into())
     }
 
+    fn decode(&mut self, event: &[u8], output: &mut Vec<u8>) {
+        match (&mut self.restorer, &mut self.decoder) {
+            (None, decoder) => decoder.decode(event, output),
+            (Some(restorer), DialectDecoder::Chat) => restorer.event(event, output),
+            (Some(restorer), decoder) => {
+                let mut chunks = Vec::new();
+                decoder.decode(event, &mut chunks);
+                let mut start = 0;
+                for end in memchr::memmem::find_iter(&chunks, b"\n\n").map(|at| at + 2) {
+                    restorer.event(&chunks[start..end], output);
+                    start = end;
+                }
+            }
+        }
+    }
+
     /// Ends a stream that the provider closed cleanly. Decodes a final event that lacks only its blank line.
     pub fn close(&mut self) -> Bytes {
-        let is_json = |data: Cow<'_, [u8]>| serde_json::from_slice::<IgnoredAny>(&data).is_ok();
+        let is_json = |data: Cow<'_, [u8]>| {
+            data.trim_ascii() == b"[DONE]" || serde_json::from_slice::<IgnoredAny>(&data).is_ok()
+        };
         let is_complete = matches!(self.splitter, Splitter::Lines(_))
             && Event::read(&self.buffer).data.is_some_and(is_json);
         if is_complete { self.feed(b"\n\n").unwrap_or_default() } else { Bytes::new() }

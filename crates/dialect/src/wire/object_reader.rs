@@ -73,6 +73,22 @@ impl<'a> ObjectReader<'a> {
         serde_json::from_str(value.get()).map_err(|_| Untranslatable::Unreadable { field })
     }
 
+    /// Removes a field without decoding it. Returns `None` if it is absent or `null`.
+    pub(crate) fn take_raw(&mut self, field: &str) -> Option<&'a RawValue> {
+        self.0.remove(field).filter(|value| value.get() != "null")
+    }
+
+    /// Removes a field that cannot be translated.
+    ///
+    /// # Errors
+    /// The field switches something on.
+    pub(crate) fn reject(&mut self, field: &'static str) -> Result<(), Untranslatable> {
+        match self.take_raw(field).map(RawValue::get) {
+            None | Some("false" | "[]") => Ok(()),
+            Some(_) => Err(Untranslatable::Unsupported { field }),
+        }
+    }
+
     /// Returns the raw value of a field without removing it.
     pub(crate) fn get(&self, field: &str) -> Option<&'a RawValue> {
         self.0.get(field).copied()

@@ -116,6 +116,15 @@ pub enum Untranslatable {
 }
 
 impl Untranslatable {
+    /// Returns the same error about the field's name in another API.
+    pub(crate) const fn naming(self, field: &'static str) -> Self {
+        match self {
+            Self::Unsupported { .. } => Self::Unsupported { field },
+            Self::Missing { .. } => Self::Missing { field },
+            Self::Unreadable { .. } => Self::Unreadable { field },
+        }
+    }
+
     /// Returns the field that caused the error.
     #[must_use]
     pub const fn field(self) -> &'static str {

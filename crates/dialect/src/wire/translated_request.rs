@@ -1,6 +1,8 @@
 //! A request in its provider's dialect, ready to send.
 
+use super::request_error::Untranslatable;
 use bytes::Bytes;
+use serde::Serialize;
 use std::borrow::Cow;
 
 /// A request in its provider's dialect.
@@ -12,4 +14,20 @@ pub struct TranslatedRequest {
     pub body: Bytes,
     /// The fields that were dropped because the provider lacks them and they are only hints.
     pub ignored: Vec<String>,
+}
+
+impl TranslatedRequest {
+    /// Serialises a request.
+    ///
+    /// # Errors
+    /// None in practice: strings, numbers and raw JSON always serialise.
+    pub(crate) fn of(
+        path: impl Into<Cow<'static, str>>,
+        request: &impl Serialize,
+        ignored: Vec<String>,
+    ) -> Result<Self, Untranslatable> {
+        let body =
+            serde_json::to_vec(request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
+        Ok(Self { path: path.into(), body: body.into(), ignored })
+    }
 }

@@ -62,6 +62,8 @@ pub(crate) struct RequestCase {
     pub(crate) api: ClientApi,
     pub(crate) wants_stream: bool,
     vendor: Option<&'static Vendor>,
+    /// The vendor's name for the model, if the case is about one.
+    model: Option<String>,
     written: String,
     pub(crate) body: Bytes,
 }
@@ -123,7 +125,8 @@ impl Case {
         let (who, what) = header.split_once(' ').expect("somebody says it");
         if let Some(how) = what.strip_prefix("client says") {
             let (client, api) = named(&CLIENT_APIS, who);
-            let vendor = how.strip_prefix(" to ").map(|name| Vendor::named(name).expect("a vendor"));
+            let mut target = how.strip_prefix(" to ").into_iter().flat_map(|target| target.split(' '));
+            let vendor = target.next().map(|name| Vendor::named(name).expect("a vendor"));
             let wants_stream = how == ", and wants a stream";
             let body = Bytes::from(written.to_owned());
             return Self::Request(RequestCase {
@@ -131,6 +134,7 @@ impl Case {
                 api,
                 wants_stream,
                 vendor,
+                model: target.next().map(str::to_owned),
                 written: written.to_owned(),
                 body,
             });
@@ -186,7 +190,13 @@ impl RequestCase {
     pub(crate) fn header(&self) -> String {
         let client = self.client;
         match self.vendor {
-            Some(vendor) => format!("{client} client says to {}", vendor.name),
+            Some(vendor) => format!(
+                "{client} client says to {} {}",
+                vendor.name,
+                self.model.as_deref().unwrap_or_default()
+            )
+            .trim_end()
+            .to_owned(),
             None if self.wants_stream => format!("{client} client says, and wants a stream"),
             None => format!("{client} client says"),
         }
@@ -208,7 +218,7 @@ impl RequestCase {
                 continue;
             }
             let name = self.vendor.map_or(name, |vendor| vendor.name);
-            let sent = match decoded.encode(dialect, None, self.vendor) {
+            let sent = match decoded.encode(dialect, None, (self.vendor, self.model.as_deref())) {
                 Ok((sent, _)) => sent,
                 Err(error) => {
                     *text += &format!("\n-- {name} is not asked: {error}");
@@ -234,7 +244,11 @@ impl RequestCase {
 
     /// Returns the client's body with the provider's name for the model.
     fn renamed(&self) -> String {
-        self.written.replacen(r#""model":"m""#, &format!(r#""model":"{MODEL}""#), 1)
+        self.written.replacen(
+            r#""model":"m""#,
+            &format!(r#""model":"{}""#, self.model.as_deref().unwrap_or(MODEL)),
+            1,
+        )
     }
 }
 

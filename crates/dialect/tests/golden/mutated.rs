@@ -249,7 +249,9 @@ fn check_upstream_request(
     dialect: Dialect,
     decoded: &DecodedRequest,
 ) -> Result<(), TestCaseError> {
-    let Ok((sent, _)) = decoded.encode(dialect, Some(Tokens::new(LIMIT)), None) else { return Ok(()) };
+    let Ok((sent, _)) = decoded.encode(dialect, Some(Tokens::new(LIMIT)), (None, None)) else {
+        return Ok(());
+    };
     let fail =
         |why: &str| fail(&case.header(), body, &format!("{why}: {}", String::from_utf8_lossy(&sent.body)));
     // `Value` rejects a lone surrogate, which is for the provider to handle.

@@ -7,10 +7,12 @@ use quorate_dialect::chat::{
 };
 use quorate_dialect::wire::{DONE, ErrorBody, ErrorKind, InvalidRequest};
 use quorate_dialect::{
-    BodyFormat, ClientApi, Dialect, NativeRequest, Operation, ResponseMetadata, StreamDecoder, StreamEncoder,
-    TranslatedRequest, Untranslatable, UrlParams, Vendor,
+    BodyFormat, ClientApi, Dialect, NativeRequest, PreparedRequest, ReasoningKey, ResponseMetadata,
+    StreamDecoder, StreamEncoder, TargetModel, TranslatedRequest, Translation, Untranslatable, UrlParams,
+    Vendor,
 };
 use quorate_domain::Tokens;
+use std::sync::Arc;
 
 /// The client APIs, by their names in the case files.
 pub(crate) const CLIENT_APIS: [(&str, ClientApi); 5] = [
@@ -53,46 +55,50 @@ impl DecodedRequest {
         Ok(Self { internal, native })
     }
 
-    /// Returns the request for a provider of this dialect, and its format. `cut_to` overrides the output
-    /// limit.
+    /// Returns the request for a provider of this dialect, and the means to decode its response. `cut_to`
+    /// overrides the output limit.
     pub(crate) fn encode(
         &self,
         dialect: Dialect,
         cut_to: Option<Tokens>,
-        vendor: Option<&Vendor>,
-    ) -> Result<(TranslatedRequest, BodyFormat), Untranslatable> {
+        (vendor, model): (Option<&Vendor>, Option<&str>),
+    ) -> Result<(TranslatedRequest, Option<Arc<Translation>>), Untranslatable> {
         let of_client = || self.internal.output_limit().map_or(OUTPUT_TOKENS_MAX, |limit| limit.0);
-        let field = OutputLimitField::MaxCompletionTokens;
+        let limit_field = OutputLimitField::MaxCompletionTokens;
+        let name = model.unwrap_or(if dialect == Dialect::Bedrock { BEDROCK_MODEL } else { MODEL });
         let changes = Rewrite {
-            model: Some(if dialect == Dialect::Bedrock { BEDROCK_MODEL } else { MODEL }),
+            model: Some(name),
             output_limit: cut_to
                 .or_else(|| dialect.requires_output_limit().then(of_client))
-                .map(|limit| (field, limit)),
+                .map(|limit| (limit_field, limit)),
             include_usage: true,
         };
-        let Some(native) = &self.native else {
-            let request =
-                dialect.encode_request(self.internal.operation(), &self.internal.rewrite(&changes))?;
-            return Ok((
-                request.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?,
-                BodyFormat::OpenAis,
-            ));
+        let target = TargetModel { dialect, vendor, name, limit_field, ..TargetModel::default() };
+        let (mut request, mut native) = (self.internal.clone(), self.native.clone());
+        native.iter_mut().for_each(|native| {
+            native.set_has_responses_api(model.and(vendor).is_some_and(|it| it.has_responses))
+        });
+        request.set_target(&target, native.as_ref());
+        let PreparedRequest { body, translation } =
+            request.prepare(&target, native.as_ref(), &changes, ReasoningKey::default)?;
+        let sent = match body.own_path {
+            Some(path) => TranslatedRequest { path, body: body.body, ignored: body.ignored },
+            None => TranslatedRequest {
+                ignored: body.ignored,
+                ..dialect.encode_request(request.operation(), &body.body)?
+            }
+            .with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?,
         };
-        let upstream = native.upstream_body(dialect, &self.internal, &changes, field)?;
-        let body_format = upstream.format();
-        if let Some(path) = upstream.own_path {
-            return Ok((
-                TranslatedRequest { path, body: upstream.body, ignored: upstream.ignored },
-                body_format,
-            ));
-        }
-        let request = dialect.encode_request(Operation::Chat, &upstream.body)?;
-        let request = request.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))?;
-        Ok((
-            TranslatedRequest { ignored: [upstream.ignored, request.ignored].concat(), ..request },
-            body_format,
-        ))
+        Ok((sent, translation))
     }
+}
+
+/// Returns the means to decode the response to a plain request, if that is translated.
+fn translation(api: ClientApi, dialect: Dialect) -> Option<Arc<Translation>> {
+    let body = r#"{"model":"m","max_tokens":9,"messages":[],"input":"","contents":[]}"#;
+    let body = if api == ClientApi::Completions { r#"{"model":"m","prompt":""}"# } else { body };
+    let request = DecodedRequest::of(api, &Bytes::from(body), false).expect("every API reads it");
+    request.encode(dialect, None, (None, None)).expect("every provider takes it").1
 }
 
 /// Returns the format that a client and a provider share.
@@ -133,7 +139,10 @@ pub(crate) fn relay_stream<'a>(
     dialect: Dialect,
     chunks: impl Iterator<Item = &'a [u8]>,
 ) -> RelayedStream {
-    let mut decoder = StreamDecoder::new(dialect, body_format(api, dialect), metadata());
+    let mut decoder = match translation(api, dialect) {
+        Some(translation) => Some(StreamDecoder::of_translation(translation, metadata())),
+        None => StreamDecoder::new(dialect, body_format(api, dialect), metadata()),
+    };
     let usage_chunk = if matches!(api, ClientApi::OpenAi | ClientApi::Completions) {
         UsageChunk::Hide
     } else {
@@ -185,7 +194,10 @@ pub(crate) fn relay_stream<'a>(
 
 /// Returns a buffered response in the internal format and as the client receives it.
 pub(crate) fn relay_response(api: ClientApi, dialect: Dialect, body: &Bytes) -> (Bytes, Bytes) {
-    let internal = dialect.decode_response(body.clone(), body_format(api, dialect), metadata());
+    let internal = match translation(api, dialect) {
+        Some(translation) => translation.decode_response(body.clone(), metadata()),
+        None => dialect.decode_response(body.clone(), body_format(api, dialect), metadata()),
+    };
     // An error in a 200 response is returned with its own status, or with 502.
     let status = read_response(&internal).error.map_or(200, |error| error.status().unwrap_or(502));
     (internal.clone(), api.encode_response(status, internal))
@@ -193,6 +205,9 @@ pub(crate) fn relay_response(api: ClientApi, dialect: Dialect, body: &Bytes) -> 
 
 /// Returns an error in the internal format and as the client receives it.
 pub(crate) fn relay_error(api: ClientApi, dialect: Dialect, status: u16, body: &Bytes) -> (Bytes, Bytes) {
-    let internal = dialect.decode_error(status, body.clone(), body_format(api, dialect));
+    let internal = match translation(api, dialect) {
+        Some(translation) => translation.decode_error(status, body.clone()),
+        None => dialect.decode_error(status, body.clone(), body_format(api, dialect)),
+    };
     (internal.clone(), api.encode_response(status, internal))
 }

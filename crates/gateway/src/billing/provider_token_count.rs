@@ -32,14 +32,14 @@ pub(super) async fn count(
 ) -> Option<Tokens> {
     let chat = request.inference.as_chat().filter(|chat| chat.is_countable() && !limit.timeout.is_zero())?;
     let (model, dialect) = (&target.model.spec, target.provider.dialect());
-    let body = request.inference.upstream_body(request.native.as_deref(), model, None, dialect).ok()?;
-    let CountRequest { upstream, omitted_bytes } = body.count_request(dialect, target.vendor())?;
+    let mut prepared = target.prepare(node, request, None).ok()?;
+    let CountRequest { upstream, omitted_bytes } = prepared.body.count_request(dialect, target.vendor())?;
     let timeout = TIMEOUT.min(limit.timeout);
     let attempt = Attempt {
         method: Method::POST,
         operation: Operation::Chat,
         credential: target.credential.index,
-        headers: request.upstream_headers_for(&target.label, &body, dialect),
+        headers: request.upstream_headers_for(&target.label, &mut prepared, &target.model_for(request)),
         wording: upstream,
         deadline: node.now().plus(Span::of(timeout)),
         permit: SendGuard::new(keys, &request.payer),

@@ -10,12 +10,15 @@ use super::payer::Payer;
 use super::routing_attributes::Attributes;
 use super::routing_preferences::{EncryptedInput, Preferences};
 use bytes::Bytes;
-use http::HeaderMap;
+use http::{HeaderMap, HeaderValue};
 use quorate_catalog::{Ability, EndUser, Needs, Route};
-use quorate_dialect::{Dialect, NativeRequest, UpstreamBody};
+use quorate_dialect::chat::ChatRequest;
+use quorate_dialect::{NativeRequest, PreparedRequest, TargetModel};
 use quorate_domain::Name;
 use quorate_routing::{Affinity, Wishes};
 use std::sync::Arc;
+
+const ANTHROPIC_BETA: &str = "anthropic-beta";
 
 /// A request that may be served if its budgets allow.
 #[derive(Clone)]
@@ -92,11 +95,12 @@ impl Admitted {
         self.preferences.as_ref()?.encrypted_input.as_ref()
     }
 
-    /// Returns whether the request names a stored object or has its response stored. Either ties it to one
-    /// account.
+    /// Returns whether the request names a stored object, has its response stored or gets encrypted reasoning.
+    /// Each ties it to one account.
     pub(crate) fn uses_stored_objects(&self) -> bool {
         self.provider_preferences().is_some_and(Wishes::names_kept)
             || self.native.as_deref().is_some_and(NativeRequest::is_stored_by_provider)
+            || self.inference.as_chat().is_some_and(ChatRequest::uses_responses_api)
     }
 
     pub(crate) fn is_compaction(&self) -> bool {
@@ -140,16 +144,31 @@ impl Admitted {
         headers
     }
 
-    /// Returns the headers to send with `body`. A translated request drops those that are specific to the
-    /// client's API.
+    /// Returns the headers to send with `prepared`. A translated request drops those that are specific to the
+    /// client's API. Betas that the model rejects are dropped, and named in `prepared`.
     pub(crate) fn upstream_headers_for(
         &self,
         label: &Label,
-        body: &UpstreamBody,
-        dialect: Dialect,
+        prepared: &mut PreparedRequest,
+        target: &TargetModel<'_>,
     ) -> HeaderMap {
         let headers = self.upstream_headers(label);
-        let is_same_api = body.own_path.is_some() || self.native.is_none() && dialect.is_openai();
-        if is_same_api { headers } else { quorate_upstream::forwardable_to_others(&headers) }
+        let is_native =
+            prepared.body.own_path.is_some() || self.native.is_none() && target.dialect.is_openai();
+        let is_same_api = is_native && prepared.translation.is_none();
+        let mut headers =
+            if is_same_api { headers } else { quorate_upstream::forwardable_to_others(&headers) };
+        let betas: Vec<_> =
+            headers.get_all(ANTHROPIC_BETA).iter().filter_map(|value| value.to_str().ok()).collect();
+        if !betas.is_empty()
+            && let Some(taken) = target.without_rejected_betas(&betas.join(","))
+        {
+            prepared.body.ignored.push(ANTHROPIC_BETA.to_owned());
+            match HeaderValue::try_from(taken).ok().filter(|taken| !taken.is_empty()) {
+                Some(taken) => headers.insert(ANTHROPIC_BETA, taken),
+                None => headers.remove(ANTHROPIC_BETA),
+            };
+        }
+        headers
     }
 }

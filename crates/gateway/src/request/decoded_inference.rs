@@ -10,7 +10,7 @@ use quorate_dialect::chat::{
     BoundOptions, ChatRequest, MediaBounds, ModelBounds, Overhead, RoutingPreferences,
 };
 use quorate_dialect::operations::{FormRequest, NonChatRequest, Workload};
-use quorate_dialect::{ClientApi, Dialect, NativeRequest, Operation, UrlParams};
+use quorate_dialect::{ClientApi, Dialect, NativeRequest, Operation, TargetModel, UrlParams};
 use quorate_domain::Tokens;
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -67,6 +67,13 @@ impl Inference {
     pub(crate) const fn set_terms(&mut self, terms: BoundOptions) {
         if let Self::Chat(request) = self {
             request.set_bound_options(terms);
+        }
+    }
+
+    /// Makes later bounds and [`Self::prepare`] apply to this model.
+    pub(crate) fn set_target(&mut self, target: &TargetModel<'_>, native: Option<&NativeRequest>) {
+        if let Self::Chat(request) = self {
+            request.set_target(target, native);
         }
     }
 

@@ -67,7 +67,7 @@ impl Inference {
 /// Returns the output limit in the API's own field, or else the one at which the provider stops.
 pub(super) fn stated_limit(request: &ChatRequest, model: &ModelSpec) -> Tokens {
     match request.output_limit() {
-        Some(limit) => limit.0.min(model.context_tokens),
+        Some(limit) => request.fitted_limit(limit.0, model.output_tokens_max).min(model.context_tokens),
         // A self-hosted server that is sent no limit generates until the context window is full.
         None if request.bound_options().adds_output_limit && !adds_limit(request, model) => {
             model.context_tokens

@@ -3,8 +3,10 @@
 use super::decoded_inference::Inference;
 use super::requested_output::{adds_limit, stated_limit};
 use quorate_catalog::{ModelSpec, OutputLimitParameter};
-use quorate_dialect::chat::{OutputLimitField, Rewrite};
-use quorate_dialect::{Dialect, NativeRequest, Untranslatable, UpstreamBody};
+use quorate_dialect::chat::{ChatRequest, OutputLimitField, Rewrite};
+use quorate_dialect::{
+    Dialect, NativeRequest, PreparedRequest, ReasoningKey, TargetModel, Untranslatable, UpstreamBody, Vendor,
+};
 use quorate_domain::Tokens;
 
 /// The most that Gemini models generate without a limit. Vertex AI rejects a limit above a model's own
@@ -12,70 +14,94 @@ use quorate_domain::Tokens;
 const GEMINI_OUTPUT_MAX: Tokens = Tokens::new(65_535);
 
 impl Inference {
-    /// Returns the client's own bytes with the upstream model name, any lowered output limit, and a request
-    /// for usage in streams. Dialects that require an output limit always get one.
+    /// Returns the request for the target of the last [`Inference::set_target`], with the upstream model name,
+    /// any lowered output limit, and a request for usage in streams.
     ///
     /// # Errors
-    /// The provider's dialect cannot express something in the request.
-    pub(crate) fn upstream_body(
+    /// The model cannot serve something in the request.
+    pub(crate) fn prepare(
         &self,
         native: Option<&NativeRequest>,
-        model: &ModelSpec,
+        (model, target): (&ModelSpec, &TargetModel<'_>),
         lowered_limit: Option<Tokens>,
-        dialect: Dialect,
-    ) -> Result<UpstreamBody, Untranslatable> {
-        let upstream_model = model.upstream_model.as_str();
-        let request = match self {
-            Self::Chat(request) => request,
-            Self::NonChat(request) if request.stream() && dialect.is_openai() => {
-                let path = request.operation().path();
-                return Ok(UpstreamBody::native(request.with_model(upstream_model), path.into()));
+        key: impl FnOnce() -> ReasoningKey,
+    ) -> Result<PreparedRequest, Untranslatable> {
+        let body = match self {
+            Self::Chat(request) => {
+                let limit = output_limit(request, native, (model, target.dialect), lowered_limit)?;
+                let output_limit = limit.map(|limit| (target.limit_field, limit));
+                let changes = Rewrite { model: Some(target.name), output_limit, include_usage: true };
+                let mut prepared = request.prepare(target, native, &changes, key)?;
+                let is_lowered = lowered_limit.is_some()
+                    || limit.zip(request.output_limit()).is_some_and(|(sent, own)| sent < own.0);
+                if let Some(limit) = lowered_limit.or(limit).filter(|_| is_lowered) {
+                    prepared.body = prepared.body.within_output_limit(limit);
+                }
+                return Ok(prepared);
             }
-            Self::NonChat(request) => return Ok(UpstreamBody::internal(request.with_model(upstream_model))),
-            Self::Turn(turn) => return Ok(UpstreamBody::internal(turn.body.clone())),
-            Self::Form(request) if dialect.is_openai() => {
+            Self::NonChat(request) if request.stream() && target.dialect.is_openai() => {
+                UpstreamBody::native(request.with_model(target.name), request.operation().path().into())
+            }
+            Self::NonChat(request) => {
+                target.check_input_count(request)?;
+                UpstreamBody::internal(request.with_model(target.name))
+            }
+            Self::Turn(turn) => UpstreamBody::internal(turn.body.clone()),
+            Self::Form(request) if target.dialect.is_openai() => {
                 let path = request.operation().path();
-                let form = UpstreamBody::native_chunks(request.with_model(upstream_model), path.into());
-                return Ok(UpstreamBody { form_model: Some(upstream_model.to_owned()), ..form });
+                let form = UpstreamBody::native_chunks(request.with_model(target.name), path.into());
+                UpstreamBody { form_model: Some(target.name.to_owned()), ..form }
             }
             Self::Form(request) => {
                 return Err(Untranslatable::Unsupported { field: request.operation().path() });
             }
         };
-        // A lowered limit may be above the client's own limit, where a field such as `n_predict` overrides
-        // that.
-        let stated = stated_limit(request, model);
-        let is_native = native.is_some_and(|native| native.native_len(dialect).is_some());
-        let google_stops_first = is_native
-            && dialect == Dialect::Gemini
-            && request.output_limit().is_none()
-            && stated >= GEMINI_OUTPUT_MAX;
-        let needs_limit =
-            (dialect.requires_output_limit() && !google_stops_first) || adds_limit(request, model);
-        let limit = lowered_limit.map(|lowered| lowered.min(stated)).or(needs_limit.then_some(stated));
-        if limit == Some(Tokens::ZERO) && request.output_limit().is_none() {
-            return Err(Untranslatable::Missing { field: "max_tokens" });
-        }
-        let field = limit_field(model);
-        let changes = Rewrite {
-            model: Some(upstream_model),
-            output_limit: limit.map(|limit| (field, limit)),
-            include_usage: true,
-        };
-        let body = match native {
-            None => UpstreamBody::internal(request.rewrite(&changes)),
-            Some(native) => native.upstream_body(dialect, request, &changes, field)?,
-        };
-        Ok(match lowered_limit {
-            Some(limit) => body.within_output_limit(limit),
-            None => body,
-        })
+        Ok(body.into())
     }
 }
 
-const fn limit_field(model: &ModelSpec) -> OutputLimitField {
-    match model.output_limit_parameter {
-        OutputLimitParameter::MaxTokens => OutputLimitField::MaxTokens,
-        OutputLimitParameter::MaxCompletionTokens => OutputLimitField::MaxCompletionTokens,
+/// Returns the output limit to write into the request, unless the client's can stay. Dialects that require one
+/// always get one.
+fn output_limit(
+    request: &ChatRequest,
+    native: Option<&NativeRequest>,
+    (model, dialect): (&ModelSpec, Dialect),
+    lowered_limit: Option<Tokens>,
+) -> Result<Option<Tokens>, Untranslatable> {
+    // A lowered limit may be above the client's own limit, where a field such as `n_predict` overrides that.
+    let stated = stated_limit(request, model);
+    let is_native = native.is_some_and(|native| native.native_len(dialect).is_some());
+    let google_stops_first = is_native
+        && dialect == Dialect::Gemini
+        && request.output_limit().is_none()
+        && stated >= GEMINI_OUTPUT_MAX;
+    let is_fitted = request
+        .output_limit()
+        .is_some_and(|own| request.fitted_limit(own.0, model.output_tokens_max) != own.0);
+    let needs_limit =
+        (dialect.requires_output_limit() && !google_stops_first) || adds_limit(request, model) || is_fitted;
+    let limit = lowered_limit.map(|lowered| lowered.min(stated)).or(needs_limit.then_some(stated));
+    if limit == Some(Tokens::ZERO) && request.output_limit().is_none() {
+        return Err(Untranslatable::Missing { field: "max_tokens" });
+    }
+    Ok(limit)
+}
+
+/// Describes a model for translation.
+pub(crate) fn target_model<'a>(
+    model: &'a ModelSpec,
+    (dialect, vendor): (Dialect, Option<&'a Vendor>),
+    adds_cache_marks: bool,
+) -> TargetModel<'a> {
+    TargetModel {
+        dialect,
+        vendor,
+        name: model.upstream_model.as_str(),
+        overrides: model.request_rules.as_deref(),
+        limit_field: match model.output_limit_parameter {
+            OutputLimitParameter::MaxTokens => OutputLimitField::MaxTokens,
+            OutputLimitParameter::MaxCompletionTokens => OutputLimitField::MaxCompletionTokens,
+        },
+        adds_cache_marks,
     }
 }

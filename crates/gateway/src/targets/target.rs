@@ -1,11 +1,12 @@
 //! The model, provider and credential that one attempt uses.
 
 use super::load_tracker::{InFlight, Load};
-use crate::request::{Charged, FailedAttempt, Label};
+use crate::node_context::NodeContext;
+use crate::request::{Admitted, Charged, FailedAttempt, Label, target_model};
 use axum::response::Response;
 use quorate_catalog::{Model, Provider as ProviderConfig};
-use quorate_dialect::Vendor;
-use quorate_domain::{CredentialId, MonoTime, Name};
+use quorate_dialect::{PreparedRequest, ReasoningKey, TargetModel, Untranslatable, Vendor};
+use quorate_domain::{CredentialId, MonoTime, Name, Tokens};
 use quorate_routing::AttemptFailure;
 use quorate_upstream::Provider;
 use std::sync::Arc;
@@ -52,6 +53,44 @@ impl Target {
 
     pub(crate) fn vendor(&self) -> Option<&'static Vendor> {
         Vendor::named(self.vendor_name()?)
+    }
+
+    /// Describes the model for the translation of `request`.
+    pub(crate) fn model_for(&self, request: &Admitted) -> TargetModel<'_> {
+        target_model(
+            &self.model.spec,
+            (self.provider.dialect(), self.vendor()),
+            request.route.spec.auto_cache_marks,
+        )
+    }
+
+    /// Makes the request's bounds and its choice of credential apply to this target.
+    pub(crate) fn apply_to(&self, request: &mut Admitted) {
+        if let Some(native) = &mut request.native {
+            native.set_has_responses_api(self.provider.has_responses());
+        }
+        let model = self.model_for(request);
+        request.inference.set_target(&model, request.native.as_deref());
+    }
+
+    /// Builds what the provider receives, after [`Self::apply_to`].
+    ///
+    /// # Errors
+    /// The model cannot serve something in the request.
+    pub(crate) fn prepare(
+        &self,
+        node: &NodeContext,
+        request: &Admitted,
+        lowered_limit: Option<Tokens>,
+    ) -> Result<PreparedRequest, Untranslatable> {
+        let (spec, model) = (&self.model.spec, self.model_for(request));
+        if let Some(call) = &request.native_call {
+            return call.upstream_body(&self.provider, model.name, lowered_limit).map(Into::into);
+        }
+        // A request was authenticated, so the cluster is founded and has a key.
+        let key =
+            || ReasoningKey(node.catalog().reasoning_key(&spec.provider, model.name).unwrap_or_default());
+        request.inference.prepare(request.native.as_deref(), (spec, &model), lowered_limit, key)
     }
 
     pub(crate) fn sent_at(&self, at: MonoTime, is_stream: bool) -> SentTo {

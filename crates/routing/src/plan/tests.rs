@@ -23,6 +23,7 @@ fn route(strategy: Strategy, weights: &[u32]) -> RouteSpec {
         prefix: false,
         hedge: None,
         shadow: None,
+        auto_cache_marks: false,
     }
 }
 

@@ -51,6 +51,7 @@ const GATEWAY: &[&str] = &[
 const DIALECT: &[&str] = &[
     "deprecated_names",
     "translate",
+    "fit",
     "clients",
     "providers",
     "operations",

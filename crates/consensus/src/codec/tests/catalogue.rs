@@ -188,6 +188,7 @@ pub(super) fn model(output_limit_parameter: OutputLimitParameter) -> ModelSpec {
         ..Prices::default()
     };
     ModelSpec {
+        request_rules: None,
         completion: None,
         name: name("small"),
         provider: name("openai"),
@@ -222,7 +223,16 @@ pub(super) fn put_route(strategy: Strategy) -> Change {
     let fallbacks = Fallbacks { context_window: small(), content_policy: small(), budget: small() };
     let shadow = Some(Shadow { model: name("small"), percent: 5 });
     let (prefix, hedge) = (true, Some(Span::from_millis(900)));
-    let spec = RouteSpec { name: name("chat"), strategy, targets, fallbacks, prefix, hedge, shadow };
+    let spec = RouteSpec {
+        name: name("chat"),
+        strategy,
+        targets,
+        fallbacks,
+        prefix,
+        hedge,
+        shadow,
+        auto_cache_marks: false,
+    };
     Change::PutRoute { expected: Expected::Any, spec }
 }
 

@@ -25,6 +25,11 @@ pub(super) fn check(samples: &mut Samples) {
     let (provider, model, route, key) = specs();
     let all = (Json(provider), Json(model), Json(route), Json(key));
     samples.check("v3_specs_as_json", Kind::State, &all);
+    let rules = r#"{"api":"responses","sampling":["top_p"],"thinking":["budget"],"thinks":"always","efforts":["xhigh"],
+        "reasoning_history":"rejected","schema_objects":"closed","call_id":{"punctuation":"_","length_max":9}}"#;
+    let model = ModelSpec { request_rules: serde_json::from_str(rules).unwrap(), ..specs().1 };
+    let route = RouteSpec { auto_cache_marks: true, ..specs().2 };
+    samples.check("v3_request_rules", Kind::State, &(Json(model), Json(route)));
 }
 
 #[test]

@@ -1,10 +1,12 @@
 //! Builds a chat request in the internal format, for clients that use another API.
 
-use super::splice_model_and_limit::OutputLimitField;
+use super::decode_tools::{CallForm, WebSearch};
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use serde::Serialize;
-use serde_json::value::RawValue;
+use serde_json::json;
+use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -13,9 +15,7 @@ use std::collections::BTreeMap;
 pub(crate) struct RequestBuilder<'a> {
     pub(crate) model: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    max_tokens: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    max_completion_tokens: Option<u64>,
+    pub(crate) max_tokens: Option<u64>,
     pub(crate) messages: Vec<Message<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) tools: Vec<Tool<'a>>,
@@ -29,9 +29,9 @@ pub(crate) struct RequestBuilder<'a> {
     pub(crate) user: Option<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) logprobs: bool,
-    /// OpenRouter's field for paid extras. Features without a bound are listed here.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) plugins: Vec<String>,
+    /// How the model is to think, in Anthropic's format.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) thinking: Option<Cow<'a, RawValue>>,
     /// Fields whose values are the same in both APIs.
     #[serde(flatten)]
     pub(crate) copied_fields: BTreeMap<&'static str, &'a RawValue>,
@@ -52,7 +52,7 @@ pub(crate) struct Message<'a> {
     pub(crate) content: Content<'a>,
     /// The model's reasoning, for providers that need it back.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) thinking_blocks: Vec<&'a RawValue>,
+    pub(crate) thinking_blocks: Vec<Cow<'a, RawValue>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) tool_calls: Vec<Call<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -60,6 +60,8 @@ pub(crate) struct Message<'a> {
     /// Whether the tool failed, for providers that accept this flag.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_error: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cache_control: Option<&'a RawValue>,
 }
 
 /// A message's content.
@@ -68,10 +70,7 @@ pub(crate) struct Message<'a> {
 pub(crate) enum Content<'a> {
     #[default]
     Empty,
-    /// A plain string. Every provider accepts this, while some reject a list.
-    Text(&'a RawValue),
-    /// A decoded or generated string, which is escaped again on output.
-    Owned(Cow<'a, str>),
+    Text(Text<'a>),
     Parts(Vec<Part<'a>>),
 }
 
@@ -80,18 +79,22 @@ pub(crate) enum Content<'a> {
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum Part<'a> {
     Text {
-        text: &'a RawValue,
+        text: Text<'a>,
         #[serde(skip_serializing_if = "Option::is_none")]
         cache_control: Option<&'a RawValue>,
     },
     ImageUrl {
         image_url: ImageUrl<'a>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cache_control: Option<&'a RawValue>,
     },
     InputAudio {
-        input_audio: &'a RawValue,
+        input_audio: Cow<'a, RawValue>,
     },
     File {
         file: File<'a>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cache_control: Option<&'a RawValue>,
     },
     /// A type that only the client's API has, copied unchanged.
     #[serde(untagged)]
@@ -107,7 +110,8 @@ pub(crate) struct ImageUrl<'a> {
 
 #[derive(Serialize)]
 pub(crate) struct File<'a> {
-    pub(crate) filename: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) filename: Option<Cow<'a, str>>,
     pub(crate) file_data: Cow<'a, str>,
 }
 
@@ -118,11 +122,15 @@ pub(crate) struct Call<'a> {
     #[serde(rename = "type")]
     kind: &'static str,
     function: FunctionCall<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cache_control: Option<&'a RawValue>,
 }
 
 #[derive(Serialize)]
 struct FunctionCall<'a> {
     name: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    namespace: Option<Cow<'a, str>>,
     arguments: Cow<'a, str>,
 }
 
@@ -137,6 +145,11 @@ pub(crate) enum Tool<'a> {
         #[serde(skip_serializing_if = "Option::is_none")]
         cache_control: Option<&'a RawValue>,
     },
+    WebSearch {
+        #[serde(rename = "type")]
+        kind: &'static str,
+        web_search: WebSearch<'a>,
+    },
     /// A type that only the client's API has, copied unchanged.
     Native(&'a RawValue),
 }
@@ -145,7 +158,11 @@ pub(crate) enum Tool<'a> {
 pub(crate) struct Function<'a> {
     pub(crate) name: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) description: Option<&'a RawValue>,
+    pub(crate) namespace: Option<Cow<'a, str>>,
+    #[serde(skip_serializing_if = "CallForm::is_function")]
+    pub(crate) call_form: CallForm,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) description: Option<Cow<'a, RawValue>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) parameters: Option<Cow<'a, RawValue>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -181,14 +198,6 @@ pub(crate) struct Schema<'a> {
 }
 
 impl<'a> RequestBuilder<'a> {
-    /// Sets the output limit in `field`.
-    pub(crate) const fn limit(&mut self, field: OutputLimitField, limit: Option<u64>) {
-        match field {
-            OutputLimitField::MaxTokens => self.max_tokens = limit,
-            OutputLimitField::MaxCompletionTokens => self.max_completion_tokens = limit,
-        }
-    }
-
     /// Sets whether to stream. A stream always requests its usage.
     pub(crate) const fn stream(&mut self, is_stream: bool) {
         self.stream = is_stream;
@@ -209,7 +218,7 @@ impl<'a> RequestBuilder<'a> {
     pub(crate) fn body(mut self) -> Result<Bytes, Untranslatable> {
         for message in &mut self.messages {
             if matches!(message.content, Content::Empty) && message.tool_calls.is_empty() {
-                message.content = Content::Owned("".into());
+                message.content = Content::Text("".into());
             }
         }
         let body = serde_json::to_vec(&self).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
@@ -222,21 +231,58 @@ impl<'a> Content<'a> {
     pub(crate) fn of(parts: Vec<Part<'a>>) -> Self {
         match parts.as_slice() {
             [] => Self::Empty,
-            [Part::Text { text, cache_control: None }] => Self::Text(text),
+            [Part::Text { text, cache_control: None }] => Self::Text(text.clone()),
             [_, ..] => Self::Parts(parts),
         }
     }
 }
 
 impl<'a> Part<'a> {
-    pub(crate) const fn text(text: &'a RawValue) -> Self {
+    pub(crate) const fn text(text: Text<'a>) -> Self {
         Self::Text { text, cache_control: None }
+    }
+
+    pub(crate) const fn image(image_url: ImageUrl<'a>) -> Self {
+        Self::ImageUrl { image_url, cache_control: None }
+    }
+
+    pub(crate) const fn file(file: File<'a>) -> Self {
+        Self::File { file, cache_control: None }
+    }
+
+    /// Adds a cache mark.
+    pub(crate) fn marked(mut self, mark: Option<&'a RawValue>) -> Self {
+        if let Self::Text { cache_control, .. }
+        | Self::ImageUrl { cache_control, .. }
+        | Self::File { cache_control, .. } = &mut self
+        {
+            *cache_control = mark.or(*cache_control);
+        }
+        self
+    }
+}
+
+impl Message<'_> {
+    /// Adds a token with reasoning state, as the signature of a thinking block.
+    pub(crate) fn add_reasoning_token(&mut self, token: &str) {
+        let block = to_raw_value(&json!({ "type": "thinking", "signature": token }));
+        self.thinking_blocks.extend(block.ok().map(Cow::Owned));
     }
 }
 
 impl<'a> Call<'a> {
     pub(crate) const fn new(id: Cow<'a, str>, name: Cow<'a, str>, arguments: Cow<'a, str>) -> Self {
-        Self { id, kind: "function", function: FunctionCall { name, arguments } }
+        Self {
+            id,
+            kind: "function",
+            function: FunctionCall { name, namespace: None, arguments },
+            cache_control: None,
+        }
+    }
+
+    pub(crate) fn in_namespace(mut self, namespace: Option<Cow<'a, str>>) -> Self {
+        self.function.namespace = namespace;
+        self
     }
 }
 
@@ -244,10 +290,14 @@ impl<'a> Tool<'a> {
     pub(crate) const fn function(function: Function<'a>, cache_control: Option<&'a RawValue>) -> Self {
         Self::Function { kind: "function", function, cache_control }
     }
+
+    pub(crate) const fn web_search(web_search: WebSearch<'a>) -> Self {
+        Self::WebSearch { kind: "web_search", web_search }
+    }
 }
 
 impl<'a> ToolChoice<'a> {
-    pub(crate) fn only(name: Cow<'a, str>) -> Self {
-        Self::Only { kind: "function", function: Function { name, ..Function::default() } }
+    pub(crate) fn only(name: Cow<'a, str>, namespace: Option<Cow<'a, str>>) -> Self {
+        Self::Only { kind: "function", function: Function { name, namespace, ..Function::default() } }
     }
 }

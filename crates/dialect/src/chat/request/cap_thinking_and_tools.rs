@@ -19,11 +19,12 @@ impl UpstreamBody {
     /// Lowers the fields that must not exceed an output limit that the gateway has set.
     ///
     /// A thinking budget that does not leave a quarter of the limit for the response becomes three quarters
-    /// of it.
+    /// of it, but not less than Claude takes.
     #[must_use]
     pub fn within_output_limit(self, limit: Tokens) -> Self {
         let (request, limit) = (Node::of(&self.body), limit.get());
-        let thinking_max = limit - limit / 4;
+        let smallest = if limit > THINKING_BUDGET_MIN { THINKING_BUDGET_MIN } else { 0 };
+        let thinking_max = (limit - limit / 4).max(smallest);
         let gemini = google_values(request, "generationConfig")
             .flat_map(|config| google_values(config, "thinkingConfig"))
             .flat_map(|thinking| google_values(thinking, "thinkingBudget"));

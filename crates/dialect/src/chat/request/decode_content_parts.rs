@@ -1,40 +1,61 @@
-//! Decodes a message's content into parts: text, images, audio and files.
+//! Decodes a message's content into parts: text, images, audio, files and cache marks.
 
+use crate::wire::base64_data;
 use crate::wire::json_scan::string_value;
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+/// The media types outside `text/` whose files are text.
+const TEXT_TYPES: [&str; 5] =
+    ["application/json", "application/xml", "application/yaml", "application/x-yaml", "application/csv"];
+
 /// One part of a message's content.
 #[derive(Debug)]
 pub(crate) enum Part<'a> {
-    Text {
-        text: Cow<'a, str>,
-        /// Anthropic's `cache_control` breakpoint.
-        cache: Option<&'a RawValue>,
+    Text(Text<'a>),
+    Image {
+        source: Source<'a>,
+        /// OpenAI's resolution setting, unless it is the default.
+        detail: Option<&'a RawValue>,
     },
-    Image(Source<'a>),
     Audio(Source<'a>),
     File {
         source: Source<'a>,
         name: Option<Cow<'a, str>>,
     },
+    /// Anthropic's `cache_control`: the provider may cache the prompt up to here.
+    CacheMark(&'a RawValue),
 }
 
 /// The location of a part's data.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Source<'a> {
-    /// In the request, encoded as base64.
+    /// In the request, encoded as standard base64.
     Inline { media_type: Cow<'a, str>, bytes: Cow<'a, str> },
     /// At a URL that the provider fetches.
     Url(Cow<'a, str>),
 }
 
 impl<'a> Part<'a> {
-    pub(crate) const fn text(text: Cow<'a, str>) -> Self {
-        Self::Text { text, cache: None }
+    pub(crate) fn text(text: impl Into<Text<'a>>) -> Self {
+        Self::Text(text.into())
+    }
+
+    pub(crate) const fn is_cache_mark(&self) -> bool {
+        matches!(self, Self::CacheMark(_))
+    }
+
+    pub(crate) const fn is_media(&self) -> bool {
+        matches!(self, Self::Image { .. } | Self::Audio(_) | Self::File { .. })
+    }
+
+    /// Checks whether the part has content. Several providers reject blank text.
+    pub(crate) fn is_visible(&self) -> bool {
+        self.is_media() || matches!(self, Self::Text(text) if !text.is_blank())
     }
 }
 
@@ -42,19 +63,32 @@ impl<'a> Source<'a> {
     /// Parses a URL. A data URL (RFC 2397) becomes inline data, and must be base64.
     fn of(url: Cow<'a, str>) -> Option<Self> {
         let Some(rest) = url.strip_prefix("data:") else { return Some(Self::Url(url)) };
-        let at = url.len() - rest.len();
         let (head, _) = rest.split_once(',')?;
-        let media_type = head.strip_suffix(";base64")?;
-        let (media_type, bytes) = (at..at + media_type.len(), at + head.len() + 1..url.len());
-        Some(match url {
-            Cow::Borrowed(url) => {
-                Self::Inline { media_type: url[media_type].into(), bytes: url[bytes].into() }
-            }
-            Cow::Owned(url) => Self::Inline {
-                media_type: url[media_type].to_owned().into(),
-                bytes: url[bytes].to_owned().into(),
-            },
-        })
+        let media_type = head.strip_suffix(";base64")?.split(';').next()?.to_ascii_lowercase();
+        let start = url.len() - rest.len() + head.len() + 1;
+        let bytes = match url {
+            Cow::Borrowed(url) => Cow::Borrowed(&url[start..]),
+            Cow::Owned(url) => Cow::Owned(url[start..].to_owned()),
+        };
+        // A common misspelling, which Anthropic rejects.
+        let media_type = if media_type == "image/jpg" { "image/jpeg".into() } else { media_type.into() };
+        Some(Self::Inline { media_type, bytes: base64_data::standard(bytes) })
+    }
+
+    /// Returns the URL. Inline data becomes a data URL.
+    pub(crate) fn into_url(self) -> Cow<'a, str> {
+        match self {
+            Self::Inline { media_type, bytes } => format!("data:{media_type};base64,{bytes}").into(),
+            Self::Url(url) => url,
+        }
+    }
+
+    /// Returns the content of an inline text file, without a byte order mark.
+    pub(crate) fn as_text(&self) -> Option<String> {
+        let Self::Inline { media_type, bytes } = self else { return None };
+        let is_text = media_type.starts_with("text/") || TEXT_TYPES.contains(&&**media_type);
+        let text = String::from_utf8(is_text.then(|| base64_data::decode(bytes))??).ok()?;
+        Some(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
     }
 }
 
@@ -72,6 +106,9 @@ struct WirePart<'a> {
     input_audio: Option<WireAudio<'a>>,
     #[serde(borrow, default)]
     file: Option<WireFile<'a>>,
+    /// Mistral's form of a file at a URL.
+    #[serde(borrow, default)]
+    document_url: Option<&'a RawValue>,
     #[serde(borrow, default)]
     cache_control: Option<&'a RawValue>,
 }
@@ -100,61 +137,64 @@ struct WireFile<'a> {
     filename: Option<&'a RawValue>,
 }
 
-/// Decodes `content`, a string or a list of parts. Adds untranslated fields to `unknown_fields`.
+/// Decodes `content`, a string or a list of parts. Adds untranslated fields to `ignored`.
 pub(super) fn parts_of<'a>(
     content: &'a RawValue,
-    unknown_fields: &mut BTreeSet<String>,
+    ignored: &mut BTreeSet<String>,
 ) -> Result<Vec<Part<'a>>, Untranslatable> {
-    if let Some(text) = string_value(content) {
-        return Ok(vec![Part::text(text)]);
+    if let Some(text) = Text::of(content) {
+        return Ok(vec![Part::Text(text)]);
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "messages.content" };
-    let parts: Option<Vec<&RawValue>> = serde_json::from_str(content.get()).map_err(unreadable)?;
-    parts.unwrap_or_default().into_iter().map(|part| part_of(part, unknown_fields)).collect()
+    let values: Option<Vec<&RawValue>> = serde_json::from_str(content.get()).map_err(unreadable)?;
+    let mut parts = Vec::new();
+    for value in values.unwrap_or_default() {
+        if let Some(text) = Text::of(value) {
+            parts.push(Part::Text(text));
+            continue;
+        }
+        let wire: WirePart<'_> = serde_json::from_str(value.get()).map_err(unreadable)?;
+        let mark = wire.cache_control.map(Part::CacheMark);
+        parts.extend(part_of(wire, ignored)?.into_iter().chain(mark));
+    }
+    Ok(parts)
 }
 
 fn part_of<'a>(
-    value: &'a RawValue,
-    unknown_fields: &mut BTreeSet<String>,
-) -> Result<Part<'a>, Untranslatable> {
-    if let Some(text) = string_value(value) {
-        return Ok(Part::text(text));
-    }
-    let unreadable = || Untranslatable::Unreadable { field: "messages.content" };
-    let part: WirePart<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
-    let kind = part.kind.and_then(string_value).unwrap_or_default();
-    if !kind.ends_with("text") && part.cache_control.is_some() {
-        unknown_fields.insert("messages.content.cache_control".to_owned());
-    }
-    let decoded = match &*kind {
-        "text" | "input_text" | "output_text" => {
-            part.text.and_then(string_value).map(|text| Part::Text { text, cache: part.cache_control })
-        }
-        "refusal" => part.refusal.and_then(string_value).map(Part::text),
-        "image_url" | "input_image" => {
-            part.image_url.and_then(|image| image_of(image, unknown_fields)).map(Part::Image)
-        }
+    part: WirePart<'a>,
+    ignored: &mut BTreeSet<String>,
+) -> Result<Option<Part<'a>>, Untranslatable> {
+    let decoded = match &*part.kind.and_then(string_value).unwrap_or_default() {
+        "text" | "input_text" | "output_text" => part.text.and_then(Text::of).map(Part::Text),
+        "refusal" => part.refusal.and_then(Text::of).map(Part::Text),
+        "image_url" | "input_image" => part.image_url.and_then(image_of),
         "input_audio" => part.input_audio.map(audio_of),
         "file" => part.file.as_ref().and_then(file_of),
+        "document_url" => file_of(&WireFile { file_data: part.document_url, filename: None }),
+        // Mistral's earlier reasoning, which no other provider reads.
+        "thinking" => {
+            ignored.insert("messages.content.thinking".to_owned());
+            return Ok(None);
+        }
         _ => return Err(Untranslatable::Unsupported { field: "messages.content" }),
     };
-    decoded.ok_or_else(unreadable)
+    decoded.map(Some).ok_or(Untranslatable::Unreadable { field: "messages.content" })
 }
 
-fn image_of<'a>(value: &'a RawValue, unknown_fields: &mut BTreeSet<String>) -> Option<Source<'a>> {
-    if let Some(url) = string_value(value) {
-        return Source::of(url);
-    }
-    let WireImage { url, detail } = serde_json::from_str(value.get()).ok()?;
-    // Other dialects have no `detail` setting; their providers choose the resolution.
-    let has_detail = detail.is_some_and(|detail| detail.get() != r#""auto""#);
-    unknown_fields.extend(has_detail.then(|| "messages.content.image_url.detail".to_owned()));
-    Source::of(url)
+fn image_of(value: &RawValue) -> Option<Part<'_>> {
+    let WireImage { url, detail } = match string_value(value) {
+        Some(url) => WireImage { url, detail: None },
+        None => serde_json::from_str(value.get()).ok()?,
+    };
+    Some(Part::Image {
+        source: Source::of(url)?,
+        detail: detail.filter(|detail| detail.get() != r#""auto""#),
+    })
 }
 
 fn audio_of(audio: WireAudio<'_>) -> Part<'_> {
     let media_type = format!("audio/{}", audio.format).into();
-    Part::Audio(Source::Inline { media_type, bytes: audio.data })
+    Part::Audio(Source::Inline { media_type, bytes: base64_data::standard(audio.data) })
 }
 
 /// Decodes an inline or linked file. A file id is valid only at its provider and cannot be translated.
@@ -175,5 +215,12 @@ mod tests {
         assert_eq!(of("https://a/b.png"), Some(Source::Url("https://a/b.png".into())));
         assert_eq!(of("data:text/plain,hi"), None, "it is not in base64");
         assert_eq!(of("data:"), None);
+    }
+
+    #[test]
+    fn a_text_file_is_decoded_without_its_byte_order_mark() {
+        let text = |url: &'static str| Source::of(url.into()).unwrap().as_text();
+        assert_eq!(text("data:text/csv;charset=utf-8;base64,77u_aGk").as_deref(), Some("hi"));
+        assert_eq!(text("data:application/pdf;base64,aGk="), None);
     }
 }

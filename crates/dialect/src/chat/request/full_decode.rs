@@ -1,14 +1,17 @@
-//! Decodes a chat request fully, for translation to a provider of another dialect.
+//! Decodes a chat request fully, for translation to a provider of another API.
 //!
 //! Schemas and arguments keep their original bytes, because the order of their fields affects the model.
 //! Fields that no translator reads remain, so they can be reported as ignored.
 
 use super::decode_content_parts::{Part, parts_of};
+use super::decode_tools::{self, Tool, ToolChoice, ToolName, WebSearch};
+use crate::chat::reasoning_token::ReasoningState;
 use crate::wire::json_scan::string_value;
+use crate::wire::json_text::Text;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
-use serde_json::value::RawValue;
+use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
@@ -21,13 +24,16 @@ pub(crate) struct ParsedRequest<'a> {
     pub(crate) output_limit: Option<u64>,
     pub(crate) turns: Vec<Turn<'a>>,
     pub(crate) tools: Vec<Tool<'a>>,
+    pub(crate) web_search: Option<WebSearch<'a>>,
     pub(crate) tool_choice: Option<ToolChoice<'a>>,
     pub(crate) stops: Vec<Cow<'a, str>>,
     pub(crate) format: ResponseFormat<'a>,
     pub(crate) effort: Option<Cow<'a, str>>,
     pub(crate) end_user: Option<Cow<'a, str>>,
-    /// The names of message fields that are not translated.
-    pub(crate) unknown_fields: BTreeSet<String>,
+    /// Which of OpenAI's two fields named the end user.
+    pub(crate) end_user_field: &'static str,
+    /// The names of the fields that were dropped so far.
+    pub(crate) ignored: BTreeSet<String>,
     /// All other fields.
     pub(crate) rest: ObjectReader<'a>,
 }
@@ -40,56 +46,39 @@ pub(crate) enum Turn<'a> {
     /// A user message.
     User(Vec<Part<'a>>),
     /// An earlier response of the model.
-    Assistant {
-        thoughts: Vec<&'a RawValue>,
-        parts: Vec<Part<'a>>,
-        calls: Vec<Call<'a>>,
-        /// Provider-specific data in `extra_content`, which the provider expects back.
-        extra: Option<&'a RawValue>,
-    },
+    Assistant(Assistant<'a>),
     /// A tool result.
-    Tool {
-        call: Cow<'a, str>,
-        parts: Vec<Part<'a>>,
-        /// Whether the result is an error, as in Anthropic's `is_error`.
-        is_error: bool,
-    },
+    Tool(ToolResult<'a>),
+}
+
+/// An earlier response of the model.
+#[derive(Debug, Default)]
+pub(crate) struct Assistant<'a> {
+    /// The reasoning as the client sent it, until `fit` leaves only what the target can read.
+    pub(crate) reasoning: ReasoningState,
+    pub(crate) parts: Vec<Part<'a>>,
+    pub(crate) calls: Vec<Call<'a>>,
+}
+
+/// The result of a tool call.
+#[derive(Debug)]
+pub(crate) struct ToolResult<'a> {
+    /// The call's id.
+    pub(crate) call: Cow<'a, str>,
+    pub(crate) parts: Vec<Part<'a>>,
+    /// Whether the result is an error, as in Anthropic's `is_error`.
+    pub(crate) is_error: bool,
 }
 
 /// A tool call by the model.
 #[derive(Debug)]
 pub(crate) struct Call<'a> {
     pub(crate) id: Cow<'a, str>,
-    pub(crate) name: Cow<'a, str>,
+    pub(crate) tool: ToolName<'a>,
     /// Always a JSON object.
     pub(crate) arguments: Box<RawValue>,
-    /// Provider-specific data in `extra_content`, which the provider expects back.
-    pub(crate) extra: Option<&'a RawValue>,
-}
-
-/// A tool that a model may call.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Tool<'a> {
-    #[serde(borrow)]
-    pub(crate) name: Cow<'a, str>,
-    #[serde(borrow, default)]
-    pub(crate) description: Option<&'a RawValue>,
-    #[serde(borrow, default)]
-    pub(crate) parameters: Option<&'a RawValue>,
-    #[serde(borrow, default)]
-    pub(crate) strict: Option<&'a RawValue>,
-    /// Anthropic's `cache_control` breakpoint. In the JSON it is a sibling of `function`.
-    #[serde(skip)]
+    /// Anthropic's `cache_control`.
     pub(crate) cache: Option<&'a RawValue>,
-}
-
-/// The constraint on which tools the model calls.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum ToolChoice<'a> {
-    Auto,
-    None,
-    Any,
-    Only(Cow<'a, str>),
 }
 
 /// The required format of the response.
@@ -98,15 +87,32 @@ pub(crate) enum ResponseFormat<'a> {
     Text,
     /// Any JSON.
     Json,
-    /// JSON that matches this schema.
-    Schema(&'a RawValue),
+    Schema(NamedSchema<'a>),
 }
 
-impl<'a> Tool<'a> {
-    /// Returns the parameter schema, or an empty one, for providers that require a schema on every tool.
-    pub(crate) fn schema(&self) -> Cow<'a, RawValue> {
-        let empty_schema = || RawValue::from_string(r#"{"type":"object","properties":{}}"#.to_owned());
-        self.parameters.map_or_else(|| Cow::Owned(empty_schema().expect("it is JSON")), Cow::Borrowed)
+/// The schema that the response must match.
+#[derive(Debug, serde::Serialize, Deserialize)]
+pub(crate) struct NamedSchema<'a> {
+    #[serde(borrow, default)]
+    pub(crate) name: Cow<'a, str>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) strict: Option<bool>,
+    #[serde(borrow)]
+    pub(crate) schema: &'a RawValue,
+}
+
+impl<'a> Turn<'a> {
+    pub(crate) const fn parts(&mut self) -> &mut Vec<Part<'a>> {
+        match self {
+            Self::System(parts)
+            | Self::User(parts)
+            | Self::Assistant(Assistant { parts, .. })
+            | Self::Tool(ToolResult { parts, .. }) => parts,
+        }
+    }
+
+    pub(crate) const fn as_assistant(&mut self) -> Option<&mut Assistant<'a>> {
+        if let Self::Assistant(assistant) = self { Some(assistant) } else { None }
     }
 }
 
@@ -114,62 +120,76 @@ impl<'a> ParsedRequest<'a> {
     /// Decodes a body that [`ChatRequest`](super::ChatRequest) has accepted.
     ///
     /// # Errors
-    /// The request is malformed, or uses a feature that only OpenAI's dialect has.
+    /// The request is malformed, or uses a feature that cannot be translated.
     pub(crate) fn read(body: &'a [u8]) -> Result<Self, Untranslatable> {
-        Self::of(ObjectReader::of(body)?)
-    }
-
-    /// Decodes the fields that remain after a dialect has taken those that only it supports.
-    ///
-    /// # Errors
-    /// As [`ParsedRequest::read`].
-    pub(crate) fn of(mut rest: ObjectReader<'a>) -> Result<Self, Untranslatable> {
+        let mut rest = ObjectReader::of(body)?;
         if rest.take::<u64>("n")?.is_some_and(|n| n > 1) {
             return Err(Untranslatable::Unsupported { field: "n" });
         }
-        for field in ["functions", "logprobs", "audio", "plugins", "prediction", "web_search_options"] {
-            let is_enabled = |value: &RawValue| value.get() != "false" && value.get() != "[]";
-            if rest.take::<&RawValue>(field)?.is_some_and(is_enabled) {
-                return Err(Untranslatable::Unsupported { field });
-            }
+        for field in ["functions", "audio", "plugins", "prediction"] {
+            rest.reject(field)?;
         }
         // Translated streams always report their usage.
         rest.take::<&RawValue>("stream_options")?;
         let limits = (rest.take("max_tokens")?, rest.take("max_completion_tokens")?);
         let users = (rest.take::<Cow<'_, str>>("user")?, rest.take::<Cow<'_, str>>("safety_identifier")?);
-        let mut unknown_fields = BTreeSet::new();
+        let mut ignored = BTreeSet::new();
+        let search_options = rest.take::<ObjectReader<'_>>("web_search_options").unwrap_or_default();
+        ignored.extend(
+            search_options
+                .iter()
+                .flat_map(ObjectReader::remaining)
+                .map(|it| format!("web_search_options.{it}")),
+        );
         let messages: Vec<ObjectReader<'a>> = rest.take("messages")?.unwrap_or_default();
-        let turns = messages.into_iter().map(|message| turn(message, &mut unknown_fields));
+        let turns = messages.into_iter().map(|message| turn(message, &mut ignored));
+        let (mut tools, web_search) = decode_tools::tools(rest.take("tools")?.unwrap_or_default())?;
+        let choice = rest.take("tool_choice")?.map(|choice| decode_tools::tool_choice(choice, &mut tools));
         Ok(Self {
             model: rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?,
             is_stream: rest.take("stream")?.unwrap_or(false),
             output_limit: limits.0.max(limits.1),
             turns: turns.collect::<Result<_, _>>()?,
-            tools: tools(rest.take("tools")?.unwrap_or_default())?,
-            tool_choice: rest.take("tool_choice")?.map(tool_choice).transpose()?,
+            tool_choice: choice.transpose()?,
+            tools,
+            web_search: web_search.or(search_options.map(|_| WebSearch::default())),
             stops: rest.take("stop")?.map_or(Ok(Vec::new()), stops)?,
             format: rest.take("response_format")?.map_or(Ok(ResponseFormat::Text), format)?,
             effort: rest.take("reasoning_effort")?,
+            end_user_field: if users.1.is_some() { "safety_identifier" } else { "user" },
             end_user: users.1.or(users.0).filter(|user| !user.is_empty()),
-            unknown_fields,
+            ignored,
             rest,
         })
     }
 
-    /// Returns the names of all fields that were not consumed.
-    pub(crate) fn ignored_fields(&self) -> impl Iterator<Item = &str> {
-        self.unknown_fields.iter().map(String::as_str).chain(self.rest.remaining())
+    /// Checks whether an image has a resolution setting, which only OpenAI's APIs take.
+    pub(crate) fn has_image_detail(&mut self) -> bool {
+        let mut parts = self.turns.iter_mut().flat_map(Turn::parts);
+        parts.any(|part| matches!(part, Part::Image { detail: Some(_), .. }))
+    }
+
+    /// Records a field as ignored if it is present.
+    pub(crate) fn ignore_if(&mut self, is_present: bool, field: &str) {
+        self.ignored.extend(is_present.then(|| field.to_owned()));
+    }
+
+    /// Returns the names of all fields that were dropped or not consumed.
+    pub(crate) fn ignored_fields(&self) -> Vec<String> {
+        self.ignored.iter().map(String::as_str).chain(self.rest.remaining()).map(str::to_owned).collect()
     }
 }
 
 #[derive(Deserialize)]
 struct WireCall<'a> {
-    #[serde(borrow)]
-    id: Cow<'a, str>,
+    #[serde(borrow, default)]
+    id: Option<&'a RawValue>,
     #[serde(borrow, default)]
     function: Option<WireFunction<'a>>,
     #[serde(borrow, default)]
     extra_content: Option<&'a RawValue>,
+    #[serde(borrow, default)]
+    cache_control: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize)]
@@ -177,84 +197,79 @@ struct WireFunction<'a> {
     #[serde(borrow)]
     name: Cow<'a, str>,
     #[serde(default)]
-    arguments: String,
+    namespace: Option<Cow<'a, str>>,
+    #[serde(default)]
+    arguments: Option<String>,
 }
 
 fn turn<'a>(
     mut message: ObjectReader<'a>,
-    unknown_fields: &mut BTreeSet<String>,
+    ignored: &mut BTreeSet<String>,
 ) -> Result<Turn<'a>, Untranslatable> {
     let role =
         message.take::<Cow<'a, str>>("role")?.ok_or(Untranslatable::Unreadable { field: "messages" })?;
-    let content = message.take::<&RawValue>("content")?;
-    let mut parts = content.map_or(Ok(Vec::new()), |content| parts_of(content, unknown_fields))?;
+    let mut parts =
+        message.take_raw("content").map_or(Ok(Vec::new()), |content| parts_of(content, ignored))?;
+    parts.extend(message.take_raw("refusal").and_then(Text::of).map(Part::Text));
+    parts.extend(message.take_raw("cache_control").map(Part::CacheMark));
     let turn = match &*role {
         "system" | "developer" => Turn::System(parts),
         "user" => Turn::User(parts),
-        "assistant" => {
-            parts.extend(message.take::<&RawValue>("refusal")?.and_then(string_value).map(Part::text));
-            // LiteLLM and compatible clients send the model's reasoning back in this field.
-            let thoughts: Vec<&RawValue> = message.take("thinking_blocks")?.unwrap_or_default();
-            // The same reasoning without signatures, which no provider needs back.
-            message.take::<&RawValue>("reasoning_content")?;
-            let calls: Vec<WireCall<'a>> = message.take("tool_calls")?.unwrap_or_default();
-            let calls = calls.into_iter().map(call).collect::<Result<_, _>>()?;
-            // `extra_content` is the name in Google's OpenAI-compatible API.
-            Turn::Assistant { thoughts, parts, calls, extra: message.take("extra_content")? }
-        }
+        "assistant" => Turn::Assistant(assistant(&mut message, parts)?),
         "tool" => {
-            let call = message.take::<&RawValue>("tool_call_id")?.and_then(string_value);
+            let call = message.take_raw("tool_call_id").and_then(string_value);
             let call = call.ok_or(Untranslatable::Unreadable { field: "messages.tool_call_id" })?;
-            Turn::Tool { call, parts, is_error: message.take("is_error")?.unwrap_or(false) }
+            Turn::Tool(ToolResult { call, parts, is_error: message.take("is_error")?.unwrap_or(false) })
         }
         _ => return Err(Untranslatable::Unsupported { field: "messages.role" }),
     };
-    unknown_fields.extend(message.remaining().map(|field| format!("messages.{field}")));
+    ignored.extend(message.remaining().map(|field| format!("messages.{field}")));
     Ok(turn)
 }
 
+fn assistant<'a>(
+    message: &mut ObjectReader<'a>,
+    parts: Vec<Part<'a>>,
+) -> Result<Assistant<'a>, Untranslatable> {
+    // The same reasoning without signatures, which no provider of another API needs back.
+    message.take_raw("reasoning_content");
+    let calls: Vec<WireCall<'a>> = message.take("tool_calls")?.unwrap_or_default();
+    let mut extras = calls.iter().map(|call| call.extra_content).chain([message.take_raw("extra_content")]);
+    let reasoning = ReasoningState {
+        // LiteLLM and compatible clients send the model's reasoning back in this field.
+        blocks: message.take("thinking_blocks")?.unwrap_or_default(),
+        signature: extras.find_map(|extra| thought_signature(extra?)),
+        ..ReasoningState::default()
+    };
+    Ok(Assistant { reasoning, parts, calls: calls.into_iter().map(call).collect::<Result<_, _>>()? })
+}
+
+/// Reads Gemini's signature from `extra_content`, where Google's OpenAI-compatible API puts it.
+fn thought_signature(extra: &RawValue) -> Option<String> {
+    let extra: serde_json::Value = serde_json::from_str(extra.get()).ok()?;
+    Some(extra.pointer("/google/thought_signature")?.as_str()?.to_owned())
+}
+
 fn call(wire: WireCall<'_>) -> Result<Call<'_>, Untranslatable> {
-    let function = wire.function.ok_or(Untranslatable::Unsupported { field: "messages.tool_calls" })?;
-    let arguments = if function.arguments.trim().is_empty() { "{}".to_owned() } else { function.arguments };
-    let unreadable = || Untranslatable::Unreadable { field: "messages.tool_calls.function.arguments" };
-    let arguments = RawValue::from_string(arguments).map_err(|_| unreadable())?;
-    if !arguments.get().starts_with('{') {
-        return Err(unreadable());
-    }
-    Ok(Call { id: wire.id, name: function.name, arguments, extra: wire.extra_content })
+    let WireFunction { name, namespace, arguments } =
+        wire.function.ok_or(Untranslatable::Unsupported { field: "messages.tool_calls" })?;
+    Ok(Call {
+        id: wire.id.and_then(string_value).unwrap_or_default(),
+        tool: ToolName { name, namespace },
+        arguments: arguments_object(&arguments.unwrap_or_default()),
+        cache: wire.cache_control,
+    })
 }
 
-#[derive(Deserialize)]
-struct WireTool<'a> {
-    #[serde(borrow, default)]
-    function: Option<Tool<'a>>,
-    #[serde(borrow, default)]
-    cache_control: Option<&'a RawValue>,
-}
-
-fn tools(wire: Vec<WireTool<'_>>) -> Result<Vec<Tool<'_>>, Untranslatable> {
-    // Hosted tools are specific to one provider and cannot be translated.
-    let functions: Option<_> = wire.into_iter().map(tool).collect();
-    functions.ok_or(Untranslatable::Unsupported { field: "tools" })
-}
-
-fn tool(WireTool { function, cache_control }: WireTool<'_>) -> Option<Tool<'_>> {
-    Some(Tool { cache: cache_control, ..function? })
-}
-
-fn tool_choice(value: &RawValue) -> Result<ToolChoice<'_>, Untranslatable> {
-    #[derive(Deserialize)]
-    struct NamedChoice<'a> {
-        #[serde(borrow)]
-        function: Tool<'a>,
-    }
-    match value.get() {
-        r#""auto""# => Ok(ToolChoice::Auto),
-        r#""none""# => Ok(ToolChoice::None),
-        r#""required""# => Ok(ToolChoice::Any),
-        other => serde_json::from_str::<NamedChoice<'_>>(other)
-            .map(|only| ToolChoice::Only(only.function.name))
-            .map_err(|_| Untranslatable::Unsupported { field: "tool_choice" }),
+/// Converts a call's arguments to an object. Invalid arguments, such as those truncated by the output limit,
+/// are wrapped in `INVALID_JSON`, as Anthropic's guide to tool streaming recommends.
+pub(crate) fn arguments_object(arguments: &str) -> Box<RawValue> {
+    let arguments = if arguments.trim().is_empty() { "{}" } else { arguments };
+    match serde_json::from_str::<Box<RawValue>>(arguments) {
+        Ok(object) if object.get().starts_with('{') => object,
+        Ok(_) | Err(_) => {
+            to_raw_value(&serde_json::json!({ "INVALID_JSON": arguments })).expect("a string serialises")
+        }
     }
 }
 
@@ -271,19 +286,14 @@ fn format(value: &RawValue) -> Result<ResponseFormat<'_>, Untranslatable> {
         #[serde(borrow, rename = "type")]
         kind: Cow<'a, str>,
         #[serde(borrow, default)]
-        json_schema: Option<WireSchema<'a>>,
-    }
-    #[derive(Deserialize)]
-    struct WireSchema<'a> {
-        #[serde(borrow)]
-        schema: &'a RawValue,
+        json_schema: Option<NamedSchema<'a>>,
     }
     let unreadable = || Untranslatable::Unreadable { field: "response_format" };
     let wire: WireFormat<'_> = serde_json::from_str(value.get()).map_err(|_| unreadable())?;
     match (&*wire.kind, wire.json_schema) {
         ("text", _) => Ok(ResponseFormat::Text),
         ("json_object", _) => Ok(ResponseFormat::Json),
-        ("json_schema", Some(named)) => Ok(ResponseFormat::Schema(named.schema)),
+        ("json_schema", Some(named)) => Ok(ResponseFormat::Schema(named)),
         ("json_schema", None) => Err(unreadable()),
         (_, _) => Err(Untranslatable::Unsupported { field: "response_format" }),
     }

@@ -84,6 +84,9 @@ impl ChatRequest {
     ) -> Result<Tokens, Unbounded> {
         let counter = BodyCounter { body: self.native().1, media: &self.features().media_spans, count };
         let tokens = counter.request(|name, value| counter.field(name, value));
+        // The count is of the client's body, while the bound by bytes is of its translation.
+        let added = if self.is_translated() { self.features().translated_tool_tokens } else { 0 };
+        let tokens = tokens.saturating_add(Tokens::new(added));
         self.with_media(tokens.min(self.text_bound()), model)
     }
 }

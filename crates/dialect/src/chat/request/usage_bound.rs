@@ -8,6 +8,7 @@ use super::billable_features::Features;
 use super::billable_features::hosted_tools::{Calls, HostedTool};
 use super::cap_thinking_and_tools::THINKING_BUDGET_MIN;
 use super::cost_bound_options::BoundOptions;
+use super::destination::RESPONSES_OUTPUT_MIN;
 use super::prompt_token_bound::ModelBounds;
 use super::unbounded_cost::Unbounded;
 use crate::api::client_api::ClientApi;
@@ -18,9 +19,6 @@ use std::sync::LazyLock;
 
 /// OpenAI limits the results of its web search to this many tokens, whatever the model's context window.
 const OPENAI_SEARCH_CONTEXT: Tokens = Tokens::new(131_072);
-
-/// The smallest `max_output_tokens` that the Responses API accepts.
-const RESPONSES_OUTPUT_MIN: u64 = 16;
 
 /// The most that all runs of the model for one request can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,8 +72,7 @@ impl ChatRequest {
     pub(super) fn unbounded_feature(&self) -> Option<(Unbounded, String)> {
         let features = self.features();
         let unlimited = || {
-            let hosted =
-                features.hosted.iter().find(|hosted| self.bound_options.calls_of(hosted.calls).is_none())?;
+            let hosted = self.hosted_tools().find(|hosted| self.calls_of(hosted).is_none())?;
             Some((Unbounded::UnlimitedCalls, hosted.field.clone()))
         };
         let searching = || {
@@ -113,19 +110,17 @@ impl ChatRequest {
             .map(|(_, field)| field)
     }
 
-    /// Checks whether the request declares a hosted tool.
+    /// Checks whether the request sends the provider a hosted tool.
     #[must_use]
     pub fn has_hosted_tools(&self) -> bool {
-        !self.features().hosted.is_empty()
+        self.hosted_tools().next().is_some()
     }
 
     /// Returns the highest call limit that the gateway adds or lowers, if it changes any.
     #[must_use]
     pub fn imposed_calls(&self) -> Option<u32> {
-        let imposed = self.features().hosted.iter().filter_map(|hosted| match hosted.calls {
-            Calls::Adjustable(stated) => {
-                self.bound_options.calls_of(hosted.calls).filter(|sent| Some(*sent) != stated)
-            }
+        let imposed = self.hosted_tools().filter_map(|hosted| match hosted.calls {
+            Calls::Adjustable(stated) => self.calls_of(hosted).filter(|sent| Some(*sent) != stated),
             Calls::Fixed(_) => None,
         });
         imposed.max()
@@ -197,6 +192,7 @@ impl ChatRequest {
             // A lowered limit leaves three quarters for thinking.
             (true, _) => THINKING_BUDGET_MIN.div_ceil(3) * 4,
             (false, ClientApi::Responses) => RESPONSES_OUTPUT_MIN,
+            (false, _) if self.uses_responses_api() => RESPONSES_OUTPUT_MIN,
             (false, _) => 1,
         })
     }
@@ -214,11 +210,11 @@ impl ChatRequest {
     ) -> UsageBound {
         let (features, rules) = (self.features(), self.bound_options.rules);
         let (calls, tool_calls) = self.most_calls();
-        let is_messages = self.native().0 == ClientApi::Anthropic;
+        let is_messages = self.hosted_api() == ClientApi::Anthropic;
         // Anthropic runs the model once more after it rejects a call beyond `max_uses`.
         let reruns = calls + u64::from(is_messages && calls > 0);
         // The Responses API limits the output of all runs together.
-        let limited_runs = if self.native().0 == ClientApi::Responses { 1 } else { 1 + reruns };
+        let limited_runs = if self.hosted_api() == ClientApi::Responses { 1 } else { 1 + reruns };
         let hidden_runs = u64::from(features.has_hidden_pass);
         let reasoning = match (rules.reasons_beyond_limit, features.reasoning_max) {
             (false, _) => Tokens::ZERO,
@@ -244,9 +240,9 @@ impl ChatRequest {
         let searches = self.bound_options.rules.unasked_searches;
         let mut billed = ToolCalls::NONE.plus(domain::HostedTool::WebSearch, searches);
         let mut total = 0_u64;
-        for hosted in &self.features().hosted {
-            let calls = self.bound_options.calls_of(hosted.calls).unwrap_or_default();
-            let is_shared = self.native().0 == ClientApi::Responses;
+        for hosted in self.hosted_tools() {
+            let calls = self.calls_of(hosted).unwrap_or_default();
+            let is_shared = self.hosted_api() == ClientApi::Responses;
             total = if is_shared { total.max(calls.into()) } else { total.saturating_add(calls.into()) };
             billed = match hosted.tool {
                 HostedTool::WebSearch => billed.plus(domain::HostedTool::WebSearch, calls),
@@ -263,7 +259,7 @@ impl ChatRequest {
             .bound_options
             .tool_result_tokens
             .map_or(Tokens::new(u64::MAX), |each| each.saturating_mul(calls));
-        let of_tool = |tool| match (tool, self.native().0) {
+        let of_tool = |tool| match (tool, self.hosted_api()) {
             // It loads only definitions that the first prompt's bound already covers.
             (HostedTool::ToolSearch, _) => Tokens::ZERO,
             (HostedTool::WebSearch, ClientApi::Responses) => assumed.min(OPENAI_SEARCH_CONTEXT),
@@ -271,7 +267,7 @@ impl ChatRequest {
                 assumed
             }
         };
-        let declared = self.features().hosted.iter().map(|hosted| of_tool(hosted.tool));
+        let declared = self.hosted_tools().map(|hosted| of_tool(hosted.tool));
         declared
             .chain((self.bound_options.rules.unasked_searches > 0).then_some(assumed))
             .max()

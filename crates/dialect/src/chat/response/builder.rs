@@ -31,9 +31,9 @@ struct Choice<'a> {
 /// A finish reason in OpenAI's terms.
 ///
 /// If the provider's reason is more specific, it is added in OpenRouter's field `native_finish_reason`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct FinishReason {
-    pub(super) finish_reason: &'static str,
+    pub(crate) finish_reason: Cow<'static, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) native_finish_reason: Option<&'static str>,
 }
@@ -41,12 +41,17 @@ pub(crate) struct FinishReason {
 impl FinishReason {
     /// The finish at one of the client's stop sequences. OpenAI reports it as `stop`, like a normal end.
     pub(crate) const STOP_SEQUENCE: Self =
-        Self { finish_reason: "stop", native_finish_reason: Some("stop_sequence") };
+        Self { finish_reason: Cow::Borrowed("stop"), native_finish_reason: Some("stop_sequence") };
+
+    /// Keeps a reason that OpenAI lacks under the provider's name, so that no client takes it for a normal end.
+    pub(crate) fn other(reason: &str) -> Self {
+        Self { finish_reason: reason.to_ascii_lowercase().into(), native_finish_reason: None }
+    }
 }
 
 impl From<&'static str> for FinishReason {
     fn from(finish_reason: &'static str) -> Self {
-        Self { finish_reason, native_finish_reason: None }
+        Self { finish_reason: finish_reason.into(), native_finish_reason: None }
     }
 }
 
@@ -56,7 +61,12 @@ pub(crate) struct ResponseBuilder<'a> {
     role: &'static str,
     pub(crate) content: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) refusal: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) reasoning_content: String,
+    /// The reasoning items of the Responses API.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) reasoning_details: Vec<Box<RawValue>>,
     /// Signed reasoning, which the client must send back with its next request.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) thinking_blocks: Vec<Cow<'a, RawValue>>,
@@ -69,7 +79,9 @@ impl Default for ResponseBuilder<'_> {
         Self {
             role: "assistant",
             content: None,
+            refusal: String::new(),
             reasoning_content: String::new(),
+            reasoning_details: Vec::new(),
             thinking_blocks: Vec::new(),
             tool_calls: Vec::new(),
         }

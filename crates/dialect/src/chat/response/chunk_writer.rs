@@ -6,6 +6,8 @@ use super::usage_builder::UsageBuilder;
 use crate::wire::error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{DONE, write_event, write_json_event, write_keep_alive};
 use serde::Serialize;
+use serde_json::value::RawValue;
+use std::borrow::Cow;
 
 /// A writer of one stream's chunks, with their shared metadata and the state of tool calls.
 #[derive(Debug)]
@@ -15,6 +17,8 @@ pub(crate) struct ChunkWriter {
     n_calls: u64,
     /// Whether the last tool call has no arguments yet.
     lacks_arguments: bool,
+    /// Whether the open block is a tool call for the client. A hosted tool's input streams the same way.
+    is_in_call: bool,
 }
 
 #[derive(Serialize)]
@@ -34,7 +38,7 @@ struct Chunk<'a> {
 struct Choice<'a> {
     index: u64,
     delta: ChunkDelta<'a>,
-    finish_reason: Option<&'static str>,
+    finish_reason: Option<Cow<'static, str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     native_finish_reason: Option<&'static str>,
 }
@@ -47,7 +51,11 @@ pub(crate) struct ChunkDelta<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     content: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    refusal: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     reasoning_content: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reasoning_details: Option<[&'a RawValue; 1]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     thinking_blocks: Option<[ThinkingBlock<'a>; 1]>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,6 +65,15 @@ pub(crate) struct ChunkDelta<'a> {
 impl<'a> ChunkDelta<'a> {
     pub(crate) fn text(text: &'a str) -> Self {
         Self { content: Some(text), ..Self::default() }
+    }
+
+    pub(crate) fn refusal(text: &'a str) -> Self {
+        Self { refusal: Some(text), ..Self::default() }
+    }
+
+    /// Creates a delta with a finished reasoning item of the Responses API.
+    pub(crate) fn reasoning_details(item: &'a RawValue) -> Self {
+        Self { reasoning_details: Some([item]), ..Self::default() }
     }
 
     /// Creates a delta of visible reasoning that the provider does not need back.
@@ -87,7 +104,7 @@ impl<'a> ChunkDelta<'a> {
 
 impl ChunkWriter {
     pub(crate) const fn new(metadata: ResponseMetadata) -> Self {
-        Self { metadata, n_calls: 0, lacks_arguments: false }
+        Self { metadata, n_calls: 0, lacks_arguments: false, is_in_call: false }
     }
 
     /// Checks whether the stream has a tool call.
@@ -108,12 +125,15 @@ impl ChunkWriter {
     /// Writes the start of a tool call.
     pub(crate) fn begin_tool_call(&mut self, id: &str, name: &str, into: &mut Vec<u8>) {
         let call = Call { index: Some(self.n_calls), ..Call::complete(id.into(), name.into(), "".into()) };
-        (self.n_calls, self.lacks_arguments) = (self.n_calls + 1, true);
+        (self.n_calls, self.lacks_arguments, self.is_in_call) = (self.n_calls + 1, true, true);
         self.write_delta(ChunkDelta { tool_calls: Some([call]), ..ChunkDelta::default() }, into);
     }
 
-    /// Appends to the arguments of the last tool call.
+    /// Appends to the arguments of the open tool call, if there is one.
     pub(crate) fn write_arguments(&mut self, arguments: &str, into: &mut Vec<u8>) {
+        if !self.is_in_call {
+            return write_keep_alive(into);
+        }
         self.lacks_arguments &= arguments.is_empty();
         let function = Function { name: None, arguments: arguments.into() };
         let call = Call { index: Some(self.n_calls.saturating_sub(1)), id: None, kind: None, function };
@@ -125,7 +145,18 @@ impl ChunkWriter {
     /// Some providers send no arguments for a call that has none. OpenAI's clients parse them as JSON, so
     /// this writes `{}`.
     pub(crate) fn end_part(&mut self, into: &mut Vec<u8>) {
-        if self.lacks_arguments { self.write_arguments("{}", into) } else { write_keep_alive(into) }
+        self.end_call("", into);
+    }
+
+    /// Ends a content block. `arguments` are written if it is a tool call that has streamed none.
+    pub(crate) fn end_call(&mut self, arguments: &str, into: &mut Vec<u8>) {
+        let arguments = if arguments.is_empty() { "{}" } else { arguments };
+        if self.lacks_arguments {
+            self.write_arguments(arguments, into)
+        } else {
+            write_keep_alive(into)
+        }
+        self.is_in_call = false;
     }
 
     /// Writes the finish reason.
@@ -142,11 +173,19 @@ impl ChunkWriter {
         into.extend_from_slice(DONE);
     }
 
+    /// Returns the JSON of a chunk without choices.
+    pub(crate) fn empty_chunk(&self) -> Vec<u8> {
+        serde_json::to_vec(&self.build(&[], None)).expect("strings and numbers always serialise")
+    }
+
     fn chunk(&self, choices: &[Choice<'_>], usage: Option<UsageBuilder>, into: &mut Vec<u8>) {
+        write_event(&self.build(choices, usage), into);
+    }
+
+    fn build<'a>(&'a self, choices: &'a [Choice<'a>], usage: Option<UsageBuilder>) -> Chunk<'a> {
         let ResponseMetadata { id, model, created } = &self.metadata;
         let service_tier = usage.and_then(|usage| usage.tier);
-        let object = "chat.completion.chunk";
-        write_event(&Chunk { id, object, created: *created, model, choices, usage, service_tier }, into);
+        Chunk { id, object: "chat.completion.chunk", created: *created, model, choices, usage, service_tier }
     }
 }
 

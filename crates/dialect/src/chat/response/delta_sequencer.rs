@@ -5,7 +5,7 @@
 //! pass at once.
 
 use super::decode_message_content::non_empty;
-use super::full_decode::{CallDelta, ParsedDelta};
+use super::full_decode::{CallDelta, CalledTool, ParsedDelta, call_id};
 use super::provider_error::ProviderError;
 use std::collections::VecDeque;
 use std::mem;
@@ -22,7 +22,7 @@ pub(crate) enum Fragment {
     /// Any content except tool calls.
     Content(ParsedDelta),
     /// The start of a tool call, with its arguments so far.
-    Call { id: String, name: String, arguments: String },
+    Call { id: String, tool: CalledTool, arguments: String },
     /// More arguments of the open call. No other fragment comes between a call and its arguments.
     Arguments(String),
 }
@@ -30,6 +30,8 @@ pub(crate) enum Fragment {
 /// The tool calls of one stream, and the deltas queued behind them.
 #[derive(Debug, Default)]
 pub(crate) struct DeltaSequencer {
+    /// The response's id, from which a call without an id gets one.
+    pub(crate) response_id: String,
     calls: Vec<Call>,
     /// The call that is being sent to the client.
     open: Option<usize>,
@@ -49,7 +51,7 @@ enum Queued {
 struct Call {
     index: Option<u64>,
     id: String,
-    name: String,
+    tool: CalledTool,
     /// Empty once the call has been emitted.
     arguments: String,
     nesting: Nesting,
@@ -60,7 +62,7 @@ impl Call {
     /// Checks whether a delta continues this call. Some providers omit `index`, or use one for all calls.
     fn is_continued_by(&self, index: Option<u64>, id: &str, name: &str) -> bool {
         let is_same = if id.is_empty() || self.id.is_empty() {
-            let is_next = self.nesting.is_closed && !self.name.is_empty() && name != self.name;
+            let is_next = self.nesting.is_closed && !self.tool.name.is_empty() && name != self.tool.name;
             name.is_empty() || (index.is_some() && !is_next)
         } else {
             id == self.id
@@ -107,13 +109,13 @@ impl DeltaSequencer {
     }
 
     fn add_call_delta(&mut self, delta: CallDelta) -> Result<Option<Fragment>, ProviderError> {
-        let fields = [delta.id, delta.function.name, delta.function.arguments].map(Option::unwrap_or_default);
-        if fields.iter().all(String::is_empty) {
+        let ([id, arguments], tool) =
+            ([delta.id, delta.function.arguments].map(Option::unwrap_or_default), delta.function.tool);
+        if id.is_empty() && tool.name.is_empty() && arguments.is_empty() {
             return Ok(None);
         }
-        let [id, name, arguments] = fields;
         let number =
-            self.find_continued(delta.index, &id, &name).unwrap_or_else(|| self.begin(delta.index, id));
+            self.find_continued(delta.index, &id, &tool.name).unwrap_or_else(|| self.begin(delta.index, id));
         let call = &mut self.calls[number];
         if call.nesting.is_closed && !arguments.trim().is_empty() {
             return Err(ProviderError::of_stream("the provider continued a tool call that was complete"));
@@ -124,9 +126,9 @@ impl DeltaSequencer {
             return Ok(non_empty(Some(arguments)).map(Fragment::Arguments));
         }
         if !call.is_emitted {
-            if call.name.is_empty() {
-                self.held_bytes += name.len();
-                call.name = name;
+            if call.tool.name.is_empty() {
+                self.held_bytes += tool.name.len();
+                call.tool = tool;
             }
             call.arguments.push_str(&arguments);
         }
@@ -150,7 +152,7 @@ impl DeltaSequencer {
 
     /// Dequeues the oldest entry, unless it is a call that has no name yet.
     fn release(&mut self) -> Option<Fragment> {
-        if matches!(self.queue.front()?, Queued::Call(number) if self.calls[*number].name.is_empty()) {
+        if matches!(self.queue.front()?, Queued::Call(number) if self.calls[*number].tool.name.is_empty()) {
             return None;
         }
         Some(match self.queue.pop_front()? {
@@ -162,8 +164,8 @@ impl DeltaSequencer {
             Queued::Call(number) => {
                 let call = &mut self.calls[number];
                 (self.open, call.is_emitted) = (Some(number), true);
-                let (name, arguments) = (call.name.clone(), mem::take(&mut call.arguments));
-                Fragment::Call { id: call.id.clone(), name, arguments }
+                let (tool, arguments) = (call.tool.clone(), mem::take(&mut call.arguments));
+                Fragment::Call { id: call_id(call.id.clone(), &self.response_id, number), tool, arguments }
             }
         })
     }
@@ -218,9 +220,9 @@ mod tests {
         sequencer.feed(call(0, "{}")).unwrap();
         let next = r#"{"tool_calls":[{"index":0,"function":{"name":"g","arguments":"{}"}}]}"#;
         let emitted = sequencer.feed(serde_json::from_str(next).unwrap()).unwrap();
-        assert!(matches!(&emitted[..], [Fragment::Call { name, .. }] if name == "g"), "{emitted:?}");
+        assert!(matches!(&emitted[..], [Fragment::Call { tool, .. }] if tool.name == "g"), "{emitted:?}");
         let emitted = sequencer.feed(call(0, "{}")).unwrap();
-        assert!(matches!(&emitted[..], [Fragment::Call { name, .. }] if name == "f"), "{emitted:?}");
+        assert!(matches!(&emitted[..], [Fragment::Call { tool, .. }] if tool.name == "f"), "{emitted:?}");
         // This may be a repeat of the same call, which must not run twice.
         sequencer.feed(call(0, "{}")).unwrap_err();
     }

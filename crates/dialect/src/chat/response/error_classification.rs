@@ -14,8 +14,11 @@ pub enum RejectionReason {
     ContentPolicy,
 }
 
+/// OpenAI's code for an exceeded context window, on which its clients shorten a conversation.
+pub(crate) const CONTEXT_LENGTH_EXCEEDED: &str = "context_length_exceeded";
+
 const CONTEXT_WINDOW_CODES: [&str; 3] =
-    ["context_length_exceeded", "exceed_context_size_error", "model_max_prompt_tokens_exceeded"];
+    [CONTEXT_LENGTH_EXCEEDED, "exceed_context_size_error", "model_max_prompt_tokens_exceeded"];
 
 /// Lower-case message fragments of providers that have no code for an exceeded context window.
 const CONTEXT_WINDOW_PHRASES: [&str; 15] = [
@@ -92,6 +95,15 @@ impl ProviderError {
         let codes = [&self.code, &self.kind];
         codes.into_iter().flatten().any(|code| UNPAID_CODES.contains(&&**code))
             || UNPAID_MESSAGES.iter().any(matches_message)
+    }
+
+    /// Returns the message. If the context window was exceeded and it lacks the `wording` of the client's API, it
+    /// gets `subject` and `wording` in front.
+    pub(crate) fn message_for_overflow(&self, subject: &str, wording: &str) -> String {
+        if self.rejection_reason() != Some(RejectionReason::ContextWindow) || self.message.contains(wording) {
+            return self.message.clone();
+        }
+        format!("{subject}{wording}: {}", self.message)
     }
 
     /// Returns the reason for the rejection, if another model might accept the request.

@@ -2,6 +2,8 @@
 
 use super::decode_message_content::MessageContent;
 use super::provider_error::ProviderError;
+use crate::chat::reasoning_token::is_token;
+use crate::chat::request::decode_tools::CallForm;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
@@ -62,9 +64,25 @@ pub(crate) struct Call {
 
 #[derive(Deserialize)]
 pub(crate) struct Function {
-    pub(crate) name: String,
+    #[serde(flatten)]
+    pub(crate) tool: CalledTool,
     #[serde(default, deserialize_with = "null_as_default")]
     pub(crate) arguments: String,
+}
+
+/// The tool that a call is for, as the client declared it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub(crate) struct CalledTool {
+    #[serde(deserialize_with = "null_as_default")]
+    pub(crate) name: String,
+    pub(crate) namespace: Option<String>,
+    pub(crate) call_form: CallForm,
+}
+
+/// Returns a call's id. If the provider sent none, makes one from the response's id and the call's index.
+pub(crate) fn call_id(id: String, response_id: &str, index: usize) -> String {
+    if id.is_empty() { format!("call_{:08x}_{index}", crc32fast::hash(response_id.as_bytes())) } else { id }
 }
 
 /// A chunk of a stream.
@@ -116,7 +134,7 @@ pub(crate) struct ParsedDelta {
     pub(crate) tool_calls: Option<Vec<CallDelta>>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 pub(crate) struct ThinkingDelta {
     #[serde(default)]
     pub(crate) signature: Option<String>,
@@ -138,8 +156,8 @@ pub(crate) struct CallDelta {
 
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct FunctionDelta {
-    #[serde(default)]
-    pub(crate) name: Option<String>,
+    #[serde(flatten)]
+    pub(crate) tool: CalledTool,
     #[serde(default)]
     pub(crate) arguments: Option<String>,
 }
@@ -164,7 +182,25 @@ impl<'a> Chunk<'a> {
     }
 }
 
+impl Message<'_> {
+    /// Returns the reasoning token, which is the signature of the last thinking block.
+    pub(crate) fn reasoning_token(&self) -> Option<String> {
+        serde_json::from_str::<ThinkingDelta>(self.thinking_blocks.as_ref()?.last()?.get()).ok()?.token()
+    }
+}
+
+impl ThinkingDelta {
+    fn token(self) -> Option<String> {
+        self.signature.filter(|signature| is_token(signature))
+    }
+}
+
 impl ParsedDelta {
+    /// Removes the reasoning token.
+    pub(crate) fn take_reasoning_token(&mut self) -> Option<String> {
+        self.thinking_blocks.take()?.pop()?.token()
+    }
+
     /// Checks whether the delta's tokens belong to the text.
     ///
     /// An empty delta counts too, because its tokens may be only part of a character.

@@ -33,7 +33,9 @@ impl ErrorResponse {
                 .find_map(|name| kind_of(name))
                 .unwrap_or("api_error"),
         };
-        Self { kind: "error", error: ErrorDetail { kind, message: error.message, code: error.code } }
+        // Claude Code compacts a conversation only on these words.
+        let message = error.message_for_overflow("", "prompt is too long");
+        Self { kind: "error", error: ErrorDetail { kind, message, code: error.code } }
     }
 }
 

@@ -1,8 +1,10 @@
 //! Decodes the messages and content blocks of a Messages API request.
 
+use super::tools::decode_tool;
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
-use crate::clients::decode_target::{DecodeTarget, IgnoredFields};
+use crate::clients::unsupported_fields::{Losses, ToolList};
 use crate::wire::json_scan::string_value;
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -10,193 +12,216 @@ use std::borrow::Cow;
 
 const CONTENT: &str = "messages.content";
 
+/// The start of the line that Claude Code puts before its system prompt, as JSON. The line is for Anthropic,
+/// and differs in every request.
+pub(crate) const BILLING_LINE: &str = "\"x-anthropic-billing-header:";
+
 /// A content block of any type.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Block<'a> {
-    #[serde(rename = "type")]
-    kind: String,
-    #[serde(borrow, default)]
+    #[serde(borrow, rename = "type")]
+    kind: Cow<'a, str>,
+    #[serde(borrow)]
     text: Option<&'a RawValue>,
-    #[serde(borrow, default)]
-    source: Option<Source<'a>>,
-    #[serde(borrow, default)]
+    /// An object, except in a search result.
+    #[serde(borrow)]
+    source: Option<&'a RawValue>,
+    #[serde(borrow)]
     title: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     id: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow, alias = "tool_name")]
     name: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     input: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     tool_use_id: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     content: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
+    tool: Option<&'a RawValue>,
+    #[serde(borrow)]
+    definition: Option<&'a RawValue>,
+    #[serde(borrow)]
     cache_control: Option<&'a RawValue>,
-    #[serde(default)]
-    is_error: bool,
+    #[serde(borrow)]
+    context: Option<&'a RawValue>,
+    #[serde(borrow)]
+    citations: Option<&'a RawValue>,
+    is_error: Option<bool>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Source<'a> {
     #[serde(rename = "type")]
     kind: String,
-    #[serde(default)]
     media_type: String,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     data: Option<&'a RawValue>,
-    #[serde(default)]
+    #[serde(borrow)]
+    content: Option<&'a RawValue>,
     url: String,
 }
 
-/// Decodes the system prompt into a system message.
-pub(super) fn decode_system<'a>(
-    content: &'a RawValue,
-    ignored: &mut IgnoredFields,
-) -> Result<Message<'a>, Untranslatable> {
-    let content = Content::of(decode_parts(content, ignored)?);
-    Ok(Message { role: "system", content, ..Message::default() })
+/// A decoder for the system prompt and the messages.
+#[derive(Default)]
+pub(super) struct MessageDecoder<'a> {
+    pub(super) messages: Vec<Message<'a>>,
+    /// The tools of the request, to which a message may add.
+    pub(super) tools: ToolList<'a>,
+    pub(super) losses: Losses,
 }
 
-/// Decodes one message and appends it. Its tool results become separate messages, which come first.
-pub(super) fn decode_message<'a>(
-    raw: &'a RawValue,
-    ignored: &mut IgnoredFields,
-    out: &mut Vec<Message<'a>>,
-) -> Result<(), Untranslatable> {
-    #[derive(Deserialize)]
-    struct InputMessage<'a> {
-        role: String,
-        #[serde(borrow)]
-        content: &'a RawValue,
+impl<'a> MessageDecoder<'a> {
+    pub(super) fn system(&mut self, content: &'a RawValue) -> Result<(), Untranslatable> {
+        let mut parts = self.parts(content)?;
+        parts.retain(|part| !matches!(part, Part::Text { text: Text::Raw(raw), .. } if raw.get().starts_with(BILLING_LINE)));
+        self.push("system", parts);
+        Ok(())
     }
-    let unreadable = |_| Untranslatable::Unreadable { field: "messages" };
-    let InputMessage { role, content } = serde_json::from_str(raw.get()).map_err(unreadable)?;
-    match role.as_str() {
-        "assistant" => out.push(decode_assistant(content, ignored)?),
-        "system" => out.push(decode_system(content, ignored)?),
-        "user" => decode_user(content, ignored, out)?,
-        _ => return Err(Untranslatable::Unreadable { field: "messages.role" }),
+
+    pub(super) fn message(&mut self, message: InputMessage<'a>) -> Result<(), Untranslatable> {
+        match (&*message.role, Text::of(message.content)) {
+            ("system", _) => self.system(message.content)?,
+            ("user", Some(text)) => self.push("user", vec![Part::text(text)]),
+            ("assistant", Some(text)) => self.push("assistant", vec![Part::text(text)]),
+            ("user", None) => self.user(message.content)?,
+            ("assistant", None) => self.assistant(message.content)?,
+            (_, _) => return Err(Untranslatable::Unreadable { field: "messages.role" }),
+        }
+        Ok(())
     }
-    Ok(())
+
+    fn push(&mut self, role: &'static str, parts: Vec<Part<'a>>) {
+        if !parts.is_empty() {
+            self.messages.push(Message { role, content: Content::of(parts), ..Message::default() });
+        }
+    }
+
+    /// Decodes a user message. Its tool results become separate messages, which come first.
+    fn user(&mut self, content: &'a RawValue) -> Result<(), Untranslatable> {
+        let mut parts = Vec::new();
+        for raw in list(content)? {
+            let block = block(raw)?;
+            if block.kind != "tool_result" {
+                self.add_part(raw, &block, &mut parts)?;
+                continue;
+            }
+            let result = block.content.map_or(Ok(Vec::new()), |content| self.parts(content))?;
+            self.messages.push(Message {
+                role: "tool",
+                content: Content::of(result),
+                tool_call_id: block.tool_use_id.and_then(string_value),
+                is_error: block.is_error.unwrap_or(false),
+                cache_control: block.cache_control,
+                ..Message::default()
+            });
+        }
+        self.push("user", parts);
+        Ok(())
+    }
+
+    fn assistant(&mut self, content: &'a RawValue) -> Result<(), Untranslatable> {
+        let (mut message, mut parts) = (Message { role: "assistant", ..Message::default() }, Vec::new());
+        for raw in list(content)? {
+            let block = block(raw)?;
+            match &*block.kind {
+                "thinking" | "redacted_thinking" => message.thinking_blocks.push(Cow::Borrowed(raw)),
+                "tool_use" => message.tool_calls.push(call(&block)?),
+                // The work of a hosted tool. The text that follows has what the model made of it.
+                kind if kind.ends_with("_tool_use") || kind.ends_with("_tool_result") => {
+                    self.losses.ignore_if(true, &format!("{CONTENT}.{kind}"));
+                }
+                _ => self.add_part(raw, &block, &mut parts)?,
+            }
+        }
+        self.messages.push(Message { content: Content::of(parts), ..message });
+        Ok(())
+    }
+
+    /// Decodes content, which is a string or a list of blocks.
+    fn parts(&mut self, content: &'a RawValue) -> Result<Vec<Part<'a>>, Untranslatable> {
+        if let Some(text) = Text::of(content) {
+            return Ok(vec![Part::text(text)]);
+        }
+        let mut parts = Vec::new();
+        list(content)?.into_iter().try_for_each(|raw| self.add_part(raw, &block(raw)?, &mut parts))?;
+        Ok(parts)
+    }
+
+    fn add_part(
+        &mut self,
+        raw: &'a RawValue,
+        block: &Block<'a>,
+        parts: &mut Vec<Part<'a>>,
+    ) -> Result<(), Untranslatable> {
+        let source: Source<'a> =
+            block.source.and_then(|raw| serde_json::from_str(raw.get()).ok()).unwrap_or_default();
+        self.losses.ignore_if(block.context.is_some(), "messages.content.context");
+        self.losses
+            .ignore_if(block.citations.is_some_and(|it| it.get() != "[]"), "messages.content.citations");
+        self.losses.ignore_if(block.title.is_some() && source.kind == "text", "messages.content.title");
+        let part = match (&*block.kind, source.content.or(block.content)) {
+            ("text", _) => block.text.and_then(Text::of).map(Part::text),
+            ("image", _) => {
+                source.to_url().map(|url| Part::image(ImageUrl { url: url.into(), detail: None }))
+            }
+            ("document" | "search_result", Some(content)) => {
+                let labels = [block.title, block.source].into_iter().flatten().filter_map(Text::of);
+                parts.extend(labels.map(Part::text).chain(self.parts(content)?));
+                parts.pop()
+            }
+            ("document", None) => document(&source, block.title),
+            ("tool_reference", _) => tool_notice(block.name, "now"),
+            (kind @ ("tool_addition" | "tool_removal"), _) => {
+                let tool = block.tool.map_or_else(|| Ok(Block::default()), self::block)?;
+                tool.definition.map(|definition| decode_tool(definition, &mut self.tools)).transpose()?;
+                let name = tool.name.or(tool.definition.map(self::block).transpose()?.and_then(|it| it.name));
+                tool_notice(name, if kind == "tool_addition" { "now" } else { "no longer" })
+            }
+            (_, _) => None,
+        };
+        parts.push(
+            part.map_or_else(
+                || self.losses.native_part(raw, CONTENT),
+                |part| part.marked(block.cache_control),
+            ),
+        );
+        Ok(())
+    }
 }
 
-fn decode_user<'a>(
+/// A message of the request.
+#[derive(Deserialize)]
+pub(super) struct InputMessage<'a> {
+    #[serde(borrow)]
+    role: Cow<'a, str>,
+    #[serde(borrow)]
     content: &'a RawValue,
-    ignored: &mut IgnoredFields,
-    out: &mut Vec<Message<'a>>,
-) -> Result<(), Untranslatable> {
-    if string_value(content).is_some() {
-        out.push(Message { role: "user", content: Content::Text(content), ..Message::default() });
-        return Ok(());
-    }
-    let mut parts = Vec::new();
-    for raw in list(content)? {
-        let block = block(raw)?;
-        if block.kind != "tool_result" {
-            parts.push(part(raw, &block, ignored)?);
-            continue;
-        }
-        let is_for_gateway = ignored.target == DecodeTarget::Gateway;
-        ignored.add_if(block.is_error && !is_for_gateway, "is_error");
-        let result = block.content.map_or(Ok(Vec::new()), |content| decode_parts(content, ignored))?;
-        // OpenAI's tool results hold only text, so other parts move to a user message.
-        let stays_in_result = |part: &Part<'_>| is_for_gateway || matches!(part, Part::Text { .. });
-        let (mut result_parts, user_parts): (Vec<_>, Vec<_>) = result.into_iter().partition(stays_in_result);
-        let cache_marker = ignored.keep_for_gateway("cache_control", block.cache_control);
-        if let Some(Part::Text { cache_control, .. }) = result_parts.last_mut() {
-            *cache_control = cache_control.or(cache_marker);
-        }
-        parts.extend(user_parts);
-        let content =
-            if result_parts.is_empty() { Content::Text(empty_string()) } else { Content::of(result_parts) };
-        out.push(Message {
-            role: "tool",
-            content,
-            tool_call_id: block.tool_use_id.and_then(string_value),
-            is_error: block.is_error && is_for_gateway,
-            ..Message::default()
-        });
-    }
-    if !parts.is_empty() {
-        out.push(Message { role: "user", content: Content::of(parts), ..Message::default() });
-    }
-    Ok(())
 }
 
-fn decode_assistant<'a>(
-    content: &'a RawValue,
-    ignored: &mut IgnoredFields,
-) -> Result<Message<'a>, Untranslatable> {
-    let mut message = Message { role: "assistant", ..Message::default() };
-    if string_value(content).is_some() {
-        return Ok(Message { content: Content::Text(content), ..message });
-    }
-    let mut parts = Vec::new();
-    for raw in list(content)? {
-        let block = block(raw)?;
-        match (block.kind.as_str(), ignored.target) {
-            ("thinking" | "redacted_thinking", DecodeTarget::Gateway) => message.thinking_blocks.push(raw),
-            // OpenAI's models cannot use another model's thinking blocks.
-            ("thinking" | "redacted_thinking", DecodeTarget::OpenAi(_)) => {}
-            ("tool_use", _) => message.tool_calls.push(call(&block)?),
-            _ => parts.push(part(raw, &block, ignored)?),
-        }
-    }
-    message.content = Content::of(parts);
-    Ok(message)
+/// Writes a block that loads or removes a tool as text.
+fn tool_notice<'a>(name: Option<&RawValue>, when: &str) -> Option<Part<'a>> {
+    Some(Part::text(format!("The tool {} is {when} available.", string_value(name?)?).into()))
 }
 
 fn call<'a>(block: &Block<'a>) -> Result<Call<'a>, Untranslatable> {
     let text = |value: Option<&'a RawValue>| {
         value.and_then(string_value).ok_or(Untranslatable::Unreadable { field: CONTENT })
     };
-    Ok(Call::new(text(block.id)?, text(block.name)?, block.input.map_or("{}", RawValue::get).into()))
-}
-
-/// Decodes content, which is a string or a list of blocks.
-fn decode_parts<'a>(
-    content: &'a RawValue,
-    ignored: &mut IgnoredFields,
-) -> Result<Vec<Part<'a>>, Untranslatable> {
-    if string_value(content).is_some() {
-        return Ok(vec![Part::text(content)]);
-    }
-    list(content)?.into_iter().map(|raw| part(raw, &block(raw)?, ignored)).collect()
-}
-
-fn part<'a>(
-    raw: &'a RawValue,
-    block: &Block<'a>,
-    ignored: &mut IgnoredFields,
-) -> Result<Part<'a>, Untranslatable> {
-    let cache_control = ignored.keep_for_gateway("cache_control", block.cache_control);
-    let known = match (block.kind.as_str(), &block.source) {
-        ("text", _) => block.text.map(|text| Part::Text { text, cache_control }),
-        ("image", Some(source)) => source
-            .to_url()
-            .map(|url| Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: None } }),
-        ("document", Some(source)) => document(source, block.title),
-        _ => None,
-    };
-    match (known, ignored.target) {
-        (Some(part), _) => Ok(part),
-        (None, DecodeTarget::Gateway) => Ok(Part::Native(raw)),
-        (None, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: CONTENT }),
-    }
+    let mut call =
+        Call::new(text(block.id)?, text(block.name)?, block.input.map_or("{}", RawValue::get).into());
+    call.cache_control = block.cache_control;
+    Ok(call)
 }
 
 fn document<'a>(source: &Source<'a>, title: Option<&'a RawValue>) -> Option<Part<'a>> {
-    match source.kind.as_str() {
-        "text" => source.data.map(Part::text),
-        "base64" => Some(Part::File {
-            file: File {
-                filename: title.and_then(string_value).unwrap_or(Cow::Borrowed("document.pdf")),
-                file_data: source.to_url()?.into(),
-            },
-        }),
-        _ => None,
+    if source.kind == "text" {
+        return source.data.and_then(Text::of).map(Part::text);
     }
+    Some(Part::file(File { filename: title.and_then(string_value), file_data: source.to_url()?.into() }))
 }
 
 impl Source<'_> {
@@ -219,9 +244,4 @@ fn list(content: &RawValue) -> Result<Vec<&RawValue>, Untranslatable> {
 
 fn block(raw: &RawValue) -> Result<Block<'_>, Untranslatable> {
     serde_json::from_str(raw.get()).map_err(|_| Untranslatable::Unreadable { field: CONTENT })
-}
-
-/// Returns the content of an empty tool result, for which OpenAI's dialect requires a string.
-fn empty_string() -> &'static RawValue {
-    serde_json::from_str(r#""""#).expect("an empty string is valid JSON")
 }

@@ -1,12 +1,9 @@
 //! Decodes a Messages API request into the internal format.
-//!
-//! The gateway's own copy keeps what OpenAI's dialect lacks: thinking blocks, cache markers, and blocks and
-//! tools that only Anthropic has. The gateway can then bound the cost, or know that it has no bound, and
-//! translate the request to another dialect. A provider of OpenAI's dialect receives none of these.
 
-use super::{messages, tools};
+use super::messages::{InputMessage, MessageDecoder};
+use super::tools::{decode_tool, decode_tool_choice};
 use crate::chat::request::builder::{RequestBuilder, ResponseFormat, Schema};
-use crate::clients::decode_target::{DecodeTarget, DecodedRequest};
+use crate::clients::unsupported_fields::DecodedRequest;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
@@ -15,30 +12,36 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// Fields with no charge beyond their tokens. Any other field may have its own price, as the speed and region
-/// options do.
-const FREE_FIELDS: [&str; 3] = ["cache_control", "diagnostics", "service_tier"];
+/// The fields that only Anthropic has, and without which the request would mean something else.
+const ESSENTIAL_FIELDS: [&str; 6] =
+    ["compaction", "container", "context_management", "inference_geo", "mcp_servers", "thread"];
 
-/// Decodes the request for `target`.
+/// Decodes the request.
 ///
 /// # Errors
-/// The request is malformed, or uses a feature that `target` does not support.
-pub(crate) fn decode(body: &Bytes, target: DecodeTarget) -> Result<DecodedRequest, Untranslatable> {
+/// The request is malformed.
+pub(crate) fn decode(body: &Bytes) -> Result<DecodedRequest, Untranslatable> {
     let mut rest = ObjectReader::of(body)?;
-    let mut ignored = target.ignored_fields();
+    let mut decoder = MessageDecoder::default();
+    for tool in rest.take::<Vec<&RawValue>>("tools")?.unwrap_or_default() {
+        decode_tool(tool, &mut decoder.tools)?;
+    }
+    rest.take_raw("system").map(|system| decoder.system(system)).transpose()?;
+    for message in rest.take::<Vec<InputMessage<'_>>>("messages")?.unwrap_or_default() {
+        decoder.message(message)?;
+    }
+    let MessageDecoder { mut messages, mut tools, mut losses } = decoder;
+    // A mark on the request as a whole stands for one on its last block.
+    if let (Some(mark), Some(last)) = (rest.take_raw("cache_control"), messages.last_mut()) {
+        last.cache_control = Some(mark);
+    }
     let mut builder = RequestBuilder::default();
-    if let Some(system) = rest.take("system")? {
-        builder.messages.push(messages::decode_system(system, &mut ignored)?);
+    builder.messages = messages;
+    let has_tools = !tools.functions.is_empty() || tools.web_search.is_some();
+    if let Some(choice) = rest.take_raw("tool_choice").filter(|_| has_tools) {
+        (builder.tool_choice, builder.parallel_tool_calls) = decode_tool_choice(choice, &mut tools)?;
     }
-    for message in rest.take::<Vec<&RawValue>>("messages")?.unwrap_or_default() {
-        messages::decode_message(message, &mut ignored, &mut builder.messages)?;
-    }
-    let tools = rest.take::<Vec<&RawValue>>("tools")?.unwrap_or_default();
-    builder.tools =
-        tools.into_iter().map(|tool| tools::decode_tool(tool, target)).collect::<Result<_, _>>()?;
-    if let Some(choice) = rest.take("tool_choice")?.filter(|_| !builder.tools.is_empty()) {
-        (builder.tool_choice, builder.parallel_tool_calls) = tools::decode_tool_choice(choice)?;
-    }
+    builder.tools = tools.finish(&mut losses);
     let OutputConfig { effort, format } = rest.take("output_config")?.unwrap_or_default();
     builder.response_format = format.map(|OutputFormat { schema }| ResponseFormat::JsonSchema {
         json_schema: Schema { name: "answer".into(), strict: Some(true), schema: Cow::Borrowed(schema) },
@@ -49,21 +52,22 @@ pub(crate) fn decode(body: &Bytes, target: DecodeTarget) -> Result<DecodedReques
     builder.user = user.filter(|user| EndUserId::parse(user).is_ok());
     builder.model = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
     // 0 only fills the prompt cache. Other APIs reject it or read it as no limit, so it counts as one token.
-    builder.limit(target.limit_field(), rest.take::<u64>("max_tokens")?.map(|limit| limit.max(1)));
+    builder.max_tokens = rest.take::<u64>("max_tokens")?.map(|limit| limit.max(1));
     builder.stream(rest.take("stream")?.unwrap_or(false));
     builder.copy_field("reasoning_effort", effort);
     builder.copy_field("stop", rest.take("stop_sequences")?);
-    for field in ["temperature", "top_p"] {
-        builder.copy_field(field, rest.take(field)?);
+    for field in ["temperature", "top_p", "top_k"] {
+        builder.copy_field(field, rest.take_raw(field));
     }
-    for field in ["top_k", "thinking"] {
-        builder.copy_field(field, ignored.keep_for_gateway(field, rest.take(field)?));
-    }
+    builder.thinking = rest.take_raw("thinking").map(Cow::Borrowed);
     if rest.get("context_management").is_some_and(only_clears) {
-        ignored.add_if(rest.take::<&RawValue>("context_management")?.is_some(), "context_management");
+        losses.ignore_if(rest.take_raw("context_management").is_some(), "context_management");
     }
-    builder.plugins = ignored.unknown_fields(&rest, &FREE_FIELDS)?;
-    Ok(DecodedRequest { body: builder.body()?, ignored: ignored.into_names() })
+    if rest.get("inference_geo").is_some_and(|region| region.get() == r#""global""#) {
+        rest.take_raw("inference_geo");
+    }
+    losses.add_remaining(&rest, &ESSENTIAL_FIELDS);
+    losses.finish(builder)
 }
 
 /// Returns whether `context_management` only removes content. Any other edit, such as a summary, makes the

@@ -1,8 +1,10 @@
 //! Encodes a buffered response for a Messages API client. The stream encoder reuses its wire types.
 
 use super::usage::Usage;
+use crate::chat::request::full_decode::arguments_object;
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
-use crate::chat::response::full_decode::{self, Choice, Completion};
+use crate::chat::response::finish_reason::Finish;
+use crate::chat::response::full_decode::{self, Choice, Completion, call_id};
 use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -17,7 +19,7 @@ pub(super) struct Message<'a> {
     pub(super) role: &'static str,
     pub(super) model: &'a str,
     pub(super) content: Vec<Block<'a>>,
-    pub(super) stop_reason: Option<&'static str>,
+    pub(super) stop_reason: Option<&'a str>,
     pub(super) stop_sequence: Option<&'static str>,
     pub(super) usage: Usage,
 }
@@ -53,18 +55,19 @@ pub(super) fn empty_object() -> Box<RawValue> {
 /// Converts a finish reason to a stop reason. Returns `None` if the message has not ended.
 ///
 /// Some providers report a normal stop after a tool call, which `has_called` corrects.
-pub(super) fn stop_reason(
-    finish_reason: Option<&str>,
+pub(super) fn stop_reason<'a>(
+    finish_reason: Option<&'a str>,
     native: Option<&str>,
     has_called: bool,
-) -> Option<&'static str> {
-    Some(match finish_reason? {
-        "length" => "max_tokens",
-        "tool_calls" | "function_call" => "tool_use",
-        "content_filter" => "refusal",
-        _ if has_called => "tool_use",
-        _ if native == Some("stop_sequence") => "stop_sequence",
-        _ => "end_turn",
+) -> Option<&'a str> {
+    Some(match Finish::of(finish_reason?) {
+        Finish::Length => "max_tokens",
+        Finish::ToolCalls => "tool_use",
+        Finish::ContentFilter => "refusal",
+        Finish::Other(reason) => reason,
+        Finish::Stop if has_called => "tool_use",
+        Finish::Stop if native == Some("stop_sequence") => "stop_sequence",
+        Finish::Stop => "end_turn",
     })
 }
 
@@ -79,7 +82,7 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
         kind: "message",
         role: "assistant",
         model: completion.model.as_deref().unwrap_or_default(),
-        content: blocks(message),
+        content: blocks(message, completion.id.as_deref().unwrap_or_default()),
         stop_reason: stop_reason(
             finish_reason.as_deref().or(Some("stop")),
             native_finish_reason.as_deref(),
@@ -91,7 +94,7 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     serde_json::to_vec(&message).ok().map(Bytes::from)
 }
 
-fn blocks(message: full_decode::Message<'_>) -> Vec<Block<'_>> {
+fn blocks<'a>(message: full_decode::Message<'a>, id: &str) -> Vec<Block<'a>> {
     let mut blocks: Vec<_> = match message.thinking_blocks {
         Some(thinking_blocks) => thinking_blocks.into_iter().map(Block::Native).collect(),
         None => first_reasoning([message.reasoning_content, message.reasoning, message.content.thought])
@@ -101,25 +104,12 @@ fn blocks(message: full_decode::Message<'_>) -> Vec<Block<'_>> {
     };
     let texts = [non_empty(message.content.text), non_empty(message.refusal)];
     blocks.extend(texts.into_iter().flatten().map(|text| Block::Text { text: text.into() }));
-    blocks.extend(message.tool_calls.unwrap_or_default().into_iter().map(|call| Block::ToolUse {
-        id: Cow::Owned(call.id),
-        name: Cow::Owned(call.function.name),
-        input: input(&call.function.arguments),
+    blocks.extend(message.tool_calls.unwrap_or_default().into_iter().enumerate().map(|(index, call)| {
+        Block::ToolUse {
+            id: Cow::Owned(call_id(call.id, id, index)),
+            name: Cow::Owned(call.function.tool.name),
+            input: arguments_object(&call.function.arguments),
+        }
     }));
     blocks
-}
-
-/// Converts tool call arguments to an object. Invalid arguments, such as those truncated by the output limit,
-/// are wrapped in `INVALID_JSON`, as Anthropic's guide to tool streaming recommends.
-fn input(arguments: &str) -> Box<RawValue> {
-    if arguments.trim().is_empty() {
-        return empty_object();
-    }
-    match RawValue::from_string(arguments.to_owned()) {
-        Ok(input) if input.get().trim_start().starts_with('{') => input,
-        Ok(_) | Err(_) => {
-            let text = serde_json::json!({"INVALID_JSON": arguments}).to_string();
-            RawValue::from_string(text).expect("serde_json produces valid JSON")
-        }
-    }
 }

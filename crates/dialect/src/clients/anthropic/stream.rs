@@ -25,7 +25,7 @@ pub(crate) struct Encoder {
     sequence: DeltaSequencer,
     has_called: bool,
     /// The stop reason, held until it is sent together with the usage.
-    stop_reason: Option<&'static str>,
+    stop_reason: Option<String>,
     usage: Usage,
 }
 
@@ -56,7 +56,7 @@ enum StreamEvent<'a> {
     ContentBlockStart { index: u64, content_block: Block<'a> },
     ContentBlockDelta { index: u64, delta: Delta<'a> },
     ContentBlockStop { index: u64 },
-    MessageDelta { delta: MessageDelta, usage: Usage },
+    MessageDelta { delta: MessageDelta<'a>, usage: Usage },
     MessageStop,
 }
 
@@ -74,8 +74,8 @@ enum Delta<'a> {
 }
 
 #[derive(Serialize)]
-struct MessageDelta {
-    stop_reason: &'static str,
+struct MessageDelta<'a> {
+    stop_reason: &'a str,
     stop_sequence: Option<&'static str>,
 }
 
@@ -147,7 +147,8 @@ impl Encoder {
                 self.encode_fragment(fragment, out);
             }
             let (reason, native) = (choice.finish_reason.as_deref(), choice.native_finish_reason.as_deref());
-            self.stop_reason = stop_reason(reason, native, self.has_called).or(self.stop_reason);
+            self.stop_reason =
+                stop_reason(reason, native, self.has_called).map(str::to_owned).or(self.stop_reason.take());
         }
         Ok(())
     }
@@ -159,6 +160,7 @@ impl Encoder {
 
     fn begin(&mut self, id: Option<&str>, model: Option<&str>, out: &mut Vec<u8>) {
         self.stage = Stage::Started;
+        id.unwrap_or_default().clone_into(&mut self.sequence.response_id);
         let message = Message {
             id: id.unwrap_or_default(),
             kind: "message",
@@ -205,11 +207,11 @@ impl Encoder {
     fn encode_fragment(&mut self, fragment: Fragment, out: &mut Vec<u8>) {
         match fragment {
             Fragment::Content(delta) => self.encode_delta(delta, out),
-            Fragment::Call { id, name, arguments } => {
+            Fragment::Call { id, tool, arguments } => {
                 self.close(out);
                 self.open(
                     OpenBlock::Tool,
-                    || Block::ToolUse { id: id.into(), name: name.into(), input: empty_object() },
+                    || Block::ToolUse { id: id.into(), name: tool.name.into(), input: empty_object() },
                     out,
                 );
                 self.has_called = true;
@@ -260,8 +262,10 @@ impl Encoder {
         }
         self.close(out);
         if self.stage == Stage::Started {
-            let delta =
-                MessageDelta { stop_reason: self.stop_reason.unwrap_or("end_turn"), stop_sequence: None };
+            let delta = MessageDelta {
+                stop_reason: self.stop_reason.as_deref().unwrap_or("end_turn"),
+                stop_sequence: None,
+            };
             write_stream_event(&StreamEvent::MessageDelta { delta, usage: self.usage }, out);
         }
         write_stream_event(&StreamEvent::MessageStop, out);

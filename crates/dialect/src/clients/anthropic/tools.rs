@@ -1,18 +1,21 @@
 //! Decodes the tool definitions and the tool choice of a Messages API request.
+//!
+//! A deferred tool is offered like any other, since other providers cannot load tools on demand.
 
 use crate::chat::request::builder::{Function, Tool, ToolChoice};
-use crate::clients::decode_target::DecodeTarget;
+use crate::chat::request::decode_tools::WebSearch;
+use crate::clients::unsupported_fields::ToolList;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-pub(super) fn decode_tool(raw: &RawValue, target: DecodeTarget) -> Result<Tool<'_>, Untranslatable> {
+pub(super) fn decode_tool<'a>(raw: &'a RawValue, tools: &mut ToolList<'a>) -> Result<(), Untranslatable> {
     #[derive(Deserialize)]
     struct ToolDefinition<'a> {
         #[serde(rename = "type", default)]
         kind: Option<String>,
-        #[serde(borrow)]
+        #[serde(borrow, default)]
         name: Cow<'a, str>,
         #[serde(borrow, default)]
         description: Option<&'a RawValue>,
@@ -24,23 +27,28 @@ pub(super) fn decode_tool(raw: &RawValue, target: DecodeTarget) -> Result<Tool<'
         cache_control: Option<&'a RawValue>,
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "tools" };
-    let tool: ToolDefinition<'_> = serde_json::from_str(raw.get()).map_err(unreadable)?;
-    match (tool.kind.as_deref(), target) {
-        (None | Some("custom"), _) => {
-            let ToolDefinition { name, description, input_schema, strict, .. } = tool;
+    let ToolDefinition { kind, name, description, input_schema, strict, cache_control } =
+        serde_json::from_str(raw.get()).map_err(unreadable)?;
+    match kind.as_deref() {
+        None | Some("custom") => {
             let parameters = input_schema.map(Cow::Borrowed);
-            let cache_control = tool.cache_control.filter(|_| target == DecodeTarget::Gateway);
-            Ok(Tool::function(Function { name, description, parameters, strict }, cache_control))
+            let description = description.map(Cow::Borrowed);
+            let function = Function { name, description, parameters, strict, ..Function::default() };
+            tools.functions.push(Tool::function(function, cache_control));
         }
-        (Some(_), DecodeTarget::Gateway) => Ok(Tool::Native(raw)),
-        (Some(_), DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: "tools" }),
+        Some(kind) if kind.starts_with("web_search_20") => {
+            tools.web_search = Some(serde_json::from_str::<WebSearch<'_>>(raw.get()).map_err(unreadable)?);
+        }
+        Some(_) => tools.native.push(raw),
     }
+    Ok(())
 }
 
 /// Decodes the tool choice. Also returns the value for `parallel_tool_calls`.
-pub(super) fn decode_tool_choice(
-    raw: &RawValue,
-) -> Result<(Option<ToolChoice<'_>>, Option<bool>), Untranslatable> {
+pub(super) fn decode_tool_choice<'a>(
+    raw: &'a RawValue,
+    tools: &mut ToolList<'_>,
+) -> Result<(Option<ToolChoice<'a>>, Option<bool>), Untranslatable> {
     #[derive(Deserialize)]
     struct InputToolChoice<'a> {
         #[serde(rename = "type")]
@@ -56,7 +64,11 @@ pub(super) fn decode_tool_choice(
         "auto" => ToolChoice::Mode("auto"),
         "any" => ToolChoice::Mode("required"),
         "none" => ToolChoice::Mode("none"),
-        "tool" => ToolChoice::only(input.name),
+        "tool" if input.name == "web_search" && tools.web_search.is_some() => {
+            tools.force_web_search();
+            return Ok((None, None));
+        }
+        "tool" => ToolChoice::only(input.name, None),
         _ => return Err(unreadable()),
     };
     Ok((Some(choice), input.disable_parallel_tool_use.filter(|disabled| *disabled).map(|_| false)))

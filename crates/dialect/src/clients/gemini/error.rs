@@ -36,7 +36,10 @@ impl ErrorResponse {
         Self {
             error: ErrorDetail {
                 code,
-                message: error.message,
+                message: error.message_for_overflow(
+                    "The input token count ",
+                    "exceeds the maximum number of tokens allowed",
+                ),
                 status: status_name(code),
                 details: error.code.map(|code| [reason(code)]),
             },

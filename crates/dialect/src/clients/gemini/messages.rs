@@ -3,12 +3,16 @@
 //! Tool calls need no id in this API. A result without one belongs to the first call of its name that has no
 //! result yet.
 
+use crate::chat::reasoning_token::is_token;
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
-use crate::clients::decode_target::DecodeTarget;
+use crate::clients::unsupported_fields::Losses;
+use crate::providers::gemini::thought_signature::UNSIGNED;
 use crate::wire::json_scan::string_value;
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
-use serde_json::value::RawValue;
+use serde_json::json;
+use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 
 const PARTS: &str = "contents.parts";
@@ -29,6 +33,8 @@ struct InputPart<'a> {
     text: Option<&'a RawValue>,
     #[serde(default)]
     thought: bool,
+    #[serde(default, alias = "thought_signature")]
+    thought_signature: Option<String>,
     #[serde(borrow, default, alias = "inline_data")]
     inline_data: Option<InlineData<'a>>,
     #[serde(default, alias = "file_data")]
@@ -95,29 +101,26 @@ impl InputPart<'_> {
     }
 }
 
-/// Decodes the system prompt into a system message.
-pub(super) fn decode_system(input: &RawValue, target: DecodeTarget) -> Result<Message<'_>, Untranslatable> {
-    let unreadable = |_| Untranslatable::Unreadable { field: "systemInstruction" };
-    let input: InputContent<'_> = serde_json::from_str(input.get()).map_err(unreadable)?;
-    let parts = input.parts.into_iter().map(|raw| part(raw, parse_part(raw)?, target));
-    let content = Content::of(parts.collect::<Result<_, _>>()?);
-    Ok(Message { role: "system", content, ..Message::default() })
-}
-
-/// A decoder for `contents`. It tracks the tool calls that have no result yet.
-pub(super) struct MessageDecoder<'m, 'a> {
-    target: DecodeTarget,
-    messages: &'m mut Vec<Message<'a>>,
+/// A decoder for the system instruction and `contents`.
+#[derive(Default)]
+pub(super) struct MessageDecoder<'a> {
+    pub(super) messages: Vec<Message<'a>>,
+    pub(super) losses: Losses,
+    /// The name and id of each call that has no result yet.
     pending_calls: Vec<(Cow<'a, str>, String)>,
     n_calls: usize,
 }
 
-impl<'m, 'a> MessageDecoder<'m, 'a> {
-    pub(super) const fn new(target: DecodeTarget, messages: &'m mut Vec<Message<'a>>) -> Self {
-        Self { target, messages, pending_calls: Vec::new(), n_calls: 0 }
+impl<'a> MessageDecoder<'a> {
+    pub(super) fn system(&mut self, input: &'a RawValue) -> Result<(), Untranslatable> {
+        let unreadable = |_| Untranslatable::Unreadable { field: "systemInstruction" };
+        let input: InputContent<'_> = serde_json::from_str(input.get()).map_err(unreadable)?;
+        let content = Content::of(self.parts(input.parts)?);
+        self.messages.push(Message { role: "system", content, ..Message::default() });
+        Ok(())
     }
 
-    pub(super) fn decode(&mut self, contents: &'a RawValue) -> Result<(), Untranslatable> {
+    pub(super) fn contents(&mut self, contents: &'a RawValue) -> Result<(), Untranslatable> {
         let unreadable = |_| Untranslatable::Unreadable { field: "contents" };
         let contents: Vec<InputContent<'a>> = serde_json::from_str(contents.get()).map_err(unreadable)?;
         contents.into_iter().try_for_each(|input| match input.role.as_deref() {
@@ -128,18 +131,24 @@ impl<'m, 'a> MessageDecoder<'m, 'a> {
     }
 
     fn decode_model_turn(&mut self, parts: Vec<&'a RawValue>) -> Result<(), Untranslatable> {
-        let (mut content_parts, mut tool_calls) = (Vec::new(), Vec::new());
+        let (mut message, mut content_parts) =
+            (Message { role: "assistant", ..Message::default() }, Vec::new());
         for raw in parts {
-            match parse_part(raw)? {
-                // Earlier thinking is dropped. A Gemini provider still receives it in the native request.
+            let input = parse_part(raw)?;
+            match input.thought_signature.as_deref() {
+                Some(token) if is_token(token) => message.add_reasoning_token(token),
+                // Only Gemini reads its own signatures, and it receives the native request.
+                other => self.losses.ignore_if(other.is_some_and(|it| it != UNSIGNED), "thoughtSignature"),
+            }
+            match input {
                 thought @ InputPart { thought: true, function_response: None, .. }
-                    if !thought.has_media() || self.target != DecodeTarget::Gateway => {}
-                InputPart { function_call: Some(call), .. } => tool_calls.push(self.call(call)),
-                other => content_parts.push(part(raw, other, self.target)?),
+                    if !thought.has_media() => {}
+                InputPart { function_call: Some(call), .. } => message.tool_calls.push(self.call(call)),
+                InputPart { text: Some(text), .. } if text.get() == r#""""# => {}
+                other => content_parts.push(self.part(raw, other)),
             }
         }
-        let content = Content::of(content_parts);
-        self.messages.push(Message { role: "assistant", content, tool_calls, ..Message::default() });
+        self.messages.push(Message { content: Content::of(content_parts), ..message });
         Ok(())
     }
 
@@ -154,43 +163,55 @@ impl<'m, 'a> MessageDecoder<'m, 'a> {
         let mut content_parts = Vec::new();
         for raw in parts {
             match parse_part(raw)? {
-                InputPart { function_response: Some(result), .. } => {
-                    // OpenAI's tool results hold only text, so other parts move to a user message.
-                    for raw in result.parts.iter().flatten() {
-                        content_parts.push(part(raw, parse_part(raw)?, self.target)?);
-                    }
-                    self.result(result)?;
+                InputPart { function_response: Some(mut result), .. } => {
+                    content_parts.extend(self.parts(result.parts.take().unwrap_or_default())?);
+                    self.result(result);
                 }
-                other => content_parts.push(part(raw, other, self.target)?),
+                other => content_parts.push(self.part(raw, other)),
             }
         }
         if !content_parts.is_empty() {
-            self.messages.push(Message {
-                role: "user",
-                content: Content::of(content_parts),
-                ..Message::default()
-            });
+            let content = Content::of(content_parts);
+            self.messages.push(Message { role: "user", content, ..Message::default() });
         }
         Ok(())
     }
 
-    fn result(
-        &mut self,
-        FunctionResponse { id, name, response, .. }: FunctionResponse<'a>,
-    ) -> Result<(), Untranslatable> {
-        let is_matching_call =
-            |call: &(Cow<'_, str>, String)| id.as_ref().map_or(call.0 == name, |id| *id == call.1);
-        let index = self.pending_calls.iter().position(is_matching_call);
-        let index = index.ok_or(Untranslatable::Unreadable { field: "contents.parts.functionResponse" })?;
-        let (_, id) = self.pending_calls.remove(index);
-        let content = Content::Owned(response.map_or("{}", RawValue::get).into());
+    fn result(&mut self, FunctionResponse { id, name, response, .. }: FunctionResponse<'a>) {
+        let by_id = self.pending_calls.iter().position(|call| id.as_ref() == Some(&call.1));
+        let index = by_id.or_else(|| self.pending_calls.iter().position(|call| call.0 == name));
+        let id = index.map(|index| self.pending_calls.remove(index).1).or(id).unwrap_or_default();
+        let content = Content::Text(response.map_or("{}", RawValue::get).into());
         self.messages.push(Message {
             role: "tool",
             content,
             tool_call_id: Some(id.into()),
             ..Message::default()
         });
-        Ok(())
+    }
+
+    fn parts(&mut self, parts: Vec<&'a RawValue>) -> Result<Vec<Part<'a>>, Untranslatable> {
+        parts.into_iter().map(|raw| Ok(self.part(raw, parse_part(raw)?))).collect()
+    }
+
+    fn part(&mut self, raw: &'a RawValue, input: InputPart<'a>) -> Part<'a> {
+        let known = match input {
+            InputPart { text: Some(text), .. } => Text::of(text).map(Part::text),
+            InputPart { inline_data: Some(InlineData { mime_type, data }), .. } => string_value(data)
+                .and_then(|bytes| {
+                    audio(&mime_type, &bytes)
+                        .or_else(|| media(&mime_type, format!("data:{mime_type};base64,{bytes}")))
+                }),
+            InputPart { file_data: Some(FileData { mime_type, file_uri }), .. } => {
+                // Only Google reads its buckets and uploaded files.
+                let is_googles = !file_uri.starts_with("http")
+                    || file_uri.contains("//generativelanguage.googleapis.com/");
+                self.losses.reject_if(is_googles, "contents.parts.fileData");
+                media(&mime_type, file_uri)
+            }
+            _ => None,
+        };
+        known.unwrap_or_else(|| self.losses.native_part(raw, PARTS))
     }
 }
 
@@ -199,33 +220,23 @@ fn parse_part(raw: &RawValue) -> Result<InputPart<'_>, Untranslatable> {
     input.filter(|input| !input.is_ambiguous()).ok_or(Untranslatable::Unreadable { field: PARTS })
 }
 
-fn part<'a>(
-    raw: &'a RawValue,
-    input: InputPart<'a>,
-    target: DecodeTarget,
-) -> Result<Part<'a>, Untranslatable> {
-    let known = match input {
-        InputPart { text: Some(text), .. } => Some(Part::text(text)),
-        InputPart { inline_data: Some(InlineData { mime_type, data }), .. } => string_value(data)
-            .and_then(|bytes| media(&mime_type, format!("data:{mime_type};base64,{bytes}"), target)),
-        InputPart { file_data: Some(FileData { mime_type, file_uri }), .. } => {
-            media(&mime_type, file_uri, target)
-        }
-        _ => None,
+/// Converts an audio clip in one of the two formats of chat completions.
+fn audio<'a>(mime_type: &str, data: &str) -> Option<Part<'a>> {
+    let format = match mime_type.strip_prefix("audio/")? {
+        "mp3" | "mpeg" => "mp3",
+        "wav" | "wave" | "x-wav" => "wav",
+        _ => return None,
     };
-    match (known, target) {
-        (Some(part), _) => Ok(part),
-        (None, DecodeTarget::Gateway) => Ok(Part::Native(raw)),
-        (None, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: PARTS }),
-    }
+    Some(Part::InputAudio {
+        input_audio: Cow::Owned(to_raw_value(&json!({ "data": data, "format": format })).ok()?),
+    })
 }
 
-/// Converts an image or a document. Providers of OpenAI's dialect fetch only images by URL.
-fn media<'a>(mime_type: &str, url: String, target: DecodeTarget) -> Option<Part<'a>> {
+/// Converts an image or a document.
+fn media<'a>(mime_type: &str, url: String) -> Option<Part<'a>> {
     if mime_type.starts_with("image/") {
-        return Some(Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: None } });
+        return Some(Part::image(ImageUrl { url: url.into(), detail: None }));
     }
     let is_document = ["application/", "text/"].iter().any(|kind| mime_type.starts_with(kind));
-    let is_known = is_document && (target == DecodeTarget::Gateway || url.starts_with("data:"));
-    is_known.then(|| Part::File { file: File { filename: "file".into(), file_data: url.into() } })
+    is_document.then(|| Part::file(File { filename: None, file_data: url.into() }))
 }

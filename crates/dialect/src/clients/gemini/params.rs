@@ -4,21 +4,21 @@ use super::schema_conversion::json_schema;
 use crate::chat::request::builder::{ResponseFormat, Schema};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use serde_json::value::RawValue;
+use serde_json::json;
+use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 
 /// The generation parameters of a request.
 pub(super) struct GenerationConfig<'a> {
     pub(super) max_output_tokens: Option<u64>,
-    pub(super) n: Option<&'a RawValue>,
     pub(super) wants_logprobs: bool,
     pub(super) format: Option<ResponseFormat<'a>>,
     pub(super) modalities: Vec<String>,
     pub(super) effort: Option<&'static RawValue>,
     /// Parameters that OpenAI's dialect also has, under OpenAI's names.
     pub(super) common: Vec<(&'static str, Option<&'a RawValue>)>,
-    /// Parameters that only the gateway's copy keeps: Gemini's name, the internal name and the value.
-    pub(super) hints: [(&'static str, &'static str, Option<&'a RawValue>); 2],
+    /// The thinking budget, in the internal format.
+    pub(super) thinking: Option<Cow<'a, RawValue>>,
     pub(super) rest: ObjectReader<'a>,
 }
 
@@ -40,7 +40,6 @@ impl<'a> GenerationConfig<'a> {
         let top_logprobs: Option<&RawValue> = rest.take("logprobs")?;
         Ok(Self {
             max_output_tokens: rest.take("maxOutputTokens")?.map(output_limit).transpose()?,
-            n: rest.take("candidateCount")?,
             wants_logprobs: rest.take("responseLogprobs")?.unwrap_or(false) || top_logprobs.is_some(),
             format: format(&mut rest)?,
             modalities: rest.take("responseModalities")?.unwrap_or_default(),
@@ -53,11 +52,10 @@ impl<'a> GenerationConfig<'a> {
                 ("seed", rest.take("seed")?),
                 ("presence_penalty", rest.take("presencePenalty")?),
                 ("frequency_penalty", rest.take("frequencyPenalty")?),
+                ("top_k", rest.take("topK")?),
+                ("n", rest.take("candidateCount")?),
             ],
-            hints: [
-                ("topK", "top_k", rest.take("topK")?),
-                ("thinkingBudget", "thinkingBudget", thinking.take("thinkingBudget")?),
-            ],
+            thinking: thinking.take_raw("thinkingBudget").and_then(thinking_budget),
             rest,
         })
     }
@@ -65,10 +63,9 @@ impl<'a> GenerationConfig<'a> {
 
 fn format<'a>(rest: &mut ObjectReader<'a>) -> Result<Option<ResponseFormat<'a>>, Untranslatable> {
     let [new, old] = [rest.take::<&RawValue>("responseJsonSchema")?, rest.take("_responseJsonSchema")?];
-    let schema = new.or(old).map(Cow::Borrowed);
-    let openapi_schema = rest.take::<&RawValue>("responseSchema")?.and_then(json_schema);
+    let schema = new.or(old).or(rest.take_raw("responseSchema")).map(json_schema);
     let mime_type: Option<String> = rest.take("responseMimeType")?;
-    Ok(match (schema.or(openapi_schema.map(Cow::Owned)), mime_type.as_deref()) {
+    Ok(match (schema, mime_type.as_deref()) {
         (Some(schema), _) => {
             let json_schema = Schema { name: "answer".into(), strict: None, schema };
             Some(ResponseFormat::JsonSchema { json_schema })
@@ -76,6 +73,16 @@ fn format<'a>(rest: &mut ObjectReader<'a>) -> Result<Option<ResponseFormat<'a>>,
         (None, Some("application/json")) => Some(ResponseFormat::JsonObject),
         (None, _) => None,
     })
+}
+
+/// Converts a budget. 0 turns thinking off, and -1 leaves it to the model.
+fn thinking_budget<'a>(budget: &RawValue) -> Option<Cow<'a, RawValue>> {
+    let thinking = match budget.get().trim_matches('"').split('.').next()?.parse::<i64>().ok()? {
+        0 => json!({ "type": "disabled" }),
+        ..0 => json!({ "type": "adaptive" }),
+        tokens => json!({ "type": "enabled", "budget_tokens": tokens }),
+    };
+    to_raw_value(&thinking).ok().map(Cow::Owned)
 }
 
 fn effort(level: &str) -> Option<&'static RawValue> {

@@ -2,7 +2,8 @@
 
 use super::usage::Usage;
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
-use crate::chat::response::full_decode::{Completion, Message};
+use crate::chat::response::finish_reason::Finish;
+use crate::chat::response::full_decode::{Completion, Message, call_id};
 use crate::providers::gemini::logprobs::LogprobsResult;
 use bytes::Bytes;
 use serde::Serialize;
@@ -36,12 +37,18 @@ pub(super) struct Content {
     pub(super) role: &'static str,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(untagged, rename_all_fields = "camelCase")]
-pub(super) enum Part {
-    Text { text: String },
-    Thought { text: String, thought: bool },
-    Call { function_call: Call },
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Part {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    thought: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    function_call: Option<Call>,
+    /// A reasoning token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    thought_signature: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -52,12 +59,22 @@ pub(super) struct Call {
 }
 
 impl Part {
+    /// Adds a reasoning token, if there is one.
+    pub(super) fn signed(self, token: Option<String>) -> Self {
+        Self { thought_signature: token, ..self }
+    }
+
+    /// Builds the empty part that carries a token which no call took, as Gemini does at the end of a text.
+    pub(super) fn carrying(token: Option<String>) -> Option<Self> {
+        token.is_some().then(|| Self { text: Some(String::new()), ..Self::default() }.signed(token))
+    }
+
     pub(super) fn text(text: Option<String>) -> Option<Self> {
-        non_empty(text).map(|text| Self::Text { text })
+        non_empty(text).map(|text| Self { text: Some(text), ..Self::default() })
     }
 
     pub(super) fn thought(text: Option<String>) -> Option<Self> {
-        non_empty(text).map(|text| Self::Thought { text, thought: true })
+        Self::text(text).map(|part| Self { thought: true, ..part })
     }
 
     /// Builds a function call part. Returns `None` if the arguments are not an object, as when the output
@@ -65,15 +82,19 @@ impl Part {
     pub(super) fn call(id: String, name: String, arguments: String) -> Option<Self> {
         let arguments = if arguments.trim().is_empty() { "{}".to_owned() } else { arguments };
         let args = RawValue::from_string(arguments).ok()?;
-        args.get().starts_with('{').then_some(Self::Call { function_call: Call { id, name, args } })
+        args.get()
+            .starts_with('{')
+            .then(|| Self { function_call: Some(Call { id, name, args }), ..Self::default() })
     }
 }
 
 pub(super) fn finish_reason(reason: &str) -> &'static str {
-    match reason {
-        "length" => "MAX_TOKENS",
-        "content_filter" => "SAFETY",
-        _ => "STOP",
+    match Finish::of(reason) {
+        Finish::Stop | Finish::ToolCalls => "STOP",
+        Finish::Length => "MAX_TOKENS",
+        Finish::ContentFilter => "SAFETY",
+        Finish::Other("malformed_tool_use" | "malformed_function_call") => "MALFORMED_FUNCTION_CALL",
+        Finish::Other(_) => "OTHER",
     }
 }
 
@@ -87,25 +108,32 @@ pub(super) fn finish_reason_for_partial_call(reason: &'static str) -> &'static s
 pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
     let completion: Completion<'_> = serde_json::from_slice(body).ok()?;
     let choice = completion.choices.into_iter().next().unwrap_or_default();
+    let (mut token, id) = (choice.message.reasoning_token(), completion.id.as_deref().unwrap_or_default());
     let Message { content, refusal, reasoning_content, reasoning, tool_calls, .. } = choice.message;
     let thought = Part::thought(first_reasoning([reasoning_content, reasoning, content.thought]));
     let texts = [thought, Part::text(content.text), Part::text(refusal)].into_iter().flatten();
-    let calls = tool_calls.unwrap_or_default().into_iter();
-    let calls = calls.map(|call| Part::call(call.id, call.function.name, call.function.arguments));
+    let calls = tool_calls.unwrap_or_default().into_iter().enumerate();
+    let calls = calls.map(|(index, call)| {
+        let part = Part::call(call_id(call.id, id, index), call.function.tool.name, call.function.arguments)?;
+        Some(part.signed(token.take()))
+    });
     let calls: Vec<_> = calls.collect();
     let reason = finish_reason(choice.finish_reason.as_deref().unwrap_or_default());
     let reason =
         if calls.iter().all(Option::is_some) { reason } else { finish_reason_for_partial_call(reason) };
     let response = Response {
         candidates: [Candidate {
-            content: Content { parts: texts.chain(calls.into_iter().flatten()).collect(), role: "model" },
+            content: Content {
+                parts: texts.chain(calls.into_iter().flatten()).chain(Part::carrying(token)).collect(),
+                role: "model",
+            },
             finish_reason: Some(reason),
             index: 0,
             logprobs_result: LogprobsResult::read(choice.logprobs),
         }],
         usage_metadata: Usage::of(completion.usage),
         model_version: completion.model.as_deref().unwrap_or_default(),
-        response_id: completion.id.as_deref().unwrap_or_default(),
+        response_id: id,
     };
     serde_json::to_vec(&response).ok().map(Bytes::from)
 }

@@ -1,100 +1,44 @@
 //! Converts Gemini's older schema format, a subset of OpenAPI's, to JSON Schema.
 //!
-//! That format writes types in upper case and marks nullable values with a separate field.
+//! That format writes types in upper case and marks nullable values with a separate field. Clients also put
+//! it into the fields that are meant for JSON Schema.
 
-use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use crate::wire::json_schema::visit_schemas;
+use crate::wire::json_tree::Json;
 use serde_json::value::RawValue;
-use std::fmt;
+use std::borrow::Cow;
 
-/// The fields of an object in their original order, which affects the model's output.
-struct Fields<'a>(Vec<(String, &'a RawValue)>);
+/// The keywords whose numbers that format writes as strings.
+const COUNTS: [&str; 6] =
+    ["maxItems", "maxLength", "maxProperties", "minItems", "minLength", "minProperties"];
 
-impl<'a> Deserialize<'a> for Fields<'a> {
-    fn deserialize<D: Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
-        struct InOrder;
-        impl<'a> Visitor<'a> for InOrder {
-            type Value = Fields<'a>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object")
-            }
-
-            fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<Fields<'a>, M::Error> {
-                let mut fields = Vec::new();
-                while let Some(field) = map.next_entry()? {
-                    fields.push(field);
-                }
-                Ok(Fields(fields))
-            }
-        }
-        deserializer.deserialize_map(InOrder)
-    }
+/// Converts a schema to JSON Schema. One that already is JSON Schema keeps its bytes.
+pub(super) fn json_schema(schema: &RawValue) -> Cow<'_, RawValue> {
+    let mut tree = Json::of(schema.get().as_bytes());
+    visit_schemas(&mut tree, &mut convert);
+    let converted = tree.edited().and_then(|text| serde_json::from_slice(&text).ok());
+    converted.map_or(Cow::Borrowed(schema), Cow::Owned)
 }
 
-/// Converts a schema to JSON Schema. Returns `None` if it is malformed.
-pub(super) fn json_schema(schema: &RawValue) -> Option<Box<RawValue>> {
-    let mut converted = String::with_capacity(schema.get().len());
-    write_schema(schema.get(), &mut converted)?;
-    RawValue::from_string(converted).ok()
-}
-
-fn write_schema(schema: &str, out: &mut String) -> Option<()> {
-    let Fields(fields) = serde_json::from_str(schema).ok()?;
-    let is_nullable = fields.iter().any(|(name, value)| name == "nullable" && value.get() == "true");
-    let fields = fields.iter().filter(|(name, _)| name != "nullable" && name != "propertyOrdering");
-    write_object(fields, out, |name, value, out| match name {
-        "type" if is_nullable => {
-            out.push_str(&format!("[{},\"null\"]", value.to_ascii_lowercase()));
-            Some(())
-        }
-        "type" => {
-            out.push_str(&value.to_ascii_lowercase());
-            Some(())
-        }
-        "items" => write_schema(value, out),
-        "properties" => {
-            let Fields(properties) = serde_json::from_str(value).ok()?;
-            write_object(properties.iter(), out, |_, value, out| write_schema(value, out))
-        }
-        "anyOf" => write_list(value, out),
-        _ => {
-            out.push_str(value);
-            Some(())
-        }
-    })
-}
-
-fn write_object<'f>(
-    fields: impl Iterator<Item = &'f (String, &'f RawValue)>,
-    out: &mut String,
-    mut write: impl FnMut(&str, &str, &mut String) -> Option<()>,
-) -> Option<()> {
-    let mut separator = '{';
-    for (name, value) in fields {
-        out.push(separator);
-        out.push_str(&serde_json::to_string(name).ok()?);
-        out.push(':');
-        write(name, value.get(), out)?;
-        separator = ',';
+fn convert(schema: &mut Json<'_>) {
+    let is_nullable = schema.remove("nullable").is_some_and(|nullable| nullable.raw() == "true");
+    schema.remove("propertyOrdering");
+    schema.remove("property_ordering");
+    if let Some(choices) = schema.remove("any_of") {
+        schema.set("anyOf", choices);
     }
-    if separator == '{' {
-        out.push('{');
-    }
-    out.push('}');
-    Some(())
-}
-
-fn write_list(schemas: &str, out: &mut String) -> Option<()> {
-    let schemas: Vec<&RawValue> = serde_json::from_str(schemas).ok()?;
-    out.push('[');
-    for (index, schema) in schemas.iter().enumerate() {
-        if index > 0 {
-            out.push(',');
+    for keyword in COUNTS {
+        if let Some(count) = schema.text_at(keyword).and_then(|count| count.parse::<u64>().ok()) {
+            schema.set(keyword, Json::literal(count.to_string()));
         }
-        write_schema(schema.get(), out)?;
     }
-    out.push(']');
-    Some(())
+    let Some(kind) = schema.text_at("type") else { return };
+    let lower = kind.to_ascii_lowercase();
+    if is_nullable {
+        schema.set("type", Json::list([Json::string(&lower), Json::string("null")]));
+    } else if lower != kind {
+        schema.set("type", Json::string(&lower));
+    }
 }
 
 #[cfg(test)]
@@ -103,15 +47,14 @@ mod tests {
 
     #[test]
     fn types_are_lowercased_and_fields_keep_their_order() {
-        let convert = |schema: &str| {
-            json_schema(serde_json::from_str(schema).unwrap()).map(|schema| schema.get().to_owned())
-        };
+        let convert = |schema: &str| json_schema(serde_json::from_str(schema).unwrap()).get().to_owned();
         assert_eq!(
-            convert(r#"{"type":"OBJECT","properties":{"z":{"type":"STRING","nullable":true,"description":"TYPE"},
-                "a":{"type":"ARRAY","items":{"anyOf":[{"type":"INTEGER"},{}]}}},"required":["z"],"propertyOrdering":["z"]}"#)
-                .unwrap(),
+            convert(
+                r#"{"type":"OBJECT","properties":{"z":{"type":"STRING","nullable":true,"description":"TYPE"},
+                "a":{"type":"ARRAY","items":{"anyOf":[{"type":"INTEGER"},{}]}}},"required":["z"],"propertyOrdering":["z"]}"#
+            ),
             r#"{"type":"object","properties":{"z":{"type":["string","null"],"description":"TYPE"},"a":{"type":"array","items":{"anyOf":[{"type":"integer"},{}]}}},"required":["z"]}"#
         );
-        assert_eq!(convert("7"), None);
+        assert_eq!(convert(r#"{ "type": "string" }"#), r#"{ "type": "string" }"#);
     }
 }

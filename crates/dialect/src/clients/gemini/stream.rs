@@ -18,11 +18,12 @@ use std::mem;
 /// The state of a response being streamed.
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
-    id: String,
     model: String,
     sequence: DeltaSequencer,
     /// The tool call being assembled: its id, name and arguments.
     call: Option<[String; 3]>,
+    /// The reasoning token for the next call, or for the end of the response.
+    token: Option<String>,
     has_partial_call: bool,
     finish_reason: Option<&'static str>,
     usage: Option<Usage>,
@@ -56,7 +57,7 @@ impl Encoder {
 
     fn encode_chunk(&mut self, data: &[u8], out: &mut Vec<u8>) -> Result<(), ProviderError> {
         let chunk = Chunk::read(data)?;
-        self.id = non_empty(chunk.id).unwrap_or_else(|| mem::take(&mut self.id));
+        non_empty(chunk.id).into_iter().for_each(|id| self.sequence.response_id = id);
         self.model = non_empty(chunk.model).unwrap_or_else(|| mem::take(&mut self.model));
         self.usage = Usage::of(chunk.usage).or(self.usage);
         for choice in chunk.choices {
@@ -77,17 +78,21 @@ impl Encoder {
         let mut parts = Vec::new();
         for fragment in fragments {
             match fragment {
-                Fragment::Content(delta) => {
+                Fragment::Content(mut delta) => {
+                    let token = delta.take_reasoning_token();
                     let thought =
                         first_reasoning([delta.reasoning_content, delta.reasoning, delta.content.thought]);
                     let texts =
                         [Part::thought(thought), Part::text(delta.content.text), Part::text(delta.refusal)];
                     parts.extend(self.finish_call());
                     parts.extend(texts.into_iter().flatten());
+                    if token.is_some() {
+                        parts.extend(Part::carrying(mem::replace(&mut self.token, token)));
+                    }
                 }
-                Fragment::Call { id, name, arguments } => {
+                Fragment::Call { id, tool, arguments } => {
                     parts.extend(self.finish_call());
-                    self.call = Some([id, name, arguments]);
+                    self.call = Some([id, tool.name, arguments]);
                 }
                 Fragment::Arguments(suffix) => {
                     if let Some([.., arguments]) = &mut self.call {
@@ -103,7 +108,7 @@ impl Encoder {
         let [id, name, arguments] = self.call.take()?;
         let part = Part::call(id, name, arguments);
         self.has_partial_call |= part.is_none();
-        part
+        Some(part?.signed(self.token.take()))
     }
 
     fn end(&mut self, out: &mut Vec<u8>) -> Result<(), ProviderError> {
@@ -114,6 +119,7 @@ impl Encoder {
         let fragments = self.sequence.end()?;
         let mut parts = self.parts(fragments);
         parts.extend(self.finish_call());
+        parts.extend(Part::carrying(self.token.take()));
         let reason = self.finish_reason.unwrap_or("STOP");
         let reason = if self.has_partial_call { finish_reason_for_partial_call(reason) } else { reason };
         self.write_response(parts, None, Some(reason), out);
@@ -137,7 +143,7 @@ impl Encoder {
             candidates: [Candidate { content, finish_reason, index: 0, logprobs_result }],
             usage_metadata: self.usage.filter(|_| finish_reason.is_some()),
             model_version: &self.model,
-            response_id: &self.id,
+            response_id: &self.sequence.response_id,
         };
         write(&response, out);
     }

@@ -2,7 +2,8 @@
 
 use super::schema_conversion::json_schema;
 use crate::chat::request::builder::{Function, Tool, ToolChoice};
-use crate::clients::decode_target::DecodeTarget;
+use crate::chat::request::decode_tools::WebSearch;
+use crate::clients::unsupported_fields::ToolList;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
@@ -37,20 +38,23 @@ struct FunctionCallingConfig<'a> {
     allowed_function_names: Vec<Cow<'a, str>>,
 }
 
-pub(super) fn decode_tools(
-    entries: Vec<&RawValue>,
-    target: DecodeTarget,
-) -> Result<Vec<Tool<'_>>, Untranslatable> {
-    let mut tools = Vec::new();
+/// Decodes `tools`. Google's API takes one entry in place of a list of one.
+pub(super) fn decode_tools(value: Option<&RawValue>) -> Result<ToolList<'_>, Untranslatable> {
+    let entries: Vec<&RawValue> = match value {
+ Some(list) if !list.get().starts_with('{') => serde_json::from_str(list.get()).map_err(|_| Untranslatable::Unreadable { field: "tools" })?,
+ one => one.into_iter().collect(),
+};
+    let mut tools = ToolList::default();
     for raw in entries {
         let mut entry = ObjectReader::of(raw.get().as_bytes())?.in_camel_case()?;
         let declarations: Option<Vec<FunctionDeclaration<'_>>> = entry.take("functionDeclarations")?;
-        tools.extend(declarations.into_iter().flatten().map(FunctionDeclaration::tool));
-        // Any other entry is a hosted tool, which Google runs and bills.
-        match (entry.remaining().next(), target) {
-            (None, _) => {}
-            (Some(_), DecodeTarget::Gateway) => tools.push(Tool::Native(raw)),
-            (Some(_), DecodeTarget::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: "tools" }),
+        tools.functions.extend(declarations.into_iter().flatten().map(FunctionDeclaration::tool));
+        for name in entry.remaining() {
+            match name {
+                "googleSearch" | "googleSearchRetrieval" => tools.web_search = Some(WebSearch::default()),
+                "codeExecution" | "googleMaps" | "urlContext" => tools.optional.push((name.to_owned(), raw)),
+                _ => tools.native.push(raw),
+            }
         }
     }
     Ok(tools)
@@ -59,20 +63,31 @@ pub(super) fn decode_tools(
 impl<'a> FunctionDeclaration<'a> {
     fn tool(self) -> Tool<'a> {
         let Self { name, description, parameters, parameters_json_schema } = self;
-        let parameters = parameters_json_schema
-            .map(Cow::Borrowed)
-            .or_else(|| parameters.and_then(json_schema).map(Cow::Owned));
-        Tool::function(Function { name, description, parameters, strict: None }, None)
+        let parameters = parameters_json_schema.or(parameters).map(json_schema);
+        let description = description.map(Cow::Borrowed);
+        Tool::function(Function { name, description, parameters, ..Function::default() }, None)
     }
 }
 
-/// Decodes the tool choice. Returns `None` for the default mode or a malformed config.
-pub(super) fn decode_tool_choice(config: &RawValue) -> Option<ToolChoice<'_>> {
+/// Decodes the tool choice, and removes the tools that it excludes. Returns `None` for the default mode or a
+/// malformed config.
+pub(super) fn decode_tool_choice<'a>(
+    config: &'a RawValue,
+    tools: &mut ToolList<'_>,
+) -> Option<ToolChoice<'a>> {
     let ToolConfig { function_calling_config: config } = serde_json::from_str(config.get()).ok()?;
-    match (config.mode.to_ascii_uppercase().as_str(), <[_; 1]>::try_from(config.allowed_function_names)) {
-        ("ANY", Ok([only])) => Some(ToolChoice::only(only)),
-        ("ANY", Err(_)) => Some(ToolChoice::Mode("required")),
-        ("NONE", _) => Some(ToolChoice::Mode("none")),
-        (_, _) => None,
+    let (mode, allowed) = (config.mode.to_ascii_uppercase(), config.allowed_function_names);
+    if let ("ANY", [only]) = (mode.as_str(), allowed.as_slice()) {
+        return Some(ToolChoice::only(only.clone(), None));
+    }
+    if !allowed.is_empty() {
+        tools.functions.retain(
+            |tool| matches!(tool, Tool::Function { function, .. } if allowed.contains(&function.name)),
+        );
+    }
+    match mode.as_str() {
+        "ANY" => Some(ToolChoice::Mode("required")),
+        "NONE" => Some(ToolChoice::Mode("none")),
+        _ => None,
     }
 }

@@ -1,10 +1,11 @@
 //! Decodes the input items of a Responses API request into chat messages.
-//!
-//! The model's earlier text and the tool calls that follow it become one message.
 
+use super::tools::{TOOL_SEARCH, decode_tools};
+use crate::chat::reasoning_token::is_token;
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
-use crate::clients::decode_target::DecodeTarget;
+use crate::clients::unsupported_fields::{Losses, ToolList};
 use crate::wire::json_scan::string_value;
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -14,168 +15,185 @@ const INPUT: &str = "input";
 
 const CONTENT: &str = "input.content";
 
+/// The items that record the work of a hosted tool. The message that follows has what the model made of it.
+const HOSTED_ITEMS: [&str; 7] = [
+    "code_interpreter_call",
+    "file_search_call",
+    "mcp_call",
+    "mcp_list_tools",
+    "tool_search_call",
+    "tool_search_output",
+    "web_search_call",
+];
+
 /// An input item of any type. A message may omit its `type`.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Item<'a> {
-    #[serde(rename = "type", default)]
+    #[serde(rename = "type")]
     kind: Option<String>,
-    #[serde(default)]
     role: Option<String>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     content: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     call_id: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     name: Option<&'a RawValue>,
-    #[serde(default)]
-    arguments: Option<String>,
-    #[serde(borrow, default)]
+    namespace: Option<Cow<'a, str>>,
+    /// A string in a function call, and an object in a search for tools.
+    #[serde(borrow)]
+    arguments: Option<&'a RawValue>,
+    /// The text of a custom tool's call.
+    #[serde(borrow)]
+    input: Option<&'a RawValue>,
+    #[serde(borrow)]
     output: Option<&'a RawValue>,
+    #[serde(borrow)]
+    tools: Option<Vec<&'a RawValue>>,
+    #[serde(borrow)]
+    encrypted_content: Option<&'a RawValue>,
 }
 
 /// A content part of any type.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct InputPart<'a> {
     #[serde(rename = "type")]
     kind: String,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     text: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     refusal: Option<&'a RawValue>,
-    #[serde(default)]
     image_url: Option<String>,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     detail: Option<&'a RawValue>,
-    #[serde(default)]
     file_data: Option<String>,
-    #[serde(default)]
-    filename: Option<String>,
-    #[serde(borrow, default)]
+    file_url: Option<String>,
+    filename: Option<Cow<'a, str>>,
+    #[serde(borrow)]
     input_audio: Option<&'a RawValue>,
 }
 
-/// Decodes the items of `input` and appends them as messages.
-pub(super) fn decode_items<'a>(
-    input: &'a RawValue,
-    target: DecodeTarget,
-    out: &mut Vec<Message<'a>>,
-) -> Result<(), Untranslatable> {
-    let unreadable = |_| Untranslatable::Unreadable { field: INPUT };
-    let items: Vec<&RawValue> = serde_json::from_str(input.get()).map_err(unreadable)?;
-    let mut tool_media = Vec::new();
-    for raw in items {
-        let item: Item<'_> = serde_json::from_str(raw.get()).map_err(unreadable)?;
-        if item.kind.as_deref() != Some("function_call_output") {
-            flush_tool_media(&mut tool_media, out);
+/// A decoder for `input`.
+#[derive(Default)]
+pub(super) struct ItemDecoder<'a> {
+    pub(super) messages: Vec<Message<'a>>,
+    /// The tools of the request, to which an item may add.
+    pub(super) tools: ToolList<'a>,
+    pub(super) losses: Losses,
+}
+
+impl<'a> ItemDecoder<'a> {
+    /// Decodes a string, which has the given role, or a list of items.
+    pub(super) fn decode(&mut self, input: &'a RawValue, role: &'static str) -> Result<(), Untranslatable> {
+        if let Some(text) = Text::of(input) {
+            self.push(role, Content::Text(text));
+            return Ok(());
         }
-        match (item.kind.as_deref(), target) {
-            (None | Some("message"), _) => out.push(message(&item, target)?),
-            (Some("function_call"), _) => call(item, out)?,
-            (Some("function_call_output"), _) => out.push(result(&item, target, &mut tool_media)?),
-            // OpenAI's chat API does not accept earlier reasoning.
-            (Some("reasoning"), _) => {}
-            // The item's cost is unknown. A native part marks the request as having no bound.
-            (Some(_), DecodeTarget::Gateway) => out.push(Message {
-                role: "user",
-                content: Content::Parts(vec![Part::Native(raw)]),
-                ..Message::default()
-            }),
-            (Some(_), DecodeTarget::OpenAi(_)) => return Err(Untranslatable::Unsupported { field: INPUT }),
+        let unreadable = |_| Untranslatable::Unreadable { field: INPUT };
+        for raw in serde_json::from_str::<Vec<&RawValue>>(input.get()).map_err(unreadable)? {
+            self.item(raw, serde_json::from_str(raw.get()).map_err(unreadable)?)?;
         }
+        Ok(())
     }
-    flush_tool_media(&mut tool_media, out);
-    Ok(())
-}
 
-/// Appends the non-text output of tools as a user message, after all consecutive tool results.
-fn flush_tool_media<'a>(tool_media: &mut Vec<Part<'a>>, out: &mut Vec<Message<'a>>) {
-    if !tool_media.is_empty() {
-        let content = Content::of(std::mem::take(tool_media));
-        out.push(Message { role: "user", content, ..Message::default() });
-    }
-}
-
-fn message<'a>(item: &Item<'a>, target: DecodeTarget) -> Result<Message<'a>, Untranslatable> {
-    let role = match item.role.as_deref() {
-        Some("user") => "user",
-        Some("assistant") => "assistant",
-        Some("system" | "developer") => "system",
-        _ => return Err(Untranslatable::Unreadable { field: "input.role" }),
-    };
-    let content = item.content.ok_or(Untranslatable::Unreadable { field: CONTENT })?;
-    Ok(Message { role, content: decode_content(content, target)?, ..Message::default() })
-}
-
-/// Adds a tool call to the preceding assistant message, or to a new one.
-fn call<'a>(item: Item<'a>, out: &mut Vec<Message<'a>>) -> Result<(), Untranslatable> {
-    let text = |value: Option<&'a RawValue>| {
-        value.and_then(string_value).ok_or(Untranslatable::Unreadable { field: INPUT })
-    };
-    let arguments = item.arguments.map_or(Cow::Borrowed("{}"), Cow::Owned);
-    let call = Call::new(text(item.call_id)?, text(item.name)?, arguments);
-    match out.last_mut().filter(|last| last.role == "assistant") {
-        Some(last) => last.tool_calls.push(call),
-        None => out.push(Message { role: "assistant", tool_calls: vec![call], ..Message::default() }),
-    }
-    Ok(())
-}
-
-/// Decodes a tool result. OpenAI's tool results hold only text, so for a provider the other parts move to
-/// `tool_media`.
-fn result<'a>(
-    item: &Item<'a>,
-    target: DecodeTarget,
-    tool_media: &mut Vec<Part<'a>>,
-) -> Result<Message<'a>, Untranslatable> {
-    let output = item.output.ok_or(Untranslatable::Unreadable { field: "input.output" })?;
-    let content = match decode_content(output, target)? {
-        Content::Parts(parts) if target != DecodeTarget::Gateway => {
-            let (kept, others): (Vec<_>, Vec<_>) =
-                parts.into_iter().partition(|part| matches!(part, Part::Text { .. }));
-            tool_media.extend(others);
-            if kept.is_empty() { Content::Owned("".into()) } else { Content::of(kept) }
-        }
-        Content::Empty => Content::Owned("".into()),
-        kept @ (Content::Parts(_) | Content::Text(_) | Content::Owned(_)) => kept,
-    };
-    Ok(Message {
-        role: "tool",
-        content,
-        tool_call_id: item.call_id.and_then(string_value),
-        ..Message::default()
-    })
-}
-
-fn decode_content(content: &RawValue, target: DecodeTarget) -> Result<Content<'_>, Untranslatable> {
-    if string_value(content).is_some() {
-        return Ok(Content::Text(content));
-    }
-    let unreadable = |_| Untranslatable::Unreadable { field: CONTENT };
-    let parts: Vec<&RawValue> = serde_json::from_str(content.get()).map_err(unreadable)?;
-    Ok(Content::of(parts.into_iter().map(|raw| part(raw, target)).collect::<Result<_, _>>()?))
-}
-
-fn part(raw: &RawValue, target: DecodeTarget) -> Result<Part<'_>, Untranslatable> {
-    let unreadable = |_| Untranslatable::Unreadable { field: CONTENT };
-    let input: InputPart<'_> = serde_json::from_str(raw.get()).map_err(unreadable)?;
-    let known = match input.kind.as_str() {
-        "input_text" | "output_text" | "text" => input.text.map(Part::text),
-        "refusal" => input.refusal.map(Part::text),
-        "input_image" => input
-            .image_url
-            .map(|url| Part::ImageUrl { image_url: ImageUrl { url: url.into(), detail: input.detail } }),
-        "input_file" => input.file_data.map(|file_data| Part::File {
-            file: File {
-                filename: input.filename.map_or(Cow::Borrowed("file"), Cow::Owned),
-                file_data: file_data.into(),
+    fn item(&mut self, raw: &'a RawValue, mut item: Item<'a>) -> Result<(), Untranslatable> {
+        let loaded = decode_tools(item.tools.take().unwrap_or_default(), None, &mut self.tools)?;
+        match (item.kind.as_deref().unwrap_or("message"), item.call_id) {
+            ("message", _) => self.message(&item)?,
+            ("function_call" | "custom_tool_call", _) | ("tool_search_call", Some(_)) => {
+                let call = call(item).ok_or(Untranslatable::Unreadable { field: INPUT })?;
+                self.assistant().tool_calls.push(call);
+            }
+            ("function_call_output" | "custom_tool_call_output", _) => {
+                let output =
+                    self.content(item.output.ok_or(Untranslatable::Unreadable { field: "input.output" })?)?;
+                self.push("tool", output).tool_call_id = item.call_id.and_then(string_value);
+            }
+            ("tool_search_output", Some(id)) => {
+                let output = format!("These tools are now available: [{}]", loaded.join(", "));
+                self.push("tool", Content::Text(output.into())).tool_call_id = string_value(id);
+            }
+            ("additional_tools", _) => {}
+            ("reasoning", _) => match item.encrypted_content.and_then(string_value).filter(|it| is_token(it))
+            {
+                Some(token) => self.assistant().add_reasoning_token(&token),
+                None => self.losses.ignore_if(true, "input.reasoning"),
             },
-        }),
-        "input_audio" => input.input_audio.map(|input_audio| Part::InputAudio { input_audio }),
-        _ => None,
+            (kind, _) if HOSTED_ITEMS.contains(&kind) => {
+                self.losses.ignore_if(true, &format!("input.{kind}"))
+            }
+            (_, _) => {
+                let part = self.losses.native_part(raw, INPUT);
+                self.push("user", Content::Parts(vec![part]));
+            }
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, role: &'static str, content: Content<'a>) -> &mut Message<'a> {
+        self.messages.push(Message { role, content, ..Message::default() });
+        self.messages.last_mut().expect("it was just added")
+    }
+
+    /// Returns the last message if it is the model's, or else a new one.
+    fn assistant(&mut self) -> &mut Message<'a> {
+        if self.messages.last().is_none_or(|last| last.role != "assistant") {
+            return self.push("assistant", Content::Empty);
+        }
+        self.messages.last_mut().expect("it was just checked")
+    }
+
+    fn message(&mut self, item: &Item<'a>) -> Result<(), Untranslatable> {
+        let role = match item.role.as_deref() {
+            Some("user") => "user",
+            Some("assistant") => "assistant",
+            Some("system" | "developer") => "system",
+            _ => return Err(Untranslatable::Unreadable { field: "input.role" }),
+        };
+        let content = self.content(item.content.ok_or(Untranslatable::Unreadable { field: CONTENT })?)?;
+        self.push(role, content);
+        Ok(())
+    }
+
+    fn content(&mut self, content: &'a RawValue) -> Result<Content<'a>, Untranslatable> {
+        if let Some(text) = Text::of(content) {
+            return Ok(Content::Text(text));
+        }
+        let unreadable = |_| Untranslatable::Unreadable { field: CONTENT };
+        let mut parts = Vec::new();
+        for raw in serde_json::from_str::<Vec<&RawValue>>(content.get()).map_err(unreadable)? {
+            let known = part(serde_json::from_str(raw.get()).map_err(unreadable)?);
+            parts.push(known.unwrap_or_else(|| self.losses.native_part(raw, CONTENT)));
+        }
+        Ok(Content::of(parts))
+    }
+}
+
+/// Converts the call of any tool that the client runs to the call of its function.
+fn call(item: Item<'_>) -> Option<Call<'_>> {
+    let arguments = match (item.input, item.arguments) {
+        (Some(input), _) => format!(r#"{{"input":{}}}"#, input.get()).into(),
+        (None, Some(arguments)) => string_value(arguments).unwrap_or_else(|| arguments.get().into()),
+        (None, None) => "{}".into(),
     };
-    match (known, target) {
-        (Some(part), _) => Ok(part),
-        (None, DecodeTarget::Gateway) => Ok(Part::Native(raw)),
-        (None, DecodeTarget::OpenAi(_)) => Err(Untranslatable::Unsupported { field: CONTENT }),
+    let is_search = item.kind.as_deref() == Some("tool_search_call");
+    let name = if is_search { TOOL_SEARCH.into() } else { string_value(item.name?)? };
+    Some(Call::new(string_value(item.call_id?)?, name, arguments).in_namespace(item.namespace))
+}
+
+fn part(input: InputPart<'_>) -> Option<Part<'_>> {
+    match input.kind.as_str() {
+        "input_text" | "output_text" | "text" => input.text.and_then(Text::of).map(Part::text),
+        "refusal" => input.refusal.and_then(Text::of).map(Part::text),
+        "input_image" => Some(Part::image(ImageUrl { url: input.image_url?.into(), detail: input.detail })),
+        "input_file" => Some(Part::file(File {
+            filename: input.filename,
+            file_data: input.file_data.or(input.file_url)?.into(),
+        })),
+        "input_audio" => {
+            input.input_audio.map(|audio| Part::InputAudio { input_audio: Cow::Borrowed(audio) })
+        }
+        _ => None,
     }
 }

@@ -1,9 +1,9 @@
 //! Decodes a Responses API request into the internal format.
 
-use super::{messages, tools};
-use crate::chat::request::builder::{Content, Message, RequestBuilder, ResponseFormat, Schema};
-use crate::clients::decode_target::{DecodeTarget, DecodedRequest};
-use crate::wire::json_scan::string_value;
+use super::messages::ItemDecoder;
+use super::tools::{decode_tool_choice, decode_tools};
+use crate::chat::request::builder::{RequestBuilder, ResponseFormat, Schema};
+use crate::clients::unsupported_fields::DecodedRequest;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
@@ -23,40 +23,44 @@ const COMMON_FIELDS: [&str; 8] = [
     "metadata",
 ];
 
-/// Fields that have no charge and do not affect a translated response.
-const FREE_FIELDS: [&str; 4] = ["max_tool_calls", "store", "stream_options", "truncation"];
+/// The fields that only this API has, and without which the request would mean something else.
+const ESSENTIAL_FIELDS: [&str; 4] = ["context_management", "conversation", "moderation", "prompt"];
+
+/// The `include` value that asks for reasoning state, which a translated response always has.
+const ENCRYPTED_REASONING: &str = "reasoning.encrypted_content";
 
 /// The only `include` value that chat completions support.
 const LOGPROBS: &str = "message.output_text.logprobs";
 
-/// Decodes the request for `target`.
+/// Decodes the request.
 ///
 /// # Errors
-/// The request is malformed, or uses a feature that `target` does not support.
-pub(crate) fn decode(body: &Bytes, target: DecodeTarget) -> Result<DecodedRequest, Untranslatable> {
+/// The request is malformed.
+pub(crate) fn decode(body: &Bytes) -> Result<DecodedRequest, Untranslatable> {
     let mut rest = ObjectReader::of(body)?;
-    let mut ignored = target.ignored_fields();
+    let mut decoder = ItemDecoder::default();
+    let (instructions, input) = (rest.take_raw("instructions"), rest.take_raw("input"));
+    // The prompt may consist only of instructions, tools or state that the provider has stored.
+    if instructions.or(input).is_none()
+        && !rest.remaining().any(|field| matches!(field, "previous_response_id" | "tools"))
+    {
+        return Err(Untranslatable::Unreadable { field: "input" });
+    }
+    decode_tools(rest.take("tools")?.unwrap_or_default(), None, &mut decoder.tools)?;
+    instructions.map(|instructions| decoder.decode(instructions, "system")).transpose()?;
+    input.map(|input| decoder.decode(input, "user")).transpose()?;
+    let ItemDecoder { messages, mut tools, mut losses } = decoder;
     let mut builder = RequestBuilder::default();
-    if let Some(instructions) = rest.take::<&RawValue>("instructions")? {
-        let content = Content::Text(instructions);
-        builder.messages.push(Message { role: "system", content, ..Message::default() });
+    builder.messages = messages;
+    let choice =
+        rest.take_raw("tool_choice").map_or(Ok(None), |choice| decode_tool_choice(choice, &mut tools));
+    losses.reject_if(choice.is_err(), "tool_choice");
+    if tools.web_search.is_some() {
+        // The scan for billable features reads this limit, and it is sent with the search.
+        rest.take_raw("max_tool_calls");
     }
-    match rest.take::<&RawValue>("input")? {
-        Some(input) if string_value(input).is_some() => {
-            let content = Content::Text(input);
-            builder.messages.push(Message { role: "user", content, ..Message::default() });
-        }
-        Some(input) => messages::decode_items(input, target, &mut builder.messages)?,
-        // The prompt may consist only of instructions, tools or state that the provider has stored.
-        None if !builder.messages.is_empty()
-            || rest.remaining().any(|field| matches!(field, "previous_response_id" | "tools")) => {}
-        None => return Err(Untranslatable::Unreadable { field: "input" }),
-    }
-    let tools = rest.take::<Vec<&RawValue>>("tools")?.unwrap_or_default();
-    builder.tools =
-        tools.into_iter().map(|tool| tools::decode_tool(tool, target)).collect::<Result<_, _>>()?;
-    let choice = rest.take("tool_choice")?.filter(|_| !builder.tools.is_empty());
-    builder.tool_choice = choice.map(tools::decode_tool_choice).transpose()?;
+    builder.tools = tools.finish(&mut losses);
+    builder.tool_choice = choice.unwrap_or_default().filter(|_| !builder.tools.is_empty());
     let parallel = rest.take::<bool>("parallel_tool_calls")?;
     builder.parallel_tool_calls = parallel.filter(|_| !builder.tools.is_empty());
     let TextConfig { format, verbosity } = rest.take("text")?.unwrap_or_default();
@@ -66,7 +70,7 @@ pub(crate) fn decode(body: &Bytes, target: DecodeTarget) -> Result<DecodedReques
     builder.copy_field("reasoning_effort", effort);
     builder.user = rest.take("user")?;
     builder.model = rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?;
-    builder.limit(target.limit_field(), rest.take("max_output_tokens")?);
+    builder.max_tokens = rest.take("max_output_tokens")?;
     builder.stream(rest.take("stream")?.unwrap_or(false));
     for field in COMMON_FIELDS {
         builder.copy_field(field, rest.take(field)?);
@@ -75,12 +79,13 @@ pub(crate) fn decode(body: &Bytes, target: DecodeTarget) -> Result<DecodedReques
     let top_logprobs = rest.take::<&RawValue>("top_logprobs")?.filter(|n| n.get() != "0");
     builder.logprobs = top_logprobs.is_some() || included.iter().any(|name| name == LOGPROBS);
     builder.copy_field("top_logprobs", top_logprobs);
-    ignored.add_if(included.iter().any(|name| name != LOGPROBS), "include");
+    losses.ignore_if(included.iter().any(|name| name != LOGPROBS && name != ENCRYPTED_REASONING), "include");
     // Only a provider with a native Responses API receives these fields. See `StoredState`.
     rest.take::<bool>("background")?;
     rest.take::<String>("previous_response_id")?;
-    builder.plugins = ignored.unknown_fields(&rest, &FREE_FIELDS)?;
-    Ok(DecodedRequest { body: builder.body()?, ignored: ignored.into_names() })
+    losses.ignore_if(rest.take("store")? == Some(true), "store");
+    losses.add_remaining(&rest, &ESSENTIAL_FIELDS);
+    losses.finish(builder)
 }
 
 #[derive(Default, Deserialize)]

@@ -1,15 +1,14 @@
 //! Encodes a buffered response for a Responses API client. The stream encoder reuses its wire types.
 
+use super::call_item::{CallItem, NO_ARGUMENTS, id_prefix};
 use super::error::ResponseError;
 use super::logprobs::Logprob;
 use super::usage::Usage;
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
-use crate::chat::response::full_decode::{Completion, Message};
+use crate::chat::response::finish_reason::Finish;
+use crate::chat::response::full_decode::{Completion, Message, call_id};
 use bytes::Bytes;
 use serde::Serialize;
-
-/// The arguments of a tool call that has none. Clients parse the arguments as JSON.
-pub(super) const NO_ARGUMENTS: &str = "{}";
 
 /// A response object, in progress or finished.
 #[derive(Clone, Debug, Serialize)]
@@ -41,9 +40,21 @@ pub(super) struct Incomplete {
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Item {
-    Reasoning { id: String, summary: Vec<Part>, status: &'static str },
-    Message { id: String, role: &'static str, content: Vec<Part>, status: &'static str },
-    FunctionCall { id: String, call_id: String, name: String, arguments: String, status: &'static str },
+    Reasoning {
+        id: String,
+        summary: Vec<Part>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        encrypted_content: Option<String>,
+        status: &'static str,
+    },
+    Message {
+        id: String,
+        role: &'static str,
+        content: Vec<Part>,
+        status: &'static str,
+    },
+    #[serde(untagged)]
+    Call(CallItem),
 }
 
 /// A content part of an output item.
@@ -73,14 +84,17 @@ pub(super) enum Status {
     Truncated,
     /// Stopped by a content filter.
     Filtered,
+    /// Stopped for a reason that this API has no name for.
+    Interrupted,
 }
 
 impl Status {
     pub(super) fn of(finish_reason: &str) -> Self {
-        match finish_reason {
-            "length" => Self::Truncated,
-            "content_filter" => Self::Filtered,
-            _ => Self::Complete,
+        match Finish::of(finish_reason) {
+            Finish::Stop | Finish::ToolCalls => Self::Complete,
+            Finish::Length => Self::Truncated,
+            Finish::ContentFilter => Self::Filtered,
+            Finish::Other(_) => Self::Interrupted,
         }
     }
 
@@ -89,13 +103,13 @@ impl Status {
         match self {
             Self::InProgress => "in_progress",
             Self::Complete => "completed",
-            Self::Truncated | Self::Filtered => "incomplete",
+            Self::Truncated | Self::Filtered | Self::Interrupted => "incomplete",
         }
     }
 
     const fn incomplete(self) -> Option<Incomplete> {
         match self {
-            Self::InProgress | Self::Complete => None,
+            Self::InProgress | Self::Complete | Self::Interrupted => None,
             Self::Truncated => Some(Incomplete { reason: "max_output_tokens" }),
             Self::Filtered => Some(Incomplete { reason: "content_filter" }),
         }
@@ -146,10 +160,12 @@ pub(crate) fn encode(body: &[u8]) -> Option<Bytes> {
 }
 
 fn items(message: Message<'_>, logprobs: Vec<Logprob>, id: &str, status: &'static str) -> Vec<Item> {
+    let encrypted_content = message.reasoning_token();
     let thought = first_reasoning([message.reasoning_content, message.reasoning, message.content.thought]);
-    let thought = thought.map(|text| Item::Reasoning {
+    let thought = (thought.is_some() || encrypted_content.is_some()).then(|| Item::Reasoning {
         id: format!("rs_{id}"),
-        summary: vec![Part::SummaryText { text }],
+        summary: thought.into_iter().map(|text| Part::SummaryText { text }).collect(),
+        encrypted_content,
         status,
     });
     let content: Vec<_> = [
@@ -165,12 +181,16 @@ fn items(message: Message<'_>, logprobs: Vec<Logprob>, id: &str, status: &'stati
         content,
         status,
     });
-    let calls = message.tool_calls.unwrap_or_default().into_iter().map(|call| Item::FunctionCall {
-        id: format!("fc_{}", call.id),
-        call_id: call.id,
-        name: call.function.name,
-        arguments: non_empty(Some(call.function.arguments)).unwrap_or_else(|| NO_ARGUMENTS.to_owned()),
-        status,
+    let calls = message.tool_calls.unwrap_or_default().into_iter().enumerate().map(|(index, call)| {
+        let (call_id, tool) = (call_id(call.id, id, index), call.function.tool);
+        let arguments = non_empty(Some(call.function.arguments)).unwrap_or_else(|| NO_ARGUMENTS.to_owned());
+        Item::Call(CallItem::new(
+            format!("{}_{call_id}", id_prefix(tool.call_form)),
+            call_id,
+            tool,
+            arguments,
+            status,
+        ))
     });
     thought.into_iter().chain(item).chain(calls).collect()
 }

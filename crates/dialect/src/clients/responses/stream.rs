@@ -3,13 +3,15 @@
 //! A response consists of items, of which one is open at a time. The last event repeats the whole response,
 //! so the encoder keeps every item until then.
 
+use super::call_item::{CallItem, NO_ARGUMENTS, custom_input, id_prefix};
 use super::error::ResponseError;
 use super::logprobs::Logprob;
-use super::response::{Item, NO_ARGUMENTS, Part, Response, Status};
+use super::response::{Item, Part, Response, Status};
 use super::usage::Usage;
+use crate::chat::request::decode_tools::CallForm;
 use crate::chat::response::decode_message_content::{first_reasoning, non_empty};
 use crate::chat::response::delta_sequencer::{DeltaSequencer, Fragment};
-use crate::chat::response::full_decode::{Chunk, ParsedDelta};
+use crate::chat::response::full_decode::{CalledTool, Chunk, ParsedDelta};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};
@@ -53,6 +55,8 @@ struct OpenItem {
     id: String,
     text: String,
     logprobs: Vec<Logprob>,
+    /// The token that ends a reasoning item.
+    token: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +64,7 @@ enum ItemKind {
     Reasoning,
     Text,
     Refusal,
-    Call { call_id: String, name: String },
+    Call { call_id: String, tool: CalledTool },
 }
 
 /// A stream event. Each event type uses a subset of the fields.
@@ -95,6 +99,8 @@ struct StreamEvent<'a> {
     name: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     arguments: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    input: Option<&'a str>,
     /// The error code, where the API specifies it, next to `message`.
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<&'a str>,
@@ -135,11 +141,17 @@ impl ItemKind {
         }
     }
 
+    /// Checks whether the item is a call that the client expects in another form than the model writes it.
+    /// It can be converted only when it is complete.
+    const fn is_converted_call(&self) -> bool {
+        matches!(self, Self::Call { tool, .. } if !tool.call_form.is_function())
+    }
+
     const fn id_prefix(&self) -> &'static str {
         match self {
             Self::Reasoning => "rs",
             Self::Text | Self::Refusal => "msg",
-            Self::Call { .. } => "fc",
+            Self::Call { tool, .. } => id_prefix(tool.call_form),
         }
     }
 }
@@ -148,17 +160,15 @@ impl OpenItem {
     fn item(&self, parts: Vec<Part>, status: Status) -> Item {
         let (id, status) = (self.id.clone(), status.name());
         match &self.kind {
-            ItemKind::Reasoning => Item::Reasoning { id, summary: parts, status },
+            ItemKind::Reasoning => {
+                Item::Reasoning { id, summary: parts, encrypted_content: self.token.clone(), status }
+            }
             ItemKind::Text | ItemKind::Refusal => {
                 Item::Message { id, role: "assistant", content: parts, status }
             }
-            ItemKind::Call { call_id, name } => Item::FunctionCall {
-                id,
-                call_id: call_id.clone(),
-                name: name.clone(),
-                arguments: self.text.clone(),
-                status,
-            },
+            ItemKind::Call { call_id, tool } => {
+                Item::Call(CallItem::new(id, call_id.clone(), tool.clone(), self.text.clone(), status))
+            }
         }
     }
 
@@ -235,6 +245,7 @@ impl Encoder {
         self.usage = Usage::of(chunk.usage).or(self.usage);
         if self.stage == Stage::NotStarted {
             self.id = chunk.id.unwrap_or_default();
+            self.sequence.response_id.clone_from(&self.id);
             self.model = chunk.model.unwrap_or_default();
             self.created_at = chunk.created.unwrap_or(0);
             self.begin(out);
@@ -269,28 +280,33 @@ impl Encoder {
         self.emit_response("response.in_progress", Status::InProgress, out);
     }
 
-    fn encode_delta(&mut self, delta: ParsedDelta, out: &mut Vec<u8>) {
+    fn encode_delta(&mut self, mut delta: ParsedDelta, out: &mut Vec<u8>) {
+        let token = delta.take_reasoning_token();
         let ParsedDelta { content, refusal, reasoning_content, reasoning, .. } = delta;
-        let texts = [
-            (ItemKind::Reasoning, first_reasoning([reasoning_content, reasoning, content.thought])),
-            (ItemKind::Text, non_empty(content.text)),
-            (ItemKind::Refusal, non_empty(refusal)),
-        ];
-        for (kind, text) in texts {
-            if let Some(text) = text {
-                if self.open.as_ref().is_none_or(|open| open.kind != kind) {
-                    self.open(kind, out);
-                }
-                self.write_delta(&text, out);
-            }
+        let thought = first_reasoning([reasoning_content, reasoning, content.thought]);
+        self.append(ItemKind::Reasoning, thought.or(token.as_ref().map(|_| String::new())), out);
+        if let (Some(open), Some(_)) = (&mut self.open, &token) {
+            open.token = token;
+            self.close(out);
         }
+        self.append(ItemKind::Text, non_empty(content.text), out);
+        self.append(ItemKind::Refusal, non_empty(refusal), out);
+    }
+
+    /// Appends text to the open item if that is of this kind, or else to a new one.
+    fn append(&mut self, kind: ItemKind, text: Option<String>, out: &mut Vec<u8>) {
+        let Some(text) = text else { return };
+        if self.open.as_ref().is_none_or(|open| open.kind != kind) {
+            self.open(kind, out);
+        }
+        self.write_delta(&text, out);
     }
 
     fn encode_fragment(&mut self, fragment: Fragment, out: &mut Vec<u8>) {
         match fragment {
             Fragment::Content(delta) => self.encode_delta(delta, out),
-            Fragment::Call { id, name, arguments } => {
-                self.open(ItemKind::Call { call_id: id, name }, out);
+            Fragment::Call { id, tool, arguments } => {
+                self.open(ItemKind::Call { call_id: id, tool }, out);
                 self.write_delta(&arguments, out);
             }
             Fragment::Arguments(suffix) => self.write_delta(&suffix, out),
@@ -300,8 +316,8 @@ impl Encoder {
     /// Appends text to the open item and emits the delta event.
     fn write_delta(&mut self, suffix: &str, out: &mut Vec<u8>) {
         let Some(mut open) = self.open.take() else { return };
-        if !suffix.is_empty() {
-            open.text.push_str(suffix);
+        open.text.push_str(suffix);
+        if !suffix.is_empty() && !open.kind.is_converted_call() {
             let logprobs =
                 if open.kind == ItemKind::Text { mem::take(&mut self.logprobs) } else { Vec::new() };
             let event = open.event(self.output.len(), open.kind.event_prefixes().1, "delta");
@@ -315,7 +331,7 @@ impl Encoder {
         self.close(out);
         let index = self.output.len();
         let id = format!("{}_{}_{index}", kind.id_prefix(), self.id);
-        let open = OpenItem { id, kind, text: String::new(), logprobs: Vec::new() };
+        let open = OpenItem { id, kind, text: String::new(), logprobs: Vec::new(), token: None };
         self.emit_item("response.output_item.added", &open.item(Vec::new(), Status::InProgress), out);
         if let Some(part) = open.kind.event_prefixes().0 {
             self.emit(StreamEvent { part: open.part(), ..open.event(index, part, "added") }, out);
@@ -325,6 +341,25 @@ impl Encoder {
 
     fn close(&mut self, out: &mut Vec<u8>) {
         let Some(mut open) = self.open.take() else { return };
+        match &open.kind {
+            ItemKind::Call { tool, .. } if tool.call_form == CallForm::Custom => {
+                let (index, name, input) =
+                    (self.output.len(), "response.custom_tool_call_input", custom_input(&open.text));
+                self.emit(StreamEvent { delta: Some(&input), ..open.event(index, name, "delta") }, out);
+                self.emit(StreamEvent { input: Some(&input), ..open.event(index, name, "done") }, out);
+            }
+            kind if kind.is_converted_call() => {}
+            ItemKind::Reasoning | ItemKind::Text | ItemKind::Refusal | ItemKind::Call { .. } => {
+                self.end_text(&mut open, out)
+            }
+        }
+        let item = open.item(open.part().into_iter().collect(), Status::Complete);
+        self.emit_item("response.output_item.done", &item, out);
+        self.output.push(item);
+    }
+
+    /// Emits the events that end an item's text and its part.
+    fn end_text(&mut self, open: &mut OpenItem, out: &mut Vec<u8>) {
         let (index, (part, text)) = (self.output.len(), open.kind.event_prefixes());
         if open.text.is_empty() && matches!(open.kind, ItemKind::Call { .. }) {
             open.text.push_str(NO_ARGUMENTS);
@@ -342,16 +377,15 @@ impl Encoder {
                     StreamEvent { text: full_text, logprobs: &open.logprobs, ..done }
                 }
                 ItemKind::Refusal => StreamEvent { refusal: full_text, ..done },
-                ItemKind::Call { name, .. } => StreamEvent { arguments: full_text, name: Some(name), ..done },
+                ItemKind::Call { tool, .. } => {
+                    StreamEvent { arguments: full_text, name: Some(&tool.name), ..done }
+                }
             },
             out,
         );
         if let Some(part) = part {
             self.emit(StreamEvent { part: open.part(), ..open.event(index, part, "done") }, out);
         }
-        let item = open.item(open.part().into_iter().collect(), Status::Complete);
-        self.emit_item("response.output_item.done", &item, out);
-        self.output.push(item);
     }
 
     fn end(&mut self, out: &mut Vec<u8>) -> Result<(), ProviderError> {
@@ -367,7 +401,7 @@ impl Encoder {
             Status::InProgress | Status::Complete => {
                 self.emit_response("response.completed", Status::Complete, out);
             }
-            Status::Truncated | Status::Filtered => {
+            Status::Truncated | Status::Filtered | Status::Interrupted => {
                 self.emit_response("response.incomplete", self.status, out);
             }
         }

@@ -2,7 +2,8 @@
 //! messages.
 
 use crate::chat::request::decode_content_parts::{Part, Source};
-use crate::chat::request::full_decode::{Call, Turn};
+use crate::chat::request::full_decode::{Assistant, Call, ToolResult, Turn};
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -13,9 +14,7 @@ use std::borrow::Cow;
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Block<'a> {
     Text {
-        text: Cow<'a, str>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        cache_control: Option<&'a RawValue>,
+        text: Text<'a>,
     },
     Image {
         source: BlockSource<'a>,
@@ -38,12 +37,17 @@ pub(super) enum Block<'a> {
     },
 }
 
-/// A translated block, or a native block that Anthropic requires back unchanged.
+/// A translated block, or a thinking block that Anthropic requires back unchanged.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub(super) enum Content<'a> {
-    New(Block<'a>),
-    Native(&'a RawValue),
+    New {
+        #[serde(flatten)]
+        block: Block<'a>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cache_control: Option<&'a RawValue>,
+    },
+    Thinking(Box<RawValue>),
 }
 
 /// The source of an image or a document.
@@ -51,6 +55,7 @@ pub(super) enum Content<'a> {
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum BlockSource<'a> {
     Base64 { media_type: Cow<'a, str>, data: Cow<'a, str> },
+    Text { media_type: &'static str, data: String },
     Url { url: Cow<'a, str> },
 }
 
@@ -63,32 +68,54 @@ impl<'a> From<Source<'a>> for BlockSource<'a> {
     }
 }
 
-/// Encodes content parts as blocks. Omits empty and whitespace-only text, which Anthropic rejects.
+/// Encodes content parts as blocks. Omits blank text, which Anthropic rejects.
 fn encode_parts(parts: Vec<Part<'_>>) -> Result<Vec<Content<'_>>, Untranslatable> {
-    let has_content = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.trim().is_empty());
-    parts.into_iter().filter(has_content).map(|part| Ok(Content::New(block(part)?))).collect()
+    let mut blocks = Vec::with_capacity(parts.len());
+    for part in parts {
+        let block = match part {
+            Part::CacheMark(mark) => {
+                if let Some(Content::New { cache_control, .. }) = blocks.last_mut() {
+                    *cache_control = Some(mark);
+                }
+                continue;
+            }
+            Part::Text(text) if text.is_blank() => continue,
+            Part::Text(text) => Block::Text { text },
+            Part::Image { source, .. } => Block::Image { source: source.into() },
+            Part::File { source, name } => Block::Document { source: document_source(source)?, title: name },
+            Part::Audio(_) => {
+                return Err(Untranslatable::Unsupported { field: "messages.content.input_audio" });
+            }
+        };
+        blocks.push(Content::New { block, cache_control: None });
+    }
+    Ok(blocks)
 }
 
-fn block(part: Part<'_>) -> Result<Block<'_>, Untranslatable> {
-    Ok(match part {
-        Part::Text { text, cache } => Block::Text { text, cache_control: cache },
-        Part::Image(source) => Block::Image { source: source.into() },
-        Part::File { source, name } => Block::Document { source: source.into(), title: name },
-        Part::Audio(_) => {
-            return Err(Untranslatable::Unsupported { field: "messages.content.input_audio" });
-        }
-    })
+/// A document in base64 must be a PDF. Text has a source of its own.
+fn document_source(source: Source<'_>) -> Result<BlockSource<'_>, Untranslatable> {
+    if let Some(data) = source.as_text() {
+        return Ok(BlockSource::Text { media_type: "text/plain", data });
+    }
+    if matches!(&source, Source::Inline { media_type, .. } if media_type != "application/pdf") {
+        return Err(Untranslatable::Unsupported { field: "messages.content.file" });
+    }
+    Ok(source.into())
 }
 
-fn encode_tool_call(call: Call<'_>) -> Content<'_> {
-    Content::New(Block::ToolUse { id: sanitize_id(call.id), name: call.name, input: call.arguments })
+fn encode_tool_call(Call { id, tool, arguments, cache }: Call<'_>) -> Content<'_> {
+    Content::New { block: Block::ToolUse { id, name: tool.name, input: arguments }, cache_control: cache }
 }
 
-/// Replaces the characters that Anthropic rejects in a tool call id. Other providers' ids contain dots and
-/// colons.
-fn sanitize_id(original: Cow<'_, str>) -> Cow<'_, str> {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
-    if original.chars().all(is_allowed) { original } else { original.replace(|c| !is_allowed(c), "_").into() }
+/// Encodes a tool result. A cache mark in it goes on the result as a whole.
+fn encode_result(
+    ToolResult { call, mut parts, is_error }: ToolResult<'_>,
+) -> Result<Content<'_>, Untranslatable> {
+    let marks = parts.extract_if(.., |part| part.is_cache_mark());
+    let cache_control =
+        marks.filter_map(|part| if let Part::CacheMark(mark) = part { Some(mark) } else { None }).last();
+    let block = Block::ToolResult { tool_use_id: call, content: encode_parts(parts)?, is_error };
+    Ok(Content::New { block, cache_control })
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -117,19 +144,12 @@ pub(super) fn encode_messages(
                 continue;
             }
             Turn::User(parts) => (Role::User, encode_parts(parts)?),
-            Turn::Assistant { thoughts, parts, calls, extra: _ } => {
-                let thoughts = thoughts.into_iter().map(Content::Native);
+            Turn::Assistant(Assistant { reasoning, parts, calls }) => {
+                let thoughts = reasoning.blocks.into_iter().map(Content::Thinking);
                 let calls = calls.into_iter().map(encode_tool_call);
                 (Role::Assistant, thoughts.chain(encode_parts(parts)?).chain(calls).collect())
             }
-            Turn::Tool { call, parts, is_error } => {
-                let result = Block::ToolResult {
-                    tool_use_id: sanitize_id(call),
-                    content: encode_parts(parts)?,
-                    is_error,
-                };
-                (Role::User, vec![Content::New(result)])
-            }
+            Turn::Tool(result) => (Role::User, vec![encode_result(result)?]),
         };
         match messages.last_mut().filter(|last| last.role == role) {
             _ if content.is_empty() => {}

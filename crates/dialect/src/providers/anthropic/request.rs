@@ -1,16 +1,15 @@
 //! Encodes a chat request for Anthropic's Messages API.
 
 use super::messages::{Content, Message, encode_messages};
-use super::params::{Sampling, Thinking, encode_thinking};
-use super::tools::{Choice, ToolDefinition, encode_tool, encode_tool_choice};
-use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat, ToolChoice};
-use crate::wire::object_reader::ObjectReader;
+use super::params::Sampling;
+use super::tools::{Choice, ToolDefinition, encode_tool_choice, encode_tools};
+use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
-use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
+use std::mem;
 
 #[derive(Debug, Serialize)]
 struct Request<'a> {
@@ -28,7 +27,7 @@ struct Request<'a> {
     #[serde(flatten)]
     sampling: Sampling<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    thinking: Option<Thinking<'a>>,
+    thinking: Option<&'a RawValue>,
     #[serde(skip_serializing_if = "OutputConfig::is_empty")]
     output_config: OutputConfig<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,53 +65,32 @@ impl OutputConfig<'_> {
 ///
 /// # Errors
 /// The request uses a feature that Anthropic does not support, or has no output limit.
-pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
-    let ParsedRequest {
-        model,
-        is_stream,
-        output_limit,
-        turns,
-        tools,
-        tool_choice,
-        stops,
-        format,
-        effort,
-        end_user,
-        unknown_fields,
-        mut rest,
-    } = ParsedRequest::read(body)?;
-    let (system, messages) = encode_messages(turns)?;
-    let parallel = rest.take::<bool>("parallel_tool_calls")?;
-    let is_forced = !tools.is_empty() && matches!(tool_choice, Some(ToolChoice::Any | ToolChoice::Only(_)));
-    let (thinking, effort) = encode_thinking(rest.take("thinking")?, effort, is_forced);
-    let mut ignored = Vec::from_iter(unknown_fields);
-    let sampling = Sampling::take(&mut rest, thinking.as_ref(), &mut ignored)?;
-    let (schema, is_json) = match format {
-        ResponseFormat::Text => (None, false),
-        ResponseFormat::Json => (None, true),
-        ResponseFormat::Schema(schema) => (Some(Schema { kind: "json_schema", schema }), false),
+pub(crate) fn encode(mut parsed: ParsedRequest<'_>) -> Result<TranslatedRequest, Untranslatable> {
+    parsed.rest.reject("logprobs")?;
+    // Anthropic's tiers differ from OpenAI's. The gateway accepts only those with the standard price.
+    parsed.rest.take_raw("service_tier");
+    parsed.ignore_if(matches!(parsed.format, ResponseFormat::Json), "response_format");
+    let (system, messages) = encode_messages(mem::take(&mut parsed.turns))?;
+    let parallel = parsed.rest.take::<bool>("parallel_tool_calls")?;
+    let (sampling, thinking) = (Sampling::take(&mut parsed.rest)?, parsed.rest.take_raw("thinking"));
+    let ignored = parsed.ignored_fields();
+    let format = match parsed.format {
+        ResponseFormat::Text | ResponseFormat::Json => None,
+        ResponseFormat::Schema(named) => Some(Schema { kind: "json_schema", schema: named.schema }),
     };
     let request = Request {
-        model,
-        max_tokens: output_limit.ok_or(Untranslatable::Unreadable { field: "max_tokens" })?,
+        model: parsed.model,
+        max_tokens: parsed.output_limit.ok_or(Untranslatable::Unreadable { field: "max_tokens" })?,
         system,
         messages,
-        tool_choice: encode_tool_choice(tool_choice, parallel, !tools.is_empty()),
-        tools: tools.into_iter().map(encode_tool).collect(),
-        stop_sequences: stops,
+        tool_choice: encode_tool_choice(parsed.tool_choice, parallel, !parsed.tools.is_empty()),
+        tools: encode_tools(parsed.tools, parsed.web_search),
+        stop_sequences: parsed.stops,
         sampling,
         thinking,
-        output_config: OutputConfig { effort, format: schema },
-        metadata: end_user.map(|user_id| Metadata { user_id }),
-        stream: is_stream,
+        output_config: OutputConfig { effort: parsed.effort, format },
+        metadata: parsed.end_user.map(|user_id| Metadata { user_id }),
+        stream: parsed.is_stream,
     };
-    let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-    ignored.extend(ignored_fields(&rest, is_json));
-    Ok(TranslatedRequest { path: "messages".into(), body: body.into(), ignored })
-}
-
-fn ignored_fields(rest: &ObjectReader<'_>, is_json: bool) -> impl Iterator<Item = String> {
-    // Anthropic's tiers differ from OpenAI's. The gateway accepts only those with the standard price.
-    let fields = rest.remaining().filter(|field| *field != "service_tier").map(str::to_owned);
-    fields.chain(is_json.then(|| "response_format".to_owned()))
+    TranslatedRequest::of("messages", &request, ignored)
 }

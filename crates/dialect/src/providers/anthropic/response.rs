@@ -56,7 +56,7 @@ pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
                     block.input.map_or("{}", RawValue::get).into(),
                 );
             }
-            // Other blocks come from hosted tools, which a translated request never enables.
+            // Other blocks come from hosted tools, which the provider has already run.
             _ => {}
         }
     }
@@ -72,7 +72,7 @@ pub(super) fn finish_reason(stop_reason: &str) -> FinishReason {
         "tool_use" => "tool_calls".into(),
         "refusal" => "content_filter".into(),
         "stop_sequence" => FinishReason::STOP_SEQUENCE,
-        // `end_turn`, `pause_turn` and any reason added later.
-        _ => "stop".into(),
+        "end_turn" | "" => "stop".into(),
+        other => FinishReason::other(other),
     }
 }

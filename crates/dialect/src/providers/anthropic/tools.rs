@@ -1,12 +1,25 @@
 //! Encodes tool definitions and the tool choice for Anthropic.
 
-use crate::chat::request::full_decode::{Tool, ToolChoice};
+use crate::chat::request::decode_tools::{Tool, ToolChoice, WebSearch};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 #[derive(Debug, Serialize)]
-pub(super) struct ToolDefinition<'a> {
+#[serde(untagged)]
+pub(super) enum ToolDefinition<'a> {
+    Function(Function<'a>),
+    WebSearch {
+        #[serde(rename = "type")]
+        kind: &'static str,
+        name: &'static str,
+        #[serde(flatten)]
+        options: WebSearch<'a>,
+    },
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Function<'a> {
     name: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     description: Option<&'a RawValue>,
@@ -27,12 +40,24 @@ pub(super) struct Choice<'a> {
     disable_parallel_tool_use: Option<bool>,
 }
 
-pub(super) fn encode_tool(tool: Tool<'_>) -> ToolDefinition<'_> {
-    ToolDefinition {
+pub(super) fn encode_tools<'a>(
+    tools: Vec<Tool<'a>>,
+    search: Option<WebSearch<'a>>,
+) -> Vec<ToolDefinition<'a>> {
+    let search = search.map(|options| ToolDefinition::WebSearch {
+        kind: "web_search_20250305",
+        name: "web_search",
+        options,
+    });
+    tools.into_iter().map(encode_function).map(ToolDefinition::Function).chain(search).collect()
+}
+
+fn encode_function(tool: Tool<'_>) -> Function<'_> {
+    Function {
         input_schema: tool.schema(),
+        strict: tool.strict.filter(|_| tool.is_strict()),
         name: tool.name,
         description: tool.description,
-        strict: tool.strict,
         cache_control: tool.cache,
     }
 }
@@ -51,7 +76,7 @@ pub(super) fn encode_tool_choice(
         None if is_sequential.is_none() => None,
         None | Some(ToolChoice::Auto) => build("auto", None),
         Some(ToolChoice::Any) => build("any", None),
-        Some(ToolChoice::Only(name)) => build("tool", Some(name)),
+        Some(ToolChoice::Only(tool)) => build("tool", Some(tool.name)),
         Some(ToolChoice::None) => Some(Choice { kind: "none", name: None, disable_parallel_tool_use: None }),
     }
 }

@@ -2,13 +2,13 @@
 //! messages.
 
 use crate::chat::request::decode_content_parts::{Part, Source};
-use crate::chat::request::full_decode::Turn;
+use crate::chat::request::full_decode::{self, Assistant, Call, Turn};
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::mem;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -53,37 +53,24 @@ pub(super) struct Messages<'a> {
     pub(super) messages: Vec<Message<'a>>,
     /// The fields that were dropped because Bedrock does not support them.
     pub(super) ignored: BTreeSet<&'static str>,
-    /// Whether the messages contain tool calls.
-    pub(super) has_calls: bool,
     n_documents: usize,
     /// Whether the model accepts an error status on a tool result.
     supports_error_status: bool,
 }
 
-/// Substrings of the ids of models that accept an error status on a tool result. Other models reject it.
-const ERROR_STATUS_MODELS: [&str; 2] = ["anthropic.", "amazon.nova"];
-
 /// A thinking block in Anthropic's format, which Anthropic's models on Bedrock also produce.
-#[derive(Deserialize)]
-struct Thinking<'a> {
-    #[serde(borrow, default)]
-    thinking: Cow<'a, str>,
-    #[serde(borrow, default)]
-    signature: Cow<'a, str>,
-    #[serde(borrow, default)]
-    data: Cow<'a, str>,
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Thinking {
+    thinking: String,
+    signature: String,
+    data: String,
 }
 
 impl<'a> Messages<'a> {
-    pub(super) fn of(model: &str, turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
-        let supports_error_status = ERROR_STATUS_MODELS.iter().any(|family| model.contains(family));
+    pub(super) fn of(supports_error_status: bool, turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
         let mut conversation = Self { supports_error_status, ..Self::default() };
         turns.into_iter().try_for_each(|turn| conversation.add_turn(turn))?;
-        if conversation.messages.is_empty() {
-            // The provider requires at least one message, so the system prompt becomes a user message.
-            let content = mem::take(&mut conversation.system);
-            conversation.messages.push(Message { role: Role::User, content });
-        }
         conversation.messages.iter_mut().for_each(Message::ensure_text_with_document);
         Ok(conversation)
     }
@@ -96,17 +83,20 @@ impl<'a> Messages<'a> {
                 return Ok(());
             }
             Turn::User(parts) => (Role::User, self.blocks(parts)?),
-            Turn::Assistant { thoughts, parts, calls, extra: _ } => {
-                let mut blocks: Vec<_> = thoughts.into_iter().filter_map(|raw| self.thought(raw)).collect();
+            Turn::Assistant(Assistant { reasoning, parts, calls }) => {
+                let mut blocks: Vec<_> = reasoning.blocks.iter().map(|raw| encode_thought(raw)).collect();
                 blocks.extend(self.blocks(parts)?);
-                self.has_calls |= !calls.is_empty();
-                blocks.extend(calls.into_iter().map(|call| {
-                    let (tool_use_id, name, input) = (sanitize_id(call.id), call.name, call.arguments);
-                    Block::ToolUse(ToolUse { tool_use_id, name, input })
-                }));
+                for Call { id, tool, arguments, cache } in calls {
+                    blocks.push(Block::ToolUse(ToolUse {
+                        tool_use_id: id,
+                        name: tool.name,
+                        input: arguments,
+                    }));
+                    blocks.extend(cache.map(CachePoint::of).map(Block::CachePoint));
+                }
                 (Role::Assistant, blocks)
             }
-            Turn::Tool { call, parts, is_error } => {
+            Turn::Tool(full_decode::ToolResult { call, parts, is_error }) => {
                 if is_error && !self.supports_error_status {
                     self.ignored.insert("messages.is_error");
                 }
@@ -122,21 +112,6 @@ impl<'a> Messages<'a> {
         Ok(())
     }
 
-    /// Encodes a signed or redacted thinking block. Drops any other, because no model accepts it back.
-    fn thought(&mut self, raw: &'a RawValue) -> Option<Block<'a>> {
-        let thought = match serde_json::from_str(raw.get()) {
-            Ok(Thinking { thinking: text, signature, .. }) if !signature.is_empty() => {
-                Reasoning::ReasoningText { text, signature }
-            }
-            Ok(Thinking { data, .. }) if !data.is_empty() => Reasoning::RedactedContent(data),
-            Ok(_) | Err(_) => {
-                self.ignored.insert("messages.thinking_blocks");
-                return None;
-            }
-        };
-        Some(Block::ReasoningContent(thought))
-    }
-
     /// Encodes a tool result. It cannot contain a cache point, so the cache point follows it.
     fn result(
         &mut self,
@@ -147,7 +122,7 @@ impl<'a> Messages<'a> {
         let is_cache_point = |block: &Block<'_>| matches!(block, Block::CachePoint(_));
         let (cache_points, content): (Vec<_>, Vec<_>) =
             self.blocks(parts)?.into_iter().partition(is_cache_point);
-        let result = Block::ToolResult(ToolResult { tool_use_id: sanitize_id(call), content, status });
+        let result = Block::ToolResult(ToolResult { tool_use_id: call, content, status });
         Ok([result].into_iter().chain(cache_points.into_iter().take(1)).collect())
     }
 
@@ -156,12 +131,10 @@ impl<'a> Messages<'a> {
         let mut blocks = Vec::with_capacity(parts.len());
         for part in parts {
             match part {
-                Part::Text { text, .. } if text.trim().is_empty() => {}
-                Part::Text { text, cache } => {
-                    blocks.push(Block::Text(text));
-                    blocks.extend(cache.map(CachePoint::of).map(Block::CachePoint));
-                }
-                Part::Image(source) => {
+                Part::Text(text) if text.is_blank() => {}
+                Part::Text(text) => blocks.push(Block::Text(text)),
+                Part::CacheMark(mark) => blocks.push(Block::CachePoint(CachePoint::of(mark))),
+                Part::Image { source, .. } => {
                     blocks.push(Block::Image(Media::of(source, "messages.content.image_url")?));
                 }
                 Part::Audio(source) => {
@@ -192,13 +165,13 @@ impl<'a> Messages<'a> {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Block<'a> {
-    Text(Cow<'a, str>),
+    Text(Text<'a>),
     Image(Media<'a>),
     Audio(Media<'a>),
     Document(Media<'a>),
     ToolUse(ToolUse<'a>),
     ToolResult(ToolResult<'a>),
-    ReasoningContent(Reasoning<'a>),
+    ReasoningContent(Reasoning),
     CachePoint(CachePoint),
 }
 
@@ -247,9 +220,9 @@ pub(super) enum Status {
 /// The model's signed or redacted reasoning.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Reasoning<'a> {
-    ReasoningText { text: Cow<'a, str>, signature: Cow<'a, str> },
-    RedactedContent(Cow<'a, str>),
+pub(super) enum Reasoning {
+    ReasoningText { text: String, signature: String },
+    RedactedContent(String),
 }
 
 /// The end of a prompt prefix that the provider may cache.
@@ -270,18 +243,14 @@ impl CachePoint {
     }
 }
 
-/// Fits a tool call id to Bedrock's character set and length limit. A changed id ends with a checksum of the
-/// original, to keep ids distinct.
-fn sanitize_id(original: Cow<'_, str>) -> Cow<'_, str> {
-    const LEN_MAX: usize = 64;
-    const CHECKSUM_LEN: usize = 9;
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
-    if original.len() <= LEN_MAX && original.chars().all(is_allowed) {
-        return original;
-    }
-    let sanitize = |c| if is_allowed(c) { c } else { '_' };
-    let prefix: String = original.chars().take(LEN_MAX - CHECKSUM_LEN).map(sanitize).collect();
-    format!("{prefix}_{:08x}", crc32fast::hash(original.as_bytes())).into()
+/// Encodes a signed or redacted thinking block.
+fn encode_thought<'a>(raw: &RawValue) -> Block<'a> {
+    let Thinking { thinking: text, signature, data } = serde_json::from_str(raw.get()).unwrap_or_default();
+    Block::ReasoningContent(if data.is_empty() {
+        Reasoning::ReasoningText { text, signature }
+    } else {
+        Reasoning::RedactedContent(data)
+    })
 }
 
 /// Bedrock's format names for the media types whose subtype differs. Any other format is named after its

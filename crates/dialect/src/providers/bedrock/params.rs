@@ -1,12 +1,10 @@
 //! Encodes generation parameters for Bedrock: the common ones, and those that only Anthropic's models accept.
 
-use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat, ToolChoice};
-use crate::providers::anthropic::params::{Thinking, encode_thinking};
+use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::mem;
 
 /// The highest temperature that Bedrock accepts. OpenAI accepts up to 2.
@@ -31,7 +29,7 @@ pub(super) struct InferenceConfig<'a> {
 #[derive(Debug, Default, Serialize)]
 pub(super) struct ClaudeFields<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
-    thinking: Option<Thinking<'a>>,
+    thinking: Option<&'a RawValue>,
     #[serde(skip_serializing_if = "Option::is_none")]
     output_config: Option<Effort<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -65,54 +63,24 @@ enum Structure<'a> {
 }
 
 impl<'a> InferenceConfig<'a> {
-    /// Takes the parameters from a request. With thinking enabled the sampling parameters are dropped,
-    /// because Anthropic's models then accept only a temperature of 1.
-    pub(super) fn take(
-        parsed: &mut ParsedRequest<'a>,
-        is_thinking: bool,
-        ignored: &mut BTreeSet<&'static str>,
-    ) -> Result<Self, Untranslatable> {
+    pub(super) fn take(parsed: &mut ParsedRequest<'a>) -> Result<Self, Untranslatable> {
         let temperature = parsed.rest.take::<f64>("temperature")?;
-        let temperature = temperature.map(|temperature| temperature.min(TEMPERATURE_MAX));
-        let top_p: Option<&RawValue> = parsed.rest.take("top_p")?;
-        if is_thinking {
-            let is_present = temperature.is_some_and(|temperature| temperature < TEMPERATURE_MAX);
-            ignored.extend(is_present.then_some("temperature"));
-            ignored.extend(top_p.map(|_| "top_p"));
-        }
         Ok(Self {
             max_tokens: parsed.output_limit,
-            temperature: temperature.filter(|_| !is_thinking),
-            top_p: top_p.filter(|_| !is_thinking),
+            temperature: temperature.map(|temperature| temperature.min(TEMPERATURE_MAX)),
+            top_p: parsed.rest.take_raw("top_p"),
             stop_sequences: mem::take(&mut parsed.stops),
         })
     }
 }
 
 impl<'a> ClaudeFields<'a> {
-    /// Takes the fields from a request for an Anthropic model. Returns no fields for any other model.
-    pub(super) fn take(
-        parsed: &mut ParsedRequest<'a>,
-        ignored: &mut BTreeSet<&'static str>,
-    ) -> Result<Self, Untranslatable> {
-        if !parsed.model.contains("anthropic.") {
-            return Ok(Self::default());
+    pub(super) fn take(parsed: &mut ParsedRequest<'a>) -> Self {
+        Self {
+            thinking: parsed.rest.take_raw("thinking"),
+            output_config: parsed.effort.take().map(|effort| Effort { effort }),
+            top_k: parsed.rest.take_raw("top_k"),
         }
-        let is_forced = !parsed.tools.is_empty()
-            && matches!(parsed.tool_choice, Some(ToolChoice::Any | ToolChoice::Only(_)));
-        let (thinking, effort) =
-            encode_thinking(parsed.rest.take("thinking")?, parsed.effort.take(), is_forced);
-        let top_k: Option<&RawValue> = parsed.rest.take("top_k")?;
-        let fields = Self { thinking, output_config: effort.map(|effort| Effort { effort }), top_k };
-        if !fields.is_thinking() {
-            return Ok(fields);
-        }
-        ignored.extend(top_k.map(|_| "top_k"));
-        Ok(Self { top_k: None, ..fields })
-    }
-
-    pub(super) fn is_thinking(&self) -> bool {
-        self.thinking.as_ref().is_some_and(Thinking::is_on)
     }
 
     pub(super) const fn is_empty(&self) -> bool {
@@ -124,8 +92,8 @@ impl<'a> OutputConfig<'a> {
     pub(super) fn of(format: &ResponseFormat<'a>) -> Option<Self> {
         match format {
             ResponseFormat::Text | ResponseFormat::Json => None,
-            ResponseFormat::Schema(schema) => {
-                let structure = Structure::JsonSchema { schema: schema.get() };
+            ResponseFormat::Schema(named) => {
+                let structure = Structure::JsonSchema { schema: named.schema.get() };
                 Some(Self { text_format: TextFormat { kind: "json_schema", structure } })
             }
         }

@@ -7,7 +7,6 @@ use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::percent_encoding;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
-use bytes::Bytes;
 use serde::Serialize;
 use std::borrow::Cow;
 use std::mem;
@@ -39,20 +38,24 @@ struct Tier {
 ///
 /// # Errors
 /// The request uses a feature that Bedrock does not support.
-pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
-    let mut parsed = ParsedRequest::read(body)?;
-    let Messages { system, messages, mut ignored, has_calls, .. } =
-        Messages::of(&parsed.model, mem::take(&mut parsed.turns))?;
+pub(crate) fn encode(
+    mut parsed: ParsedRequest<'_>,
+    is_claude: bool,
+) -> Result<TranslatedRequest, Untranslatable> {
+    parsed.rest.reject("logprobs")?;
+    let supports_error_status = is_claude || parsed.model.contains("amazon.nova");
+    let Messages { system, messages, ignored, .. } =
+        Messages::of(supports_error_status, mem::take(&mut parsed.turns))?;
     let is_sequential = parsed.rest.take("parallel_tool_calls")? == Some(false);
     let tier = parsed.rest.take::<Cow<'_, str>>("service_tier")?;
-    let claude_fields = ClaudeFields::take(&mut parsed, &mut ignored)?;
+    let claude_fields = if is_claude { ClaudeFields::take(&mut parsed) } else { ClaudeFields::default() };
     let request = Request {
         system,
         messages,
-        inference_config: InferenceConfig::take(&mut parsed, claude_fields.is_thinking(), &mut ignored)?,
+        inference_config: InferenceConfig::take(&mut parsed)?,
         additional_model_request_fields: claude_fields,
         output_config: OutputConfig::of(&parsed.format),
-        tool_config: Tools::of(mem::take(&mut parsed.tools), parsed.tool_choice.take(), has_calls)?,
+        tool_config: Tools::of(mem::take(&mut parsed.tools), parsed.tool_choice.take()),
         // Every other tier that the gateway accepts has the standard price.
         service_tier: (tier.as_deref() == Some("flex")).then_some(Tier { kind: "flex" }),
     };
@@ -64,9 +67,8 @@ pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> 
     ];
     let hints = hints.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(field, _)| field);
     let ignored =
-        ignored.into_iter().chain(hints).chain(parsed.ignored_fields()).map(str::to_owned).collect();
+        ignored.into_iter().chain(hints).map(str::to_owned).chain(parsed.ignored_fields()).collect();
     let method = if parsed.is_stream { "converse-stream" } else { "converse" };
-    let path = format!("model/{}/{method}", percent_encoding::encode_segment(&parsed.model)).into();
-    let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-    Ok(TranslatedRequest { path, body: body.into(), ignored })
+    let path = format!("model/{}/{method}", percent_encoding::encode_segment(&parsed.model));
+    TranslatedRequest::of(path, &request, ignored)
 }

@@ -50,6 +50,13 @@ struct ToolUse<'a> {
     name: String,
     #[serde(borrow)]
     input: &'a RawValue,
+    #[serde(rename = "type", default)]
+    kind: Option<String>,
+}
+
+/// Checks whether a `toolUse` of this type is for the client. Bedrock itself runs the others.
+pub(super) fn is_clients_call(kind: Option<&str>) -> bool {
+    kind != Some("server_tool_use")
 }
 
 #[derive(Deserialize)]
@@ -72,12 +79,14 @@ struct ReasoningText {
 pub(crate) fn decode(body: &[u8], metadata: &ResponseMetadata) -> Option<Bytes> {
     let response: ConverseResponse<'_> = serde_json::from_slice(body).ok()?;
     let mut completion = builder::ResponseBuilder::default();
-    // Other blocks come from hosted tools, which a translated request never enables.
+    // Other blocks come from hosted tools, which the provider has already run.
     for block in response.output.message.content {
         if let Some(text) = block.text {
             completion.push_text(&text);
         }
-        if let Some(ToolUse { tool_use_id, name, input }) = block.tool_use {
+        if let Some(ToolUse { tool_use_id, name, input, kind }) = block.tool_use
+            && is_clients_call(kind.as_deref())
+        {
             completion.push_tool_call(tool_use_id.into(), name.into(), input.get().into());
         }
         if let Some(reasoning) = block.reasoning_content {
@@ -110,14 +119,11 @@ pub(super) fn finish_reason(stop_reason: &str, has_called: bool) -> FinishReason
     match stop_reason {
         "max_tokens" | "model_context_window_exceeded" => "length".into(),
         "tool_use" => "tool_calls".into(),
-        // The response is incomplete, and neither the model nor the output limit ended it.
-        "guardrail_intervened" | "content_filtered" | "malformed_model_output" | "malformed_tool_use" => {
-            "content_filter".into()
-        }
+        "guardrail_intervened" | "content_filtered" => "content_filter".into(),
         // Some models report a normal stop after a tool call.
-        _ if has_called => "tool_calls".into(),
+        "end_turn" | "stop_sequence" if has_called => "tool_calls".into(),
         "stop_sequence" => FinishReason::STOP_SEQUENCE,
-        // `end_turn` and any reason added later.
-        _ => "stop".into(),
+        "end_turn" => "stop".into(),
+        other => FinishReason::other(other),
     }
 }

@@ -1,7 +1,7 @@
 //! Decodes Bedrock's stream events into chat chunks.
 
 use super::error;
-use super::response::finish_reason;
+use super::response::{finish_reason, is_clients_call};
 use super::usage::{ServiceTier, Usage};
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event_error};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
@@ -35,6 +35,8 @@ struct BlockStart {
 struct ToolUseStart {
     tool_use_id: String,
     name: String,
+    #[serde(rename = "type", default)]
+    kind: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -114,10 +116,10 @@ impl Decoder {
         match name {
             "messageStart" => self.chunks.begin(out),
             "contentBlockStart" => match read::<ContentBlockStart>(payload)?.start.tool_use {
-                Some(ToolUseStart { tool_use_id, name }) => {
+                Some(ToolUseStart { tool_use_id, name, kind }) if is_clients_call(kind.as_deref()) => {
                     self.chunks.begin_tool_call(&tool_use_id, &name, out);
                 }
-                None => write_keep_alive(out),
+                Some(_) | None => write_keep_alive(out),
             },
             "contentBlockDelta" => self.decode_delta(&read::<ContentBlockDelta>(payload)?.delta, out),
             "messageStop" => {

@@ -1,8 +1,7 @@
 //! Encodes tool definitions and the tool choice for Bedrock.
 
 use super::messages::CachePoint;
-use crate::chat::request::full_decode::{Tool, ToolChoice};
-use crate::wire::request_error::Untranslatable;
+use crate::chat::request::decode_tools::{Tool, ToolChoice};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -48,29 +47,16 @@ enum Choice<'a> {
 
 impl<'a> Tools<'a> {
     /// Encodes the tools and the tool choice. Returns `None` if no tool may be called.
-    ///
-    /// # Errors
-    /// The messages contain tool calls, but the request has no tools or forbids calling them. Bedrock
-    /// requires the definitions in that case, and has no `none` tool choice.
-    pub(super) fn of(
-        tools: Vec<Tool<'a>>,
-        choice: Option<ToolChoice<'a>>,
-        has_calls: bool,
-    ) -> Result<Option<Self>, Untranslatable> {
+    pub(super) fn of(tools: Vec<Tool<'a>>, choice: Option<ToolChoice<'a>>) -> Option<Self> {
         let tool_choice = match choice {
-            Some(ToolChoice::None) if has_calls => {
-                return Err(Untranslatable::Unsupported { field: "tool_choice" });
-            }
-            _ if tools.is_empty() && has_calls => {
-                return Err(Untranslatable::Unsupported { field: "messages.tool_calls" });
-            }
-            Some(ToolChoice::None) => return Ok(None),
-            _ if tools.is_empty() => return Ok(None),
+            // Bedrock has no `none` tool choice.
+            Some(ToolChoice::None) => return None,
+            _ if tools.is_empty() => return None,
             None | Some(ToolChoice::Auto) => None,
             Some(ToolChoice::Any) => Some(Choice::Any {}),
-            Some(ToolChoice::Only(name)) => Some(Choice::Tool { name }),
+            Some(ToolChoice::Only(tool)) => Some(Choice::Tool { name: tool.name }),
         };
-        Ok(Some(Self { tools: tools.into_iter().flat_map(encode_tool).collect(), tool_choice }))
+        Some(Self { tools: tools.into_iter().flat_map(encode_tool).collect(), tool_choice })
     }
 }
 

@@ -1,7 +1,8 @@
 //! Encodes messages for Cohere. They resemble OpenAI's, but text before tool calls becomes the `tool_plan`.
 
-use crate::chat::request::decode_content_parts::{Part, Source};
-use crate::chat::request::full_decode::{Call, Turn};
+use crate::chat::request::decode_content_parts::Part;
+use crate::chat::request::full_decode::{Assistant, Call, ToolResult, Turn};
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use std::borrow::Cow;
@@ -35,7 +36,7 @@ pub(super) enum Message<'a> {
 #[derive(Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(super) enum Content<'a> {
-    Text { text: Cow<'a, str> },
+    Text { text: Text<'a> },
     ImageUrl { image_url: ImageUrl<'a> },
 }
 
@@ -79,23 +80,21 @@ impl<'a> Messages<'a> {
     /// Encodes one message. Returns `None` if it is empty, because Cohere rejects empty messages.
     fn message(&mut self, turn: Turn<'a>) -> Result<Option<Message<'a>>, Untranslatable> {
         let message = match turn {
-            Turn::System(parts) => Message::System { content: self.encode_parts(parts)? },
-            Turn::User(parts) => Message::User { content: self.encode_parts(parts)? },
-            Turn::Assistant { thoughts, parts, calls, extra: _ } => {
-                // Signed thinking blocks are valid only for the provider that produced them.
-                self.ignore_if(!thoughts.is_empty(), "messages.thinking_blocks");
+            Turn::System(parts) => Message::System { content: encode_parts(parts)? },
+            Turn::User(parts) => Message::User { content: encode_parts(parts)? },
+            Turn::Assistant(Assistant { parts, calls, .. }) => {
                 let tool_calls: Vec<_> = calls.into_iter().map(encode_tool_call).collect();
                 let is_plan = !tool_calls.is_empty();
                 let (tool_plan, content) = if is_plan {
-                    (self.text(parts)?, Vec::new())
+                    (join_texts(parts)?, Vec::new())
                 } else {
-                    (String::new(), self.encode_parts(parts)?)
+                    (String::new(), encode_parts(parts)?)
                 };
                 Message::Assistant { content, tool_plan, tool_calls }
             }
-            Turn::Tool { call: tool_call_id, parts, is_error } => {
-                self.ignore_if(is_error, "messages.is_error");
-                Message::Tool { tool_call_id, content: self.text(parts)? }
+            Turn::Tool(ToolResult { call: tool_call_id, parts, is_error }) => {
+                self.ignored.extend(is_error.then_some("messages.is_error"));
+                Message::Tool { tool_call_id, content: join_texts(parts)? }
             }
         };
         let is_empty = match &message {
@@ -105,51 +104,35 @@ impl<'a> Messages<'a> {
         };
         Ok((!is_empty).then_some(message))
     }
-
-    fn encode_parts(&mut self, parts: Vec<Part<'a>>) -> Result<Vec<Content<'a>>, Untranslatable> {
-        let has_content = |part: &Part<'_>| !matches!(part, Part::Text { text, .. } if text.is_empty());
-        parts.into_iter().filter(has_content).map(|part| self.part(part)).collect()
-    }
-
-    /// Joins the parts for a field that accepts only a string.
-    fn text(&mut self, parts: Vec<Part<'a>>) -> Result<String, Untranslatable> {
-        let texts = parts.into_iter().map(|part| match self.part(part)? {
-            Content::Text { text } => Ok(text),
-            Content::ImageUrl { .. } => {
-                Err(Untranslatable::Unsupported { field: "messages.content.image_url" })
-            }
-        });
-        texts.collect()
-    }
-
-    fn part(&mut self, part: Part<'a>) -> Result<Content<'a>, Untranslatable> {
-        match part {
-            Part::Text { text, cache } => {
-                self.ignore_if(cache.is_some(), "messages.content.cache_control");
-                Ok(Content::Text { text })
-            }
-            Part::Image(source) => Ok(Content::ImageUrl { image_url: ImageUrl { url: url_of(source) } }),
-            Part::Audio(_) => Err(Untranslatable::Unsupported { field: "messages.content.input_audio" }),
-            Part::File { .. } => Err(Untranslatable::Unsupported { field: "messages.content.file" }),
-        }
-    }
-
-    fn ignore_if(&mut self, is_present: bool, field: &'static str) {
-        if is_present {
-            self.ignored.insert(field);
-        }
-    }
 }
 
-/// Returns the source's URL. Inline data becomes a `data:` URL (RFC 2397).
-fn url_of(source: Source<'_>) -> Cow<'_, str> {
-    match source {
-        Source::Inline { media_type, bytes } => format!("data:{media_type};base64,{bytes}").into(),
-        Source::Url(url) => url,
-    }
+fn encode_parts(parts: Vec<Part<'_>>) -> Result<Vec<Content<'_>>, Untranslatable> {
+    let unsupported = |field| Some(Err(Untranslatable::Unsupported { field }));
+    let encode = |part| match part {
+        Part::Text(text) => (!text.is_empty()).then_some(Ok(Content::Text { text })),
+        Part::Image { source, .. } => {
+            Some(Ok(Content::ImageUrl { image_url: ImageUrl { url: source.into_url() } }))
+        }
+        Part::File { source, .. } => match source.as_text() {
+            Some(text) => Some(Ok(Content::Text { text: text.into() })),
+            None => unsupported("messages.content.file"),
+        },
+        Part::Audio(_) => unsupported("messages.content.input_audio"),
+        Part::CacheMark(_) => None,
+    };
+    parts.into_iter().filter_map(encode).collect()
+}
+
+/// Joins the parts for a field that accepts only a string.
+fn join_texts(parts: Vec<Part<'_>>) -> Result<String, Untranslatable> {
+    let texts = encode_parts(parts)?.into_iter().map(|content| match content {
+        Content::Text { text } => Ok(text.decoded().into_owned()),
+        Content::ImageUrl { .. } => Err(Untranslatable::Unsupported { field: "messages.content.image_url" }),
+    });
+    texts.collect()
 }
 
 fn encode_tool_call(call: Call<'_>) -> ToolCall<'_> {
-    let function = Function { name: call.name, arguments: call.arguments.get().to_owned() };
+    let function = Function { name: call.tool.name, arguments: call.arguments.get().to_owned() };
     ToolCall { id: call.id, kind: "function", function }
 }

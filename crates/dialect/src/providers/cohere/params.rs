@@ -36,7 +36,7 @@ pub(super) fn response_format<'a>(
         ResponseFormat::Schema(_) if has_tools => {
             return Err(Untranslatable::Unsupported { field: "response_format" });
         }
-        ResponseFormat::Schema(schema) => Some(*schema),
+        ResponseFormat::Schema(named) => Some(named.schema),
         ResponseFormat::Json if !has_tools => None,
         ResponseFormat::Json | ResponseFormat::Text => return Ok(None),
     };

@@ -6,7 +6,6 @@ use super::tools::Tools;
 use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
-use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -45,10 +44,9 @@ struct Request<'a> {
 ///
 /// # Errors
 /// The request uses a feature that Cohere does not support.
-pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
-    let mut parsed = ParsedRequest::read(body)?;
+pub(crate) fn encode(mut parsed: ParsedRequest<'_>) -> Result<TranslatedRequest, Untranslatable> {
+    parsed.rest.reject("logprobs")?;
     let Messages { messages, ignored } = Messages::of(mem::take(&mut parsed.turns))?;
-    let has_cache_markers = parsed.tools.iter().any(|tool| tool.cache.is_some());
     let (tools, is_strict_ignored) = Tools::of(parsed.tools, parsed.tool_choice.as_ref());
     let effort = parsed.effort.as_deref();
     let rest = &mut parsed.rest;
@@ -61,7 +59,6 @@ pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> 
     let tier = rest.take::<Cow<'_, str>>("service_tier")?;
     let hints = [
         ("tools.function.strict", is_strict_ignored),
-        ("tools.cache_control", has_cache_markers),
         ("parallel_tool_calls", is_sequential),
         ("thinking", thinking.is_some() && !is_off),
         ("reasoning_effort", !matches!(effort, None | Some("none" | "high"))),
@@ -89,9 +86,8 @@ pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> 
         stream: parsed.is_stream,
     };
     let hints = hints.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(field, _)| field);
-    let dropped = parsed.unknown_fields.iter().map(String::as_str);
+    let dropped = parsed.ignored.iter().map(String::as_str);
     let ignored =
         ignored.into_iter().chain(hints).chain(dropped).chain(rest.remaining()).map(str::to_owned).collect();
-    let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-    Ok(TranslatedRequest { path: "chat".into(), body: body.into(), ignored })
+    TranslatedRequest::of("chat", &request, ignored)
 }

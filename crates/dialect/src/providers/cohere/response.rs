@@ -80,7 +80,7 @@ pub(super) fn finish_reason(reason: &str) -> Option<FinishReason> {
         "STOP_SEQUENCE" => Some(FinishReason::STOP_SEQUENCE),
         "TIMEOUT" => None,
         reason if reason.starts_with("ERROR") => None,
-        // `COMPLETE` and any reason added later.
-        _ => Some("stop".into()),
+        "COMPLETE" | "" => Some("stop".into()),
+        other => Some(FinishReason::other(other)),
     }
 }

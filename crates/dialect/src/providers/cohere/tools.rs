@@ -1,6 +1,6 @@
 //! Encodes tool definitions and the tool choice for Cohere.
 
-use crate::chat::request::full_decode::{Tool, ToolChoice};
+use crate::chat::request::decode_tools::{Tool, ToolChoice};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -39,10 +39,10 @@ impl<'a> Tools<'a> {
 
     /// Encodes the tools and the tool choice. Also returns whether a tool's `strict` had to be ignored.
     pub(super) fn of(mut tools: Vec<Tool<'a>>, choice: Option<&ToolChoice<'a>>) -> (Self, bool) {
-        if let Some(ToolChoice::Only(name)) = choice {
+        if let Some(ToolChoice::Only(only)) = choice {
             // Cohere cannot force a named tool. Requiring a call and offering only that tool has the same
             // effect.
-            tools.retain(|tool| tool.name == *name);
+            tools.retain(|tool| tool.name == only.name);
         }
         let tool_choice = match choice {
             _ if tools.is_empty() => return (Self::default(), false),
@@ -50,16 +50,12 @@ impl<'a> Tools<'a> {
             Some(ToolChoice::None) => Some("NONE"),
             Some(ToolChoice::Any | ToolChoice::Only(_)) => Some("REQUIRED"),
         };
-        let wants_strictness = tools.iter().any(is_strict);
-        let is_strict = tools.iter().all(|tool| is_strict(tool) && has_required(tool));
+        let wants_strictness = tools.iter().any(Tool::is_strict);
+        let is_strict = tools.iter().all(|tool| tool.is_strict() && has_required(tool));
         let tools = tools.into_iter().map(ToolDefinition::from).collect();
         let strict_tools = is_strict.then_some(true);
         (Self { tools, tool_choice, strict_tools }, wants_strictness && !is_strict)
     }
-}
-
-fn is_strict(tool: &Tool<'_>) -> bool {
-    tool.strict.is_some_and(|strict| strict.get() == "true")
 }
 
 /// Returns whether the tool has a required parameter. Cohere's strict mode needs one in every tool.

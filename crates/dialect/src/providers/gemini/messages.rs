@@ -1,15 +1,15 @@
 //! Encodes messages for Gemini: a separate system prompt, alternating roles, and tool results in turns of
 //! their own.
 
-use super::thought_signature::{ExtraContent, UNSIGNED};
+use super::thought_signature::UNSIGNED;
 use crate::chat::request::decode_content_parts::{self, Source};
-use crate::chat::request::full_decode::{self, Turn};
+use crate::chat::request::full_decode::{self, Assistant, ToolResult, Turn};
+use crate::wire::json_text::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem;
 
 /// The role of a turn. Tool results have the user role but need a turn of their own, or Gemini does not match
 /// them to its calls.
@@ -44,11 +44,6 @@ impl<'a> Messages<'a> {
     pub(super) fn of(turns: Vec<Turn<'a>>) -> Result<Self, Untranslatable> {
         let mut conversation = Self::default();
         turns.into_iter().try_for_each(|turn| conversation.add_turn(turn))?;
-        if conversation.contents.is_empty() {
-            // The provider requires at least one message, so the system prompt becomes a user message.
-            let parts = mem::take(&mut conversation.system);
-            conversation.contents.push(Content { role: Role::User, parts });
-        }
         Ok(conversation)
     }
 
@@ -60,17 +55,18 @@ impl<'a> Messages<'a> {
                 return Ok(());
             }
             Turn::User(parts) => (Role::User, self.parts(parts)),
-            Turn::Assistant { thoughts, parts, calls, extra } => {
-                // Signed thinking blocks are valid only for the provider that produced them.
-                self.ignore_if(!thoughts.is_empty(), "messages.thinking_blocks");
+            Turn::Assistant(Assistant { reasoning, parts, calls }) => {
                 let mut encoded = self.parts(parts);
-                if let Some(Part::Text { thought_signature, .. }) = encoded.last_mut() {
-                    *thought_signature = extra.and_then(ExtraContent::signature);
+                let signature = reasoning.signature.map(Cow::Owned);
+                match encoded.last_mut() {
+                    Some(Part::Text { thought_signature, .. }) if calls.is_empty() => {
+                        *thought_signature = signature
+                    }
+                    Some(_) | None => encoded.extend(self.calls(calls, signature)),
                 }
-                encoded.extend(self.calls(calls));
                 (Role::Model, encoded)
             }
-            Turn::Tool { call, parts, is_error } => {
+            Turn::Tool(ToolResult { call, parts, is_error }) => {
                 let response = if is_error { Response::Error } else { Response::Output };
                 (Role::Tools, vec![self.result(call, parts, response)?])
             }
@@ -84,13 +80,12 @@ impl<'a> Messages<'a> {
     }
 
     /// Encodes the tool calls of one turn. The first one must have a thought signature.
-    fn calls(&mut self, calls: Vec<full_decode::Call<'a>>) -> Vec<Part<'a>> {
-        let mut unsigned = Some(UNSIGNED.into());
+    fn calls(&mut self, calls: Vec<full_decode::Call<'a>>, signature: Option<Cow<'a, str>>) -> Vec<Part<'a>> {
+        let mut signature = signature.or(Some(UNSIGNED.into()));
         let signed = |call: full_decode::Call<'a>| {
-            self.tool_names.insert(call.id.clone(), call.name.clone());
-            let thought_signature = call.extra.and_then(ExtraContent::signature).or(unsigned.take());
-            let function_call = Call { id: call.id, name: call.name, args: call.arguments };
-            Part::Call { function_call, thought_signature }
+            self.tool_names.insert(call.id.clone(), call.tool.name.clone());
+            let function_call = Call { id: call.id, name: call.tool.name, args: call.arguments };
+            Part::Call { function_call, thought_signature: signature.take() }
         };
         calls.into_iter().map(signed).collect()
     }
@@ -106,7 +101,7 @@ impl<'a> Messages<'a> {
         let (mut output, mut others) = (String::new(), Vec::new());
         for part in self.parts(parts) {
             match part {
-                Part::Text { text, .. } => output.push_str(&text),
+                Part::Text { text, .. } => output.push_str(&text.decoded()),
                 Part::Inline { .. } | Part::File { .. } | Part::Call { .. } | Part::Result { .. } => {
                     others.push(part);
                 }
@@ -118,28 +113,21 @@ impl<'a> Messages<'a> {
 
     /// Encodes content parts. Omits empty text, which Gemini rejects.
     fn parts(&mut self, parts: Vec<decode_content_parts::Part<'a>>) -> Vec<Part<'a>> {
-        let has_content = |part: &decode_content_parts::Part<'_>| !matches!(part, decode_content_parts::Part::Text { text, .. } if text.is_empty());
-        parts.into_iter().filter(has_content).map(|part| self.part(part)).collect()
+        parts.into_iter().filter_map(|part| self.part(part)).collect()
     }
 
-    fn part(&mut self, part: decode_content_parts::Part<'a>) -> Part<'a> {
+    fn part(&mut self, part: decode_content_parts::Part<'a>) -> Option<Part<'a>> {
         match part {
-            decode_content_parts::Part::Text { text, cache } => {
-                self.ignore_if(cache.is_some(), "messages.content.cache_control");
-                Part::Text { text, thought_signature: None }
+            decode_content_parts::Part::Text(text) => {
+                (!text.is_empty()).then_some(Part::Text { text, thought_signature: None })
             }
-            decode_content_parts::Part::Image(source) => Part::image(source),
-            decode_content_parts::Part::Audio(source) => source.into(),
+            decode_content_parts::Part::Image { source, .. } => Some(Part::image(source)),
+            decode_content_parts::Part::Audio(source) => Some(source.into()),
             decode_content_parts::Part::File { source, name } => {
-                self.ignore_if(name.is_some(), "messages.content.file.filename");
-                source.into()
+                self.ignored.extend(name.map(|_| "messages.content.file.filename"));
+                Some(source.into())
             }
-        }
-    }
-
-    fn ignore_if(&mut self, is_present: bool, field: &'static str) {
-        if is_present {
-            self.ignored.insert(field);
+            decode_content_parts::Part::CacheMark(_) => None,
         }
     }
 }
@@ -161,7 +149,7 @@ const MEDIA_TYPES: [(&str, &str); 8] = [
 #[serde(untagged, rename_all_fields = "camelCase")]
 pub(super) enum Part<'a> {
     Text {
-        text: Cow<'a, str>,
+        text: Text<'a>,
         #[serde(skip_serializing_if = "Option::is_none")]
         thought_signature: Option<Cow<'a, str>>,
     },

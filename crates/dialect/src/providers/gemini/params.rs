@@ -4,6 +4,7 @@ use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
+use serde_json::Value;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::mem;
@@ -65,12 +66,14 @@ impl LogprobsConfig {
     }
 }
 
-/// The `thinkingConfig`: the client's native value, or a level derived from the reasoning effort.
+/// The `thinkingConfig`: the client's native value, or the setting that `fit` chose for the model.
 #[derive(Debug, Serialize)]
 #[serde(untagged, rename_all_fields = "camelCase")]
 enum Thinking<'a> {
     Native(&'a RawValue),
-    Level { include_thoughts: bool, thinking_level: &'static str },
+    Level { include_thoughts: bool, thinking_level: String },
+    Budget { include_thoughts: bool, thinking_budget: u64 },
+    Dynamic { include_thoughts: bool },
 }
 
 impl<'a> GenerationConfig<'a> {
@@ -84,10 +87,9 @@ impl<'a> GenerationConfig<'a> {
         let (response_mime_type, response_json_schema) = match parsed.format {
             ResponseFormat::Text => (None, None),
             ResponseFormat::Json => (Some(JSON), None),
-            ResponseFormat::Schema(schema) => (Some(JSON), Some(schema)),
+            ResponseFormat::Schema(ref named) => (Some(JSON), Some(named.schema)),
         };
-        let level = parsed.effort.as_deref().and_then(thinking_level);
-        let from_level = |thinking_level| Thinking::Level { include_thoughts: true, thinking_level };
+        let fitted = encode_thinking(parsed.rest.take("thinking")?, parsed.effort.as_deref());
         let rest = &mut parsed.rest;
         Ok(Self {
             max_output_tokens: parsed.output_limit,
@@ -101,7 +103,7 @@ impl<'a> GenerationConfig<'a> {
             response_mime_type,
             response_json_schema,
             response_modalities: modalities(rest.take("modalities")?.unwrap_or_default())?,
-            thinking_config: thinking.map(Thinking::Native).or(level.map(from_level)),
+            thinking_config: thinking.map(Thinking::Native).or(fitted),
             logprobs,
         })
     }
@@ -122,12 +124,16 @@ fn is_nonzero(penalty: &f64) -> bool {
     *penalty != 0.0
 }
 
-/// Maps a reasoning effort to a level that every current model supports. None of them can disable thinking.
-pub(super) fn thinking_level(effort: &str) -> Option<&'static str> {
-    match effort {
-        "none" | "minimal" | "low" => Some("LOW"),
-        "medium" => Some("MEDIUM"),
-        "high" | "xhigh" | "max" => Some("HIGH"),
-        _ => None,
-    }
+/// Converts the internal format's `thinking`, which is Anthropic's, or else the effort.
+fn encode_thinking<'a>(thinking: Option<Value>, effort: Option<&str>) -> Option<Thinking<'a>> {
+    let (thinking, include_thoughts) = (thinking.unwrap_or_default(), true);
+    Some(match (thinking["type"].as_str(), thinking["budget_tokens"].as_u64(), effort) {
+        (Some("disabled"), _, _) => Thinking::Budget { include_thoughts: false, thinking_budget: 0 },
+        (_, Some(thinking_budget), _) => Thinking::Budget { include_thoughts, thinking_budget },
+        (_, None, Some(effort)) => {
+            Thinking::Level { include_thoughts, thinking_level: effort.to_ascii_uppercase() }
+        }
+        (Some(_), None, None) => Thinking::Dynamic { include_thoughts },
+        (None, None, None) => return None,
+    })
 }

@@ -1,14 +1,13 @@
 //! Encodes a chat request for Gemini.
 
 use super::messages::{Content, Messages, Part};
-use super::params::{GenerationConfig, LogprobsConfig, thinking_level};
+use super::params::{GenerationConfig, LogprobsConfig};
 use super::tools::{ToolConfig, Tools, encode_tool_choice, encode_tools};
 use super::url_path::method_path;
 use crate::chat::request::full_decode::ParsedRequest;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -20,8 +19,8 @@ struct Request<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     system_instruction: Option<SystemInstruction<'a>>,
     contents: Vec<Content<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    tools: Option<[Tools<'a>; 1]>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tools: Vec<Tools<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tool_config: Option<ToolConfig<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -56,27 +55,24 @@ struct GoogleOptions<'a> {
 ///
 /// # Errors
 /// The request uses a feature that Gemini does not support.
-pub(crate) fn encode(body: &Bytes) -> Result<TranslatedRequest, Untranslatable> {
-    let mut fields = ObjectReader::of(body)?;
-    let logprobs = LogprobsConfig::take(&mut fields)?;
-    let mut parsed = ParsedRequest::of(fields)?;
+pub(crate) fn encode(mut parsed: ParsedRequest<'_>) -> Result<TranslatedRequest, Untranslatable> {
+    let logprobs = LogprobsConfig::take(&mut parsed.rest)?;
     let options = take_google_options(&mut parsed.rest)?;
     let generation_config = GenerationConfig::take(&mut parsed, options.thinking_config, logprobs)?;
     let Messages { system, contents, ignored, .. } = Messages::of(mem::take(&mut parsed.turns))?;
     let hints = ignored_hints(&mut parsed)?;
     let ignored =
-        ignored.into_iter().chain(hints).chain(parsed.ignored_fields()).map(str::to_owned).collect();
+        ignored.into_iter().chain(hints).map(str::to_owned).chain(parsed.ignored_fields()).collect();
     let request = Request {
         system_instruction: (!system.is_empty()).then_some(SystemInstruction { parts: system }),
         contents,
         tool_config: encode_tool_choice(parsed.tool_choice, &parsed.tools),
-        tools: encode_tools(parsed.tools),
+        tools: encode_tools(parsed.tools, parsed.web_search.is_some()),
         safety_settings: options.safety_settings,
         generation_config,
     };
     let method = if parsed.is_stream { "streamGenerateContent?alt=sse" } else { "generateContent" };
-    let body = serde_json::to_vec(&request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-    Ok(TranslatedRequest { path: method_path(&parsed.model, method).into(), body: body.into(), ignored })
+    TranslatedRequest::of(method_path(&parsed.model, method), &request, ignored)
 }
 
 fn take_google_options<'a>(rest: &mut ObjectReader<'a>) -> Result<GoogleOptions<'a>, Untranslatable> {
@@ -87,16 +83,10 @@ fn take_google_options<'a>(rest: &mut ObjectReader<'a>) -> Result<GoogleOptions<
 
 /// Returns the names of the known parameters that Gemini cannot honour as given.
 fn ignored_hints(parsed: &mut ParsedRequest<'_>) -> Result<Vec<&'static str>, Untranslatable> {
-    let effort = parsed.effort.as_deref();
     let is_sequential = parsed.rest.take("parallel_tool_calls")? == Some(false);
     let tier = parsed.rest.take::<Cow<'_, str>>("service_tier")?;
     let hints = [
-        (
-            "reasoning_effort",
-            effort.is_some_and(|effort| effort == "none" || thinking_level(effort).is_none()),
-        ),
         ("parallel_tool_calls", is_sequential && !parsed.tools.is_empty()),
-        ("tools.cache_control", parsed.tools.iter().any(|tool| tool.cache.is_some())),
         // Every other tier that the gateway accepts has the standard price.
         ("service_tier", tier.as_deref() == Some("flex")),
         ("user", parsed.end_user.is_some()),

@@ -6,10 +6,12 @@ use super::grounding_usage;
 use super::logprobs::{Logprobs, LogprobsResult};
 use super::thought_signature::ExtraContent;
 use super::usage::Usage;
+use crate::chat::response::builder::FinishReason;
 use bytes::Bytes;
 use quorate_domain::ToolCalls;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 /// A buffered response, or one event of a stream.
@@ -112,7 +114,7 @@ struct Choice<'a> {
     message: Message<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     logprobs: Option<Logprobs>,
-    finish_reason: &'static str,
+    finish_reason: Cow<'static, str>,
 }
 
 /// An assistant message, or a delta of one.
@@ -171,11 +173,10 @@ pub(super) struct DecodedCandidate<'a> {
     pub(super) index: u64,
     pub(super) message: Message<'a>,
     pub(super) logprobs: Option<Logprobs>,
-    pub(super) finish_reason: Option<&'static str>,
+    pub(super) finish_reason: Option<Cow<'static, str>>,
 }
 
-/// The finish reason of an incomplete response that neither the model nor the output limit ended.
-const CONTENT_FILTER: &str = "content_filter";
+const CONTENT_FILTER: Cow<'static, str> = Cow::Borrowed("content_filter");
 
 impl<'a> Response<'a> {
     /// Takes and decodes the next candidate. Returns `None` if none is left. `n_calls` counts the tool calls
@@ -189,7 +190,9 @@ impl<'a> Response<'a> {
             message.add(part, &self.response_id, n_calls);
         }
         let finish_reason = candidate.finish_reason.map(|reason| finish_reason(&reason, *n_calls > 0));
-        message.refusal = candidate.finish_message.filter(|_| finish_reason == Some(CONTENT_FILTER));
+        message.refusal = candidate
+            .finish_message
+            .filter(|_| finish_reason == Some(CONTENT_FILTER));
         Some(DecodedCandidate {
             index: candidate.index,
             message,
@@ -247,7 +250,7 @@ impl PromptFeedback {
 }
 
 impl<'a> Message<'a> {
-    /// Adds a part. Other part types come from hosted tools, which a translated request never enables.
+    /// Adds a part. Other part types come from hosted tools, which the provider has already run.
     fn add(&mut self, part: Part<'a>, response_id: &str, n_calls: &mut u64) {
         let signature = part.thought_signature.map(|signature| ExtraContent::of(signature.into()));
         if let Some(FunctionCall { id, name, args }) = part.function_call {
@@ -274,12 +277,16 @@ impl<'a> Message<'a> {
     }
 }
 
-fn finish_reason(reason: &str, has_calls: bool) -> &'static str {
+fn finish_reason(reason: &str, has_calls: bool) -> Cow<'static, str> {
     match reason {
-        "STOP" if has_calls => "tool_calls",
-        "STOP" => "stop",
-        "MAX_TOKENS" => "length",
-        _ => CONTENT_FILTER,
+        "STOP" if has_calls => "tool_calls".into(),
+        "STOP" => "stop".into(),
+        "MAX_TOKENS" => "length".into(),
+        "SAFETY" | "RECITATION" | "BLOCKLIST" | "PROHIBITED_CONTENT" | "SPII" | "MODEL_ARMOR" => {
+            CONTENT_FILTER
+        }
+        "IMAGE_SAFETY" | "IMAGE_PROHIBITED_CONTENT" | "IMAGE_RECITATION" => CONTENT_FILTER,
+        other => FinishReason::other(other).finish_reason,
     }
 }
 
@@ -304,7 +311,7 @@ pub(crate) fn decode(body: &[u8], created: u64) -> Option<Bytes> {
         index: 0,
         message,
         logprobs: candidate.logprobs,
-        finish_reason: candidate.finish_reason.unwrap_or("stop"),
+        finish_reason: candidate.finish_reason.unwrap_or(Cow::Borrowed("stop")),
     };
     let completion = response.to_completion("chat.completion", created, [choice]).with_usage(usage);
     serde_json::to_vec(&completion).ok().map(Bytes::from)

@@ -9,6 +9,7 @@ use crate::chat::response::chunk_writer::unreadable_event;
 use crate::wire::sse::{DONE, Event, write_event, write_json_event, write_keep_alive};
 use quorate_domain::ToolCalls;
 use serde::Serialize;
+use std::borrow::Cow;
 
 const CHUNK: &str = "chat.completion.chunk";
 
@@ -30,7 +31,7 @@ struct Choice<'a> {
     delta: Message<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     logprobs: Option<Logprobs>,
-    finish_reason: Option<&'static str>,
+    finish_reason: Option<Cow<'static, str>>,
 }
 
 impl Decoder {

@@ -1,19 +1,20 @@
 //! Encodes tool definitions and the tool choice for Gemini.
 
-use crate::chat::request::full_decode::{Tool, ToolChoice};
+use crate::chat::request::decode_tools::{Tool, ToolChoice};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Tools<'a> {
-    function_declarations: Vec<FunctionDeclaration<'a>>,
+pub(super) enum Tools<'a> {
+    FunctionDeclarations(Vec<FunctionDeclaration<'a>>),
+    GoogleSearch {},
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct FunctionDeclaration<'a> {
+pub(super) struct FunctionDeclaration<'a> {
     name: Cow<'a, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     description: Option<&'a RawValue>,
@@ -35,9 +36,10 @@ struct FunctionCallingConfig<'a> {
     allowed_function_names: Option<[Cow<'a, str>; 1]>,
 }
 
-pub(super) fn encode_tools(tools: Vec<Tool<'_>>) -> Option<[Tools<'_>; 1]> {
-    let function_declarations: Vec<_> = tools.into_iter().map(FunctionDeclaration::from).collect();
-    (!function_declarations.is_empty()).then_some([Tools { function_declarations }])
+pub(super) fn encode_tools(tools: Vec<Tool<'_>>, has_search: bool) -> Vec<Tools<'_>> {
+    let declarations: Vec<_> = tools.into_iter().map(FunctionDeclaration::from).collect();
+    let functions = (!declarations.is_empty()).then_some(Tools::FunctionDeclarations(declarations));
+    functions.into_iter().chain(has_search.then_some(Tools::GoogleSearch {})).collect()
 }
 
 impl<'a> From<Tool<'a>> for FunctionDeclaration<'a> {
@@ -50,7 +52,7 @@ pub(super) fn encode_tool_choice<'a>(
     choice: Option<ToolChoice<'a>>,
     tools: &[Tool<'_>],
 ) -> Option<ToolConfig<'a>> {
-    let is_strict = tools.iter().any(|tool| tool.strict.is_some_and(|strict| strict.get() == "true"));
+    let is_strict = tools.iter().any(Tool::is_strict);
     let (mode, allowed_function_names) = match choice {
         _ if tools.is_empty() => return None,
         // `VALIDATED` enforces the schemas for optional calls. Forced calls are always validated.
@@ -58,7 +60,7 @@ pub(super) fn encode_tool_choice<'a>(
         None | Some(ToolChoice::Auto) => return None,
         Some(ToolChoice::None) => ("NONE", None),
         Some(ToolChoice::Any) => ("ANY", None),
-        Some(ToolChoice::Only(name)) => ("ANY", Some([name])),
+        Some(ToolChoice::Only(tool)) => ("ANY", Some([tool.name])),
     };
     Some(ToolConfig { function_calling_config: FunctionCallingConfig { mode, allowed_function_names } })
 }

@@ -16,6 +16,11 @@ impl<'a> Node<'a> {
         Self(std::str::from_utf8(body).unwrap_or("null").trim_ascii())
     }
 
+    /// Wraps the text of a value.
+    pub(crate) const fn of_text(text: &'a str) -> Self {
+        Self(text)
+    }
+
     /// Returns the value as it is written.
     pub(crate) const fn raw(self) -> &'a str {
         self.0

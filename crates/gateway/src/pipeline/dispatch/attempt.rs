@@ -15,6 +15,7 @@ use crate::targets::{SentTo, Target};
 use crate::telemetry::Phase;
 use http::Method;
 use quorate_catalog::WhenClientLeaves;
+use quorate_dialect::Translation;
 use quorate_dialect::chat::ChatRequest;
 use quorate_dialect::operations::IdSealer;
 use quorate_domain::Tokens;
@@ -43,7 +44,8 @@ pub(super) async fn attempt(
     let guard = SendGuard::new(&services.admission.keys, &state.request.payer);
     let (provider, lowered_limit) = (Arc::clone(&target.provider), reserved.lowered_limit);
     let call = upstream_call(state, &target, lowered_limit, &guard);
-    let sending = match call.and_then(|call| provider.translate(call).map(Box::pin)) {
+    let sending = match call.and_then(|(call, translation)| provider.prepare(call, translation).map(Box::pin))
+    {
         Ok(sending) => sending,
         Err(error) => return Err(settle_failure::no_response(services, &target, reserved, &error).await),
     };
@@ -74,8 +76,7 @@ pub(super) async fn attempt(
     result
 }
 
-/// Resolves the target and its credential, if it may be called now. The request's bounds then apply to its
-/// dialect.
+/// Resolves the target and its credential, if it may be called now. The request's bounds then apply to it.
 async fn select_target(
     state: &mut DispatchState<'_>,
     index: usize,
@@ -101,11 +102,8 @@ async fn select_target(
         Some(leg) => Some(leg.lock_model(&target.model.spec.name).ok_or(FailedAttempt::TakenByOtherLeg)?),
         None => None,
     };
-    if let Some(native) = &mut request.native {
-        native.set_has_responses_api(target.provider.has_responses());
-    }
+    target.apply_to(request);
     services.targets.health.begin_attempt(request, &mut target, exchange).map_err(FailedAttempt::HeldBack)?;
-    request.inference.bound_for(target.provider.dialect(), request.native.as_deref());
     Ok((target, model_lock))
 }
 
@@ -115,32 +113,32 @@ fn would_drop_reasoning(request: &Admitted, target: &Target) -> bool {
     request.encrypted_input().is_some_and(|input| input.was_rejected) && !target.provider.has_responses()
 }
 
-/// Builds the call to the provider.
+/// Builds the call to the provider, and the means to decode its response if the request is translated.
 fn upstream_call(
     state: &DispatchState<'_>,
     target: &Target,
     lowered_limit: Option<Tokens>,
     guard: &Arc<SendGuard>,
-) -> Result<Attempt, AttemptError> {
-    let (request, model, dialect) = (&*state.request, &target.model.spec, target.provider.dialect());
-    let body = match &request.native_call {
-        None => request.inference.upstream_body(request.native.as_deref(), model, lowered_limit, dialect),
-        Some(call) => call.upstream_body(&target.provider, model.upstream_model.as_str(), lowered_limit),
-    };
-    let body = body.map_err(|source| AttemptError::Untranslatable {
-        provider: target.provider.name().clone(),
-        source,
+) -> Result<(Attempt, Option<Arc<Translation>>), AttemptError> {
+    let request = &*state.request;
+    let mut prepared = target.prepare(&state.services.node, request, lowered_limit).map_err(|source| {
+        AttemptError::Untranslatable { provider: target.provider.name().clone(), source }
     })?;
-    Ok(Attempt {
+    let attempt = Attempt {
         method: Method::POST,
         operation: request.inference.operation(),
         credential: target.credential.index,
-        headers: request.upstream_headers_for(&state.exchange.label, &body, dialect),
-        wording: body,
+        headers: request.upstream_headers_for(
+            &state.exchange.label,
+            &mut prepared,
+            &target.model_for(request),
+        ),
+        wording: prepared.body,
         deadline: state.exchange.deadline,
         permit: guard.clone(),
-        seal: id_sealer(state, target),
-    })
+        seal: prepared.translation.is_none().then(|| id_sealer(state, target)).flatten(),
+    };
+    Ok((attempt, prepared.translation))
 }
 
 /// Returns the sealer for the ids in the response, if the provider serves the Responses API and so stores

@@ -28,6 +28,8 @@ pub(crate) struct Features {
     pub(crate) builtin_tools: u32,
     /// Bytes of tool definitions that the provider expands more than once.
     pub(crate) repeated_bytes: u64,
+    /// The most tokens that a translation adds when it writes custom and namespaced tools as functions.
+    pub(crate) translated_tool_tokens: u64,
     /// Tools that the provider runs.
     pub(crate) hosted: Vec<HostedUse>,
     /// Whether the provider may run the model once more, outside the output limit: compaction or pro mode.
@@ -74,6 +76,7 @@ impl Features {
         tools: 0,
         builtin_tools: 0,
         repeated_bytes: 0,
+        translated_tool_tokens: 0,
         hosted: Vec::new(),
         has_hidden_pass: false,
         wants_audio: false,

@@ -10,6 +10,9 @@ use crate::wire::json_scan::borrowed_value::Node;
 /// Anthropic ends a turn with `pause_turn` after this many rounds of server tools.
 const ANTHROPIC_ROUNDS_MAX: u32 = 10;
 
+/// The bytes of the schema and the sentence that make a function of a custom tool, rounded up.
+const CUSTOM_TOOL_TOKENS: u64 = 256;
+
 enum Kind {
     /// The client defines and runs it.
     Function,
@@ -39,9 +42,18 @@ impl Scan<'_> {
             };
             let named = || format!("{field}[type={}]", shortened(&name));
             match kind {
+                Kind::Function if name == "custom" && self.api == ClientApi::Responses => {
+                    self.found.translated_tool_tokens += CUSTOM_TOOL_TOKENS;
+                }
                 Kind::Function => {}
                 Kind::Builtin => self.found.builtin_tools = self.found.builtin_tools.saturating_add(1),
-                Kind::Namespace => tool.all("tools").for_each(|inner| self.tools(inner, field)),
+                Kind::Namespace => {
+                    let prefix = tool.all("name").map(|name| name.raw().len() as u64).sum::<u64>();
+                    for inner in tool.all("tools") {
+                        self.found.translated_tool_tokens += prefix * inner.items().count() as u64;
+                        self.tools(inner, field);
+                    }
+                }
                 Kind::Hosted(hosted) => self.hosted(hosted, tool, named()),
                 Kind::Unbounded => self.no_bound(Unbounded::UnknownPart, &named()),
             }

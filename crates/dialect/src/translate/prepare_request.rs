@@ -1,0 +1,149 @@
+//! Builds the request that a target receives: the client's own, or a translation, fitted to the model.
+
+use super::native_or_translated::NativeRequest;
+use super::restore_response::Translation;
+use super::target_model::TargetModel;
+use crate::api::client_api::ClientApi;
+use crate::api::operation::Operation;
+use crate::api::provider_api::ProviderApi;
+use crate::chat::reasoning_token::ReasoningKey;
+use crate::chat::request::ChatRequest;
+use crate::chat::request::destination::Destination;
+use crate::chat::request::full_decode::ParsedRequest;
+use crate::chat::request::splice_model_and_limit::Rewrite;
+use crate::clients::completions;
+use crate::fit::context::Fit;
+use crate::fit::translated::Search;
+use crate::providers::{anthropic, bedrock, cohere, gemini, openai, responses};
+use crate::wire::request_error::Untranslatable;
+use crate::wire::translated_request::TranslatedRequest;
+use crate::wire::upstream_body::UpstreamBody;
+use bytes::Bytes;
+use quorate_domain::ReasoningHistory;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A request for one target.
+#[derive(Clone, Debug)]
+pub struct PreparedRequest {
+    /// The body to send.
+    pub body: UpstreamBody,
+    /// The means to decode the response, if the request was translated.
+    pub translation: Option<Arc<Translation>>,
+}
+
+impl From<UpstreamBody> for PreparedRequest {
+    fn from(body: UpstreamBody) -> Self {
+        Self { body, translation: None }
+    }
+}
+
+impl ChatRequest {
+    /// Builds the request for `target`, which must be the one of the last [`ChatRequest::set_target`].
+    ///
+    /// `key` supplies the target's key for reasoning tokens. Only a translation needs it.
+    ///
+    /// # Errors
+    /// The model cannot serve the request with the same meaning. The error names the client's field.
+    pub fn prepare(
+        &self,
+        target: &TargetModel<'_>,
+        native: Option<&NativeRequest>,
+        changes: &Rewrite<'_>,
+        key: impl FnOnce() -> ReasoningKey,
+    ) -> Result<PreparedRequest, Untranslatable> {
+        let client = native.map_or(self.operation().client_api(), |native| native.api);
+        let Destination { api, is_native, maps_search, .. } = self.destination();
+        let mut fit = target.fit(client, api);
+        if is_native {
+            let body = native.and_then(|native| native.native_body(target.dialect, self, changes));
+            let mut body = body.unwrap_or_else(|| UpstreamBody::internal(self.rewrite(changes)));
+            if self.operation() == Operation::Chat {
+                body.body = fit.native(&body.body, target.limit_field)?;
+                body.ignored = clients_names(client, fit.ignored);
+            }
+            return Ok(body.into());
+        }
+        native.map(NativeRequest::check_translatable).transpose()?;
+        let mut internal = self.rewrite(changes);
+        if self.operation() == Operation::Completions {
+            internal = completions::request::decode(&internal)?;
+        }
+        let search =
+            if maps_search { Search::Mapped { calls: self.search_calls() } } else { Search::Unavailable };
+        let (TranslatedRequest { path, body, mut ignored }, translation) =
+            translate(fit, target, &internal, key(), search)
+                .map_err(|error| native.map_or(error, |native| native.with_own_schema_name(error)))?;
+        ignored.splice(..0, native.into_iter().flat_map(|native| native.losses.ignored.iter().cloned()));
+        let body = UpstreamBody { ignored, ..UpstreamBody::native(body, path) };
+        Ok(PreparedRequest { body, translation: Some(Arc::new(translation)) })
+    }
+}
+
+/// Fits a request in the internal format and encodes it. Fields are reported by the client's names.
+pub(super) fn translate(
+    mut fit: Fit<'_>,
+    target: &TargetModel<'_>,
+    internal: &Bytes,
+    key: ReasoningKey,
+    search: Search,
+) -> Result<(TranslatedRequest, Translation), Untranslatable> {
+    let client = fit.client;
+    let mut fit_and_encode = || {
+        let internal = fit.parameters(internal)?;
+        let mut parsed = ParsedRequest::read(&internal)?;
+        let renamed = fit.conversation(&mut parsed, &key, search)?;
+        Ok((encode(parsed, &fit, target)?, renamed))
+    };
+    let (request, renamed) = fit_and_encode().map_err(|error: Untranslatable| {
+        error
+            .naming(client.field_name(error.field()).filter(|name| !name.is_empty()).unwrap_or(error.field()))
+    })?;
+    let history = fit.rules.get(|rules| rules.reasoning_history);
+    let translation = Translation {
+        client,
+        api: fit.api,
+        dialect: target.dialect,
+        model: target.name.to_owned(),
+        is_claude: fit.is_claude,
+        returns_text: matches!(
+            history,
+            Some(ReasoningHistory::ReasoningContent | ReasoningHistory::ReasoningContentRequired)
+        ),
+        renamed,
+        key,
+    };
+    let ignored = clients_names(client, fit.ignored.into_iter().chain(request.ignored));
+    Ok((TranslatedRequest { ignored, ..request }, translation))
+}
+
+fn encode(
+    mut parsed: ParsedRequest<'_>,
+    fit: &Fit<'_>,
+    target: &TargetModel<'_>,
+) -> Result<TranslatedRequest, Untranslatable> {
+    if !matches!(fit.api, ProviderApi::Chat | ProviderApi::Responses) {
+        let has_detail = parsed.has_image_detail();
+        parsed.ignore_if(has_detail, "messages.content.image_url.detail");
+    }
+    let request = match fit.api {
+        ProviderApi::Chat => openai::request::encode(parsed, target.limit_field),
+        ProviderApi::Responses => {
+            let reasons =
+                fit.rules.get(|rules| rules.thinking.as_deref()).is_none_or(|controls| !controls.is_empty());
+            responses::request::encode(parsed, reasons, fit.rules.allows(|rules| rules.reasoning_summaries))
+        }
+        ProviderApi::Anthropic => anthropic::request::encode(parsed),
+        ProviderApi::Gemini => gemini::request::encode(parsed),
+        ProviderApi::Bedrock => bedrock::request::encode(parsed, fit.is_claude),
+        ProviderApi::Cohere => cohere::request::encode(parsed),
+    };
+    let vendor = target.vendor.filter(|_| fit.api != ProviderApi::Responses);
+    request?.with_vendor_fields(vendor.map_or(&[], |vendor| vendor.differences))
+}
+
+/// Converts internal field names to the client's, sorted and without repeats.
+fn clients_names(client: ClientApi, internal: impl IntoIterator<Item = String>) -> Vec<String> {
+    let names = internal.into_iter().map(|name| client.field_name(&name).map_or(name, str::to_owned));
+    names.filter(|name| !name.is_empty()).collect::<BTreeSet<_>>().into_iter().collect()
+}

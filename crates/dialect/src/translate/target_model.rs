@@ -1,0 +1,124 @@
+//! The model that is to serve a request, and the choice of the API through which it is called.
+
+use super::native_or_translated::NativeRequest;
+use crate::api::client_api::ClientApi;
+use crate::api::dialect::Dialect;
+use crate::api::operation::Operation;
+use crate::api::provider_api::ProviderApi;
+use crate::chat::request::ChatRequest;
+use crate::chat::request::destination::Destination;
+use crate::chat::request::splice_model_and_limit::OutputLimitField;
+use crate::fit::context::Fit;
+use crate::operations::NonChatRequest;
+use crate::vendors::Vendor;
+use crate::vendors::model_rules::ModelRules;
+use crate::wire::request_error::Untranslatable;
+use quorate_domain::{OpenAiApi, ReasoningHistory, RequestRules};
+use std::collections::BTreeSet;
+
+/// A model at one provider, as far as it decides the form of a request.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TargetModel<'a> {
+    /// The provider's dialect.
+    pub dialect: Dialect,
+    /// The provider's vendor, if the operator named one.
+    pub vendor: Option<&'a Vendor>,
+    /// The provider's name for the model.
+    pub name: &'a str,
+    /// The operator's rules, which take precedence over the built-in ones.
+    pub overrides: Option<&'a RequestRules>,
+    /// The field in which chat completions take the output limit.
+    pub limit_field: OutputLimitField,
+    /// Whether to add cache marks to a request that has none.
+    pub adds_cache_marks: bool,
+}
+
+impl<'a> TargetModel<'a> {
+    pub(super) fn rules(&self) -> ModelRules<'a> {
+        ModelRules::of(self.dialect, self.vendor.map(|vendor| vendor.name), self.name, self.overrides)
+    }
+
+    /// Starts to fit a request of `client` that is sent in `api`.
+    pub(super) fn fit(&self, client: ClientApi, api: ProviderApi) -> Fit<'a> {
+        let mut rules = self.rules();
+        let has_signatures =
+            rules.get(|rules| rules.reasoning_history) == Some(ReasoningHistory::ClaudeSignatures);
+        let is_claude = match api {
+            ProviderApi::Anthropic => has_signatures,
+            ProviderApi::Bedrock => has_signatures || self.name.contains("anthropic."),
+            ProviderApi::Chat | ProviderApi::Responses | ProviderApi::Gemini | ProviderApi::Cohere => false,
+        };
+        if is_claude && api == ProviderApi::Bedrock {
+            rules.fall_back_on(ModelRules::of(Dialect::Anthropic, None, "", None));
+        }
+        Fit {
+            client,
+            api,
+            rules,
+            is_claude,
+            adds_cache_marks: self.adds_cache_marks,
+            ignored: BTreeSet::new(),
+        }
+    }
+
+    /// Returns the value of `anthropic-beta` without the betas that the model rejects, if it has any.
+    #[must_use]
+    pub fn without_rejected_betas(&self, header: &str) -> Option<String> {
+        let prefixes = self.rules().get(|rules| rules.betas.as_deref())?;
+        let is_taken = |beta: &&str| prefixes.iter().any(|prefix| beta.starts_with(prefix));
+        let (taken, rejected): (Vec<_>, Vec<_>) = header.split(',').map(str::trim).partition(is_taken);
+        (!rejected.is_empty()).then(|| taken.join(","))
+    }
+
+    /// # Errors
+    /// An embeddings request has more inputs than the model takes at once.
+    pub fn check_input_count(&self, request: &NonChatRequest) -> Result<(), Untranslatable> {
+        let most = || self.rules().get(|rules| rules.embedding_inputs_max);
+        if request.operation() == Operation::Embeddings
+            && most().is_some_and(|most| request.n_inputs() > most)
+        {
+            return Err(Untranslatable::Unsupported { field: "input" });
+        }
+        Ok(())
+    }
+}
+
+impl ChatRequest {
+    /// Chooses the API in which `target` is called. Bounds and [`ChatRequest::prepare`] then apply to it.
+    ///
+    /// `native` is the client's original request, if it is not in the internal format.
+    pub fn set_target(&mut self, target: &TargetModel<'_>, native: Option<&NativeRequest>) {
+        let native_len = native.and_then(|native| native.native_len(target.dialect));
+        self.set_target_dialect(target.dialect, native_len);
+        let rules = target.rules();
+        let can_search = rules.has(|rules| rules.web_search);
+        let wants_search = native.is_some_and(|native| native.has_web_search);
+        let needs_responses = || match (native.filter(|_| native_len.is_some()), rules.get(|rules| rules.api))
+        {
+            (Some(_), _) | (None, Some(OpenAiApi::Responses)) => true,
+            _ if can_search && wants_search => true,
+            (None, Some(api @ (OpenAiApi::ResponsesForTools | OpenAiApi::ResponsesForToolsWithEffort))) => {
+ self.has_tools() && self.reasoning_effort().map_or(native.is_some() || api == OpenAiApi::ResponsesForTools, |effort| effort != "none")
+}
+            (None, Some(OpenAiApi::Chat) | None) => false,
+        };
+        let api = match ProviderApi::of(target.dialect) {
+            ProviderApi::Chat if self.operation() == Operation::Chat && needs_responses() => {
+                ProviderApi::Responses
+            }
+            api => api,
+        };
+        let is_native = native.map_or(api == ProviderApi::Chat, |_| native_len.is_some());
+        let maps_search = can_search
+            && (wants_search || native.is_none())
+            && self.accounts_for_search()
+            && match api {
+                ProviderApi::Anthropic | ProviderApi::Responses => true,
+                // Gemini before version 3 takes no functions beside its search.
+                ProviderApi::Gemini => self.n_tools() <= u32::from(wants_search),
+                ProviderApi::Chat | ProviderApi::Bedrock | ProviderApi::Cohere => false,
+            };
+        let clamps_limit = !is_native || rules.names_model();
+        self.set_destination(Destination { api, is_native, maps_search, clamps_limit });
+    }
+}

@@ -1,0 +1,147 @@
+//! Looks up what a model accepts: the operator's overrides first, then the rows of `data/request_rules.json`.
+//!
+//! A row applies if the model's dialect, vendor and name match each list that the row has. For each rule the
+//! first row that sets it counts, so specific rows come before general ones.
+
+use crate::api::dialect::Dialect;
+use quorate_domain::RequestRules;
+use serde::Deserialize;
+use std::sync::LazyLock;
+
+static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
+    serde_json::from_str(include_str!("../../data/request_rules.json")).expect("a test parses the table")
+});
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Row {
+    #[serde(default)]
+    dialects: Vec<Dialect>,
+    #[serde(default)]
+    vendors: Vec<String>,
+    /// Prefixes of the [`family_name`]. One that ends with `$` is the whole name.
+    #[serde(default)]
+    models: Vec<String>,
+    /// Fragments, one of which the name must also contain.
+    #[serde(default)]
+    containing: Vec<String>,
+    /// Where the vendor documents these rules.
+    #[cfg_attr(not(test), expect(dead_code, reason = "it is for readers of the table"))]
+    source: String,
+    rules: RequestRules,
+}
+
+impl Row {
+    fn applies_to(&self, dialect: Dialect, vendor: &str, name: &str) -> bool {
+        fn any<T>(list: &[T], matches: impl FnMut(&T) -> bool) -> bool {
+            list.is_empty() || list.iter().any(matches)
+        }
+        any(&self.dialects, |listed| *listed == dialect)
+            && any(&self.vendors, |listed| listed == vendor)
+            && any(&self.models, |prefix| name.starts_with(prefix))
+            && any(&self.containing, |fragment| name.contains(fragment))
+    }
+}
+
+/// The rules that apply to one model, the most specific first.
+#[derive(Clone, Debug)]
+pub(crate) struct ModelRules<'a> {
+    layers: Vec<&'a RequestRules>,
+    names_model: bool,
+}
+
+impl<'a> ModelRules<'a> {
+    pub(crate) fn of(
+        dialect: Dialect,
+        vendor: Option<&str>,
+        model: &str,
+        overrides: Option<&'a RequestRules>,
+    ) -> Self {
+        let name = family_name(model);
+        let rows = ROWS.iter().filter(|row| row.applies_to(dialect, vendor.unwrap_or_default(), &name));
+        let mut rules = Self { layers: overrides.into_iter().collect(), names_model: overrides.is_some() };
+        for row in rows {
+            rules.layers.push(&row.rules);
+            rules.names_model |= !row.models.is_empty();
+        }
+        rules
+    }
+
+    /// Adds rules for what these leave unset.
+    pub(crate) fn fall_back_on(&mut self, general: Self) {
+        self.layers.extend(general.layers);
+    }
+
+    /// Checks whether any rule is about this model, rather than about all of its vendor or dialect.
+    pub(crate) const fn names_model(&self) -> bool {
+        self.names_model
+    }
+
+    /// Returns a rule, or `None` if nothing is known about it.
+    pub(crate) fn get<T>(&self, rule: impl Fn(&'a RequestRules) -> Option<T>) -> Option<T> {
+        self.layers.iter().find_map(|rules| rule(rules))
+    }
+
+    /// Checks a rule that holds unless the model is known to break it.
+    pub(crate) fn allows(&self, rule: impl Fn(&'a RequestRules) -> Option<bool>) -> bool {
+        self.get(rule).unwrap_or(true)
+    }
+
+    /// Checks a feature that only some models are known to have.
+    pub(crate) fn has(&self, rule: impl Fn(&'a RequestRules) -> Option<bool>) -> bool {
+        self.get(rule).unwrap_or(false)
+    }
+}
+
+/// Returns a model's name as its maker spells it, in lower case and followed by `$`.
+///
+/// Resellers put paths, regions and the maker before the name, and some write Claude's versions with a dot.
+fn family_name(model: &str) -> String {
+    let lower = model.rsplit('/').next().unwrap_or(model).to_ascii_lowercase() + "$";
+    if let Some(start) = lower.find("claude-") {
+        return lower[start..].replace(['.', '@'], "-");
+    }
+    let is_qualifier = |word: &str| word.bytes().all(|byte| byte.is_ascii_alphabetic());
+    let mut name = lower.as_str();
+    while let Some((_, rest)) = name.split_once(['.', ':']).filter(|(word, _)| is_qualifier(word)) {
+        name = rest;
+    }
+    name.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::vendors::Vendor;
+
+    #[test]
+    fn resellers_spellings_have_one_family_name() {
+        for (model, name) in [
+            ("anthropic/claude-sonnet-4.5", "claude-sonnet-4-5$"),
+            ("claude-opus-4-5@20251101", "claude-opus-4-5-20251101$"),
+            ("arn:aws:bedrock:eu:1:inference-profile/eu.anthropic.claude-haiku-4-5", "claude-haiku-4-5$"),
+            ("us.amazon.nova-pro-v1:0", "nova-pro-v1:0$"),
+            ("ft:gpt-4.1:acme", "gpt-4.1:acme$"),
+            ("openai/GPT-5.6", "gpt-5.6$"),
+        ] {
+            assert_eq!(family_name(model), name);
+        }
+    }
+
+    #[test]
+    fn every_row_has_a_source_and_names_known_vendors() {
+        for row in ROWS.iter() {
+            assert!(row.source.len() > 10, "{row:?}");
+            assert!(row.vendors.iter().all(|vendor| Vendor::named(vendor).is_some()), "{row:?}");
+        }
+    }
+
+    #[test]
+    fn an_override_replaces_only_the_rules_that_it_sets() {
+        let overrides = RequestRules { forced_tool: Some(true), ..RequestRules::default() };
+        let rules = |overrides| ModelRules::of(Dialect::Anthropic, None, "claude-sonnet-5-5", overrides);
+        assert!(!rules(None).allows(|rules| rules.forced_tool));
+        assert!(rules(Some(&overrides)).allows(|rules| rules.forced_tool));
+        assert_eq!(rules(Some(&overrides)).get(|rules| rules.sampling.as_deref()), Some(&[][..]));
+    }
+}
