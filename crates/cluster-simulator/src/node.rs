@@ -14,7 +14,7 @@ use quorate_consensus::{
     Runner, Settings, SnapshotPolicy, Start, StartError, Timings,
 };
 use quorate_domain::{BootId, Clock, NodeId, SessionId, Span};
-use quorate_gateway::simulation::{Admission, BudgetQueue, NodeContext};
+use quorate_gateway::simulator_exports::{Admission, BudgetQueue, NodeContext};
 use quorate_gateway::{Funds, FundsWorker};
 use quorate_lease::RevocationBound;
 use quorate_ledger::Mark;

@@ -5,7 +5,7 @@ use crate::reached::Reached;
 use crate::traffic::ROUTE;
 use crate::world::World;
 use quorate_domain::{BudgetId, NodeId, Span, Unit};
-use quorate_gateway::simulation::{NotReserved, Payer, Queued};
+use quorate_gateway::simulator_exports::{NotReserved, Payer, Queued};
 use quorate_wallet::{Need, Reservation};
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,7 +11,7 @@ use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use quorate_catalog::{Claim, EndUser};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Tags, Tokens, Unit};
-use quorate_gateway::simulation::{NotReserved, Payer, SendGuard, Settlement};
+use quorate_gateway::simulator_exports::{NotReserved, Payer, SendGuard, Settlement};
 use quorate_gateway::{Cause, Refusal, RequestError};
 use quorate_simulator::Reserved;
 use quorate_wallet::{Charge, Cost, Need, Reservation};

@@ -12,4 +12,4 @@ mod field_names;
 pub(crate) mod gemini;
 pub(crate) mod responses;
 pub(crate) mod unsupported_fields;
-pub(crate) mod url_params;
+pub(crate) mod url_model_and_stream;

@@ -21,7 +21,7 @@ pub use crate::chat::response::default_id_and_model::ResponseMetadata as Heading
 #[doc(hidden)]
 pub use crate::chat::response::error_classification::ErrorHints as Hints;
 #[doc(hidden)]
-pub use crate::clients::url_params::UrlParams as Address;
+pub use crate::clients::url_model_and_stream::UrlParams as Address;
 #[doc(hidden)]
 pub use crate::operations::BatchLineError as BadLine;
 #[doc(hidden)]
@@ -64,7 +64,7 @@ use crate::chat::{
     BoundOptions, ChatRequest, ModelBounds, OutputLimitField, ProviderError, RejectionReason, Rewrite,
     StreamProgress, StreamReader, TokenCounter, Unbounded, Usage,
 };
-use crate::clients::url_params::UrlParams;
+use crate::clients::url_model_and_stream::UrlParams;
 use crate::operations::realtime::{
     ClientEvent, ClientEventError, Conversation, ProviderEvent, ResponseRequest, UnboundedPolicy,
 };

@@ -46,7 +46,7 @@ pub use chat::reasoning_token::ReasoningKey;
 pub use chat::response::default_id_and_model::ResponseMetadata;
 pub use chat::response::error_classification::ErrorHints;
 pub use clients::gemini::embeddings::{EmbedContent, EmbedMethod};
-pub use clients::url_params::UrlParams;
+pub use clients::url_model_and_stream::UrlParams;
 pub use translate::client_stream::StreamEncoder;
 pub use translate::native_or_translated::NativeRequest;
 pub use translate::prepare_request::PreparedRequest;

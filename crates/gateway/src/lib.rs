@@ -6,7 +6,7 @@
 //! | Module | Job |
 //! |---|---|
 //! | `admin_listener`, `proxy_lifecycle`, `server` | Construction, routers and listeners |
-//! | `simulation` | The steps that the cluster simulator calls |
+//! | `simulator_exports` | The steps that the cluster simulator calls |
 //! | `endpoints` | One handler per client route |
 //! | `pipeline` | The stages of a request, in order |
 //! | `receive_provider_hints` | Applies what other nodes learned about providers |
@@ -14,7 +14,7 @@
 //! | `targets` | Models, providers and their health |
 //! | `admission` | Checks keys and finds a request's budgets |
 //! | `request` | Types that the stages share |
-//! | `node_context`, `telemetry`, `drain`, `limit_settings`, `error` | What every layer uses |
+//! | `node_context`, `telemetry`, `drain`, `request_caps_and_timeouts`, `error` | What every layer uses |
 //!
 //! The gateway reaches consensus only through the traits in [`replica`].
 
@@ -25,15 +25,15 @@ mod deprecated_names;
 mod drain;
 mod endpoints;
 mod error;
-mod limit_settings;
 mod node_context;
 mod pipeline;
 mod proxy_lifecycle;
 mod receive_provider_hints;
 mod request;
+mod request_caps_and_timeouts;
 pub mod server;
 #[doc(hidden)]
-pub mod simulation;
+pub mod simulator_exports;
 mod targets;
 mod telemetry;
 
@@ -42,7 +42,6 @@ pub use admin_listener::Operations;
 pub use axum::Router;
 pub use drain::CUT_LIMIT;
 pub use error::{Denial, ErrorCode, NotExecuted, RequestError, Retry, Source};
-pub use limit_settings::{IdempotencyLimits, Limits, RealtimeLimits};
 pub use proxy_lifecycle::{Parts, Proxy};
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;
@@ -50,4 +49,5 @@ pub use quorate_gateway_admin::time_zones;
 pub use quorate_gateway_funds::Treasurer;
 pub use quorate_gateway_funds::{Cause, Funds, FundsWorker, JournalFailure, Refusal};
 pub use quorate_gateway_replica as replica;
+pub use request_caps_and_timeouts::{IdempotencyLimits, Limits, RealtimeLimits};
 pub use telemetry::Metrics;

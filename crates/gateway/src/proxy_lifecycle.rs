@@ -1,8 +1,8 @@
 //! The request path as its node sees it: construction, the router, background tasks and draining.
 
-use crate::limit_settings::Limits;
 use crate::node_context::NodeContext;
 use crate::pipeline::Services;
+use crate::request_caps_and_timeouts::Limits;
 use crate::targets::health_checks::HealthChecker;
 use crate::telemetry::{Gauges, Metrics};
 use crate::{endpoints, receive_provider_hints};

@@ -98,7 +98,8 @@ impl Fit<'_> {
         let loses_filter =
             self.api == ProviderApi::Gemini && tool.allowed_domains.or(tool.blocked_domains).is_some();
         // Agents that use these two APIs offer a search in every request. Other clients ask for one.
-        let is_offered = !request.tools.is_empty() && matches!(self.client, ClientApi::Responses | ClientApi::Gemini);
+        let is_offered =
+            !request.tools.is_empty() && matches!(self.client, ClientApi::Responses | ClientApi::Gemini);
         match search {
             _ if request.tool_choice == Some(ToolChoice::None) => {}
             Search::Mapped { calls } if !loses_filter => {
@@ -109,9 +110,7 @@ impl Fit<'_> {
                 tool.max_uses = calls;
                 request.web_search = Some(tool);
             }
-            Search::Mapped { .. } | Search::Unavailable
-                if !is_offered =>
-            {
+            Search::Mapped { .. } | Search::Unavailable if !is_offered => {
                 return Err(Untranslatable::Unsupported {
                     field: if self.is_chat_client() { "web_search_options" } else { "tools" },
                 });

@@ -7,7 +7,7 @@ use crate::chat::request::ChatRequest;
 use crate::chat::request::native_body_rewrite::NativeBody;
 use crate::clients::responses::detect_stored_state::StoredState;
 use crate::clients::unsupported_fields::{DecodedRequest, Losses};
-use crate::clients::url_params::UrlParams;
+use crate::clients::url_model_and_stream::UrlParams;
 use crate::clients::{anthropic, gemini, responses};
 use crate::wire::request_error::{InvalidRequest, Untranslatable};
 use bytes::Bytes;

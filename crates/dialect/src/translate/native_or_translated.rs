@@ -10,7 +10,7 @@ use crate::chat::request::native_body_rewrite::NativeBody;
 use crate::chat::request::splice_model_and_limit::Rewrite;
 use crate::clients::responses::detect_stored_state::StoredState;
 use crate::clients::unsupported_fields::Losses;
-use crate::clients::url_params::UrlParams;
+use crate::clients::url_model_and_stream::UrlParams;
 use crate::providers::gemini;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::upstream_body::UpstreamBody;

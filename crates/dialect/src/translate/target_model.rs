@@ -98,8 +98,13 @@ impl ChatRequest {
             (Some(_), _) | (None, Some(OpenAiApi::Responses)) => true,
             _ if can_search && wants_search => true,
             (None, Some(api @ (OpenAiApi::ResponsesForTools | OpenAiApi::ResponsesForToolsWithEffort))) => {
- self.has_tools() && self.reasoning_effort().map_or(native.is_some() || api == OpenAiApi::ResponsesForTools, |effort| effort != "none")
-}
+                self.has_tools()
+                    && self
+                        .reasoning_effort()
+                        .map_or(native.is_some() || api == OpenAiApi::ResponsesForTools, |effort| {
+                            effort != "none"
+                        })
+            }
             (None, Some(OpenAiApi::Chat) | None) => false,
         };
         let api = match ProviderApi::of(target.dialect) {

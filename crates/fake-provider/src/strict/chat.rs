@@ -310,7 +310,8 @@ fn openrouter(model: &Model, messages: &[Value]) -> Checked {
             let Some(proof) = proof.filter(|proof| !proof.is_empty()) else { continue };
             let covered = if model.family == Family::Claude { thinking.as_str() } else { "" };
             // Google's placeholder passes here too, as Roo Code and Cline send it (github.com/RooCodeInc/Roo-Code).
-            let is_placeholder = model.family == Family::Gemini && proof == "skip_thought_signature_validator";
+            let is_placeholder =
+                model.family == Family::Gemini && proof == "skip_thought_signature_validator";
             DETAILS_INVALID.require(
                 is_placeholder || signature::is_valid(proof, Vendor::OpenRouter, model, covered),
                 &[&upstream_error],

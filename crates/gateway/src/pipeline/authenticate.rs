@@ -4,8 +4,8 @@ mod content_encoding;
 
 use crate::admission::{Coverage, Keys};
 use crate::error::RequestError;
-use crate::limit_settings::Limits;
 use crate::request::Exchange;
+use crate::request_caps_and_timeouts::Limits;
 use crate::telemetry::Phase;
 use axum::body::Body;
 use axum::extract::Request;

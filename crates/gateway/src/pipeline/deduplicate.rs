@@ -10,9 +10,9 @@ pub(super) use record_response::IdempotencyRecord;
 
 use crate::admission::Admission;
 use crate::error::{NotExecuted, RequestError};
-use crate::limit_settings::IdempotencyLimits;
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Client, Exchange, IdempotencyKey, Outcome};
+use crate::request_caps_and_timeouts::IdempotencyLimits;
 use crate::telemetry::Idempotent;
 use axum::response::Response;
 use quorate_domain::{MonoTime, Span};

@@ -6,7 +6,7 @@ mod choose_credential;
 pub(crate) mod classify_failure;
 mod failover;
 mod hedge;
-mod hedge_coordination;
+mod hedge_model_lock;
 pub(crate) mod no_target_error;
 mod read_response;
 mod routing_inputs;

@@ -2,11 +2,11 @@
 
 use super::authenticate::Authenticated;
 use crate::error::RequestError;
-use crate::limit_settings::Limits;
 use crate::node_context::NodeContext;
 use crate::request::{
     BodyFormat, Endpoint, Exchange, Inference, NativeCall, RequestOptions, stored_id_mapping,
 };
+use crate::request_caps_and_timeouts::Limits;
 use bytes::Bytes;
 use http::request::Parts;
 use quorate_catalog::ApiKey;

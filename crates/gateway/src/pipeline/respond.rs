@@ -6,9 +6,9 @@
 pub(crate) mod client_format;
 mod keep_alive;
 
-use crate::limit_settings::Limits;
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Exchange, RequestId, X_REQUEST_ID};
+use crate::request_caps_and_timeouts::Limits;
 use axum::response::Response;
 use http::header::CONNECTION;
 use http::{HeaderValue, StatusCode, Version};

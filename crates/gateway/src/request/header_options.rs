@@ -1,7 +1,7 @@
 //! The options that a client sets in `x-quorate-*` headers, which no provider sees.
 
 use crate::error::RequestError;
-use crate::limit_settings::Limits;
+use crate::request_caps_and_timeouts::Limits;
 use http::{HeaderMap, HeaderName};
 use quorate_domain::Tokens;
 use quorate_routing::Affinity;
@@ -59,7 +59,7 @@ fn number(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, Request
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::limit_settings::{IdempotencyLimits, RealtimeLimits};
+    use crate::request_caps_and_timeouts::{IdempotencyLimits, RealtimeLimits};
     use http::HeaderValue;
     use quorate_domain::Span;
 

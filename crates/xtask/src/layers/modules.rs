@@ -32,7 +32,7 @@ const GATEWAY: &[&str] = &[
     "admin_listener",
     "proxy_lifecycle",
     "server",
-    "simulation",
+    "simulator_exports",
     "endpoints",
     "pipeline",
     "receive_provider_hints",
@@ -43,7 +43,7 @@ const GATEWAY: &[&str] = &[
     "node_context",
     "telemetry",
     "drain",
-    "limit_settings",
+    "request_caps_and_timeouts",
     "error",
 ];
 

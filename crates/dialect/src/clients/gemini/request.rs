@@ -5,7 +5,7 @@ use super::params::GenerationConfig;
 use super::tools::{decode_tool_choice, decode_tools};
 use crate::chat::request::builder::RequestBuilder;
 use crate::clients::unsupported_fields::DecodedRequest;
-use crate::clients::url_params::UrlParams;
+use crate::clients::url_model_and_stream::UrlParams;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;

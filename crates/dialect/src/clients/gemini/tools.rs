@@ -41,9 +41,11 @@ struct FunctionCallingConfig<'a> {
 /// Decodes `tools`. Google's API takes one entry in place of a list of one.
 pub(super) fn decode_tools(value: Option<&RawValue>) -> Result<ToolList<'_>, Untranslatable> {
     let entries: Vec<&RawValue> = match value {
- Some(list) if !list.get().starts_with('{') => serde_json::from_str(list.get()).map_err(|_| Untranslatable::Unreadable { field: "tools" })?,
- one => one.into_iter().collect(),
-};
+        Some(list) if !list.get().starts_with('{') => {
+            serde_json::from_str(list.get()).map_err(|_| Untranslatable::Unreadable { field: "tools" })?
+        }
+        one => one.into_iter().collect(),
+    };
     let mut tools = ToolList::default();
     for raw in entries {
         let mut entry = ObjectReader::of(raw.get().as_bytes())?.in_camel_case()?;

@@ -14,7 +14,9 @@ pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) {
     {
         thinking(fit, generation);
     }
-    if may_have_tokens(request) && let Some(contents) = request.get("contents") {
+    if may_have_tokens(request)
+        && let Some(contents) = request.get("contents")
+    {
         contents.retain(|content| {
             let Some(parts) = content.get("parts") else { return true };
             let is_foreign = parts.items().any(|part| SIGNATURE.iter().any(|field| has_token(part, field)));

@@ -190,9 +190,7 @@ impl<'a> Response<'a> {
             message.add(part, &self.response_id, n_calls);
         }
         let finish_reason = candidate.finish_reason.map(|reason| finish_reason(&reason, *n_calls > 0));
-        message.refusal = candidate
-            .finish_message
-            .filter(|_| finish_reason == Some(CONTENT_FILTER));
+        message.refusal = candidate.finish_message.filter(|_| finish_reason == Some(CONTENT_FILTER));
         Some(DecodedCandidate {
             index: candidate.index,
             message,

@@ -1,9 +1,9 @@
 //! The idempotency record of a running request: captures its response and stores it through the Raft log.
 
 use super::stored_response;
-use crate::limit_settings::IdempotencyLimits;
 use crate::node_context::NodeContext;
 use crate::request::Charged;
+use crate::request_caps_and_timeouts::IdempotencyLimits;
 use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, StatusCode};

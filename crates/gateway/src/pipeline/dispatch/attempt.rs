@@ -1,7 +1,7 @@
 //! Makes one attempt at one target: chooses the credential, reserves, sends, and records the result.
 
 use super::choose_credential::reserve_with_any_credential;
-use super::hedge_coordination::ModelLock;
+use super::hedge_model_lock::ModelLock;
 use super::read_response::receive;
 use super::settle_failure;
 use super::state::DispatchState;
