@@ -118,7 +118,7 @@ fn generation_parameters_are_mapped() {
     let lines = actual.map(|fields| format!("{fields}\n    {}\n", encoded_params(fields)));
     expect![[r#"
         "temperature":1.7,"top_p":0.5,"top_k":40
-            {"inferenceConfig":{"maxTokens":64}} temperature top_k top_p
+            {"inferenceConfig":{"maxTokens":64,"temperature":1.0},"additionalModelRequestFields":{"top_k":40}} top_p
         "stop":"END"
             {"inferenceConfig":{"maxTokens":64,"stopSequences":["END"]}}
         "response_format":{"type":"json_object"}
@@ -126,13 +126,13 @@ fn generation_parameters_are_mapped() {
         "response_format":{"type":"json_schema","json_schema":{"name":"n","schema":{"z":1,"a":"b"}}}
             {"inferenceConfig":{"maxTokens":64},"outputConfig":{"textFormat":{"type":"json_schema","structure":{"jsonSchema":{"schema":"{\"z\":1,\"a\":\"b\"}"}}}}}
         "reasoning_effort":"none"
-            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"output_config":{"effort":"low"}}} reasoning_effort
+            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"disabled"}}}
         "reasoning_effort":"minimal"
             {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"low"}}}
         "reasoning_effort":"high"
             {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"high"}}}
         "reasoning_effort":"high","thinking":{"type":"enabled","budget_tokens":1024}
-            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"high"}}}
+            {"inferenceConfig":{"maxTokens":64},"additionalModelRequestFields":{"output_config":{"effort":"high"}}} thinking
         "service_tier":"flex","seed":7,"user":"ann","metadata":null
             {"inferenceConfig":{"maxTokens":64},"serviceTier":{"type":"flex"}} seed user
         "service_tier":"auto","parallel_tool_calls":false,"stream_options":{"include_usage":true}

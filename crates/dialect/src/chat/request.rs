@@ -9,7 +9,7 @@ mod cap_thinking_and_tools;
 pub(crate) mod cost_bound_options;
 pub(crate) mod decode_content_parts;
 pub(crate) mod decode_tools;
-pub(crate) mod destination;
+mod destination;
 pub(crate) mod full_decode;
 mod image_url_kind;
 mod media_counts;
@@ -29,6 +29,7 @@ pub(crate) mod usage_bound;
 use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
+use crate::api::provider_api::ProviderApi;
 use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{
@@ -38,7 +39,6 @@ use crate::wire::typed_fields::{
 use billable_features::Features;
 use bytes::Bytes;
 use cost_bound_options::BoundOptions;
-use destination::Destination;
 use media_counts::{ListLength, MediaCounts};
 use quorate_domain::Tokens;
 use response_format::OutputFormat;
@@ -90,6 +90,24 @@ pub struct ChatRequest {
     bound_options: BoundOptions,
     destination: Destination,
     preferences: Option<Box<RoutingPreferences>>,
+}
+
+/// How a request reaches its target.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Destination {
+    pub(crate) api: ProviderApi,
+    /// Whether the provider receives the client's own request. Otherwise it runs no hosted tool but a mapped
+    /// web search.
+    pub(crate) is_native: bool,
+    pub(crate) maps_search: bool,
+    /// Whether an output limit above the model's maximum is lowered to it.
+    pub(crate) clamps_limit: bool,
+}
+
+impl Destination {
+    /// The destination before a target is set. Bounds then count everything that the client asked for.
+    const NATIVE: Self =
+        Self { api: ProviderApi::Chat, is_native: true, maps_search: false, clamps_limit: false };
 }
 
 /// A request as its client sent it, and its billable features.

@@ -51,7 +51,7 @@ impl Fit<'_> {
             match turn {
                 Turn::System(parts) | Turn::User(parts) if !parts.iter().any(Part::is_visible) => {}
                 Turn::System(parts) if others.is_empty() || (self.is_chat_client() && !takes_late) => {
-                    system.extend(parts)
+                    system.extend(parts);
                 }
                 Turn::System(parts) if !takes_late => others.push(Turn::User(parts)),
                 Turn::System(_) | Turn::User(_) | Turn::Assistant(_) | Turn::Tool(_) => others.push(turn),
@@ -82,7 +82,7 @@ impl Fit<'_> {
         for turn in turns {
             match (complete.last(), &turn) {
                 (None | Some(Turn::System(_)), Turn::Assistant(_)) if must_start_with_user => {
-                    complete.push(filler())
+                    complete.push(filler());
                 }
                 (Some(Turn::Tool(_)), Turn::User(_)) if !self.rules.allows(|rules| rules.user_after_tool) => {
                     complete.push(Turn::Assistant(Assistant {

@@ -9,8 +9,9 @@ use crate::chat::reasoning_token::{ReasoningKey, ReasoningState, is_token};
 use crate::chat::request::full_decode::{Assistant, ParsedRequest, Turn};
 use crate::chat::response::full_decode::ThinkingDelta;
 use crate::providers::gemini::thought_signature::UNSIGNED;
+use crate::wire::json_tree::Json;
 use quorate_domain::ReasoningHistory;
-use serde_json::value::to_raw_value;
+use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use std::mem;
 
@@ -29,7 +30,7 @@ impl Fit<'_> {
                         Some(state) => assistant.reasoning.append(state),
                         None => has_dropped = true,
                     },
-                    Some(_) if self.is_claude => assistant.reasoning.blocks.push(block),
+                    Some(_) if self.is_claude => assistant.reasoning.blocks.push(without_index(block)),
                     Some(_) | None => has_dropped = true,
                 }
             }
@@ -59,6 +60,13 @@ impl Fit<'_> {
             self.ignore_if(true, if self.is_chat_client() { "reasoning_effort" } else { "thinking" });
         }
     }
+}
+
+/// Removes the `index` by which a chat client joined a streamed block. Claude rejects unknown fields.
+fn without_index(block: Box<RawValue>) -> Box<RawValue> {
+    let mut fields = Json::of(block.get().as_bytes());
+    let edited = fields.remove("index").and_then(|_| RawValue::from_string(fields.to_string()).ok());
+    edited.unwrap_or(block)
 }
 
 /// Returns the entry of `reasoning_details` that makes Gemini at OpenRouter accept an unsigned call.

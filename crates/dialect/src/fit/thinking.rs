@@ -182,7 +182,7 @@ impl Fit<'_> {
         }
         match effort {
             Some(effort) if name.as_deref() != Some(effort) => {
-                request.set("reasoning_effort", Json::string(effort))
+                request.set("reasoning_effort", Json::string(effort));
             }
             Some(_) => {}
             None => drop(request.remove("reasoning_effort")),

@@ -8,7 +8,7 @@ use crate::api::operation::Operation;
 use crate::api::provider_api::ProviderApi;
 use crate::chat::reasoning_token::ReasoningKey;
 use crate::chat::request::ChatRequest;
-use crate::chat::request::destination::Destination;
+use crate::chat::request::Destination;
 use crate::chat::request::full_decode::ParsedRequest;
 use crate::chat::request::splice_model_and_limit::Rewrite;
 use crate::clients::completions;

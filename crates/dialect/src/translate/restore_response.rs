@@ -46,6 +46,8 @@ pub(super) struct Restorer {
     pending: Option<Pending>,
     has_begun: bool,
     has_called: bool,
+    /// The number of thinking blocks that a chat client's stream has completed.
+    n_blocks: usize,
 }
 
 #[derive(Debug, Default)]
@@ -60,7 +62,7 @@ struct Pending {
 
 impl Restorer {
     pub(super) const fn new(translation: Arc<Translation>, metadata: ResponseMetadata) -> Self {
-        Self { translation, metadata, pending: None, has_begun: false, has_called: false }
+        Self { translation, metadata, pending: None, has_begun: false, has_called: false, n_blocks: 0 }
     }
 
     /// Restores a buffered response. Returns `None` if nothing had to change.
@@ -97,6 +99,9 @@ impl Restorer {
             }
             if let Some(message) = choice.get(message_field) {
                 self.message(message, is_last, message_field == "delta");
+                if message_field == "delta" && ProviderApi::Chat.is_native_for(self.translation.client) {
+                    self.number_blocks(message);
+                }
             }
         }
         response.edited()
@@ -143,6 +148,15 @@ impl Restorer {
                 "thinking_blocks",
                 Json::list([Json::object(block.map(|(name, it)| (name, Json::string(it))))]),
             );
+        }
+    }
+
+    /// Numbers the thinking blocks of a delta. OpenAI's SDK joins the entries of a list by `index`, and fails
+    /// on one that has none.
+    fn number_blocks(&mut self, delta: &mut Json<'_>) {
+        for block in delta.items_of("thinking_blocks") {
+            block.set("index", Json::literal(self.n_blocks.to_string()));
+            self.n_blocks += usize::from(block.get("signature").is_some() || block.get("data").is_some());
         }
     }
 

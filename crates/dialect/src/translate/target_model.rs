@@ -5,9 +5,8 @@ use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
 use crate::api::provider_api::ProviderApi;
-use crate::chat::request::ChatRequest;
-use crate::chat::request::destination::Destination;
 use crate::chat::request::splice_model_and_limit::OutputLimitField;
+use crate::chat::request::{ChatRequest, Destination};
 use crate::fit::context::Fit;
 use crate::operations::NonChatRequest;
 use crate::vendors::Vendor;
@@ -107,12 +106,9 @@ impl ChatRequest {
             }
             (None, Some(OpenAiApi::Chat) | None) => false,
         };
-        let api = match ProviderApi::of(target.dialect) {
-            ProviderApi::Chat if self.operation() == Operation::Chat && needs_responses() => {
-                ProviderApi::Responses
-            }
-            api => api,
-        };
+        let usual = ProviderApi::of(target.dialect);
+        let is_chat = usual == ProviderApi::Chat && self.operation() == Operation::Chat;
+        let api = if is_chat && needs_responses() { ProviderApi::Responses } else { usual };
         let is_native = native.map_or(api == ProviderApi::Chat, |_| native_len.is_some());
         let maps_search = can_search
             && (wants_search || native.is_none())

@@ -18,6 +18,8 @@ pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
                 json!(usage["completion_tokens"].as_u64().unwrap_or(0).saturating_sub(tokens));
         }
     }
+    // Mistral has no `stream_options`, and reports usage in every stream.
+    let streams_usage = generation.include_usage || request.vendor == Vendor::Mistral;
     let message = message(turn);
     for choice in buffered["choices"].as_array_mut().into_iter().flatten() {
         choice["message"] = message.clone();
@@ -27,7 +29,7 @@ pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
             "id": buffered["id"], "object": "chat.completion.chunk", "created": buffered["created"],
             "model": generation.model, "choices": choices,
         });
-        if generation.include_usage {
+        if streams_usage {
             chunk["usage"] = usage.clone();
         }
         generation.tell_tier(&mut chunk);
@@ -51,7 +53,7 @@ pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
         );
     }
     end.extend(delta(json!({}), Some(generation.finish_reason())));
-    if let Some(usage) = buffered.get("usage").filter(|_| generation.include_usage) {
+    if let Some(usage) = buffered.get("usage").filter(|_| streams_usage) {
         end.extend(event(Vec::new(), usage));
     }
     end.extend(b"data: [DONE]\n\n");

@@ -1,7 +1,7 @@
 //! The API in which a request is sent, and what follows from it for hosted tools and the output limit.
 
-use super::ChatRequest;
 use super::billable_features::hosted_tools::{HostedTool, HostedUse};
+use super::{ChatRequest, Destination};
 use crate::api::client_api::ClientApi;
 use crate::api::provider_api::ProviderApi;
 use crate::wire::json_scan::borrowed_value::Node;
@@ -10,24 +10,6 @@ use std::borrow::Cow;
 
 /// The smallest `max_output_tokens` that the Responses API accepts.
 pub(super) const RESPONSES_OUTPUT_MIN: u64 = 16;
-
-/// How a request reaches its target.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Destination {
-    pub(crate) api: ProviderApi,
-    /// Whether the provider receives the client's own request. Otherwise it runs no hosted tool but a mapped
-    /// web search.
-    pub(crate) is_native: bool,
-    pub(crate) maps_search: bool,
-    /// Whether an output limit above the model's maximum is lowered to it.
-    pub(crate) clamps_limit: bool,
-}
-
-impl Destination {
-    /// The destination before a target is set. Bounds then count everything that the client asked for.
-    pub(super) const NATIVE: Self =
-        Self { api: ProviderApi::Chat, is_native: true, maps_search: false, clamps_limit: false };
-}
 
 impl ChatRequest {
     pub(crate) const fn set_destination(&mut self, destination: Destination) {

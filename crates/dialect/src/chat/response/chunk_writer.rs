@@ -152,9 +152,9 @@ impl ChunkWriter {
     pub(crate) fn end_call(&mut self, arguments: &str, into: &mut Vec<u8>) {
         let arguments = if arguments.is_empty() { "{}" } else { arguments };
         if self.lacks_arguments {
-            self.write_arguments(arguments, into)
+            self.write_arguments(arguments, into);
         } else {
-            write_keep_alive(into)
+            write_keep_alive(into);
         }
         self.is_in_call = false;
     }

@@ -82,7 +82,7 @@ impl<'a> MessageDecoder<'a> {
         Ok(())
     }
 
-    pub(super) fn message(&mut self, message: InputMessage<'a>) -> Result<(), Untranslatable> {
+    pub(super) fn message(&mut self, message: &InputMessage<'a>) -> Result<(), Untranslatable> {
         match (&*message.role, Text::of(message.content)) {
             ("system", _) => self.system(message.content)?,
             ("user", Some(text)) => self.push("user", vec![Part::text(text)]),

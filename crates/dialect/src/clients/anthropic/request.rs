@@ -28,7 +28,7 @@ pub(crate) fn decode(body: &Bytes) -> Result<DecodedRequest, Untranslatable> {
     }
     rest.take_raw("system").map(|system| decoder.system(system)).transpose()?;
     for message in rest.take::<Vec<InputMessage<'_>>>("messages")?.unwrap_or_default() {
-        decoder.message(message)?;
+        decoder.message(&message)?;
     }
     let MessageDecoder { mut messages, mut tools, mut losses } = decoder;
     // A mark on the request as a whole stands for one on its last block.

@@ -121,7 +121,7 @@ impl<'a> ItemDecoder<'a> {
                 None => self.losses.ignore_if(true, "input.reasoning"),
             },
             (kind, _) if HOSTED_ITEMS.contains(&kind) => {
-                self.losses.ignore_if(true, &format!("input.{kind}"))
+                self.losses.ignore_if(true, &format!("input.{kind}"));
             }
             (_, _) => {
                 let part = self.losses.native_part(raw, INPUT);

@@ -350,7 +350,7 @@ impl Encoder {
             }
             kind if kind.is_converted_call() => {}
             ItemKind::Reasoning | ItemKind::Text | ItemKind::Refusal | ItemKind::Call { .. } => {
-                self.end_text(&mut open, out)
+                self.end_text(&mut open, out);
             }
         }
         let item = open.item(open.part().into_iter().collect(), Status::Complete);

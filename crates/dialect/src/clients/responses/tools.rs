@@ -108,7 +108,7 @@ pub(super) fn decode_tools<'a>(
                 tools.web_search = Some(WebSearch { user_location: tool.user_location, ..filters });
             }
             (TOOL_SEARCH | "code_interpreter" | "image_generation", _) => {
-                tools.optional.push((tool.kind, raw))
+                tools.optional.push((tool.kind, raw));
             }
             (_, _) => tools.native.push(raw),
         }

@@ -28,9 +28,9 @@ pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) -> Result<(), Untra
     if let Some(mut ids) = CallIds::needed(fit, request, "tool_use_id") {
         for block in request.items_of("messages").flat_map(|message| message.items_of("content")) {
             if block.is("type", "tool_use") {
-                ids.rewrite_call(block)
+                ids.rewrite_call(block);
             } else {
-                ids.rewrite_result(block, "tool_use_id")
+                ids.rewrite_result(block, "tool_use_id");
             }
         }
     }
@@ -92,7 +92,7 @@ fn thinking(fit: &mut Fit<'_>, request: &mut Json<'_>, is_forced: bool) -> Think
         match fitted.effort {
             Some(effort) => config.set("effort", Json::string(effort_name(effort))),
             None => {
-                fit.ignore_if(config.remove("effort").is_some() && !fitted.mode.is_on(), "reasoning_effort")
+                fit.ignore_if(config.remove("effort").is_some() && !fitted.mode.is_on(), "reasoning_effort");
             }
         }
         if !config.is_empty() {

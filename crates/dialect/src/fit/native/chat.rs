@@ -16,6 +16,9 @@ use quorate_domain::ReasoningHistory;
 const REASONING_FIELDS: [&str; 4] =
     ["extra_content", "reasoning_content", "reasoning_details", "thinking_blocks"];
 
+/// The message fields of OpenAI's responses and SDKs that clients send back, mostly as `null`.
+const ECHOED_FIELDS: [&str; 3] = ["audio", "function_call", "refusal"];
+
 pub(super) fn fit(
     fit: &mut Fit<'_>,
     request: &mut Json<'_>,
@@ -71,6 +74,9 @@ fn reasoning_history(fit: &mut Fit<'_>, request: &mut Json<'_>) {
             let in_calls = message.items_of("tool_calls").filter_map(|call| call.remove(field)).count();
             fit.ignore_if(message.remove(field).is_some() || in_calls > 0, &format!("messages.{field}"));
         }
+        if is_rejected {
+            remove_echoed_fields(message);
+        }
         if is_required && message.get("tool_calls").is_some() && message.get("reasoning_content").is_none() {
             message.set("reasoning_content", Json::string(" "));
         }
@@ -78,5 +84,20 @@ fn reasoning_history(fit: &mut Fit<'_>, request: &mut Json<'_>) {
         if let Some(id) = first_call.filter(|_| needs_details && message.get("reasoning_details").is_none()) {
             message.set("reasoning_details", Json::literal(format!("[{}]", unsigned_detail(&id))));
         }
+    }
+}
+
+/// Removes what a client copied from a response and no model reads, for a provider that rejects unknown fields.
+fn remove_echoed_fields(message: &mut Json<'_>) {
+    for field in ECHOED_FIELDS {
+        if message.get(field).is_none() {
+            message.remove(field);
+        }
+    }
+    message.remove("annotations");
+    message.remove("parsed");
+    for call in message.items_of("tool_calls") {
+        call.remove("index");
+        call.get("function").and_then(|function| function.remove("parsed_arguments"));
     }
 }

@@ -60,7 +60,7 @@ impl<'a> Messages<'a> {
                 let signature = reasoning.signature.map(Cow::Owned);
                 match encoded.last_mut() {
                     Some(Part::Text { thought_signature, .. }) if calls.is_empty() => {
-                        *thought_signature = signature
+                        *thought_signature = signature;
                     }
                     Some(_) | None => encoded.extend(self.calls(calls, signature)),
                 }

@@ -120,7 +120,7 @@ pub(crate) fn encode(
             .tools
             .into_iter()
             .map(encode_tool)
-            .chain(parsed.web_search.map(encode_search))
+            .chain(parsed.web_search.as_ref().map(encode_search))
             .collect(),
         text: TextConfig { format, verbosity },
         reasoning: parsed.effort.map(|effort| {
@@ -144,7 +144,7 @@ fn encode_tool(tool: Tool<'_>) -> ToolDefinition<'_> {
     ToolDefinition::Function { name: tool.name, description: tool.description, parameters, strict }
 }
 
-fn encode_search(search: WebSearch<'_>) -> ToolDefinition<'_> {
+fn encode_search<'a>(search: &WebSearch<'a>) -> ToolDefinition<'a> {
     let lists = [("allowed_domains", search.allowed_domains), ("blocked_domains", search.blocked_domains)];
     let filters: BTreeMap<_, _> = lists.into_iter().filter_map(|(name, list)| Some((name, list?))).collect();
     let filters = Some(filters).filter(|filters| !filters.is_empty());

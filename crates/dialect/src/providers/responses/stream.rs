@@ -74,7 +74,7 @@ impl Decoder {
             "function_call_arguments.delta" => self.chunks.write_arguments(delta, out),
             // Some providers send a call's arguments only with the finished item.
             "output_item.done" if is_call => {
-                self.chunks.end_call(item.arguments.as_str().unwrap_or_default(), out)
+                self.chunks.end_call(item.arguments.as_str().unwrap_or_default(), out);
             }
             "output_item.done" => match item.reasoning_input() {
                 Some(item) => self.chunks.write_delta(ChunkDelta::reasoning_details(&item), out),
