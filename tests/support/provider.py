@@ -34,6 +34,12 @@ class FakeProvider:
     def billed_tokens(self, model=None):
         return sum(entry["prompt_tokens"] + entry["completion_tokens"] for entry in self.entries(model))
 
+    def rejections(self):
+        """Returns the rule and message of each request that strict mode has rejected, and empties the list."""
+        rejected = self.http.get("/_rejections").json()
+        self.http.delete("/_rejections")
+        return [f"{each['rule']}: {each['message']}" for each in rejected]
+
     def stats(self):
         return self.http.get("/_stats").json()
 
