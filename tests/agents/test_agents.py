@@ -1,6 +1,5 @@
 """Real coding agents use tools and read an image through three nodes, on a budget of five dollars a day."""
 
-import os
 import struct
 import zlib
 from dataclasses import dataclass
@@ -11,10 +10,7 @@ import pytest
 from loopback_server import Balancer
 from scripted_provider import PRICE, ScriptedProvider
 
-from support.processes import Process
 from support.wait import eventually
-
-RUN_S = 240
 
 
 @dataclass
@@ -38,13 +34,7 @@ GEMINI_CLI = Agent(agent_programs.gemini_cli, "gemini", "/v1beta", GEMINI_MODELS
 @pytest.fixture(scope="module", autouse=True)
 def installed_and_offline(request):
     """Third-party programs run only where they can reach nothing but this test."""
-    missing = None
-    if not hasattr(request.config, "workerinput"):
-        missing = "a network namespace of its own: run pytest as root with -n 1"
-    elif not agent_programs.MODULES.exists():
-        missing = "the agents: run `make test-tools`"
-    if missing:
-        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(f"this test needs {missing}")
+    agent_programs.require(request.config)
 
 
 def png(side):
@@ -67,21 +57,7 @@ def declare(admin, agent, provider):
         admin.route(model, model)
 
 
-def run(agent, url, key, workspace):
-    """Runs the agent to its end and returns its exit code and output."""
-    home = workspace.parent / "home"
-    home.mkdir()
-    command, environment = agent.command(url, key["secret"], home)
-    environment |= {"HOME": str(home), "TMPDIR": str(workspace.parent), "PATH": "/usr/bin:/bin"}
-    process = Process(command, workspace.parent / "agent.log", cwd=workspace, env=environment)
-    try:
-        process.popen.wait(RUN_S)
-    finally:
-        process.kill()
-    return process.popen.returncode, process.tail()
-
-
-@pytest.mark.timeout(RUN_S + 60)
+@pytest.mark.timeout(agent_programs.RUN_S + 60)
 @pytest.mark.parametrize(
     "agent",
     [
@@ -102,7 +78,7 @@ def test_an_agent_finishes_its_task_on_a_budget_and_is_charged_the_providers_bil
 
     with ScriptedProvider(workspace) as provider, Balancer(urls) as balancer:
         declare(cluster.admin, agent, provider)
-        code, printed = run(agent, balancer.url, key, workspace)
+        code, printed = agent_programs.run(agent.command, balancer.url, key, workspace)
 
     assert balancer.refused == []
     assert code == 0, printed
