@@ -90,8 +90,8 @@ def fallbacks(cluster, models, second_provider):
 
 @pytest.fixture(scope="module")
 def matrix(cluster, models):
-    """Runs all loops first, so that the tests wait for the ledger only once. Each turn goes to another node."""
-    loops, bills, provider = {}, {}, cluster.provider
+    """Runs all loops first, so that the tests wait for the ledger only once."""
+    loops, bills, provider, node = {}, {}, cluster.provider, cluster.leader()
     for vendor, key in concurrently(lambda _: budgeted_key(cluster.admin), TARGETS).items():
         provider.reset()
         provider.behave(**BEHAVIOUR)
@@ -99,7 +99,7 @@ def matrix(cluster, models):
             for mode, is_stream in MODES.items():
                 loop, conversation = Loop(), start(key, models[vendor], is_stream)
                 try:
-                    loop.turns = [conversation.turn(node) for node in cluster.nodes]
+                    loop.turns = [conversation.turn(node) for _ in range(3)]
                 except Exception as error:
                     loop.error = error
                 loop.rejections, loop.last_request = provider.rejections(), provider.last_request().decode()

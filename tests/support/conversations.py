@@ -86,7 +86,11 @@ class Chat(Conversation):
         calls = [(call.id, json.loads(call.function.arguments)["city"]) for call in message.tool_calls or []]
         self.history.append(message)
         self.history += [{"role": "tool", "tool_call_id": call, "content": WEATHER[city]} for call, city in calls]
-        return Turn(message.content or "", [city for _, city in calls], headers)
+        text = message.content or ""
+        if isinstance(text, list):
+            # Mistral's reasoning models answer with a list of parts, and a native response passes unchanged.
+            text = "".join(part["text"] for part in text if part["type"] == "text")
+        return Turn(text, [city for _, city in calls], headers)
 
 
 class Responses(Conversation):
