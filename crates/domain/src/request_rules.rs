@@ -167,6 +167,8 @@ pub enum ReasoningHistory {
     ReasoningContentRequired,
     /// It rejects a tool call whose message has no `reasoning_details`, as Gemini does at OpenRouter.
     ReasoningDetailsRequired,
+    /// It takes the field `reasoning`, and rejects the other reasoning fields.
+    ReasoningOnly,
 }
 
 /// What a model requires of the objects in an enforced schema.

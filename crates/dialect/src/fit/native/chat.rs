@@ -13,8 +13,8 @@ use crate::wire::request_error::Untranslatable;
 use quorate_domain::ReasoningHistory;
 
 /// The message fields in which other providers return reasoning state.
-const REASONING_FIELDS: [&str; 4] =
-    ["extra_content", "reasoning_content", "reasoning_details", "thinking_blocks"];
+const REASONING_FIELDS: [&str; 5] =
+    ["extra_content", "reasoning", "reasoning_content", "reasoning_details", "thinking_blocks"];
 
 /// The message fields of OpenAI's responses and SDKs that clients send back, mostly as `null`.
 const ECHOED_FIELDS: [&str; 3] = ["audio", "function_call", "refusal"];
@@ -56,7 +56,8 @@ pub(super) fn fit(
 
 fn reasoning_history(fit: &mut Fit<'_>, request: &mut Json<'_>) {
     let history = fit.rules.get(|rules| rules.reasoning_history);
-    let is_rejected = history == Some(ReasoningHistory::Rejected);
+    let takes_reasoning = history == Some(ReasoningHistory::ReasoningOnly);
+    let is_rejected = takes_reasoning || history == Some(ReasoningHistory::Rejected);
     let is_required = history == Some(ReasoningHistory::ReasoningContentRequired);
     let needs_details = history == Some(ReasoningHistory::ReasoningDetailsRequired);
     if !(is_rejected
@@ -69,6 +70,7 @@ fn reasoning_history(fit: &mut Fit<'_>, request: &mut Json<'_>) {
         let has_tokens = message.items_of("thinking_blocks").any(|block| has_token(block, "signature"));
         for field in REASONING_FIELDS
             .into_iter()
+            .filter(|field| !(takes_reasoning && *field == "reasoning"))
             .filter(|field| is_rejected || (has_tokens && *field == "thinking_blocks"))
         {
             let in_calls = message.items_of("tool_calls").filter_map(|call| call.remove(field)).count();
