@@ -18,11 +18,11 @@ pub use request::{ChatRequest, OutputLimit};
 pub use response::cutoff_events::{ChunkHead, error_event, length_event};
 pub use response::error_classification::RejectionReason;
 pub use response::error_event_conversion::{error_body_to_event, error_event_to_body};
+pub use response::parse_usage::{ReportedUsage, Usage};
 pub use response::provider_error::ProviderError;
 pub use response::read_usage_and_error::{ResponseSummary, read_response};
 pub use response::stream_passthrough::{
     RelayedBytes, StreamEnd, StreamError, StreamProgress, StreamReader, UsageChunk, UsageCoverage,
     without_comments,
 };
-pub use response::usage::{ReportedUsage, Usage};
 pub use response::usage_extensions::{ModelName, OtherModelUsage};

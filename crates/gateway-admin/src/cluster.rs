@@ -9,7 +9,7 @@ pub(crate) mod join_tokens;
 pub(crate) mod list_nodes;
 pub(crate) mod membership_history;
 mod membership_plan;
-pub(crate) mod node_changes;
+pub(crate) mod node_actions;
 pub(crate) mod node_diagnostics;
 pub(crate) mod status;
 pub(crate) mod transfer_leader;

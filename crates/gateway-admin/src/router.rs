@@ -2,7 +2,7 @@
 
 use crate::cluster::{
     autopilot_settings, certificate_authority, download_snapshot, format_upgrade, init_and_join, join_tokens,
-    list_nodes, membership_history, node_changes, node_diagnostics, status, transfer_leader,
+    list_nodes, membership_history, node_actions, node_diagnostics, status, transfer_leader,
 };
 use crate::error::AdminError;
 use crate::state::Admin;
@@ -77,7 +77,7 @@ fn cluster_routes() -> Router<Arc<Admin>> {
         .route("/cluster/transfer-leader", post(transfer_leader::transfer))
         .route("/nodes", get(list_nodes::list))
         .route("/nodes/{node}", get(list_nodes::show))
-        .route("/nodes/{node}/{verb}", post(node_changes::change))
+        .route("/nodes/{node}/{verb}", post(node_actions::change))
         .route("/autopilot", get(autopilot_settings::show).put(autopilot_settings::set))
         .route("/tokens", get(join_tokens::list).post(join_tokens::create))
         .route("/tokens/{id}", delete(join_tokens::withdraw))

@@ -2,12 +2,12 @@
 
 mod admitted;
 pub(crate) mod attribution;
+mod called_endpoint;
 mod charged_amount;
 mod compaction_and_gemini_embeddings;
 mod concurrency_permits;
 mod decoded_inference;
 mod disconnect_grace;
-mod endpoint_kind;
 mod failed_attempt;
 mod header_options;
 mod id;
@@ -24,13 +24,13 @@ pub(crate) mod stored_id_mapping;
 mod upstream_body;
 
 pub(crate) use admitted::Admitted;
+pub(crate) use called_endpoint::{BodyFormat, Endpoint};
 pub use charged_amount::Charged;
 pub(crate) use charged_amount::{add_costs, max_costs};
 pub(crate) use compaction_and_gemini_embeddings::NativeCall;
 pub use concurrency_permits::Permits;
 pub(crate) use decoded_inference::{Inference, model_bounds};
 pub(crate) use disconnect_grace::DisconnectPolicy;
-pub(crate) use endpoint_kind::{BodyFormat, Endpoint};
 pub(crate) use failed_attempt::FailedAttempt;
 pub(crate) use header_options::RequestOptions;
 pub(crate) use id::{Label, RequestId, X_REQUEST_ID};

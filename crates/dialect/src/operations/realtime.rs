@@ -5,9 +5,9 @@
 //! [`Conversation::open`]. Client events go through [`Conversation::on_client_event`] and provider events
 //! through [`Conversation::on_provider_event`].
 
+mod audio_input_settings;
 mod client_events;
 mod provider_events;
-mod session_settings;
 mod session_state;
 mod usage;
 

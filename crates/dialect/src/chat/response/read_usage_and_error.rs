@@ -1,8 +1,8 @@
 //! Reads the usage and the error of a buffered response or a chunk, and skips its content.
 
 use super::count_hosted_calls;
+use super::parse_usage::{ReportedUsage, Usage, of_seconds, read_tier};
 use super::provider_error::ProviderError;
-use super::usage::{ReportedUsage, Usage, of_seconds, read_tier};
 use super::usage_extensions::ServerToolUse;
 use crate::wire::json_scan::token_count;
 use memchr::memmem::Finder;

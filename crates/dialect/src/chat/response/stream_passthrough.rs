@@ -6,9 +6,9 @@
 
 use super::chunk_progress::{Choices, NewContent};
 use super::cutoff_events::ChunkHead;
+use super::parse_usage::ReportedUsage;
 use super::provider_error::ProviderError;
 use super::read_usage_and_error::{ERROR_KEY, Envelope};
-use super::usage::ReportedUsage;
 use crate::wire::sse::{Event, Splitter, is_comment};
 use bytes::{Bytes, BytesMut};
 use memchr::memmem::Finder;

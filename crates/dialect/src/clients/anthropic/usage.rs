@@ -1,6 +1,6 @@
 //! Encodes usage for a Messages API client.
 
-use crate::chat::response::usage::ReportedUsage;
+use crate::chat::response::parse_usage::ReportedUsage;
 use serde::Serialize;
 use serde_json::value::RawValue;
 

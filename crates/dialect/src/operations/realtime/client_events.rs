@@ -1,7 +1,7 @@
 //! Checks and rewrites the events that a client sends, and records how they grow the prompt.
 
 use super::EventHeader;
-use super::session_settings::{audio_input, disable_auto_response};
+use super::audio_input_settings::{audio_input, disable_auto_response};
 use super::session_state::{Conversation, ResponseRequest, UnboundedPolicy};
 use crate::chat::request::unbounded_cost::Unbounded;
 use crate::wire::json_scan::nests_too_deep;

@@ -1,9 +1,9 @@
 //! Reads provider events and decides how each is forwarded to the client.
 
-use super::session_settings::{object_at, turn_detection};
+use super::audio_input_settings::{object_at, turn_detection};
 use super::session_state::Conversation;
 use super::{EventHeader, usage};
-use crate::chat::response::usage::ReportedUsage;
+use crate::chat::response::parse_usage::ReportedUsage;
 use serde_json::Value;
 use std::borrow::Cow;
 

@@ -1,6 +1,6 @@
 //! The state of a realtime session: its settings and the bound of its next prompt.
 
-use super::session_settings::{disable_auto_response, is_supported_session, turn_detection};
+use super::audio_input_settings::{disable_auto_response, is_supported_session, turn_detection};
 use quorate_domain::Tokens;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! Reads the usage in a `response.done` event, whose field names differ from chat's.
 
-use crate::chat::response::usage::{ReportedUsage, Usage};
+use crate::chat::response::parse_usage::{ReportedUsage, Usage};
 use quorate_domain::Tokens;
 use serde::Deserialize;
 
