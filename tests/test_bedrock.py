@@ -112,7 +112,7 @@ def test_a_refusal_is_one_that_the_sdk_understands_and_says_when_to_come_back(cl
 
 def test_what_the_provider_has_no_word_for_is_named_or_refused(cluster, sdk, claude):
     answer = sdk.chat.completions.with_raw_response.create(model=claude, messages=MESSAGES, seed=7, user="ann")
-    assert answer.headers["x-quorate-ignored"] == "user, seed"
+    assert answer.headers["x-quorate-ignored"] == "seed, user"
     with pytest.raises(openai.BadRequestError) as refused:
         sdk.chat.completions.create(model=claude, messages=MESSAGES, n=2)
     assert (refused.value.code, refused.value.param) == ("unsupported_parameter", "n")

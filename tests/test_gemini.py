@@ -116,7 +116,7 @@ def test_a_key_that_google_does_not_know_is_not_the_clients_fault(cluster, sdk, 
 def test_what_the_provider_has_no_word_for_is_named_or_asked_elsewhere(cluster, sdk, gemini):
     raw = sdk.chat.completions.with_raw_response.create
     answer = raw(model=gemini, messages=MESSAGES, logit_bias={"7": 1}, user="ann")
-    assert answer.headers["x-quorate-ignored"] == "user, logit_bias"
+    assert answer.headers["x-quorate-ignored"] == "logit_bias, user"
     with pytest.raises(openai.BadRequestError) as refused:
         sdk.chat.completions.create(model=gemini, messages=MESSAGES, n=2)
     assert (refused.value.code, refused.value.param) == ("unsupported_parameter", "n")

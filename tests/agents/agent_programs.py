@@ -50,7 +50,7 @@ def write(path, text):
     path.write_text(text)
 
 
-def claude_code(url, key, _home, prompt):
+def claude_code(url, key, _home, prompt=PROMPT):
     program = installed("@anthropic-ai/claude-code-linux-*64/claude")
     environment = {
         "ANTHROPIC_BASE_URL": url,
@@ -63,7 +63,7 @@ def claude_code(url, key, _home, prompt):
     return [program, "-p", prompt, "--allowedTools", "Read"], environment
 
 
-def codex(url, key, home, prompt):
+def codex(url, key, home, prompt=PROMPT):
     settings = f"""
         model_provider = "quorate"
         check_for_update_on_startup = false
@@ -93,7 +93,7 @@ def codex(url, key, home, prompt):
     return [program, "exec", "--skip-git-repo-check", "--sandbox", "read-only", prompt], {"QUORATE_KEY": key}
 
 
-def gemini_cli(url, key, home, prompt):
+def gemini_cli(url, key, home, prompt=PROMPT):
     settings = {
         "general": {"enableAutoUpdate": False, "enableAutoUpdateNotification": False},
         "privacy": {"usageStatisticsEnabled": False},
@@ -106,7 +106,7 @@ def gemini_cli(url, key, home, prompt):
     return [shutil.which("node"), installed(".bin/gemini"), "-p", prompt], environment
 
 
-def opencode(url, key, _home, prompt):
+def opencode(url, key, _home, prompt=PROMPT):
     provider = {
         "npm": "@ai-sdk/openai-compatible",
         "options": {"baseURL": f"{url}/v1", "apiKey": "{env:QUORATE_KEY}"},

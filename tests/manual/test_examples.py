@@ -150,7 +150,7 @@ def test_clients_connect_and_agents_get_the_settings_that_their_tests_use(reader
     opencode = json.loads(reader.take("openai-compatible"))["provider"]["quorate"]
     assert opencode["options"] == {"baseURL": f"{CLIENT_URL}/v1", "apiKey": "{env:QUORATE_KEY}"}
     assert [chat(key, route).status_code for route in opencode["models"]] == [200]
-    agent_tests = (ROOT / "tests/agents/test_agents.py").read_text()
+    agent_tests = "".join(path.read_text() for path in (ROOT / "tests/agents").glob("*.py"))
     for route in {route["name"] for route in reader.admin().items("/routes")} - {"smart"}:
         assert f'"{route}"' in agent_tests, f"no agent asks for {route}"
         assert chat(key, route).status_code == 200, route

@@ -40,8 +40,8 @@ fn system_messages_are_separated_and_empty_texts_omitted() {
         r#""messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":""},
             {"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]}],"temperature":1.7,"stop":"END","stream":true"#,
         &expect![[r#"
-            {"model":"claude-x","max_tokens":64,"system":[{"type":"text","text":"Be brief."}],"messages":[{"role":"user","content":[{"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]}],"stop_sequences":["END"],"stream":true}
-            ignored: ["temperature"]
+            {"model":"claude-x","max_tokens":64,"system":[{"type":"text","text":"Be brief."}],"messages":[{"role":"user","content":[{"type":"text","text":"Hi","cache_control":{"type":"ephemeral"}}]}],"stop_sequences":["END"],"temperature":1.0,"stream":true}
+            ignored: []
         "#]],
     );
 }
@@ -58,7 +58,8 @@ fn tool_results_are_merged_into_one_user_turn() {
            "tools":[{"type":"function","function":{"name":"w","description":"d","parameters":{"z":1,"a":2}}},{"type":"function","function":{"name":"now"}}],
            "tool_choice":"required","parallel_tool_calls":false"#,
         &expect![[r#"
-            the provider has nothing like 'tool_choice'
+            {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"Weather?"}]},{"role":"assistant","content":[{"type":"thinking","thinking":"Hm","signature":"S"},{"type":"tool_use","id":"a","name":"w","input":{"city":"Paris"}},{"type":"tool_use","id":"b","name":"now","input":{}}]},{"role":"user","content":[{"type":"tool_result","tool_use_id":"a","content":[{"type":"text","text":"rain"}]},{"type":"tool_result","tool_use_id":"b","content":[{"type":"text","text":"noon"}]},{"type":"text","text":"So?"}]}],"tools":[{"name":"w","description":"d","input_schema":{"z":1,"a":2,"type":"object","properties":{}}},{"name":"now","input_schema":{"type":"object","properties":{}}}],"tool_choice":{"type":"any","disable_parallel_tool_use":true},"stream":false}
+            ignored: []
         "#]],
     );
 }
@@ -91,8 +92,8 @@ fn schemas_keep_their_order_and_ignored_fields_are_reported() {
     check_request(
         r#""messages":[{"role":"user","content":"x"}],"response_format":{"type":"json_object"},"thinking":{"type":"enabled","budget_tokens":32}"#,
         &expect![[r#"
-            {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"x"}]}],"thinking":{"type":"adaptive","display":"summarized"},"output_config":{"effort":"low"},"stream":false}
-            ignored: ["response_format"]
+            {"model":"claude-x","max_tokens":64,"messages":[{"role":"user","content":[{"type":"text","text":"x"}]}],"stream":false}
+            ignored: ["response_format", "thinking"]
         "#]],
     );
 }

@@ -293,3 +293,61 @@ fn automatic_cache_marks_go_on_the_system_prompt_and_the_last_message_unless_the
     messages["cache_control"] = json!({"type": "ephemeral"});
     assert_eq!([CLAUDE, OPENROUTER].map(|target| marks(ClientApi::Anthropic, &messages, target)), [1, 1]);
 }
+
+fn prompt_bound(api: ClientApi, request: &Value, target: Target) -> u64 {
+    let model = ModelBounds { context: Tokens::new(1_000_000), ..ModelBounds::default() };
+    decode(api, request, target).0.prompt_bound(&model).expect("it has a bound").get()
+}
+
+#[test]
+fn a_tool_result_that_translation_adds_is_reserved() {
+    let calls = vec![json!({"function": {"name": "f"}}); 100];
+    let request = json!({"model": "m", "messages": [{"role": "assistant", "tool_calls": calls}]});
+    let sent = prepare(ClientApi::OpenAi, &request, CLAUDE).body.body;
+    assert_eq!(text(&sent).matches("No result.").count(), 100);
+    assert!(prompt_bound(ClientApi::OpenAi, &request, CLAUDE) > request.to_string().len() as u64 + 100 * 90);
+}
+
+#[test]
+fn media_that_the_bound_does_not_count_are_not_sent() {
+    let pdf = json!([{"type": "document", "source": {"type": "url", "url": "https://example.com/big.pdf"}}]);
+    for block in [
+        json!({"type": "document", "source": {"type": "text", "media_type": "text/plain", "data": "x"}, "content": pdf}),
+        json!({"type": "search_result", "source": {"content": pdf}, "content": [{"type": "text", "text": "x"}]}),
+    ] {
+        let request =
+            json!({"model": "m", "max_tokens": 9, "messages": [{"role": "user", "content": [block]}]});
+        assert!(
+            !text(&prepare(ClientApi::Anthropic, &request, GEMINI).body.body).contains("big.pdf"),
+            "{block}"
+        );
+    }
+}
+
+#[test]
+fn a_thinking_limit_that_translation_drops_does_not_lower_the_bound() {
+    let request = json!({"model": "m", "max_tokens": 16, "enable_thinking": false, "messages": [{"role": "user", "content": "Hi"}]});
+    let output_bound = |api| {
+        let (mut chat, _) = decode(api, &request, ("dashscope", "qwen3.5-plus"));
+        let mut options = BoundOptions::default();
+        (options.rules.reasons_beyond_limit, options.rules.obeys_thinking_budget) = (true, true);
+        chat.set_bound_options(options);
+        chat.usage_bound(&ModelBounds::default(), Tokens::ZERO, Tokens::new(16), Tokens::new(1_000))
+            .output
+            .get()
+    };
+    assert_eq!([ClientApi::OpenAi, ClientApi::Anthropic].map(output_bound), [16, 1_016]);
+}
+
+#[test]
+fn decoding_does_not_multiply_the_size_of_tools() {
+    let keys: serde_json::Map<_, _> = (0..1_000).map(|index| (format!("k{index}"), json!(1))).collect();
+    let functions = vec![json!({"type": "function", "name": "a"}); 1_000];
+    let namespace = json!({"type": "namespace", "name": "n".repeat(10_000), "tools": functions});
+    for (api, request) in [
+        (ClientApi::Gemini, json!({"contents": [{"parts": [{"text": "Hi"}]}], "tools": [keys]})),
+        (ClientApi::Responses, json!({"model": "m", "input": "Hi", "tools": [namespace]})),
+    ] {
+        assert!(decode(api, &request, CLAUDE).0.body().len() < 2 * request.to_string().len(), "{api:?}");
+    }
+}

@@ -6,6 +6,7 @@ use crate::wire::json_schema::visit_schemas;
 use crate::wire::json_tree::Json;
 use crate::wire::request_error::Untranslatable;
 use quorate_domain::SchemaObjects;
+use std::collections::HashSet;
 
 /// The keywords that combine schemas. Neither OpenAI nor Claude takes them at the root of a tool's schema.
 const COMBINATORS: [&str; 3] = ["allOf", "anyOf", "oneOf"];
@@ -54,7 +55,7 @@ impl Fit<'_> {
             can_enforce &= match objects {
                 SchemaObjects::Any => true,
                 // Closing a map would allow only the empty one.
-                SchemaObjects::Closed => !schema.get("additionalProperties").is_some_and(|it| it.is_object()),
+                SchemaObjects::Closed => !is_map(schema),
                 SchemaObjects::ClosedAndRequired => is_closed_and_required(schema),
             };
         });
@@ -116,6 +117,15 @@ fn is_closed(schema: &mut Json<'_>) -> bool {
     schema.get("additionalProperties").is_some_and(|others| others.raw() == "false")
 }
 
+/// Checks whether a schema describes an object with free keys.
+fn is_map(schema: &mut Json<'_>) -> bool {
+    let has_properties = schema.get("properties").is_some();
+    match schema.get("additionalProperties") {
+        Some(others) => others.is_object() || (others.raw() == "true" && !has_properties),
+        None => !has_properties && is_object(schema),
+    }
+}
+
 /// Rewrites a schema for Claude, which also lacks `oneOf` and a `minItems` above 1.
 fn close(schema: &mut Json<'_>) {
     if is_object(schema) && !is_closed(schema) {
@@ -131,9 +141,9 @@ fn close(schema: &mut Json<'_>) {
 }
 
 fn is_closed_and_required(schema: &mut Json<'_>) -> bool {
-    let required: Vec<_> =
+    let required: HashSet<_> =
         schema.items_of("required").filter_map(|name| name.text().map(String::from)).collect();
-    let is_required = |name: &str| required.iter().any(|other| other == name);
+    let is_required = |name: &str| required.contains(name);
     let has_all = schema.get("properties").is_none_or(|properties| properties.names().all(is_required));
     let is_combined = schema.get("oneOf").is_some() || schema.get("allOf").is_some();
     !is_combined && (!is_object(schema) || (is_closed(schema) && has_all))

@@ -76,7 +76,7 @@ impl DecodedRequest {
         let target = TargetModel { dialect, vendor, name, limit_field, ..TargetModel::default() };
         let (mut request, mut native) = (self.internal.clone(), self.native.clone());
         native.iter_mut().for_each(|native| {
-            native.set_has_responses_api(model.and(vendor).is_some_and(|it| it.has_responses))
+            native.set_has_responses_api(model.and(vendor).is_some_and(|it| it.has_responses));
         });
         request.set_target(&target, native.as_ref());
         let PreparedRequest { body, translation } =

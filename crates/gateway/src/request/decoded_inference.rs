@@ -17,6 +17,10 @@ use std::cell::OnceCell;
 
 /// A request to a model. Cloning it copies none of its body.
 #[derive(Clone)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "most requests are chat, and a box would cost each an allocation"
+)]
 pub(crate) enum Inference {
     /// A chat request or a legacy completion.
     Chat(ChatRequest),

@@ -5,6 +5,7 @@ use crate::wire::request_error::Untranslatable;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 /// The form in which a Responses client expects the calls of a tool. Providers see every tool as a function.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,8 +155,12 @@ pub(super) fn tool_choice<'a>(
             Ok(ToolChoice::Only(ToolName { namespace, ..only }))
         }
         Ok(WireChoice { allowed_tools: Some(allowed), .. }) => {
-            let names: Vec<_> = allowed.tools.into_iter().filter_map(|tool| tool.function).collect();
-            tools.retain(|tool| names.iter().any(|name| tool.is_named(name)));
+            let names: BTreeSet<_> = allowed.tools.into_iter().filter_map(|tool| tool.function).collect();
+            tools.retain(|tool| {
+                [None, tool.namespace.clone()]
+                    .into_iter()
+                    .any(|namespace| names.contains(&ToolName { name: tool.name.clone(), namespace }))
+            });
             tool_choice(allowed.mode, tools)
         }
         Ok(_) | Err(_) => Err(Untranslatable::Unsupported { field: "tool_choice" }),

@@ -2,11 +2,11 @@
 
 use super::image_url_kind::is_image_url;
 use serde::Deserialize;
-use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use std::fmt;
 
-/// Counts of a conversation's non-text content.
+/// Counts of a conversation's content other than text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct MediaCounts {
     pub(super) images: u32,
@@ -16,6 +16,8 @@ pub(super) struct MediaCounts {
     pub(super) unknown: u32,
     /// Bytes of the body that are images, audio and files rather than prompt text.
     pub(super) bytes: u64,
+    pub(super) tool_calls: u64,
+    pub(super) tool_results: u64,
 }
 
 /// The kind of a list's entries.
@@ -91,6 +93,8 @@ enum EntryField {
     Content,
     Audio,
     ImageUrl,
+    ToolCalls,
+    ToolCallId,
     #[serde(other)]
     Other,
 }
@@ -138,6 +142,11 @@ impl<'a> Visitor<'a> for Entry<'_> {
                     self.media.audios += 1;
                 }
                 EntryField::ImageUrl => is_image &= is_image_url(value),
+                EntryField::ToolCalls => {
+                    let calls = serde_json::from_str::<Vec<IgnoredAny>>(value);
+                    self.media.tool_calls += calls.map_or(0, |calls| calls.len() as u64);
+                }
+                EntryField::ToolCallId => self.media.tool_results += 1,
                 EntryField::Type | EntryField::Audio | EntryField::Other => {}
             }
         }

@@ -12,6 +12,9 @@ use quorate_domain::Tokens;
 /// The most tokens that a vendor adds to describe a tool of its own that the client runs, such as `computer`.
 const BUILTIN_TOOL_TOKENS: Tokens = Tokens::new(5_000);
 
+/// The allowance for a tool result that translation adds, with its framing and the id of its call.
+const ADDED_RESULT_TOKENS: Tokens = Tokens::new(96);
+
 /// The tokens of a typical image. Used for estimates, never for a bound.
 const TYPICAL_MEDIA_TOKENS: Tokens = Tokens::new(1_500);
 
@@ -125,7 +128,17 @@ impl ChatRequest {
             .saturating_add(BUILTIN_TOOL_TOKENS.saturating_mul(features.builtin_tools.into()))
             .saturating_add(Tokens::new(features.repeated_bytes))
             .saturating_add(self.tool_overhead())
+            .saturating_add(ADDED_RESULT_TOKENS.saturating_mul(self.added_results()))
             .saturating_add(self.bound_options.learned_overhead)
+    }
+
+    /// Returns the number of tool results that translation adds, for calls that have none.
+    const fn added_results(&self) -> u64 {
+        if self.destination.is_native {
+            0
+        } else {
+            self.media.tool_calls.saturating_sub(self.media.tool_results)
+        }
     }
 
     /// Returns the most output tokens of one run of the model, when each choice is limited to `limit`.

@@ -218,7 +218,10 @@ impl ChatRequest {
         let hidden_runs = u64::from(features.has_hidden_pass);
         let reasoning = match (rules.reasons_beyond_limit, features.reasoning_max) {
             (false, _) => Tokens::ZERO,
-            (true, Some(stated)) if rules.obeys_thinking_budget => Tokens::new(stated).min(output_max),
+            // A translation does not carry the vendor's own fields that state this limit.
+            (true, Some(stated)) if rules.obeys_thinking_budget && self.destination.is_native => {
+                Tokens::new(stated).min(output_max)
+            }
             (true, _) => output_max,
         };
         let beyond_limit =

@@ -163,7 +163,13 @@ impl<'a> MessageDecoder<'a> {
         self.losses
             .ignore_if(block.citations.is_some_and(|it| it.get() != "[]"), "messages.content.citations");
         self.losses.ignore_if(block.title.is_some() && source.kind == "text", "messages.content.title");
-        let part = match (&*block.kind, source.content.or(block.content)) {
+        // Only the content that the scan for billable features reads, so that no media go unreserved.
+        let content = if block.kind == "document" {
+            source.content.filter(|_| source.kind == "content")
+        } else {
+            block.content
+        };
+        let part = match (&*block.kind, content) {
             ("text", _) => block.text.and_then(Text::of).map(Part::text),
             ("image", _) => {
                 source.to_url().map(|url| Part::image(ImageUrl { url: url.into(), detail: None }))

@@ -9,6 +9,7 @@ use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
+use std::collections::HashSet;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -51,13 +52,15 @@ pub(super) fn decode_tools(value: Option<&RawValue>) -> Result<ToolList<'_>, Unt
         let mut entry = ObjectReader::of(raw.get().as_bytes())?.in_camel_case()?;
         let declarations: Option<Vec<FunctionDeclaration<'_>>> = entry.take("functionDeclarations")?;
         tools.functions.extend(declarations.into_iter().flatten().map(FunctionDeclaration::tool));
+        let mut is_native = false;
         for name in entry.remaining() {
             match name {
                 "googleSearch" | "googleSearchRetrieval" => tools.web_search = Some(WebSearch::default()),
                 "codeExecution" | "googleMaps" | "urlContext" => tools.optional.push((name.to_owned(), raw)),
-                _ => tools.native.push(raw),
+                _ => is_native = true,
             }
         }
+        tools.native.extend(is_native.then_some(raw));
     }
     Ok(tools)
 }
@@ -83,6 +86,7 @@ pub(super) fn decode_tool_choice<'a>(
         return Some(ToolChoice::only(only.clone(), None));
     }
     if !allowed.is_empty() {
+        let allowed: HashSet<_> = allowed.into_iter().collect();
         tools.functions.retain(
             |tool| matches!(tool, Tool::Function { function, .. } if allowed.contains(&function.name)),
         );

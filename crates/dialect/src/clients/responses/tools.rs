@@ -12,6 +12,10 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
+use std::collections::HashSet;
+
+/// The longest namespace that is translated. Each of its functions gets a copy of the name.
+const NAMESPACE_BYTES_MAX: usize = 128;
 
 /// The name of the function that stands for the client's own search for tools.
 pub(super) const TOOL_SEARCH: &str = "tool_search";
@@ -96,7 +100,7 @@ pub(super) fn decode_tools<'a>(
                 names.push(function.name.clone());
                 tools.functions.push(Tool::function(function, None));
             }
-            ("namespace", _) if namespace.is_none() => {
+            ("namespace", _) if namespace.is_none() && tool.name.len() <= NAMESPACE_BYTES_MAX => {
                 names.extend(decode_tools(tool.tools.unwrap_or_default(), Some(&tool.name), tools)?);
             }
             // Other providers cannot restrict a search to cached pages.
@@ -138,7 +142,8 @@ pub(super) fn decode_tool_choice<'a>(
             let allowed: Vec<_> = listed.collect::<Result<_, _>>()?;
             tools.web_search =
                 tools.web_search.take().filter(|_| allowed.iter().any(ToolDefinition::is_web_search));
-            tools.functions.retain(|tool| allowed.iter().any(|entry| entry.allows(tool)));
+            let selectors = allowed.iter().map(Selector::of).collect();
+            tools.functions.retain(|tool| is_selected(tool, &selectors));
             Ok(Some(ToolChoice::Mode(mode(choice.mode.as_deref().unwrap_or("auto"))?)))
         }
         _ if choice.is_web_search() && tools.force_web_search() => Ok(None),
@@ -146,17 +151,31 @@ pub(super) fn decode_tool_choice<'a>(
     }
 }
 
-impl ToolDefinition<'_> {
-    /// Checks whether this entry of `allowed_tools` stands for `tool`.
-    fn allows(&self, tool: &Tool<'_>) -> bool {
-        let Tool::Function { function, .. } = tool else { return false };
-        match self.kind.as_str() {
-            "namespace" => function.namespace.as_ref() == Some(&self.name),
-            TOOL_SEARCH => function.call_form == CallForm::ToolSearch,
-            _ => {
-                function.name == self.name
-                    && (self.namespace.is_none() || self.namespace == function.namespace)
-            }
+/// What an entry of `allowed_tools` stands for.
+#[derive(PartialEq, Eq, Hash)]
+enum Selector<'a> {
+    Namespace(&'a str),
+    ToolSearch,
+    /// A function by its name. Without a namespace, it is that function in any.
+    Function(&'a str, Option<&'a str>),
+}
+
+impl<'a> Selector<'a> {
+    fn of(entry: &'a ToolDefinition<'_>) -> Self {
+        match entry.kind.as_str() {
+            "namespace" => Self::Namespace(&entry.name),
+            TOOL_SEARCH => Self::ToolSearch,
+            _ => Self::Function(&entry.name, entry.namespace.as_deref()),
         }
     }
+}
+
+fn is_selected(tool: &Tool<'_>, selectors: &HashSet<Selector<'_>>) -> bool {
+    let Tool::Function { function, .. } = tool else { return false };
+    let namespace = function.namespace.as_deref();
+    [Selector::Function(&function.name, None), Selector::Function(&function.name, namespace)]
+        .into_iter()
+        .chain(namespace.map(Selector::Namespace))
+        .chain((function.call_form == CallForm::ToolSearch).then_some(Selector::ToolSearch))
+        .any(|selector| selectors.contains(&selector))
 }

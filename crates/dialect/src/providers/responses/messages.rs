@@ -75,12 +75,20 @@ pub(super) fn encode_items<'a>(
 
 fn encode_assistant<'a>(assistant: Assistant<'a>, items: &mut Vec<Item<'a>>) -> Result<(), Untranslatable> {
     items.extend(assistant.reasoning.details.into_iter().map(Item::Reasoning));
+    let mut texts = Vec::new();
     for part in assistant.parts.into_iter().filter(Part::is_visible) {
         let Part::Text(text) = part else {
             return Err(Untranslatable::Unsupported { field: "messages.content" });
         };
-        items.push(Item::Message { role: "assistant", content: Content::Text(text) });
+        texts.push(text);
     }
+    // One item for the message: each costs framing tokens, and the bound counts those per message.
+    let text = if texts.len() > 1 {
+        Some(texts.iter().map(Text::decoded).collect::<String>().into())
+    } else {
+        texts.pop()
+    };
+    items.extend(text.map(|text| Item::Message { role: "assistant", content: Content::Text(text) }));
     items.extend(assistant.calls.into_iter().map(|Call { id, tool, arguments, .. }| Item::FunctionCall {
         call_id: id,
         name: tool.name,
