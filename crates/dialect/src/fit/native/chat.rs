@@ -98,8 +98,7 @@ fn remove_echoed_fields(message: &mut Json<'_>) {
     }
     message.remove("annotations");
     message.remove("parsed");
-    for call in message.items_of("tool_calls") {
-        call.remove("index");
-        call.get("function").and_then(|function| function.remove("parsed_arguments"));
+    for function in message.items_of("tool_calls").filter_map(|call| call.get("function")) {
+        function.remove("parsed_arguments");
     }
 }
