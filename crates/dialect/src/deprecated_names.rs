@@ -39,11 +39,11 @@ pub use crate::operations::seal_ids as sealed;
 #[doc(hidden)]
 pub use crate::operations::unseal_ids as opened;
 #[doc(hidden)]
-pub use crate::translate::client_stream::StreamEncoder as Teller;
+pub use crate::translate::decode_provider_stream::StreamDecoder as Translator;
+#[doc(hidden)]
+pub use crate::translate::encode_client_stream::StreamEncoder as Teller;
 #[doc(hidden)]
 pub use crate::translate::native_or_translated::NativeRequest as Foreign;
-#[doc(hidden)]
-pub use crate::translate::provider_stream::StreamDecoder as Translator;
 #[doc(hidden)]
 pub use crate::vendors::dialect_differences::FieldDifference as Difference;
 #[doc(hidden)]
@@ -69,8 +69,8 @@ use crate::operations::realtime::{
     ClientEvent, ClientEventError, Conversation, ProviderEvent, ResponseRequest, UnboundedPolicy,
 };
 use crate::operations::{FormRequest, IdSealer, NonChatRequest};
+use crate::translate::decode_provider_stream::StreamDecoder;
 use crate::translate::native_or_translated::NativeRequest;
-use crate::translate::provider_stream::StreamDecoder;
 use crate::vendors::Vendor;
 use crate::vendors::dialect_differences::FieldDifference;
 use crate::wire::InvalidRequest;

@@ -5,10 +5,10 @@ mod batch_validation;
 mod billable_units;
 mod compaction;
 pub(crate) mod count_tokens;
-pub(crate) mod embeddings_translation;
 mod encrypted_reasoning_fingerprint;
 mod multipart_request;
 pub(crate) mod non_chat_request;
+pub(crate) mod openai_embeddings_codec;
 pub mod realtime;
 pub(crate) mod stored_id_rewrite;
 

@@ -1,21 +1,21 @@
 //! The entry points of translation, which select the module for a client API or a provider dialect.
 //!
-//! A request passes through `client_request`, `target_model`, `prepare_request` and `vendor_url_paths`. Its
-//! response returns through `provider_response` or `provider_stream`, then `restore_response`, and then
-//! `client_response` or `client_stream`.
+//! A request passes through `decode_client_request`, `target_model`, `prepare_request` and
+//! `vendor_url_paths`. Its response returns through `decode_provider_response` or `decode_provider_stream`,
+//! then `restore_tools_and_reasoning`, and then `encode_client_response` or `encode_client_stream`.
 //!
 //! Nothing is dropped silently: a field that the provider lacks is rejected, or reported as ignored.
 
-mod client_request;
-mod client_response;
-pub(crate) mod client_stream;
 mod count_tokens_request;
+mod decode_client_request;
+mod decode_provider_response;
+pub(crate) mod decode_provider_stream;
+mod encode_client_response;
+pub(crate) mod encode_client_stream;
+mod encode_provider_request;
 pub(crate) mod native_or_translated;
 pub(crate) mod prepare_request;
-mod provider_request;
-mod provider_response;
-pub(crate) mod provider_stream;
-pub(crate) mod restore_response;
+pub(crate) mod restore_tools_and_reasoning;
 mod strip_undecodable_conversation;
 pub(crate) mod target_model;
 mod vendor_fields;

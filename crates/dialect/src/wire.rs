@@ -3,15 +3,14 @@
 
 pub(crate) mod attach_native_response;
 pub(crate) mod aws_event_stream;
-pub(crate) mod base64_data;
+pub(crate) mod editable_json;
 pub(crate) mod error_body;
 mod field_lookup;
 pub(crate) mod google_field_names;
 pub(crate) mod json_scan;
-pub(crate) mod json_schema;
-pub(crate) mod json_text;
-pub(crate) mod json_tree;
+pub(crate) mod lazy_json_string;
 pub(crate) mod multipart;
+pub(crate) mod normalise_base64;
 pub(crate) mod object_reader;
 pub(crate) mod percent_encoding;
 pub(crate) mod request_error;
@@ -20,6 +19,7 @@ pub(crate) mod sse;
 pub(crate) mod translated_request;
 pub(crate) mod typed_fields;
 pub(crate) mod upstream_body;
+pub(crate) mod walk_json_schema;
 
 pub use error_body::{ErrorBody, ErrorKind};
 pub use field_lookup::BodyFields;

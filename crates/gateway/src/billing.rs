@@ -7,12 +7,12 @@
 mod apply_settlement;
 mod budget_queue;
 mod cost_bound;
+mod expected_usage;
 mod learned_prompt_overheads;
 mod learned_usage_estimates;
 pub(crate) mod provider_budget_lookup;
 mod provider_token_count;
 mod reservation;
-mod reservation_estimate;
 mod reservation_share;
 mod reserve;
 mod reserve_provider_budgets;
@@ -24,10 +24,10 @@ mod usage_to_cost;
 
 pub use apply_settlement::Settlement;
 pub use budget_queue::{BudgetQueue, NotReserved, Queued};
+pub(crate) use expected_usage::Expected;
 pub(crate) use learned_prompt_overheads::PromptOverheads;
 pub(crate) use learned_usage_estimates::Estimates;
 pub(crate) use reservation::AttemptReservation;
-pub(crate) use reservation_estimate::Expected;
 pub(crate) use reserve::Reserver;
 pub(crate) use reserve_provider_budgets::BUSY;
 pub(crate) use settle_attempt::{Settler, WithoutUsage};

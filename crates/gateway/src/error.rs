@@ -6,16 +6,16 @@
 mod budget_denial;
 mod code;
 mod from_provider_failure;
-mod header_values;
 mod http_response;
 mod idempotency;
 mod request_error;
+mod source_and_retry_headers;
 
 pub use budget_denial::Denial;
 pub use code::ErrorCode;
 pub(crate) use from_provider_failure::attempt_error;
-pub use header_values::{Retry, Source};
 pub(crate) use http_response::{discourage_retry, discourages_retry, mark_as_providers};
 pub use idempotency::NotExecuted;
 pub use request_error::RequestError;
 pub(crate) use request_error::excerpt;
+pub use source_and_retry_headers::{Retry, Source};

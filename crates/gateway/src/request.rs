@@ -2,6 +2,7 @@
 
 mod admitted;
 pub(crate) mod attribution;
+mod build_upstream_body;
 mod called_endpoint;
 mod charged_amount;
 mod compaction_and_gemini_embeddings;
@@ -21,9 +22,9 @@ mod response_channel;
 mod routing_attributes;
 mod routing_preferences;
 pub(crate) mod stored_id_mapping;
-mod upstream_body;
 
 pub(crate) use admitted::Admitted;
+pub(crate) use build_upstream_body::target_model;
 pub(crate) use called_endpoint::{BodyFormat, Endpoint};
 pub use charged_amount::Charged;
 pub(crate) use charged_amount::{add_costs, max_costs};
@@ -43,4 +44,3 @@ pub(crate) use requested_output::{OutputExtent, longest_output};
 pub(crate) use response_channel::{Client, StreamSender, is_event_stream, response_from};
 pub(crate) use routing_attributes::Attributes;
 pub(crate) use routing_preferences::{EncryptedInput, Preferences};
-pub(crate) use upstream_body::target_model;

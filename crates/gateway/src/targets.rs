@@ -1,18 +1,18 @@
 //! The targets of routes as this node sees them: models, provider connections, health and load.
 
+mod attempt_target;
 mod circuit_breakers;
 pub(crate) mod health_checks;
 mod load_tracker;
 mod model_lookup;
 mod provider_connections;
 mod reasoning_affinity;
-mod target;
 
+pub(crate) use attempt_target::{CredentialChoice, SentTo, Target};
 pub(crate) use circuit_breakers::TargetHealth;
 pub(crate) use model_lookup::Models;
 pub(crate) use provider_connections::Providers;
 pub(crate) use reasoning_affinity::ReasoningOrigins;
-pub(crate) use target::{CredentialChoice, SentTo, Target};
 
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Label};

@@ -4,7 +4,7 @@
 //! [`PREFIX`] and the base64 of an authentication tag and the state as JSON. The tag's key is specific to the
 //! cluster and the model, so one check rejects tokens that are forged, damaged or meant for another model.
 
-use crate::wire::base64_data;
+use crate::wire::normalise_base64;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
@@ -76,7 +76,7 @@ impl ReasoningKey {
 
     /// Returns the state in a token, if the token was sealed with this key.
     pub(crate) fn open(&self, token: &str) -> Option<ReasoningState> {
-        let bytes = base64_data::decode(token.strip_prefix(PREFIX)?)?;
+        let bytes = normalise_base64::decode(token.strip_prefix(PREFIX)?)?;
         let (tag, payload) = bytes.split_at_checked(TAG_BYTES)?;
         self.mac(payload).verify_truncated_left(tag).ok()?;
         serde_json::from_slice(payload).ok()

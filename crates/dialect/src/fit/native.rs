@@ -12,7 +12,7 @@ mod shared;
 use super::context::Fit;
 use crate::api::provider_api::ProviderApi;
 use crate::chat::request::splice_model_and_limit::OutputLimitField;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 

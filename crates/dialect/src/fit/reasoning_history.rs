@@ -9,7 +9,7 @@ use crate::chat::reasoning_token::{ReasoningKey, ReasoningState, is_token};
 use crate::chat::request::full_decode::{Assistant, ParsedRequest, Turn};
 use crate::chat::response::full_decode::ThinkingDelta;
 use crate::providers::gemini::thought_signature::UNSIGNED;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use quorate_domain::ReasoningHistory;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};

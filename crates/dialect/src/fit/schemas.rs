@@ -2,9 +2,9 @@
 
 use super::context::Fit;
 use crate::api::provider_api::ProviderApi;
-use crate::wire::json_schema::visit_schemas;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
+use crate::wire::walk_json_schema::visit_schemas;
 use quorate_domain::SchemaObjects;
 use std::collections::HashSet;
 

@@ -4,7 +4,7 @@ use super::context::Fit;
 use crate::api::client_api::ClientApi;
 use crate::api::provider_api::ProviderApi;
 use crate::vendors::model_rules::ModelRules;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use quorate_domain::{Effort, ThinkingControl, Thinks};
 
 /// Each effort's name, and the budget that stands for it. Up to `high` the budgets are those of Google's

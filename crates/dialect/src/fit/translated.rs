@@ -9,7 +9,7 @@ use crate::chat::reasoning_token::ReasoningKey;
 use crate::chat::request::decode_content_parts::Part;
 use crate::chat::request::decode_tools::ToolChoice;
 use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat, Turn};
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use quorate_domain::MediaKind;

@@ -1,7 +1,7 @@
 //! Builds the request that a target receives: the client's own, or a translation, fitted to the model.
 
 use super::native_or_translated::NativeRequest;
-use super::restore_response::Translation;
+use super::restore_tools_and_reasoning::Translation;
 use super::target_model::TargetModel;
 use crate::api::client_api::ClientApi;
 use crate::api::operation::Operation;

@@ -1,6 +1,6 @@
 //! Computes the most that an attempt can cost at a model, for any output limit. Pure.
 
-use super::reservation_estimate::Expected;
+use super::expected_usage::Expected;
 use super::reservation_share::largest;
 use super::unit_cost_bounds;
 use crate::error::RequestError;

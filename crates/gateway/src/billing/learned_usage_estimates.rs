@@ -4,8 +4,8 @@
 //! ([ADR 22](../../../../docs/adr/0022-estimates.md)).
 
 use super::cost_bound::Size;
+use super::expected_usage::{Expected, UNKNOWN};
 use super::learned_prompt_overheads::{BoundedPrompt, PromptOverheads};
-use super::reservation_estimate::{Expected, UNKNOWN};
 use crate::request::{Inference, OutputExtent};
 use parking_lot::{Mutex, RwLock};
 use quorate_catalog::{Model, ModelSpec};

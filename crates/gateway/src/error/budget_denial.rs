@@ -1,7 +1,7 @@
 //! The error for a request that a budget does not cover.
 
 use super::code::ErrorCode;
-use super::header_values::{Classification, Retry, Source};
+use super::source_and_retry_headers::{Classification, Retry, Source};
 use http::StatusCode;
 use quorate_dialect::wire::ErrorKind;
 use quorate_domain::{Span, Subject, Unit};

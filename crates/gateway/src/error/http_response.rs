@@ -1,8 +1,8 @@
 //! Converts a [`RequestError`] to an HTTP response.
 
 use super::code::ErrorCode;
-use super::header_values::{Classification, Retry, Source};
 use super::request_error::RequestError;
+use super::source_and_retry_headers::{Classification, Retry, Source};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use quorate_dialect::wire::{ErrorBody, ErrorKind};

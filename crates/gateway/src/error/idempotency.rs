@@ -1,7 +1,7 @@
 //! The errors for a request with an `Idempotency-Key` that is neither executed nor replayed.
 
 use super::code::ErrorCode;
-use super::header_values::{Classification, Retry, Source};
+use super::source_and_retry_headers::{Classification, Retry, Source};
 use http::StatusCode;
 use quorate_dialect::wire::ErrorKind;
 

@@ -1,6 +1,6 @@
 //! The circuit breakers of providers, models and credentials: the shell around [`quorate_routing::Health`].
 
-use super::target::{CredentialChoice, SentTo, Target};
+use super::attempt_target::{CredentialChoice, SentTo, Target};
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Exchange};
 use parking_lot::Mutex;

@@ -1,7 +1,7 @@
 //! Builds a chat request in the internal format, for clients that use another API.
 
 use super::decode_tools::{CallForm, WebSearch};
-use crate::wire::json_text::Text;
+use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use serde::Serialize;

@@ -1,8 +1,8 @@
 //! Decodes a message's content into parts: text, images, audio, files and cache marks.
 
-use crate::wire::base64_data;
 use crate::wire::json_scan::string_value;
-use crate::wire::json_text::Text;
+use crate::wire::lazy_json_string::Text;
+use crate::wire::normalise_base64;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -72,7 +72,7 @@ impl<'a> Source<'a> {
         };
         // A common misspelling, which Anthropic rejects.
         let media_type = if media_type == "image/jpg" { "image/jpeg".into() } else { media_type.into() };
-        Some(Self::Inline { media_type, bytes: base64_data::standard(bytes) })
+        Some(Self::Inline { media_type, bytes: normalise_base64::standard(bytes) })
     }
 
     /// Returns the URL. Inline data becomes a data URL.
@@ -87,7 +87,7 @@ impl<'a> Source<'a> {
     pub(crate) fn as_text(&self) -> Option<String> {
         let Self::Inline { media_type, bytes } = self else { return None };
         let is_text = media_type.starts_with("text/") || TEXT_TYPES.contains(&&**media_type);
-        let text = String::from_utf8(is_text.then(|| base64_data::decode(bytes))??).ok()?;
+        let text = String::from_utf8(is_text.then(|| normalise_base64::decode(bytes))??).ok()?;
         Some(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
     }
 }
@@ -194,7 +194,7 @@ fn image_of(value: &RawValue) -> Option<Part<'_>> {
 
 fn audio_of(audio: WireAudio<'_>) -> Part<'_> {
     let media_type = format!("audio/{}", audio.format).into();
-    Part::Audio(Source::Inline { media_type, bytes: base64_data::standard(audio.data) })
+    Part::Audio(Source::Inline { media_type, bytes: normalise_base64::standard(audio.data) })
 }
 
 /// Decodes an inline or linked file. A file id is valid only at its provider and cannot be translated.

@@ -7,7 +7,7 @@ use super::decode_content_parts::{Part, parts_of};
 use super::decode_tools::{self, Tool, ToolChoice, ToolName, WebSearch};
 use crate::chat::reasoning_token::ReasoningState;
 use crate::wire::json_scan::string_value;
-use crate::wire::json_text::Text;
+use crate::wire::lazy_json_string::Text;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;

@@ -4,7 +4,7 @@ use super::tools::decode_tool;
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
 use crate::clients::unsupported_fields::{Losses, ToolList};
 use crate::wire::json_scan::string_value;
-use crate::wire::json_text::Text;
+use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;

@@ -33,7 +33,7 @@ impl JsonArray {
 
 #[cfg(test)]
 mod tests {
-    use crate::translate::client_stream::StreamEncoder;
+    use crate::translate::encode_client_stream::StreamEncoder;
     use serde_json::{Value, json};
 
     #[test]

@@ -8,7 +8,7 @@ use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part
 use crate::clients::unsupported_fields::Losses;
 use crate::providers::gemini::thought_signature::UNSIGNED;
 use crate::wire::json_scan::string_value;
-use crate::wire::json_text::Text;
+use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::json;

@@ -3,8 +3,8 @@
 //! That format writes types in upper case and marks nullable values with a separate field. Clients also put
 //! it into the fields that are meant for JSON Schema.
 
-use crate::wire::json_schema::visit_schemas;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
+use crate::wire::walk_json_schema::visit_schemas;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 

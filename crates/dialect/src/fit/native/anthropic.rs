@@ -5,7 +5,7 @@ use crate::clients::anthropic::messages::BILLING_LINE;
 use crate::fit::context::Fit;
 use crate::fit::params::forces_tool;
 use crate::fit::thinking::{Mode, Thinking, effort_name, effort_named};
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 
 pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) -> Result<(), Untranslatable> {

@@ -8,7 +8,7 @@ use crate::fit::context::Fit;
 use crate::fit::params::forces_tool;
 use crate::fit::reasoning_history::unsigned_detail;
 use crate::fit::thinking::Mode;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 use quorate_domain::ReasoningHistory;
 

@@ -4,7 +4,7 @@ use super::shared::{has_token, may_have_tokens};
 use crate::fit::context::Fit;
 use crate::fit::thinking::{Mode, Thinking, effort_name, effort_named};
 use crate::providers::gemini::thought_signature::UNSIGNED;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 
 const SIGNATURE: [&str; 2] = ["thoughtSignature", "thought_signature"];
 

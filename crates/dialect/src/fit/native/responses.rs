@@ -3,7 +3,7 @@
 use super::shared::{effort, has_token, may_have_tokens};
 use crate::fit::context::Fit;
 use crate::fit::params::forces_tool;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 
 pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) -> Result<(), Untranslatable> {

@@ -5,7 +5,7 @@ use crate::fit::cache_marks::MARK;
 use crate::fit::context::Fit;
 use crate::fit::identifiers::{self, Identifiers};
 use crate::fit::thinking::Thinking;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use memchr::memmem;
 use quorate_domain::IdentifierPattern;
 use std::collections::HashMap;

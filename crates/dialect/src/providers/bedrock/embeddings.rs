@@ -4,7 +4,7 @@
 //! Source: <https://docs.aws.amazon.com/bedrock/latest/userguide/model-parameters.html>.
 
 use crate::chat::response::usage_builder::UsageBuilder;
-use crate::operations::embeddings_translation::{self, take_texts};
+use crate::operations::openai_embeddings_codec::{self, take_texts};
 use crate::providers::cohere;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::percent_encoding;
@@ -60,7 +60,7 @@ pub(crate) fn decode_response(request: &[u8], body: &[u8], billed: Option<Tokens
         None => floats(response.get("embeddings")?)?,
     };
     let tokens = billed.map(Tokens::get).or_else(|| response.take("inputTextTokenCount").ok()?);
-    embeddings_translation::build_response(
+    openai_embeddings_codec::build_response(
         request,
         values,
         tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0))),

@@ -3,7 +3,7 @@
 
 use crate::chat::request::decode_content_parts::{Part, Source};
 use crate::chat::request::full_decode::{self, Assistant, Call, Turn};
-use crate::wire::json_text::Text;
+use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

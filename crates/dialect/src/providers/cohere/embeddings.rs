@@ -1,7 +1,7 @@
 //! Translates embeddings for Cohere, which requires an `input_type` that OpenAI's API does not have.
 
 use super::usage::Usage;
-use crate::operations::embeddings_translation::{self, take_texts};
+use crate::operations::openai_embeddings_codec::{self, take_texts};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
@@ -75,7 +75,7 @@ struct Vectors<'a> {
 /// body has no embeddings.
 pub(crate) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
     let EmbedResponse { embeddings, meta } = serde_json::from_slice(body).ok()?;
-    embeddings_translation::build_response(
+    openai_embeddings_codec::build_response(
         request,
         embeddings.float,
         meta.as_ref().and_then(Usage::to_openai),

@@ -5,7 +5,7 @@ pub(crate) mod vertex;
 
 use super::url_path::method_path;
 use super::usage::Usage;
-use crate::operations::embeddings_translation::{self, take_texts};
+use crate::operations::openai_embeddings_codec::{self, take_texts};
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
@@ -60,7 +60,7 @@ pub(crate) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
         return vertex::decode_response(request, body);
     };
     let usage = embedded.usage_metadata.and_then(Usage::read);
-    embeddings_translation::build_response(
+    openai_embeddings_codec::build_response(
         request,
         embedded.embeddings.into_iter().map(|vector| vector.values),
         usage,

@@ -4,7 +4,7 @@
 use super::thought_signature::UNSIGNED;
 use crate::chat::request::decode_content_parts::{self, Source};
 use crate::chat::request::full_decode::{self, Assistant, ToolResult, Turn};
-use crate::wire::json_text::Text;
+use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::Serialize;
 use serde_json::value::RawValue;

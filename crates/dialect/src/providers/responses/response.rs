@@ -4,7 +4,7 @@ use crate::chat::response::builder::{FinishReason, ResponseBuilder};
 use crate::chat::response::count_hosted_calls;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::chat::response::usage_extensions::ServerToolUse;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};

@@ -3,7 +3,7 @@
 use super::response::{Item, Response};
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use crate::wire::sse::{DONE, Event, write_json_event, write_keep_alive};
 use serde::Deserialize;
 use serde_json::Value;

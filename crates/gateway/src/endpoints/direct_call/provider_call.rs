@@ -1,6 +1,6 @@
 //! Sends one call to a provider, with that provider's first credential.
 
-use super::client_request::DirectRequest;
+use super::authenticated_request::DirectRequest;
 use super::relay_response::DirectResponse;
 use crate::admission::SendGuard;
 use crate::error::{RequestError, attempt_error};

@@ -1,6 +1,6 @@
 //! Runs the handler of a direct call between the pipeline's `authenticate` and `finish` stages.
 
-use super::client_request::DirectRequest;
+use super::authenticated_request::DirectRequest;
 use crate::admission::Coverage;
 use crate::error::RequestError;
 use crate::pipeline::{Accepted, Authenticated, Services, accept, authenticate, finish};

@@ -4,7 +4,7 @@
 
 use super::request_body::Batch;
 use crate::chat::response::usage_builder::UsageBuilder;
-use crate::operations::embeddings_translation;
+use crate::operations::openai_embeddings_codec;
 use crate::wire::json_scan;
 use crate::wire::translated_request::TranslatedRequest;
 use bytes::Bytes;
@@ -96,5 +96,5 @@ pub(super) fn decode_response(request: &[u8], body: &[u8]) -> Option<Bytes> {
         sum.checked_add(json_scan::token_count(entry.statistics.token_count?)?)
     });
     let usage = tokens.map(|tokens| UsageBuilder::new(tokens, 0, (0, 0)));
-    embeddings_translation::build_response(request, embeddings().map(|entry| entry.values), usage)
+    openai_embeddings_codec::build_response(request, embeddings().map(|entry| entry.values), usage)
 }

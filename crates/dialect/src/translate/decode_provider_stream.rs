@@ -1,6 +1,6 @@
 //! Decodes a provider's stream into chat chunks, event by event.
 
-use super::restore_response::{Restorer, Translation};
+use super::restore_tools_and_reasoning::{Restorer, Translation};
 use crate::api::dialect::Dialect;
 use crate::api::provider_api::ProviderApi;
 use crate::chat::response::chunk_writer::unreadable_event;

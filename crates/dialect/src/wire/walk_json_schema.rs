@@ -1,6 +1,6 @@
 //! Walks a JSON Schema.
 
-use super::json_tree::Json;
+use super::editable_json::Json;
 
 /// The keywords that hold one schema, or a list of them.
 const NESTED: [&str; 7] = ["additionalProperties", "allOf", "anyOf", "items", "not", "oneOf", "prefixItems"];

@@ -1,6 +1,6 @@
 //! Decodes a provider's buffered responses and errors into the internal format.
 
-use super::restore_response::{Restorer, Translation};
+use super::restore_tools_and_reasoning::{Restorer, Translation};
 use crate::api::dialect::Dialect;
 use crate::api::provider_api::ProviderApi;
 use crate::chat::response::default_id_and_model::ResponseMetadata;

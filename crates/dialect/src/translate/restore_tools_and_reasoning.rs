@@ -8,7 +8,7 @@ use crate::api::provider_api::ProviderApi;
 use crate::chat::reasoning_token::{ReasoningKey, ReasoningState};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::fit::tool_names::RenamedTools;
-use crate::wire::json_tree::Json;
+use crate::wire::editable_json::Json;
 use crate::wire::sse::{Event, write_json_event};
 use memchr::memmem::Finder;
 use serde::de::IgnoredAny;
