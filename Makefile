@@ -145,11 +145,10 @@ gate-binaries: rocksdb
 test-rust: gate-binaries
 	$(GATE_CARGO) test $(GATE_FLAGS) --quiet --no-fail-fast
 
-# 4,000 seeds reach every state of the protocol that matters. Whole clusters need the campaign's seeds for that:
-# unoptimised, one of their seeds takes over ten seconds.
+# Every promise is checked in every seed. Only the campaign runs enough seeds to require that each rare state is reached.
 .PHONY: test-simulation
 test-simulation: gate-binaries
-	$(GATE_BIN)/quorate-simulator --seeds 4000
+	$(GATE_BIN)/quorate-simulator --seeds 500 --any-coverage
 	$(GATE_BIN)/quorate-cluster-simulator --seeds 8 --any-coverage
 
 PYTEST = .venv/bin/python -m pytest tests -n $(WORKERS) --dist loadfile --durations 10

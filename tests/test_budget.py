@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from support.load import HELD, SPENT, drain, one, spread
+from support.load import HELD, SPENT, drain, one, retrying, spread
 from support.wait import eventually
 
 WORTH = 50
@@ -25,7 +25,7 @@ def whole(explained):
 
 def run(nodes, key, model, **fields):
     async def both():
-        ends = await spread([node.async_sdk(key) for node in nodes], model, COUNT, **fields)
+        ends = await spread([node.async_sdk(key) for node in nodes], model, COUNT, retrying(one), **fields)
         await drain(nodes, key, model, **fields)
         return ends
 

@@ -9,6 +9,7 @@ SPENT = "429 credit_balance_exhausted"
 HELD = "429 budget_held"
 # What a node on a slow machine says when the leader is late. Nothing is charged, so the request can be repeated.
 LATE = {"503 not_fresh", "503 quota_unavailable"}
+LATE_RETRIES = 10
 
 
 async def one(client, model, **fields):
@@ -23,16 +24,33 @@ async def one(client, model, **fields):
         return "broken"
 
 
-async def spread(clients, model, count, **fields):
+def retrying(send):
+    """Wraps a function like `one` so that it retries a `LATE` response, as an SDK does.
+
+    A node sends one when the ledger takes over half a second, so a test without retries depends on the machine's speed.
+    """
+
+    async def send_with_retries(*arguments, **fields):
+        for _ in range(LATE_RETRIES):
+            if (end := await send(*arguments, **fields)) not in LATE:
+                return end
+            await asyncio.sleep(1)
+        return await send(*arguments, **fields)
+
+    return send_with_retries
+
+
+async def spread(clients, model, count, send=one, **fields):
     """That many requests at once, shared out among the clients."""
-    calls = (one(clients[number % len(clients)], model, **fields) for number in range(count))
+    calls = (send(clients[number % len(clients)], model, **fields) for number in range(count))
     return Counter(await asyncio.gather(*calls))
 
 
 async def drain(nodes, key, model, spent=SPENT, **fields):
     """Asks one node after the other, again and again, until each has refused for good in the same round."""
+    clients = [node.async_sdk(key) for node in nodes]
     while True:
-        ends = [await one(node.async_sdk(key), model, **fields) for node in nodes]
+        ends = [await one(client, model, **fields) for client in clients]
         assert set(ends) <= {"ok", spent, HELD, *LATE}, ends
         if set(ends) == {spent}:
             return
