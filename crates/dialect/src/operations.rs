@@ -10,6 +10,7 @@ mod multipart_request;
 pub(crate) mod non_chat_request;
 pub(crate) mod openai_embeddings_codec;
 pub mod realtime;
+mod split_embeddings;
 pub(crate) mod stored_id_rewrite;
 
 pub use batch_validation::{Batch, BatchLineError, add_batch_metadata, rewrite_batch_file};
@@ -19,4 +20,5 @@ pub use count_tokens::{CountRequest, counted_tokens, unwrap_count_request};
 pub use encrypted_reasoning_fingerprint::Fingerprint;
 pub use multipart_request::FormRequest;
 pub use non_chat_request::NonChatRequest;
+pub use split_embeddings::{SplitEmbeddings, WrongVectors};
 pub use stored_id_rewrite::{IdSealer, UnsealError, may_reference_stored_objects, seal_ids, unseal_ids};

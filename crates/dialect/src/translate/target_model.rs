@@ -7,11 +7,14 @@ use crate::api::operation::Operation;
 use crate::api::provider_api::ProviderApi;
 use crate::chat::request::splice_model_and_limit::OutputLimitField;
 use crate::chat::request::{ChatRequest, Destination};
+use crate::clients::gemini::embeddings::EmbedContent;
 use crate::fit::context::Fit;
-use crate::operations::NonChatRequest;
+use crate::operations::{NonChatRequest, SplitEmbeddings};
 use crate::vendors::Vendor;
+use crate::vendors::dialect_differences::PathStyle;
 use crate::vendors::model_rules::ModelRules;
 use crate::wire::request_error::Untranslatable;
+use bytes::Bytes;
 use quorate_domain::{OpenAiApi, ReasoningHistory, RequestRules};
 use std::collections::BTreeSet;
 
@@ -69,8 +72,28 @@ impl<'a> TargetModel<'a> {
         (!rejected.is_empty()).then(|| taken.join(","))
     }
 
+    /// Splits an embeddings request that has more inputs than the model takes at once.
+    #[must_use]
+    pub fn split_embeddings(&self, request: &NonChatRequest) -> Option<SplitEmbeddings> {
+        (request.operation() == Operation::Embeddings).then(|| self.split_list(request.body(), "input"))?
+    }
+
+    /// The same for a Gemini client's request. The Gemini API itself gets it whole, as it would without the
+    /// gateway.
+    #[must_use]
+    pub fn split_embed_content(&self, request: &EmbedContent) -> Option<SplitEmbeddings> {
+        let is_vertex = self.vendor.is_some_and(|vendor| vendor.paths == PathStyle::Predict);
+        (self.dialect != Dialect::Gemini || is_vertex)
+            .then(|| self.split_list(request.batch()?, "requests"))?
+    }
+
+    fn split_list(&self, body: &Bytes, field: &str) -> Option<SplitEmbeddings> {
+        let inputs_max = self.rules().get(|rules| rules.embedding_inputs_max)?;
+        SplitEmbeddings::of_list(body, field, inputs_max.try_into().ok()?)
+    }
+
     /// # Errors
-    /// An embeddings request has more inputs than the model takes at once.
+    /// An embeddings request that was not split has more inputs than the model takes at once.
     pub fn check_input_count(&self, request: &NonChatRequest) -> Result<(), Untranslatable> {
         let most = || self.rules().get(|rules| rules.embedding_inputs_max);
         if request.operation() == Operation::Embeddings

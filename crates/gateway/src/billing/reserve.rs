@@ -56,28 +56,42 @@ impl Reserver {
         capacity_wait: Duration,
         client: &mut Client,
     ) -> Result<AttemptReservation, FailedAttempt> {
-        let error = match self.reserve_for_payer(request, target, client).await {
+        match self.reserve_for_payer(request, target, client).await {
             Ok(reserved) if reserved.lowered_limit.is_some() && request.has_cheaper_models() => {
                 self.node.funds.cancel(reserved.reservation);
-                return Err(fall_back_to_cheaper(request, RequestError::NoUsableProvider));
+                Err(fall_back_to_cheaper(request, RequestError::NoUsableProvider))
             }
-            Ok(reserved) => {
-                return self.capacity.reserve(request, target, (reserved, capacity_wait), client).await;
-            }
-            Err(NotReserved::Refused(refusal)) => self.queue.reject(&refusal),
-            Err(NotReserved::Rejected(error)) => error,
-            Err(NotReserved::ClientGone) => {
-                return Err(FailedAttempt::Abandoned { charged: Charged::NOTHING });
-            }
+            Ok(reserved) => self.capacity.reserve(request, target, (reserved, capacity_wait), client).await,
+            Err(reason) => Err(self.not_reserved(request, reason)),
+        }
+    }
+
+    /// Checks that the request's own budgets cover it now, and holds nothing but its permits afterwards.
+    pub(crate) async fn check_affordable(
+        &self,
+        request: &mut Admitted,
+        target: &Target,
+        client: &mut Client,
+    ) -> Result<(), FailedAttempt> {
+        let reserved = self.reserve_for_payer(request, target, client).await;
+        self.node.funds.cancel(reserved.map_err(|reason| self.not_reserved(request, reason))?.reservation);
+        Ok(())
+    }
+
+    fn not_reserved(&self, request: &mut Admitted, reason: NotReserved) -> FailedAttempt {
+        let error = match reason {
+            NotReserved::Refused(refusal) => self.queue.reject(&refusal),
+            NotReserved::Rejected(error) => error,
+            NotReserved::ClientGone => return FailedAttempt::Abandoned { charged: Charged::NOTHING },
         };
         // A cheaper model needs just as many requests and permits.
         let is_too_costly =
             matches!(error, RequestError::Denied(Denial { unit: Unit::Tokens | Unit::NanoUsd, .. }));
-        Err(if is_too_costly && request.has_cheaper_models() {
+        if is_too_costly && request.has_cheaper_models() {
             fall_back_to_cheaper(request, error)
         } else {
             error.into()
-        })
+        }
     }
 
     /// Reserves the attempt's bound or estimate, and the permits that the request does not hold yet.

@@ -4,11 +4,14 @@
 mod attempt;
 mod choose_credential;
 pub(crate) mod classify_failure;
+mod embed_in_parts;
 mod failover;
 mod hedge;
 mod hedge_model_lock;
 pub(crate) mod no_target_error;
 mod read_response;
+mod reserve_and_send;
+mod resolve_target;
 mod routing_inputs;
 pub(crate) mod settle_failure;
 mod shadow;

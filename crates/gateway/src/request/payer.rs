@@ -3,7 +3,7 @@
 use super::concurrency_permits::Permits;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Claim};
-use quorate_domain::Secret;
+use quorate_domain::{Secret, Unit};
 use quorate_wallet::Charge;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -24,6 +24,8 @@ pub struct Payer {
     pub permits: Permits,
     /// Whether the request is a shadow, which none of the client's budgets pays for.
     pub is_shadow: bool,
+    /// Whether the request is sent in parts, and its budgets of requests have counted it already.
+    pub is_counted: bool,
 }
 
 impl Payer {
@@ -31,11 +33,24 @@ impl Payer {
     #[must_use]
     pub fn new(headers: HeaderMap, key: Arc<ApiKey>, attribution: Claim, budgets: Vec<Charge>) -> Self {
         let headers = Arc::new(Secret::new(headers));
-        Self { headers, key, attribution, budgets, permits: Permits::default(), is_shadow: false }
+        Self {
+            headers,
+            key,
+            attribution,
+            budgets,
+            permits: Permits::default(),
+            is_shadow: false,
+            is_counted: false,
+        }
     }
 
-    /// Returns the budgets that the next attempt must reserve: all but those whose permit is already held.
+    /// Returns the budgets that the next attempt must reserve: all but those whose permit is already held, and
+    /// those that have counted the request.
     pub(crate) fn budgets_to_reserve(&self) -> Cow<'_, [Charge]> {
-        self.permits.not_held(&self.budgets)
+        let mut budgets = self.permits.not_held(&self.budgets);
+        if self.is_counted {
+            budgets.to_mut().retain(|charge| charge.unit != Unit::Requests);
+        }
+        budgets
     }
 }

@@ -90,6 +90,11 @@ impl EmbedContent {
         Ok((view, Self { method, body: body.clone(), model_spans }))
     }
 
+    /// Returns the client's body, if it is a batch.
+    pub(crate) fn batch(&self) -> Option<&Bytes> {
+        (self.method == EmbedMethod::Batch).then_some(&self.body)
+    }
+
     /// Returns the body for a provider of this dialect that knows the model by this name.
     ///
     /// # Errors

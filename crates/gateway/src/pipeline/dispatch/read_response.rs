@@ -15,7 +15,7 @@ use quorate_routing::Cause;
 use quorate_upstream::{AttemptError, Reply, UpstreamResponse};
 
 /// The largest buffered response. It holds the embeddings of thousands of texts.
-const RESPONSE_BYTES_MAX: usize = 64 << 20;
+pub(super) const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// Processes the result of sending. `response` is `None` if the attempt was abandoned before the response
 /// began.

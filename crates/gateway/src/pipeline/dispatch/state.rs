@@ -3,6 +3,9 @@
 use super::hedge_model_lock::HedgeLeg;
 use crate::pipeline::services::Services;
 use crate::request::{Admitted, Client, Exchange};
+use crate::targets::Target;
+use quorate_catalog::Model;
+use quorate_dialect::operations::SplitEmbeddings;
 use std::sync::Arc;
 
 /// A request while its targets are tried.
@@ -13,6 +16,21 @@ pub(crate) struct DispatchState<'a> {
     pub(crate) client: &'a mut Client,
     /// Set if this is one of the two legs of a hedged request.
     pub(super) leg: Option<&'a HedgeLeg>,
+    /// The progress of an embeddings request that failed after some of its parts.
+    pub(super) embedding_parts: Option<Box<EmbeddingParts>>,
+}
+
+/// An embeddings request that is sent to one model in parts.
+pub(super) struct EmbeddingParts {
+    pub(super) model: Arc<Model>,
+    pub(super) split: SplitEmbeddings,
+}
+
+impl EmbeddingParts {
+    pub(super) fn are_for(&self, target: &Target) -> bool {
+        let (own, other) = (&self.model.spec, &target.model.spec);
+        own.name == other.name && own.provider == other.provider && own.upstream_model == other.upstream_model
+    }
 }
 
 impl<'a> DispatchState<'a> {
@@ -22,7 +40,7 @@ impl<'a> DispatchState<'a> {
         request: &'a mut Admitted,
         client: &'a mut Client,
     ) -> Self {
-        Self { services, exchange, request, client, leg: None }
+        Self { services, exchange, request, client, leg: None, embedding_parts: None }
     }
 
     /// Returns whether a retry would come too late. After a slow failure, it could make the client wait as

@@ -1,0 +1,156 @@
+//! Sends one request to a chosen target: reserves, calls the provider, and records the result.
+
+use super::choose_credential::reserve_with_any_credential;
+use super::read_response::receive;
+use super::settle_failure;
+use super::state::DispatchState;
+use crate::admission::SendGuard;
+use crate::error::RequestError;
+use crate::pipeline::response_headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, serving_details};
+use crate::pipeline::started_response::{ProviderResponse, SentAttempt};
+use crate::request::stored_id_mapping::OwnerIdSealer;
+use crate::request::{AttemptSummary, DisconnectPolicy, FailedAttempt};
+use crate::targets::{SentTo, Target};
+use crate::telemetry::Phase;
+use http::Method;
+use quorate_catalog::WhenClientLeaves;
+use quorate_dialect::Translation;
+use quorate_dialect::chat::ChatRequest;
+use quorate_dialect::operations::IdSealer;
+use quorate_domain::Tokens;
+use quorate_upstream::{Attempt, AttemptError};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// Sends the request. Queues at most `capacity_wait` for the target's own budgets.
+pub(super) async fn send(
+    state: &mut DispatchState<'_>,
+    mut target: Target,
+    capacity_wait: Duration,
+) -> Result<ProviderResponse, FailedAttempt> {
+    let services = state.services;
+    let cut_off = services.node.drain.cut_off();
+    if cut_off.is_cancelled() {
+        return Err(RequestError::NotReady.into());
+    }
+    let capacity_wait = capacity_wait.min(state.exchange.time_left());
+    let mut reserved = reserve_with_any_credential(state, &mut target, capacity_wait).await?;
+    state.exchange.end_phase(Phase::Reserve);
+
+    let guard = SendGuard::new(&services.admission.keys, &state.request.payer);
+    let (provider, lowered_limit) = (Arc::clone(&target.provider), reserved.lowered_limit);
+    let call = upstream_call(state, &target, lowered_limit, &guard);
+    let sending = match call.and_then(|(call, translation)| provider.prepare(call, translation).map(Box::pin))
+    {
+        Ok(sending) => sending,
+        Err(error) => return Err(settle_failure::no_response(services, &target, reserved, &error).await),
+    };
+    services.reserver.capacity.charge_request(&mut reserved).await;
+    state.exchange.end_phase(Phase::Prepare);
+
+    let sent_to = target.sent_at(services.node.now(), state.request.inference.is_stream());
+    state.request.was_sent = true;
+    let mut disconnect = disconnect_policy(state, &target, cut_off);
+    let response = tokio::select! {
+        biased;
+        response = sending => Some(response),
+        () = disconnect.expired(state.client, &*services.node.clock) => None,
+    };
+    let sent = SentAttempt { target, sent_to: sent_to.clone(), guard, reserved, disconnect };
+    let mut result = receive(state, sent, response).await;
+    if let Ok(response) = &mut result {
+        let headers = response.headers_mut();
+        lowered_limit.inspect(|limit| _ = headers.insert(X_MAX_TOKENS, limit.get().into()));
+        let calls = state.request.inference.as_chat().and_then(ChatRequest::imposed_calls);
+        calls.inspect(|calls| _ = headers.insert(X_MAX_TOOL_CALLS, (*calls).into()));
+        if services.shows_details {
+            serving_details::add_target(headers, &sent_to.model.spec);
+        }
+    }
+    record_result(state, sent_to, &mut result);
+    result
+}
+
+/// Builds the call to the provider, and the means to decode its response if the request is translated.
+fn upstream_call(
+    state: &DispatchState<'_>,
+    target: &Target,
+    lowered_limit: Option<Tokens>,
+    guard: &Arc<SendGuard>,
+) -> Result<(Attempt, Option<Arc<Translation>>), AttemptError> {
+    let request = &*state.request;
+    let mut prepared = target.prepare(&state.services.node, request, lowered_limit).map_err(|source| {
+        AttemptError::Untranslatable { provider: target.provider.name().clone(), source }
+    })?;
+    let attempt = Attempt {
+        method: Method::POST,
+        operation: request.inference.operation(),
+        credential: target.credential.index,
+        headers: request.upstream_headers_for(
+            &state.exchange.label,
+            &mut prepared,
+            &target.model_for(request),
+        ),
+        wording: prepared.body,
+        deadline: state.exchange.deadline,
+        permit: guard.clone(),
+        seal: prepared.translation.is_none().then(|| id_sealer(state, target)).flatten(),
+    };
+    Ok((attempt, prepared.translation))
+}
+
+/// Returns the sealer for the ids in the response, if the provider serves the Responses API and so stores
+/// responses.
+fn id_sealer(state: &DispatchState<'_>, target: &Target) -> Option<Arc<dyn IdSealer>> {
+    let (node, request, provider) = (&state.services.node, &*state.request, target.provider.name());
+    if request.native.is_none() || !target.provider.has_responses() {
+        return None;
+    }
+    let mut sealer = OwnerIdSealer::new(node, &request.payer.key, provider);
+    sealer.is_response_stored = !request.is_compaction();
+    if let Some(recorder) = state.services.targets.reasoning_origins.recorder(node, request, provider) {
+        sealer.on_encrypted = Some(Box::new(recorder));
+    }
+    Some(Arc::new(sealer))
+}
+
+/// A buffered response is awaited for its usage, unless it lost a hedge and its provider is set to cancel.
+fn disconnect_policy(
+    state: &DispatchState<'_>,
+    target: &Target,
+    cut_off: CancellationToken,
+) -> DisconnectPolicy {
+    let (mut policy, setting) =
+        (DisconnectPolicy::read_to_end(cut_off), target.config.spec.when_client_leaves);
+    if state.request.inference.is_stream() || (state.leg.is_some() && setting == WhenClientLeaves::Cancel) {
+        policy.limit(setting);
+    }
+    policy
+}
+
+/// Records the attempt in the target's health, the origins of encrypted reasoning, and the exchange.
+fn record_result(
+    state: &mut DispatchState<'_>,
+    sent_to: SentTo,
+    result: &mut Result<ProviderResponse, FailedAttempt>,
+) {
+    let targets = &state.services.targets;
+    match result {
+        Ok(response) => {
+            targets.health.record_response(&sent_to, matches!(response, ProviderResponse::Events(_)));
+        }
+        Err(FailedAttempt::Target { failure, .. }) => {
+            targets.health.record_failure(&sent_to, failure, &state.exchange.credentials);
+        }
+        Err(_) => {}
+    }
+    let result = result.as_ref().map(drop).map_err(FailedAttempt::cause);
+    targets.reasoning_origins.record_attempt(state.request, &sent_to.provider, result);
+    let latency = state.services.node.now().since(sent_to.at);
+    state.exchange.attempts.push(AttemptSummary {
+        model: sent_to.model,
+        latency,
+        failure: result.err().flatten(),
+    });
+}

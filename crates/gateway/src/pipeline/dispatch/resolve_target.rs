@@ -1,0 +1,45 @@
+//! Checks that a request may call one of its route's targets now, and chooses the credential.
+
+use super::state::DispatchState;
+use crate::error::RequestError;
+use crate::request::{Admitted, FailedAttempt};
+use crate::targets::Target;
+use quorate_routing::{Cause, CoolDown};
+
+/// Resolves the target at this index of the route, if the request is still admitted and has time left.
+pub(super) async fn resolve_target(
+    state: &mut DispatchState<'_>,
+    index: usize,
+) -> Result<Target, FailedAttempt> {
+    let DispatchState { services, exchange, request, .. } = state;
+    let time_left = exchange.time_left();
+    if time_left.is_zero() {
+        return Err(RequestError::DeadlineExceeded.into());
+    }
+    request.options.budget_wait = request.options.budget_wait.min(time_left);
+    // The previous attempt took time, and the key may have been revoked meanwhile.
+    if request.was_sent {
+        let (payer, model) = request.payer_and_model();
+        services.admission.readmit(payer, model).await?;
+    }
+    let skipped = |cause| FailedAttempt::skipped(cause, RequestError::NoUsableProvider);
+    let target =
+        services.targets.resolve(request, index, &exchange.label).ok_or_else(|| skipped(Cause::Unusable))?;
+    if would_drop_reasoning(request, &target) {
+        return Err(skipped(Cause::OtherAccount));
+    }
+    Ok(target)
+}
+
+/// Chooses the target's credential, unless all are cooling down. The request's bounds then apply to the target.
+pub(super) fn begin_attempt(state: &mut DispatchState<'_>, target: &mut Target) -> Result<(), CoolDown> {
+    target.apply_to(state.request);
+    let health = &state.services.targets.health;
+    health.begin_attempt(state.request, target, state.exchange)
+}
+
+/// Returns whether to skip this target while looking for the account that can decrypt the request. A provider
+/// without the Responses API would drop the reasoning and take over the conversation unnoticed.
+fn would_drop_reasoning(request: &Admitted, target: &Target) -> bool {
+    request.encrypted_input().is_some_and(|input| input.was_rejected) && !target.provider.has_responses()
+}
