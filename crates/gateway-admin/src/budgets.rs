@@ -6,5 +6,5 @@ pub(crate) mod expire_session;
 pub(crate) mod explain_balance;
 pub(crate) mod parse_definition;
 mod report_json;
-mod reset_window;
 pub(crate) mod resolve_in_doubt;
+mod window_settings;

@@ -21,11 +21,11 @@ mod deduplicate;
 pub(crate) mod dispatch;
 mod finish;
 mod parse;
+mod provider_response;
 mod relay;
 pub(crate) mod respond;
 pub(crate) mod response_headers;
 mod services;
-mod started_response;
 
 pub(crate) use accept::{Accepted, accept};
 pub(crate) use authenticate::{Authenticated, authenticate};

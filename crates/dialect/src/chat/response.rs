@@ -13,7 +13,7 @@ pub(crate) mod decode_message_content;
 pub(crate) mod default_id_and_model;
 pub(crate) mod delta_sequencer;
 pub(crate) mod error_classification;
-pub(crate) mod error_event_conversion;
+pub(crate) mod error_event_to_and_from_body;
 pub(crate) mod finish_reason;
 pub(crate) mod full_decode;
 pub(crate) mod parse_usage;

@@ -3,7 +3,7 @@
 use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
 use crate::budgets::parse_definition::{BudgetDefinition, BudgetInput, BudgetUpdate};
 use crate::budgets::report_json::{budget_json, usage_json};
-use crate::budgets::reset_window;
+use crate::budgets::window_settings;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
@@ -155,7 +155,7 @@ async fn store(
     expected: Expected,
 ) -> Result<BudgetId, AdminError> {
     let (spec, subject) = (&definition.spec, definition.spec.subject.clone());
-    let (limit, unit, kind) = (spec.limit, spec.unit, reset_window::describe(&spec.kind));
+    let (limit, unit, kind) = (spec.limit, spec.unit, window_settings::describe(&spec.kind));
     let rule = match spec.auto_resolve {
         AutoResolve::Never => String::new(),
         rule @ (AutoResolve::AsSpent { .. } | AutoResolve::AsReportedMayOverspend { .. }) => {

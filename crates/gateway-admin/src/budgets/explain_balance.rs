@@ -3,7 +3,7 @@
 use crate::auth::extractors::ConsistentReader;
 use crate::budgets::enum_names;
 use crate::budgets::report_json::{budget_json, window_end};
-use crate::budgets::reset_window;
+use crate::budgets::window_settings;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::path_params::PathId;
@@ -157,7 +157,7 @@ fn summary(report: &BudgetReport) -> String {
              at most {most} end users have one",
             enum_names::format_amount(unit, report.spec.limit),
             enum_names::unit_name(unit),
-            reset_window::describe(&report.spec.kind),
+            window_settings::describe(&report.spec.kind),
         );
     }
     let unit = report.spec.unit;
@@ -182,7 +182,7 @@ fn summary(report: &BudgetReport) -> String {
         "limit {} {} ({}): {} spent{overspent}, {} granted to {} node sessions{doubt}, {} free{end}",
         amount_text(report.spec.limit),
         enum_names::unit_name(unit),
-        reset_window::describe(&report.spec.kind),
+        window_settings::describe(&report.spec.kind),
         amount_text(report.used.saturating_add(report.overrun).saturating_add(report.overspend)),
         amount_text(report.outstanding),
         report.holdings.len(),

@@ -1,7 +1,7 @@
 //! Parses and validates budget definitions, from requests and from configuration files.
 
 use crate::budgets::enum_names;
-use crate::budgets::reset_window::WindowInput;
+use crate::budgets::window_settings::WindowInput;
 use crate::error::AdminError;
 use quorate_domain::{Amount, NanoUsd, Period, Refill, Subject, Unit, Weekday};
 use quorate_ledger::{AutoResolve, BudgetSpec, Command, Expected, Kind, PutBudget, PutTemplate, Reserve};

@@ -1,7 +1,7 @@
 //! Renders a budget and its usage as JSON.
 
 use crate::budgets::enum_names;
-use crate::budgets::reset_window;
+use crate::budgets::window_settings;
 use crate::json_response;
 use quorate_domain::Period;
 use quorate_ledger::{BudgetReport, Kind};
@@ -65,11 +65,11 @@ pub(super) fn window_end(report: &BudgetReport) -> Option<String> {
 }
 
 fn time_zone(report: &BudgetReport) -> Option<String> {
-    reset_window::calendar(&report.spec.kind).map(|calendar| calendar.zone().to_string())
+    window_settings::calendar(&report.spec.kind).map(|calendar| calendar.zone().to_string())
 }
 
 fn week_starts(report: &BudgetReport) -> Option<&'static str> {
     let calendar =
-        reset_window::calendar(&report.spec.kind).filter(|calendar| calendar.period() == Period::Week)?;
+        window_settings::calendar(&report.spec.kind).filter(|calendar| calendar.period() == Period::Week)?;
     Some(enum_names::weekday_name(calendar.week_starts()))
 }

@@ -22,9 +22,9 @@ pub(crate) use failover::record_failure;
 pub(crate) use routing_inputs::plan;
 pub(crate) use state::DispatchState;
 
+use super::provider_response::ProviderResponse;
 use super::response_headers::{rate_limit, serving_details};
 use super::services::Services;
-use super::started_response::ProviderResponse;
 use crate::request::{Admitted, Client, Exchange, Outcome};
 use crate::telemetry::Phase;
 use std::sync::Arc;

@@ -11,8 +11,8 @@ mod services;
 pub(super) use services::RelayServices;
 
 use super::deduplicate::IdempotencyRecord;
+use super::provider_response::ProviderResponse;
 use super::response_headers::serving_details;
-use super::started_response::ProviderResponse;
 use crate::request::{Client, Ending, Exchange, Outcome};
 
 /// Relays a provider's response. A buffered response or a failure is returned for `finish` to pass on.

@@ -5,7 +5,7 @@ use super::hedge_model_lock::ModelLock;
 use super::reserve_and_send::send;
 use super::resolve_target::{begin_attempt, resolve_target};
 use super::state::DispatchState;
-use crate::pipeline::started_response::ProviderResponse;
+use crate::pipeline::provider_response::ProviderResponse;
 use crate::request::FailedAttempt;
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use super::resolve_target::{begin_attempt, resolve_target};
 use super::settle_failure::invalid_response;
 use super::state::{DispatchState, EmbeddingParts};
 use crate::error::RequestError;
-use crate::pipeline::started_response::ProviderResponse;
+use crate::pipeline::provider_response::ProviderResponse;
 use crate::request::{Charged, FailedAttempt, Inference, NativeCall};
 use crate::targets::Target;
 use axum::response::Response;

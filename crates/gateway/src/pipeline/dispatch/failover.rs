@@ -6,7 +6,7 @@ use super::no_target_error;
 use super::routing_inputs::plan;
 use super::state::DispatchState;
 use crate::error::{RequestError, discourage_retry};
-use crate::pipeline::started_response::ProviderResponse;
+use crate::pipeline::provider_response::ProviderResponse;
 use crate::request::{Charged, FailedAttempt, Outcome};
 use axum::response::IntoResponse;
 use quorate_routing::{AttemptFailure, Cause, GiveUp, Plan, Step};

@@ -4,8 +4,10 @@ use super::settle_failure;
 use super::state::DispatchState;
 use crate::billing::WithoutUsage;
 use crate::error::RequestError;
+use crate::pipeline::provider_response::{
+    AudioStream, EventStream, NoContent, ProviderResponse, SentAttempt,
+};
 use crate::pipeline::services::Services;
-use crate::pipeline::started_response::{AudioStream, EventStream, NoContent, ProviderResponse, SentAttempt};
 use crate::request::{Charged, FailedAttempt, is_event_stream, response_from};
 use crate::telemetry::Phase;
 use http::HeaderValue;

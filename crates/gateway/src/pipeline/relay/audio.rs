@@ -5,7 +5,7 @@
 
 use super::services::RelayServices;
 use crate::billing::WithoutUsage;
-use crate::pipeline::started_response::AudioStream;
+use crate::pipeline::provider_response::AudioStream;
 use crate::request::{Client, Exchange, Outcome, StreamSender};
 use crate::telemetry::Phase;
 use quorate_dialect::chat::ReportedUsage;

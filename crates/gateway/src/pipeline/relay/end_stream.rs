@@ -6,7 +6,7 @@ use super::services::RelayServices;
 use crate::billing::WithoutUsage;
 use crate::error::RequestError;
 use crate::pipeline::deduplicate::IdempotencyRecord;
-use crate::pipeline::started_response::EventStream;
+use crate::pipeline::provider_response::EventStream;
 use crate::request::{Exchange, StreamSender};
 use crate::telemetry::Phase;
 use bytes::Bytes;

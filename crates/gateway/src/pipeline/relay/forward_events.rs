@@ -7,7 +7,7 @@ use super::end_stream::{Stop, end};
 use super::services::RelayServices;
 use crate::error::{RequestError, attempt_error};
 use crate::pipeline::deduplicate::IdempotencyRecord;
-use crate::pipeline::started_response::EventStream;
+use crate::pipeline::provider_response::EventStream;
 use crate::request::{Client, Exchange, Outcome, StreamSender};
 use bytes::Bytes;
 use quorate_dialect::chat::StreamEnd;

@@ -1,11 +1,11 @@
 //! A successful provider response, as `dispatch` hands it to `relay`.
 
-mod audio_stream;
-mod event_stream;
+mod open_audio_stream;
+mod open_event_stream;
 mod sent_attempt;
 
-pub(super) use audio_stream::AudioStream;
-pub(super) use event_stream::{EventStream, NoContent};
+pub(super) use open_audio_stream::AudioStream;
+pub(super) use open_event_stream::{EventStream, NoContent};
 pub(super) use sent_attempt::SentAttempt;
 
 use axum::response::Response;
