@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 import openai
 import pytest
 
-from support.conversations import BEHAVIOUR, CLIENTS, FINAL_TEXT, WEATHER, Chat, Messages, Responses
+from support.conversations import BEHAVIOUR, CLIENTS, FINAL_TEXT, SCHEMA, WEATHER, Chat, Messages, Responses
 from support.provider import OwnProvider
 from support.strict_vendors import TARGETS, TOKEN_PREFIX, assert_charged, assert_reasoning_returned, budgeted_key
 
@@ -260,3 +260,17 @@ def test_another_node_opens_a_reasoning_token_unless_it_is_damaged(
     assert_reasoning_returned(vendor, provider.last_request().decode(), turns=0 if is_damaged else 1)
     assert second.ignored == ({named_as} if is_damaged else set())
     assert_finished([first, second, conversation.turn(cluster.nodes[2])])
+
+
+@pytest.mark.parametrize("is_stream", MODES.values(), ids=MODES)
+def test_gemini_2_calls_tools_and_then_answers_in_the_output_schema(cluster, key, models, provider, is_stream):
+    steps = [{"tool": "weather", "arguments": {"city": "Oslo"}}, {"tool": "final_answer", "arguments": {"city": "Lima"}}]
+    provider.behave(script=steps)
+    conversation = Chat(key, models["vertex"], is_stream)
+    schema = {"type": "json_schema", "json_schema": {"name": "warmest", "schema": SCHEMA}}
+
+    call, answer = [conversation.turn(cluster.nodes[0], response_format=schema) for _ in steps]
+
+    assert (call.cities, answer.cities) == (["Oslo"], [])
+    assert json.loads(answer.text) == {"city": "Lima"}
+    assert "response_format" not in answer.ignored

@@ -15,6 +15,7 @@ mod identifiers;
 pub(crate) mod native;
 mod params;
 mod reasoning_history;
+mod schema_as_tool;
 mod schemas;
 mod thinking;
 pub(crate) mod tool_names;

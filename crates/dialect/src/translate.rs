@@ -6,6 +6,7 @@
 //!
 //! Nothing is dropped silently: a field that the provider lacks is rejected, or reported as ignored.
 
+mod answer_call_to_text;
 mod count_tokens_request;
 mod decode_client_request;
 mod decode_provider_response;

@@ -8,12 +8,11 @@ use crate::api::provider_api::ProviderApi;
 use crate::chat::reasoning_token::ReasoningKey;
 use crate::chat::request::decode_content_parts::Part;
 use crate::chat::request::decode_tools::ToolChoice;
-use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat, Turn};
+use crate::chat::request::full_decode::{ParsedRequest, Turn};
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
 use quorate_domain::MediaKind;
-use std::mem;
 
 /// What becomes of a request's web search tool at the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,17 +53,7 @@ impl Fit<'_> {
     ) -> Result<RenamedTools, Untranslatable> {
         self.web_search(request, search)?;
         self.check_media(request)?;
-        if !self.rules.allows(|rules| rules.json_with_tools)
-            && (!request.tools.is_empty() || request.web_search.is_some())
-        {
-            match mem::replace(&mut request.format, ResponseFormat::Text) {
-                ResponseFormat::Text => {}
-                ResponseFormat::Json => self.ignore_if(true, "response_format"),
-                ResponseFormat::Schema(_) => {
-                    return Err(Untranslatable::Unsupported { field: "response_format" });
-                }
-            }
-        }
+        self.schema_as_tool(request)?;
         let renamed = tool_names::rename(request, self.rules.get(|rules| rules.tool_name.as_ref()));
         self.restore_reasoning(&mut request.turns, key);
         self.repair_history(request);

@@ -111,6 +111,7 @@ pub(super) fn translate(
             Some(ReasoningHistory::ReasoningContent | ReasoningHistory::ReasoningContentRequired)
         ),
         renamed,
+        answer_tool: fit.answer_tool,
         key,
     };
     let ignored = clients_names(client, fit.ignored.into_iter().chain(request.ignored));

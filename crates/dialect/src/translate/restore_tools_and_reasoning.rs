@@ -2,6 +2,7 @@
 //!
 //! It works on the internal format, so the client's encoder needs no knowledge of the target.
 
+use super::answer_call_to_text::AnswerCall;
 use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::provider_api::ProviderApi;
@@ -34,6 +35,8 @@ pub struct Translation {
     /// Whether the model needs the text of its reasoning back.
     pub(super) returns_text: bool,
     pub(super) renamed: RenamedTools,
+    /// The tool whose call is the response's text.
+    pub(super) answer_tool: Option<String>,
     pub(super) key: ReasoningKey,
 }
 
@@ -48,6 +51,7 @@ pub(super) struct Restorer {
     has_called: bool,
     /// The number of thinking blocks that a chat client's stream has completed.
     n_blocks: usize,
+    answer_call: AnswerCall,
 }
 
 #[derive(Debug, Default)]
@@ -61,8 +65,17 @@ struct Pending {
 }
 
 impl Restorer {
-    pub(super) const fn new(translation: Arc<Translation>, metadata: ResponseMetadata) -> Self {
-        Self { translation, metadata, pending: None, has_begun: false, has_called: false, n_blocks: 0 }
+    pub(super) fn new(translation: Arc<Translation>, metadata: ResponseMetadata) -> Self {
+        let answer_call = AnswerCall::default();
+        Self {
+            translation,
+            metadata,
+            pending: None,
+            has_begun: false,
+            has_called: false,
+            n_blocks: 0,
+            answer_call,
+        }
     }
 
     /// Restores a buffered response. Returns `None` if nothing had to change.
@@ -93,6 +106,9 @@ impl Restorer {
             }
         }
         for choice in response.items_of("choices") {
+            if let Some(tool) = &self.translation.answer_tool {
+                self.answer_call.rewrite(choice, message_field, tool);
+            }
             let is_last = message_field == "message" || choice.get("finish_reason").is_some();
             if choice.get(message_field).is_none() && self.pending.is_some() {
                 choice.set(message_field, Json::object([]));

@@ -59,6 +59,7 @@ impl<'a> TargetModel<'a> {
             rules,
             is_claude,
             adds_cache_marks: self.adds_cache_marks,
+            answer_tool: None,
             ignored: BTreeSet::new(),
         }
     }

@@ -1,0 +1,97 @@
+//! Turns the call of the tool that stands in for a response's schema back into the response's text.
+
+use crate::wire::editable_json::Json;
+
+/// The state of one choice of a response.
+#[derive(Debug, Default)]
+pub(super) struct AnswerCall {
+    /// The indexes of the answer tool's calls. Only the first becomes text: two would not be valid JSON.
+    answers: Vec<usize>,
+    has_other_calls: bool,
+}
+
+impl AnswerCall {
+    /// Rewrites a buffered choice, or the next chunk's. `field` is `message` or `delta`.
+    pub(super) fn rewrite(&mut self, choice: &mut Json<'_>, field: &str, tool: &str) {
+        if let Some(message) = choice.get(field) {
+            self.move_arguments(message, tool);
+        }
+        if !self.has_other_calls && choice.is("finish_reason", "tool_calls") {
+            choice.set("finish_reason", Json::string("stop"));
+        }
+    }
+
+    fn move_arguments(&mut self, message: &mut Json<'_>, tool: &str) {
+        let Some(calls) = message.get("tool_calls") else { return };
+        let (mut text, mut positions) = (String::new(), 0..);
+        calls.retain(|call| {
+            let stated = call.get("index").and_then(|index| index.raw().parse().ok());
+            let index = stated.or(positions.next()).unwrap_or_default();
+            if call.get("function").is_some_and(|function| function.is("name", tool)) {
+                self.answers.push(index);
+            }
+            if self.answers.first() == Some(&index) {
+                text.extend(call.get("function").and_then(|function| function.text_at("arguments")));
+            }
+            let is_other = !self.answers.contains(&index);
+            self.has_other_calls |= is_other;
+            if is_other && stated.is_some() {
+                // SDKs expect the indexes of a stream's calls to have no gaps.
+                let removed = self.answers.iter().filter(|answer| **answer < index).count();
+                call.set("index", Json::literal(index.saturating_sub(removed).to_string()));
+            }
+            is_other
+        });
+        if calls.is_empty() {
+            message.remove("tool_calls");
+        }
+        if !text.is_empty() {
+            message.set("content", Json::string(&text));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn rewrite(state: &mut AnswerCall, field: &str, choice: &Value) -> Value {
+        let text = choice.to_string();
+        let mut choice = Json::of(text.as_bytes());
+        state.rewrite(&mut choice, field, "answer");
+        serde_json::from_str(&choice.to_string()).unwrap()
+    }
+
+    fn call(name: &str, arguments: &str) -> Value {
+        json!({"function": {"name": name, "arguments": arguments}})
+    }
+
+    #[test]
+    fn the_first_answer_becomes_the_text() {
+        let calls = [call("answer", r#"{"a":1}"#), call("answer", r#"{"a":2}"#)];
+        let choice =
+            json!({"message": {"content": null, "tool_calls": calls}, "finish_reason": "tool_calls"});
+        assert_eq!(
+            rewrite(&mut AnswerCall::default(), "message", &choice),
+            json!({"message": {"content": r#"{"a":1}"#}, "finish_reason": "stop"})
+        );
+    }
+
+    #[test]
+    fn a_stream_keeps_its_other_calls_without_a_gap() {
+        let mut state = AnswerCall::default();
+        let mut next = |index: u32, function: Value| {
+            let choice = json!({"delta": {"tool_calls": [{"index": index, "function": function}]}});
+            rewrite(&mut state, "delta", &choice)["delta"].take()
+        };
+        assert_eq!(next(0, json!({"name": "answer", "arguments": "{"})), json!({"content": "{"}));
+        assert_eq!(next(0, json!({"arguments": "}"})), json!({"content": "}"}));
+        assert_eq!(
+            next(1, json!({"name": "f"})),
+            json!({"tool_calls": [{"index": 0, "function": {"name": "f"}}]})
+        );
+        let last = json!({"delta": {}, "finish_reason": "tool_calls"});
+        assert_eq!(rewrite(&mut state, "delta", &last), last);
+    }
+}
