@@ -39,15 +39,15 @@ def test_every_public_rust_name_is_still_exported():
 # A gateway that was split and renamed. `private.rs` has unrelated types with the same names and methods.
 RESTRUCTURED = {
     "gateway/src/lib.rs": """
-mod deprecated_names;
+mod deprecated_rust_aliases;
 mod private;
 mod stream;
-pub use deprecated_names::*;
+pub use deprecated_rust_aliases::*;
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;
 pub use stream::Encoder;
 """,
-    "gateway/src/deprecated_names.rs": """
+    "gateway/src/deprecated_rust_aliases.rs": """
 #[doc(hidden)]
 pub use crate::stream::{Encoder as Teller, Event as Said};
 pub mod openai {

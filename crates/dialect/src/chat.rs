@@ -3,16 +3,16 @@
 //! The gateway routes, bounds and bills in this format alone. Start with [`ChatRequest`], then
 //! [`StreamReader`].
 
-pub(crate) mod reasoning_token;
 pub(crate) mod request;
 pub(crate) mod response;
+pub(crate) mod sealed_reasoning_state;
 
 pub use request::cost_bound_options::BoundOptions;
 pub use request::prompt_token_bound::{MediaBounds, ModelBounds, Overhead};
 pub use request::routing_preferences::RoutingPreferences;
 pub use request::splice_model_and_limit::{OutputLimitField, Rewrite};
 pub use request::tokenized_bound::TokenCounter;
-pub use request::unbounded_cost::Unbounded;
+pub use request::unbounded_cost_reason::Unbounded;
 pub use request::usage_bound::{PromptKind, RateOptions, UsageBound};
 pub use request::{ChatRequest, OutputLimit};
 pub use response::cutoff_events::{ChunkHead, error_event, length_event};

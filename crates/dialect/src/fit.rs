@@ -9,7 +9,6 @@
 //! [`RequestRules`]: quorate_domain::RequestRules
 
 mod cache_marks;
-pub(crate) mod context;
 mod history;
 mod identifiers;
 pub(crate) mod native;
@@ -17,6 +16,7 @@ mod params;
 mod reasoning_history;
 mod schema_as_tool;
 mod schemas;
+pub(crate) mod target_and_dropped_fields;
 mod thinking;
 pub(crate) mod tool_names;
 pub(crate) mod translated;

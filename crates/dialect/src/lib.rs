@@ -17,7 +17,7 @@
 //!
 //! | Folder | Job |
 //! |---|---|
-//! | `deprecated_names` | Old public names |
+//! | `deprecated_rust_aliases` | Old public names |
 //! | `translate` | The entry points above, which select a client API or a dialect |
 //! | `fit` | Fits a request to its model: parameters, schemas, names and the conversation |
 //! | `clients` | One folder per client API: decodes requests, encodes responses |
@@ -31,7 +31,7 @@
 mod api;
 pub mod chat;
 mod clients;
-mod deprecated_names;
+mod deprecated_rust_aliases;
 mod fit;
 pub mod operations;
 mod providers;
@@ -42,15 +42,15 @@ pub mod wire;
 pub use api::client_api::ClientApi;
 pub use api::dialect::Dialect;
 pub use api::operation::Operation;
-pub use chat::reasoning_token::ReasoningKey;
 pub use chat::response::default_id_and_model::ResponseMetadata;
 pub use chat::response::error_classification::ErrorHints;
+pub use chat::sealed_reasoning_state::ReasoningKey;
 pub use clients::gemini::embeddings::{EmbedContent, EmbedMethod};
 pub use clients::url_model_and_stream::UrlParams;
+pub use translate::build_target_request::PreparedRequest;
 pub use translate::decode_provider_stream::{EventTooLong, StreamDecoder};
 pub use translate::encode_client_stream::StreamEncoder;
 pub use translate::native_or_translated::NativeRequest;
-pub use translate::prepare_request::PreparedRequest;
 pub use translate::restore_tools_and_reasoning::Translation;
 pub use translate::target_model::TargetModel;
 pub use vendors::Vendor;
@@ -60,4 +60,4 @@ pub use wire::request_error::Untranslatable;
 pub use wire::translated_request::TranslatedRequest;
 pub use wire::upstream_body::{BodyFormat, UpstreamBody};
 
-pub use deprecated_names::*;
+pub use deprecated_rust_aliases::*;

@@ -1,7 +1,6 @@
 //! Requests other than a chat completion: embeddings, images, audio, batches, token counts and realtime
 //! sessions, and the ids of objects that providers store.
 
-mod batch_validation;
 mod billable_units;
 mod compaction;
 pub(crate) mod count_tokens;
@@ -12,8 +11,8 @@ pub(crate) mod openai_embeddings_codec;
 pub mod realtime;
 mod split_embeddings;
 pub(crate) mod stored_id_rewrite;
+mod validate_and_rewrite_batch;
 
-pub use batch_validation::{Batch, BatchLineError, add_batch_metadata, rewrite_batch_file};
 pub use billable_units::Workload;
 pub use compaction::Compaction;
 pub use count_tokens::{CountRequest, counted_tokens, unwrap_count_request};
@@ -22,3 +21,4 @@ pub use multipart_request::FormRequest;
 pub use non_chat_request::NonChatRequest;
 pub use split_embeddings::{SplitEmbeddings, WrongVectors};
 pub use stored_id_rewrite::{IdSealer, UnsealError, may_reference_stored_objects, seal_ids, unseal_ids};
+pub use validate_and_rewrite_batch::{Batch, BatchLineError, add_batch_metadata, rewrite_batch_file};

@@ -12,5 +12,5 @@ pub(crate) mod bedrock;
 pub(crate) mod cohere;
 pub(crate) mod gemini;
 pub(crate) mod openai;
-pub(crate) mod openai_non_chat;
+pub(crate) mod openai_non_chat_streams;
 pub(crate) mod responses;

@@ -4,7 +4,6 @@
 pub(crate) mod attach_native_response;
 pub(crate) mod aws_event_stream;
 pub(crate) mod editable_json;
-pub(crate) mod error_body;
 mod field_lookup;
 pub(crate) mod google_field_names;
 pub(crate) mod json_scan;
@@ -12,6 +11,7 @@ pub(crate) mod lazy_json_string;
 pub(crate) mod multipart;
 pub(crate) mod normalise_base64;
 pub(crate) mod object_reader;
+pub(crate) mod openai_error_body;
 pub(crate) mod percent_encoding;
 pub(crate) mod request_error;
 pub(crate) mod splice;
@@ -21,9 +21,9 @@ pub(crate) mod typed_fields;
 pub(crate) mod upstream_body;
 pub(crate) mod walk_json_schema;
 
-pub use error_body::{ErrorBody, ErrorKind};
 pub use field_lookup::BodyFields;
 pub use multipart::{Form, FormFile};
+pub use openai_error_body::{ErrorBody, ErrorKind};
 pub use request_error::InvalidRequest;
 pub use splice::replace_ranges;
 pub use sse::DONE;

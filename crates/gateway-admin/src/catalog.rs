@@ -5,5 +5,5 @@ pub(crate) mod crud;
 pub(crate) mod key_crud;
 mod key_request_bodies;
 pub(crate) mod price_updates;
-pub(crate) mod provider_presets;
+pub(crate) mod resolve_provider_definition;
 mod revocation_barrier;

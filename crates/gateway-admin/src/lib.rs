@@ -10,7 +10,7 @@ mod auth;
 mod budgets;
 mod catalog;
 mod cluster;
-mod deprecated_names;
+mod deprecated_rust_aliases;
 mod error;
 mod health;
 mod json_response;
@@ -27,9 +27,9 @@ mod tests;
 
 pub use budgets::parse_definition::{BudgetDefinition, BudgetInput};
 pub use catalog::apply_document::Document;
-pub use catalog::provider_presets::deserialize_providers;
+pub use catalog::resolve_provider_definition::deserialize_providers;
 #[doc(hidden)]
-pub use deprecated_names::{Wanted, providers};
+pub use deprecated_rust_aliases::{Wanted, providers};
 pub use error::AdminError;
 pub use health::probes::Probes;
 pub use node_traits::cluster_setup::{Initialised, Setup, SetupError};

@@ -41,7 +41,7 @@ fn catalog_routes() -> Router<Arc<Admin>> {
         .merge(catalog::crud::routes::<OrganisationSpec>("/organisations"))
         .merge(catalog::crud::routes::<TeamSpec>("/teams"))
         .merge(catalog::crud::routes::<UserSpec>("/users"))
-        .route("/vendors", get(catalog::provider_presets::vendors))
+        .route("/vendors", get(catalog::resolve_provider_definition::vendors))
         .route(
             "/prices/update",
             post(catalog::price_updates::update)

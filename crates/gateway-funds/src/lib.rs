@@ -5,9 +5,10 @@
 //! and the ledger sync requests grants. The loops are separate so that requests covered by a grant are still
 //! served when there is no leader.
 
-mod deprecated_names;
+mod deprecated_rust_aliases;
 mod detect_new_end_user;
-mod error;
+mod journal_and_sync_task;
+mod journal_failure;
 mod journal_writer;
 mod ledger_reachability;
 mod ledger_sync;
@@ -17,12 +18,11 @@ mod session_close;
 mod session_open;
 mod shared_state;
 mod wake_queued_requests;
-mod worker;
 
 #[doc(hidden)]
-pub use deprecated_names::{Treasurer, Unmet};
+pub use deprecated_rust_aliases::{Treasurer, Unmet};
 pub use detect_new_end_user::NewEndUser;
-pub use error::JournalFailure;
+pub use journal_and_sync_task::FundsWorker;
+pub use journal_failure::JournalFailure;
 pub use quorate_wallet::{Cause, Refusal};
 pub use reserve_and_settle::Funds;
-pub use worker::FundsWorker;

@@ -1,10 +1,10 @@
 //! The handle through which requests reserve and settle budget.
 
 use crate::detect_new_end_user::NewEndUser;
+use crate::journal_and_sync_task::FundsWorker;
 use crate::ledger_timeouts;
 use crate::shared_state::Shared;
 use crate::wake_queued_requests::{QueuedRequest, Waiters};
-use crate::worker::FundsWorker;
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, Clock, Span, Subject, Tokens, Unit};

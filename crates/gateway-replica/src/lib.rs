@@ -5,15 +5,15 @@
 
 mod boxed_future;
 mod cluster_status;
-mod deprecated_names;
+mod deprecated_rust_aliases;
 mod error;
-mod journal_trait;
 mod replica_trait;
+mod watermark_journal;
 
 pub use boxed_future::BoxFuture;
 pub use cluster_status::{ClusterStatus, HistoryStatus, MemberStatus};
 #[doc(hidden)]
-pub use deprecated_names::{Eventually, NotChanged, NotHandedOver};
+pub use deprecated_rust_aliases::{Eventually, NotChanged, NotHandedOver};
 pub use error::{MembershipError, TransferError, Unavailable};
-pub use journal_trait::Journal;
 pub use replica_trait::{Replica, log_time};
+pub use watermark_journal::Journal;

@@ -21,7 +21,7 @@
 mod admin_listener;
 mod admission;
 mod billing;
-mod deprecated_names;
+mod deprecated_rust_aliases;
 mod drain;
 mod endpoints;
 mod error;

@@ -2,15 +2,15 @@
 
 mod attempt_target;
 mod circuit_breakers;
+mod complete_model_from_catalogue;
 pub(crate) mod health_checks;
 mod load_tracker;
-mod model_lookup;
 mod provider_connections;
 mod reasoning_affinity;
 
 pub(crate) use attempt_target::{CredentialChoice, SentTo, Target};
 pub(crate) use circuit_breakers::TargetHealth;
-pub(crate) use model_lookup::Models;
+pub(crate) use complete_model_from_catalogue::Models;
 pub(crate) use provider_connections::Providers;
 pub(crate) use reasoning_affinity::ReasoningOrigins;
 

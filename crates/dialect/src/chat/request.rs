@@ -10,8 +10,8 @@ pub(crate) mod cost_bound_options;
 pub(crate) mod decode_content_parts;
 pub(crate) mod decode_tools;
 pub(crate) mod full_decode;
-mod image_url_kind;
-mod media_counts;
+mod image_url_media_type;
+mod message_and_media_counts;
 pub(crate) mod native_body_rewrite;
 mod prompt_text;
 pub(crate) mod prompt_token_bound;
@@ -23,7 +23,7 @@ pub(crate) mod scan_top_level_fields;
 pub(crate) mod splice_model_and_limit;
 mod target_api;
 pub(crate) mod tokenized_bound;
-pub(crate) mod unbounded_cost;
+pub(crate) mod unbounded_cost_reason;
 pub(crate) mod usage_bound;
 
 use crate::api::client_api::ClientApi;
@@ -39,7 +39,7 @@ use crate::wire::typed_fields::{
 use billable_features::Features;
 use bytes::Bytes;
 use cost_bound_options::BoundOptions;
-use media_counts::{ListLength, MediaCounts};
+use message_and_media_counts::{ListLength, MediaCounts};
 use quorate_domain::Tokens;
 use response_format::OutputFormat;
 use routing_preferences::RoutingPreferences;

@@ -1,6 +1,6 @@
 //! Removes cache marks for a model that has none, or adds them on a route that asks for it.
 
-use super::context::Fit;
+use super::target_and_dropped_fields::Fit;
 use crate::chat::request::decode_content_parts::Part;
 use crate::chat::request::full_decode::{ParsedRequest, Turn};
 

@@ -1,7 +1,7 @@
 //! Repairs a conversation, so that it has the message order that every provider requires.
 
-use super::context::Fit;
 use super::identifiers::Identifiers;
+use super::target_and_dropped_fields::Fit;
 use crate::api::provider_api::ProviderApi;
 use crate::chat::request::decode_content_parts::Part;
 use crate::chat::request::decode_tools::ToolChoice;

@@ -9,7 +9,7 @@ mod gemini;
 mod responses;
 mod shared;
 
-use super::context::Fit;
+use super::target_and_dropped_fields::Fit;
 use crate::api::provider_api::ProviderApi;
 use crate::chat::request::splice_model_and_limit::OutputLimitField;
 use crate::wire::editable_json::Json;

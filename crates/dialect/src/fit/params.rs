@@ -2,7 +2,7 @@
 //!
 //! Chat completions, the Responses API and the Messages API have them at the top level, by the same names.
 
-use super::context::Fit;
+use super::target_and_dropped_fields::Fit;
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 use quorate_domain::SamplingParameter;

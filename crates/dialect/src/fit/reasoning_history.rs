@@ -3,11 +3,11 @@
 //! Claude's and Gemini's signatures reach chat clients as they are, and Claude's also Messages clients. All
 //! other state comes back in reasoning tokens.
 
-use super::context::Fit;
+use super::target_and_dropped_fields::Fit;
 use crate::api::provider_api::ProviderApi;
-use crate::chat::reasoning_token::{ReasoningKey, ReasoningState, is_token};
 use crate::chat::request::full_decode::{Assistant, ParsedRequest, Turn};
 use crate::chat::response::full_decode::ThinkingDelta;
+use crate::chat::sealed_reasoning_state::{ReasoningKey, ReasoningState, is_token};
 use crate::providers::gemini::thought_signature::UNSIGNED;
 use crate::wire::editable_json::Json;
 use quorate_domain::ReasoningHistory;

@@ -3,7 +3,7 @@
 //! The model must call a tool in every turn. A call of the added one is its answer, which
 //! `translate::answer_call_to_text` turns back into text.
 
-use super::context::Fit;
+use super::target_and_dropped_fields::Fit;
 use crate::chat::request::decode_tools::{CallForm, Tool, ToolChoice, ToolName};
 use crate::chat::request::full_decode::{ParsedRequest, ResponseFormat};
 use crate::wire::json_scan::borrowed_value::Node;

@@ -1,6 +1,6 @@
 //! Rewrites the JSON Schemas of tools and of the response format into the subset that a model enforces.
 
-use super::context::Fit;
+use super::target_and_dropped_fields::Fit;
 use crate::api::provider_api::ProviderApi;
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;

@@ -1,6 +1,6 @@
 //! Converts between the ways to control thinking: a token budget, an effort level and adaptive thinking.
 
-use super::context::Fit;
+use super::target_and_dropped_fields::Fit;
 use crate::api::client_api::ClientApi;
 use crate::api::provider_api::ProviderApi;
 use crate::vendors::model_rules::ModelRules;

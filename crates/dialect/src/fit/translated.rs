@@ -1,14 +1,14 @@
 //! Fits a request in the internal format, before it is encoded for a provider of another API.
 
-use super::context::Fit;
 use super::params::forces_tool;
+use super::target_and_dropped_fields::Fit;
 use super::tool_names::{self, RenamedTools};
 use crate::api::client_api::ClientApi;
 use crate::api::provider_api::ProviderApi;
-use crate::chat::reasoning_token::ReasoningKey;
 use crate::chat::request::decode_content_parts::Part;
 use crate::chat::request::decode_tools::ToolChoice;
 use crate::chat::request::full_decode::{ParsedRequest, Turn};
+use crate::chat::sealed_reasoning_state::ReasoningKey;
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;

@@ -1,7 +1,7 @@
 //! Encrypted reasoning and compaction items, which only the account that produced them can read.
 
-use crate::chat::reasoning_token::is_token;
 use crate::chat::response::provider_error::ProviderError;
+use crate::chat::sealed_reasoning_state::is_token;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 

@@ -6,7 +6,7 @@ use super::billable_units::Workload;
 use super::non_chat_request::MULTIPLE_IMAGES_IN_STREAM;
 use crate::api::operation::Operation;
 use crate::chat::request::prompt_token_bound::ModelBounds;
-use crate::chat::request::unbounded_cost::Unbounded;
+use crate::chat::request::unbounded_cost_reason::Unbounded;
 use crate::wire::multipart::{Form, text_at};
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::replace_ranges;

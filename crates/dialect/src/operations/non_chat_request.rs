@@ -6,7 +6,7 @@ use crate::chat::request::prompt_token_bound::{ModelBounds, normalisation_growth
 use crate::chat::request::routing_preferences::{self, RoutingPreferences};
 use crate::chat::request::scan_top_level_fields;
 use crate::chat::request::tokenized_bound::{BodyCounter, TokenCounter};
-use crate::chat::request::unbounded_cost::Unbounded;
+use crate::chat::request::unbounded_cost_reason::Unbounded;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{

@@ -15,7 +15,7 @@ pub use client_events::{ClientEvent, ClientEventError};
 pub use provider_events::{ProviderEvent, TurnEvent};
 pub use session_state::{Conversation, PromptBound, ResponseRequest, UnboundedPolicy};
 
-use crate::wire::error_body::ErrorBody;
+use crate::wire::openai_error_body::ErrorBody;
 use serde::Deserialize;
 use serde_json::json;
 use std::borrow::Cow;

@@ -8,7 +8,7 @@ use crate::chat::response::error_classification::{CONTEXT_LENGTH_EXCEEDED, Error
 use crate::chat::response::provider_error;
 use crate::providers::{anthropic, bedrock, cohere, gemini, responses};
 use crate::wire::attach_native_response;
-use crate::wire::error_body::{ErrorBody, ErrorKind};
+use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use crate::wire::upstream_body::BodyFormat;
 use bytes::Bytes;
 use quorate_domain::Tokens;

@@ -6,7 +6,7 @@ use crate::api::provider_api::ProviderApi;
 use crate::chat::response::chunk_writer::unreadable_event;
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::operations::stored_id_rewrite::{self, IdSealer};
-use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat, responses};
+use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat_streams, responses};
 use crate::wire::sse::{self, Event};
 use crate::wire::upstream_body::BodyFormat;
 use crate::wire::{attach_native_response, aws_event_stream};
@@ -40,7 +40,7 @@ enum DialectDecoder {
     /// Chat chunks, which need no decoding.
     Chat,
     Responses(responses::stream::Decoder),
-    OpenAi(openai_non_chat::stream::Decoder),
+    OpenAi(openai_non_chat_streams::stream::Decoder),
     Anthropic(anthropic::stream::Decoder),
     Gemini(gemini::stream::Decoder),
     Bedrock(bedrock::stream::Decoder),
@@ -99,7 +99,7 @@ impl StreamDecoder {
         let decoder = match (dialect, format) {
             (_, BodyFormat::Unread) | (Dialect::OpenAi, BodyFormat::OpenAis) => return None,
             (Dialect::OpenAi, BodyFormat::Providers) => {
-                DialectDecoder::OpenAi(openai_non_chat::stream::Decoder)
+                DialectDecoder::OpenAi(openai_non_chat_streams::stream::Decoder)
             }
             (_, BodyFormat::OpenAis | BodyFormat::Providers) => {
                 DialectDecoder::of(ProviderApi::of(dialect), metadata.into())

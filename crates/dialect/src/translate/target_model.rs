@@ -8,7 +8,7 @@ use crate::api::provider_api::ProviderApi;
 use crate::chat::request::splice_model_and_limit::OutputLimitField;
 use crate::chat::request::{ChatRequest, Destination};
 use crate::clients::gemini::embeddings::EmbedContent;
-use crate::fit::context::Fit;
+use crate::fit::target_and_dropped_fields::Fit;
 use crate::operations::{NonChatRequest, SplitEmbeddings};
 use crate::vendors::Vendor;
 use crate::vendors::dialect_differences::PathStyle;

@@ -1,6 +1,6 @@
 //! The errors for a request that is malformed, or that cannot be translated for a provider.
 
-use super::error_body::{ErrorBody, ErrorKind};
+use super::openai_error_body::{ErrorBody, ErrorKind};
 
 /// A request body that the gateway does not forward. Nothing was sent and nothing is charged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -19,7 +19,7 @@ use std::sync::Arc;
 #[serde(default, deny_unknown_fields)]
 pub struct Document {
     /// Providers.
-    #[serde(deserialize_with = "crate::catalog::provider_presets::deserialize_providers")]
+    #[serde(deserialize_with = "crate::catalog::resolve_provider_definition::deserialize_providers")]
     pub providers: Vec<ProviderSpec>,
     /// Models.
     #[serde(deserialize_with = "quorate_prices::read_models")]

@@ -3,7 +3,7 @@
 
 use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
 use crate::catalog::price_updates::complete_and_commit;
-use crate::catalog::provider_presets::ResolvedProvider;
+use crate::catalog::resolve_provider_definition::ResolvedProvider;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;

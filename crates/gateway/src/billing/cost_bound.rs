@@ -1,7 +1,7 @@
 //! Computes the most that an attempt can cost at a model, for any output limit. Pure.
 
 use super::expected_usage::Expected;
-use super::reservation_share::largest;
+use super::per_request_budget_share::largest;
 use super::unit_cost_bounds;
 use crate::error::RequestError;
 use crate::request::{Inference, longest_output, model_bounds};

@@ -2,10 +2,10 @@
 
 use super::budget_queue::{BudgetQueue, NotReserved, Queued};
 use super::cost_bound::Size;
+use super::fit_attempt_to_budgets::{Sizer, needs_a_bound, size_of};
 use super::learned_usage_estimates::{AttemptSize, Estimates};
 use super::reservation::AttemptReservation;
 use super::reserve_provider_budgets::ProviderCapacity;
-use super::size_attempt::{Sizer, needs_a_bound, size_of};
 use crate::admission::Admission;
 use crate::error::{Denial, RequestError};
 use crate::node_context::NodeContext;

@@ -2,23 +2,23 @@
 //! shadows.
 
 mod attempt;
-mod choose_credential;
 pub(crate) mod classify_failure;
 mod embed_in_parts;
 mod failover;
 mod hedge;
-mod hedge_model_lock;
+mod hedge_leg_coordination;
 pub(crate) mod no_target_error;
 mod read_response;
 mod reserve_and_send;
+mod reserve_with_any_credential;
 mod resolve_target;
 mod routing_inputs;
 pub(crate) mod settle_failure;
 mod shadow;
 mod state;
 
-pub(crate) use choose_credential::reserve_with_any_credential;
 pub(crate) use failover::record_failure;
+pub(crate) use reserve_with_any_credential::reserve_with_any_credential;
 pub(crate) use routing_inputs::plan;
 pub(crate) use state::DispatchState;
 

@@ -1,11 +1,11 @@
 //! A successful provider response, as `dispatch` hands it to `relay`.
 
-mod open_audio_stream;
-mod open_event_stream;
+mod first_content_and_cost;
+mod pending_audio_stream;
 mod sent_attempt;
 
-pub(super) use open_audio_stream::AudioStream;
-pub(super) use open_event_stream::{EventStream, NoContent};
+pub(super) use first_content_and_cost::{EventStream, NoContent};
+pub(super) use pending_audio_stream::AudioStream;
 pub(super) use sent_attempt::SentAttempt;
 
 use axum::response::Response;

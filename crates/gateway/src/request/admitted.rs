@@ -4,7 +4,7 @@ use super::compaction_and_gemini_embeddings::NativeCall;
 use super::concurrency_permits::Permits;
 use super::decoded_inference::Inference;
 use super::header_options::RequestOptions;
-use super::id::{Label, X_REQUEST_ID};
+use super::id_and_log_label::{Label, X_REQUEST_ID};
 use super::idempotency_key::IdempotencyKey;
 use super::payer::Payer;
 use super::routing_attributes::Attributes;

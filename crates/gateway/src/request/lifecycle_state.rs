@@ -1,7 +1,7 @@
 //! The state that follows a request through every stage: its identity, timing, attempts and charges.
 
 use super::charged_amount::Charged;
-use super::id::{Label, RequestId};
+use super::id_and_log_label::{Label, RequestId};
 use crate::node_context::NodeContext;
 use crate::telemetry::{Phase, Stopwatch};
 use http::HeaderMap;

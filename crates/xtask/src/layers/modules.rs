@@ -28,7 +28,7 @@ pub(super) const CHECKED: &[(&str, Option<&[&str]>)] = &[
 
 /// The top-level modules of `gateway`, highest first.
 const GATEWAY: &[&str] = &[
-    "deprecated_names",
+    "deprecated_rust_aliases",
     "admin_listener",
     "proxy_lifecycle",
     "server",
@@ -49,7 +49,7 @@ const GATEWAY: &[&str] = &[
 
 /// The top-level modules of `dialect`, highest first.
 const DIALECT: &[&str] = &[
-    "deprecated_names",
+    "deprecated_rust_aliases",
     "translate",
     "fit",
     "clients",

@@ -4,10 +4,10 @@
 //! every shape: content it does not know is bounded by the context window, and a tool it does not know has no
 //! bound. `prompt_bound` and `usage_bound` turn the result into tokens.
 
-pub(crate) mod hosted_tools;
+pub(crate) mod classify_tools;
+pub(crate) mod hosted_tool_types;
 mod messages;
 mod scan_state;
-pub(crate) mod tools;
 pub(crate) mod top_level_options;
 
 pub(crate) use scan_state::Features;

@@ -3,7 +3,7 @@
 //! The edits run only for requests whose output limit was lowered or that use hosted tools. They change no
 //! other field.
 
-use super::billable_features::tools::{stated_calls, takes_max_uses};
+use super::billable_features::classify_tools::{stated_calls, takes_max_uses};
 use super::billable_features::top_level_options::LIMIT_OVERRIDES;
 use crate::api::client_api::ClientApi;
 use crate::wire::google_field_names::google_values;

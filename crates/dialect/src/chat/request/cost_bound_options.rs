@@ -1,6 +1,6 @@
 //! The settings of a target and a key that change a chat request's cost bound.
 
-use super::billable_features::hosted_tools::Calls;
+use super::billable_features::hosted_tool_types::Calls;
 use crate::vendors::billing_rules::BillingRules;
 use quorate_domain::Tokens;
 

@@ -5,7 +5,7 @@
 
 use super::decode_content_parts::{Part, parts_of};
 use super::decode_tools::{self, Tool, ToolChoice, ToolName, WebSearch};
-use crate::chat::reasoning_token::ReasoningState;
+use crate::chat::sealed_reasoning_state::ReasoningState;
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::object_reader::ObjectReader;

@@ -5,7 +5,7 @@
 //! does not show is bounded by the model's context window.
 
 use super::ChatRequest;
-use super::unbounded_cost::Unbounded;
+use super::unbounded_cost_reason::Unbounded;
 use crate::api::operation::Operation;
 use quorate_domain::Tokens;
 

@@ -3,7 +3,7 @@
 //! All other fields are only checked to be JSON. Values are borrowed, so their positions in the body are
 //! known.
 
-use super::media_counts::{EntryKind, ListCounter, ListLength, MediaCounts};
+use super::message_and_media_counts::{EntryKind, ListCounter, ListLength, MediaCounts};
 use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{StringField, optional_string};

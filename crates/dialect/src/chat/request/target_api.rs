@@ -1,6 +1,6 @@
 //! The API in which a request is sent, and what follows from it for hosted tools and the output limit.
 
-use super::billable_features::hosted_tools::{HostedTool, HostedUse};
+use super::billable_features::hosted_tool_types::{HostedTool, HostedUse};
 use super::{ChatRequest, Destination};
 use crate::api::client_api::ClientApi;
 use crate::api::provider_api::ProviderApi;

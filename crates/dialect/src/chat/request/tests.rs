@@ -2,7 +2,7 @@
 
 use super::prompt_token_bound::{MediaBounds, ModelBounds};
 use super::splice_model_and_limit::{OutputLimitField, Rewrite};
-use super::unbounded_cost::Unbounded;
+use super::unbounded_cost_reason::Unbounded;
 use super::*;
 
 fn parse(body: &str) -> Result<ChatRequest, InvalidRequest> {

@@ -6,7 +6,7 @@
 
 use super::ChatRequest;
 use super::prompt_token_bound::ModelBounds;
-use super::unbounded_cost::Unbounded;
+use super::unbounded_cost_reason::Unbounded;
 use crate::wire::json_scan::borrowed_value::Node;
 use quorate_domain::Tokens;
 use std::ops::Range;

@@ -5,12 +5,12 @@
 
 use super::ChatRequest;
 use super::billable_features::Features;
-use super::billable_features::hosted_tools::{Calls, HostedTool};
+use super::billable_features::hosted_tool_types::{Calls, HostedTool};
 use super::cap_thinking_and_tools::THINKING_BUDGET_MIN;
 use super::cost_bound_options::BoundOptions;
 use super::prompt_token_bound::ModelBounds;
 use super::target_api::RESPONSES_OUTPUT_MIN;
-use super::unbounded_cost::Unbounded;
+use super::unbounded_cost_reason::Unbounded;
 use crate::api::client_api::ClientApi;
 use crate::wire::upstream_body::UpstreamBody;
 use memchr::memmem::Finder;

@@ -3,7 +3,7 @@
 use super::builder::{Call, FinishReason, Function, ThinkingBlock};
 use super::default_id_and_model::ResponseMetadata;
 use super::usage_builder::UsageBuilder;
-use crate::wire::error_body::{ErrorBody, ErrorKind};
+use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{DONE, write_event, write_json_event, write_keep_alive};
 use serde::Serialize;
 use serde_json::value::RawValue;

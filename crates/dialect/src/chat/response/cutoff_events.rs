@@ -1,6 +1,6 @@
 //! Writes the last events of a stream that the gateway ends itself, after an error or at the output limit.
 
-use crate::wire::error_body::ErrorBody;
+use crate::wire::openai_error_body::ErrorBody;
 use crate::wire::sse::DONE;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -70,7 +70,7 @@ fn write(chunk: &Chunk<'_>) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::error_body::ErrorKind;
+    use crate::wire::openai_error_body::ErrorKind;
     use expect_test::expect;
 
     #[test]

@@ -1,7 +1,7 @@
 //! Converts an error event of a stream to an error response body, and the reverse.
 
 use super::read_usage_and_error::Envelope;
-use crate::wire::error_body::{ErrorBody, ErrorKind};
+use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{DONE, Event};
 use bytes::Bytes;
 use serde::Serialize;

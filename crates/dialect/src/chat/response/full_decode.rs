@@ -2,8 +2,8 @@
 
 use super::decode_message_content::MessageContent;
 use super::provider_error::ProviderError;
-use crate::chat::reasoning_token::is_token;
 use crate::chat::request::decode_tools::CallForm;
+use crate::chat::sealed_reasoning_state::is_token;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 

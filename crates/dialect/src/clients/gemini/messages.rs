@@ -3,8 +3,8 @@
 //! Tool calls need no id in this API. A result without one belongs to the first call of its name that has no
 //! result yet.
 
-use crate::chat::reasoning_token::is_token;
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
+use crate::chat::sealed_reasoning_state::is_token;
 use crate::clients::unsupported_fields::Losses;
 use crate::providers::gemini::thought_signature::UNSIGNED;
 use crate::wire::json_scan::string_value;

@@ -1,8 +1,8 @@
 //! Decodes the input items of a Responses API request into chat messages.
 
 use super::tools::{TOOL_SEARCH, decode_tools};
-use crate::chat::reasoning_token::is_token;
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
+use crate::chat::sealed_reasoning_state::is_token;
 use crate::clients::unsupported_fields::{Losses, ToolList};
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;

@@ -2,8 +2,8 @@
 
 use super::shared::{CallIds, add_cache_mark, has_token, may_have_tokens, mentions, needs_cache_marks};
 use crate::clients::anthropic::messages::BILLING_LINE;
-use crate::fit::context::Fit;
 use crate::fit::params::forces_tool;
+use crate::fit::target_and_dropped_fields::Fit;
 use crate::fit::thinking::{Mode, Thinking, effort_name, effort_named};
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;

@@ -4,9 +4,9 @@ use super::shared::{
     CallIds, add_cache_mark, effort, has_token, may_have_tokens, mentions, needs_cache_marks,
 };
 use crate::chat::request::splice_model_and_limit::OutputLimitField;
-use crate::fit::context::Fit;
 use crate::fit::params::forces_tool;
 use crate::fit::reasoning_history::unsigned_detail;
+use crate::fit::target_and_dropped_fields::Fit;
 use crate::fit::thinking::Mode;
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;

@@ -1,7 +1,7 @@
 //! Fits a Gemini API request to a provider of the same API.
 
 use super::shared::{has_token, may_have_tokens};
-use crate::fit::context::Fit;
+use crate::fit::target_and_dropped_fields::Fit;
 use crate::fit::thinking::{Mode, Thinking, effort_name, effort_named};
 use crate::providers::gemini::thought_signature::UNSIGNED;
 use crate::wire::editable_json::Json;

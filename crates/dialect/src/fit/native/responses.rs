@@ -1,8 +1,8 @@
 //! Fits a Responses API request to a provider of the same API.
 
 use super::shared::{effort, has_token, may_have_tokens};
-use crate::fit::context::Fit;
 use crate::fit::params::forces_tool;
+use crate::fit::target_and_dropped_fields::Fit;
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 

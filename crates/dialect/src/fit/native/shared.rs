@@ -1,9 +1,9 @@
 //! The edits that requests of several APIs need alike.
 
-use crate::chat::reasoning_token::{PREFIX, is_token};
+use crate::chat::sealed_reasoning_state::{PREFIX, is_token};
 use crate::fit::cache_marks::MARK;
-use crate::fit::context::Fit;
 use crate::fit::identifiers::{self, Identifiers};
+use crate::fit::target_and_dropped_fields::Fit;
 use crate::fit::thinking::Thinking;
 use crate::wire::editable_json::Json;
 use memchr::memmem;

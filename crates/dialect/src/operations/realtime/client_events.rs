@@ -3,7 +3,7 @@
 use super::EventHeader;
 use super::audio_input_settings::{audio_input, disable_auto_response};
 use super::session_state::{Conversation, ResponseRequest, UnboundedPolicy};
-use crate::chat::request::unbounded_cost::Unbounded;
+use crate::chat::request::unbounded_cost_reason::Unbounded;
 use crate::wire::json_scan::nests_too_deep;
 use crate::wire::request_error::InvalidRequest;
 use quorate_domain::Tokens;

@@ -1,6 +1,6 @@
 //! Decodes Bedrock's errors, in a response body or a stream, into OpenAI's error format.
 
-use crate::wire::error_body::{ErrorBody, ErrorKind};
+use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use bytes::Bytes;
 use serde::Deserialize;
 

@@ -6,7 +6,7 @@ use super::usage::{ServiceTier, Usage};
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event_error};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::aws_event_stream::Message;
-use crate::wire::error_body::{ErrorBody, ErrorKind};
+use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use crate::wire::sse::{write_json_event, write_keep_alive};
 use serde::Deserialize;
 

@@ -1,7 +1,7 @@
 //! Decodes Cohere's errors and failed generations into OpenAI's error format.
 
 use crate::chat::response::usage_builder::UsageBuilder;
-use crate::wire::error_body::{ErrorBody, ErrorKind};
+use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 

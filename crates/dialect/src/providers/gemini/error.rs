@@ -1,7 +1,7 @@
 //! Decodes Google's errors, in a response body or a stream, into OpenAI's error format.
 
 use crate::chat::response::error_classification::ErrorHints;
-use crate::wire::error_body::{ErrorBody, ErrorKind};
+use crate::wire::openai_error_body::{ErrorBody, ErrorKind};
 use bytes::Bytes;
 use serde::Deserialize;
 use std::time::Duration;

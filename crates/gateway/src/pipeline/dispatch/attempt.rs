@@ -1,7 +1,7 @@
 //! Makes one attempt at one target.
 
 use super::embed_in_parts::{embed_in_parts, parts_for};
-use super::hedge_model_lock::ModelLock;
+use super::hedge_leg_coordination::ModelLock;
 use super::reserve_and_send::send;
 use super::resolve_target::{begin_attempt, resolve_target};
 use super::state::DispatchState;

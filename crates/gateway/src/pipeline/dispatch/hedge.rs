@@ -4,7 +4,7 @@
 //! background like any other abandoned request.
 
 use super::failover::try_targets;
-use super::hedge_model_lock::HedgeLeg;
+use super::hedge_leg_coordination::HedgeLeg;
 use super::state::DispatchState;
 use crate::drain::detach;
 use crate::error::{discourage_retry, discourages_retry};

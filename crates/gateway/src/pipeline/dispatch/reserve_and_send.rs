@@ -1,7 +1,7 @@
 //! Sends one request to a chosen target: reserves, calls the provider, and records the result.
 
-use super::choose_credential::reserve_with_any_credential;
 use super::read_response::receive;
+use super::reserve_with_any_credential::reserve_with_any_credential;
 use super::settle_failure;
 use super::state::DispatchState;
 use crate::admission::SendGuard;

@@ -1,6 +1,6 @@
 //! The state that the attempts of one request share.
 
-use super::hedge_model_lock::HedgeLeg;
+use super::hedge_leg_coordination::HedgeLeg;
 use crate::pipeline::services::Services;
 use crate::request::{Admitted, Client, Exchange};
 use crate::targets::Target;

@@ -2,7 +2,7 @@
 
 use super::scan_state::Scan;
 use crate::api::client_api::ClientApi;
-use crate::chat::request::image_url_kind::is_image_url;
+use crate::chat::request::image_url_media_type::is_image_url;
 use crate::wire::google_field_names::{google_values, is_google_name};
 use crate::wire::json_scan::borrowed_value::Node;
 

@@ -1,8 +1,8 @@
 //! The billable features that a scan of a request has found so far.
 
-use super::hosted_tools::HostedUse;
+use super::hosted_tool_types::HostedUse;
 use crate::api::client_api::ClientApi;
-use crate::chat::request::unbounded_cost::Unbounded;
+use crate::chat::request::unbounded_cost_reason::Unbounded;
 use quorate_domain::InferenceRegion;
 use std::ops::Range;
 

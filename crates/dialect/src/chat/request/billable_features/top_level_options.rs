@@ -2,10 +2,10 @@
 //!
 //! A vendor's own field counts at every provider, since operators often declare a server without its vendor.
 
-use super::hosted_tools::HostedTool;
+use super::hosted_tool_types::HostedTool;
 use super::scan_state::{Scan, shortened};
 use crate::api::client_api::ClientApi;
-use crate::chat::request::unbounded_cost::Unbounded;
+use crate::chat::request::unbounded_cost_reason::Unbounded;
 use crate::wire::google_field_names::{google_values, is_google_name};
 use crate::wire::json_scan::borrowed_value::Node;
 use quorate_domain::{InferenceRegion, ServiceTier};

@@ -1,15 +1,15 @@
 //! Earlier public names, kept so that dependent code still compiles.
 
 use crate::detect_new_end_user::NewEndUser;
+use crate::journal_and_sync_task::FundsWorker;
 use crate::reserve_and_settle::Funds;
-use crate::worker::FundsWorker;
 use quorate_domain::Subject;
 use quorate_wallet::Charge;
 
 #[doc(hidden)]
 pub use crate::detect_new_end_user::NewEndUser as Unmet;
 #[doc(hidden)]
-pub use crate::worker::FundsWorker as Treasurer;
+pub use crate::journal_and_sync_task::FundsWorker as Treasurer;
 
 impl Funds {
     /// Forwards to [`Funds::worker`].

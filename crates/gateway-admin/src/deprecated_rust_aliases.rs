@@ -10,7 +10,7 @@ use std::sync::Arc;
 #[doc(hidden)]
 pub use crate::budgets::parse_definition::BudgetDefinition as Wanted;
 #[doc(hidden)]
-pub use crate::catalog::provider_presets::deserialize_providers as providers;
+pub use crate::catalog::resolve_provider_definition::deserialize_providers as providers;
 
 impl Admin {
     /// Calls [`Admin::attach_request_path`].

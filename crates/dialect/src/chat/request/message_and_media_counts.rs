@@ -1,6 +1,6 @@
 //! Counts a request's messages and tools, and the images, audio clips and files in them.
 
-use super::image_url_kind::is_image_url;
+use super::image_url_media_type::is_image_url;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;

@@ -1,17 +1,17 @@
 //! Encodes a request for a dialect alone, without a vendor, overrides or a key for reasoning tokens.
 //!
-//! The gateway does so for every operation but chat, for which it has `prepare_request`.
+//! The gateway does so for every operation but chat, for which it has `build_target_request`.
 
+use super::build_target_request::translate;
 use super::native_or_translated::NativeRequest;
-use super::prepare_request::translate;
 use super::target_model::TargetModel;
 use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
 use crate::api::provider_api::ProviderApi;
-use crate::chat::reasoning_token::ReasoningKey;
 use crate::chat::request::ChatRequest;
 use crate::chat::request::splice_model_and_limit::{OutputLimitField, Rewrite};
+use crate::chat::sealed_reasoning_state::ReasoningKey;
 use crate::clients::completions;
 use crate::fit::translated::Search;
 use crate::providers::{bedrock, cohere, gemini};

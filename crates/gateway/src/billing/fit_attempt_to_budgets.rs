@@ -4,7 +4,7 @@
 
 use super::cost_bound::Size;
 use super::learned_usage_estimates::Estimates;
-use super::reservation_share::{Room, SHARED_OUTPUT_MIN, largest};
+use super::per_request_budget_share::{Room, SHARED_OUTPUT_MIN, largest};
 use super::token_counter::{CountTimeout, TokenCounter};
 use super::{provider_budget_lookup, provider_token_count};
 use crate::admission::Keys;

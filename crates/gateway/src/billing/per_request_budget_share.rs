@@ -2,7 +2,7 @@
 //! out.
 //!
 //! Coding agents allow 128,000 output tokens and use a few hundred. Reserving that limit takes most of a
-//! small budget, so the limit is lowered to a share of what is left. This module is pure; `size_attempt`
+//! small budget, so the limit is lowered to a share of what is left. This module is pure; `fit_attempt_to_budgets`
 //! applies it.
 
 use quorate_domain::Tokens;

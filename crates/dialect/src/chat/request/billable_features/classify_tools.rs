@@ -1,9 +1,9 @@
 //! Classifies tools by who runs them, and finds how often a provider may call its own.
 
-use super::hosted_tools::{Calls, HostedTool, HostedUse};
+use super::hosted_tool_types::{Calls, HostedTool, HostedUse};
 use super::scan_state::{Scan, shortened};
 use crate::api::client_api::ClientApi;
-use crate::chat::request::unbounded_cost::Unbounded;
+use crate::chat::request::unbounded_cost_reason::Unbounded;
 use crate::wire::google_field_names::is_google_name;
 use crate::wire::json_scan::borrowed_value::Node;
 
