@@ -116,7 +116,7 @@ def test_a_retry_resumes_at_the_part_that_failed(cluster, scripted):
 
 
 def test_a_fallback_embeds_everything_again_and_both_bills_are_charged(cluster, scripted):
-    admin, first, second = cluster.admin, scripted(failures={2: 503}), scripted(mark=1)
+    admin, first, second = cluster.admin, scripted(failures=dict.fromkeys(range(2, 20), 503)), scripted(mark=1)
     models = [declare(admin, "first", first.url, request_rules=TWO_AT_ONCE), declare(admin, "second", second.url)]
     admin.route("fallback", *models)
     key = admin.key(budgets=[{"unit": "tokens", "limit": 10_000}])
@@ -147,3 +147,30 @@ def test_nothing_is_sent_if_the_budget_covers_only_some_parts(cluster, scripted)
 
     assert refused.value.response.headers["x-quorate-error-source"] == "gateway"
     assert (refused.value.status_code, provider.received) == (429, [])
+
+
+def test_a_fallback_routes_budget_of_requests_still_counts_the_request(cluster, scripted):
+    admin, first, second = cluster.admin, scripted(failures={2: 404}), scripted(mark=1)
+    admin.route("begun", declare(admin, "begun", first.url, request_rules=TWO_AT_ONCE))
+    admin.route("limited", declare(admin, "limited", second.url))
+    key = admin.key()
+    limit = {"subject": f"key:{key['id']}/model:limited", "unit": "requests", "limit": 10}
+    budget = admin.made_known(admin.call("POST", "/budgets", limit))
+
+    cluster.nodes[0].sdk(key).embeddings.create(model="begun", input=TEXTS, extra_body={"models": ["limited"]})
+
+    assert (len(first.received), inputs(second)) == (2, [TEXTS])
+    eventually(lambda: admin.explain(budget)["used"] == 1, what="one request on the fallback route")
+
+
+def test_a_response_that_would_be_too_large_ends_the_request_after_one_part(cluster):
+    provider = ScriptedProvider(lambda _: (200, {"data": [{"embedding": "A" * 100_000}]}))
+    admin = cluster.admin
+    admin.route("large", declare(admin, "large", provider.url, request_rules={"embedding_inputs_max": 1}))
+    try:
+        with pytest.raises(openai.BadRequestError) as refused:
+            cluster.nodes[0].sdk(admin.key()).embeddings.create(model="large", input=["a"] * 1_000)
+    finally:
+        provider.stop()
+
+    assert (refused.value.code, refused.value.param, len(provider.received)) == ("unsupported_parameter", "input", 1)

@@ -86,9 +86,9 @@ fn request_rules(text: &str) -> Result<Value, String> {
     if text == "-" {
         return Ok(json!("-"));
     }
-    let rules: quorate_domain::RequestRules =
-        serde_json::from_str(text).map_err(|error| error.to_string())?;
-    Ok(json!(rules))
+    serde_json::from_str::<quorate_domain::RequestRules>(text).map_err(|error| error.to_string())?;
+    // The text keeps its nulls, each of which removes one rule.
+    serde_json::from_str(text).map_err(|error| error.to_string())
 }
 
 /// What was given of a list; `none` alone is an empty one, and `-` alone takes it away.

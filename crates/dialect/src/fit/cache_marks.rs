@@ -1,6 +1,7 @@
 //! Removes cache marks for a model that has none, or adds them on a route that asks for it.
 
 use super::target_and_dropped_fields::Fit;
+use crate::api::provider_api::ProviderApi;
 use crate::chat::request::decode_content_parts::Part;
 use crate::chat::request::full_decode::{ParsedRequest, Turn};
 
@@ -22,9 +23,12 @@ impl Fit<'_> {
                 call.cache = call.cache.filter(|_| takes_marks);
             }
         }
-        if !takes_marks {
+        // On Bedrock, only Claude takes a mark among the tools.
+        if !takes_marks || (self.api == ProviderApi::Bedrock && !self.is_claude) {
             request.tools.iter_mut().for_each(|tool| tool.cache = None);
             self.ignore_if(in_tools, "tools.cache_control");
+        }
+        if !takes_marks {
             self.ignore_if(in_messages, "messages.content.cache_control");
         } else if self.adds_cache_marks && !in_tools && !in_messages {
             // The system prompt, which follows the tools, is shared between conversations.

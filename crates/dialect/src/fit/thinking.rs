@@ -151,6 +151,13 @@ impl Fit<'_> {
         limit: Option<u64>,
         is_forced: bool,
     ) -> Thinking {
+        let never_thinks = || self.rules.get(|rules| rules.thinking.as_deref()).is_some_and(<[_]>::is_empty);
+        if self.api == ProviderApi::Cohere && never_thinks() {
+            let is_on = Mode::of(request.remove("thinking").as_mut()).is_on();
+            let effort = request.remove("reasoning_effort");
+            self.ignore_if(is_on, "thinking");
+            self.ignore_if(effort.is_some_and(|effort| effort.raw() != r#""none""#), "reasoning_effort");
+        }
         // The encoder reads or reports the fields itself.
         if self.api == ProviderApi::Cohere || (self.api == ProviderApi::Bedrock && !self.is_claude) {
             return Thinking::default();

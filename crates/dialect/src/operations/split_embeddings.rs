@@ -52,13 +52,14 @@ struct Usage {
 
 impl SplitEmbeddings {
     /// Splits the list in `field`. Returns `None` if it fits one request, needs too many, or is the tokens of a
-    /// single input.
+    /// single input. Inputs of mixed kinds are not split either: a target might take only the first parts.
     pub(crate) fn of_list(body: &Bytes, field: &str, inputs_per_part: usize) -> Option<Self> {
         let inputs_max = inputs_per_part.saturating_mul(PARTS_MAX);
         let items = Node::of(body).get(field)?.items().take(inputs_max.saturating_add(1));
         let inputs: Vec<_> =
             items.map(|item| item.count().is_none().then(|| item.span(body))).collect::<Option<_>>()?;
-        (inputs_per_part < inputs.len() && inputs.len() <= inputs_max).then(|| Self {
+        let is_one_kind = inputs.iter().all(|input| body[input.start] == body[inputs[0].start]);
+        (is_one_kind && inputs_per_part < inputs.len() && inputs.len() <= inputs_max).then(|| Self {
             body: body.clone(),
             inputs,
             inputs_per_part,
@@ -81,10 +82,10 @@ impl SplitEmbeddings {
         self.n_embedded == self.inputs.len()
     }
 
-    /// Returns the size of the vectors received so far, in bytes.
+    /// Returns the size of the whole response in bytes, projected from the vectors received so far.
     #[must_use]
-    pub const fn response_len(&self) -> usize {
-        self.data.len()
+    pub fn projected_len(&self) -> usize {
+        self.data.len().checked_div(self.n_embedded).unwrap_or(0).saturating_mul(self.inputs.len())
     }
 
     fn next_inputs(&self) -> &[Range<usize>] {
@@ -145,12 +146,12 @@ mod tests {
 
     #[test]
     fn parts_keep_the_other_fields_and_vectors_keep_the_order_of_their_inputs() {
-        let mut parts = split(r#"[ "a,", ["]"] , [1,2] ]"#, 2).unwrap();
-        assert_eq!(parts.next_request(), r#"{"model":"e","input":[ "a,", ["]"] ],"dimensions":2}"#);
+        let mut parts = split(r#"[ "a,", "]" , "c" ]"#, 2).unwrap();
+        assert_eq!(parts.next_request(), r#"{"model":"e","input":[ "a,", "]" ],"dimensions":2}"#);
         let reversed = r#"{"data":[{"index":1,"embedding":[1.0]},{"index":0,"embedding":[0]}],"usage":{"prompt_tokens":3}}"#;
         parts.add_response(reversed.as_bytes()).unwrap();
         assert!(!parts.is_complete());
-        assert_eq!(parts.next_request(), r#"{"model":"e","input":[ [1,2] ],"dimensions":2}"#);
+        assert_eq!(parts.next_request(), r#"{"model":"e","input":[ "c" ],"dimensions":2}"#);
         parts
             .add_response(br#"{"data":[{"embedding":"AA=="}],"model":"e","usage":{"total_tokens":2}}"#)
             .unwrap();
@@ -195,6 +196,8 @@ mod tests {
         assert!(split(&texts(2), 2).is_none());
         assert!(split(&texts(2), 0).is_none());
         assert!(split(r#""one text""#, 1).is_none());
+        assert!(split("[[1],[2]]", 1).is_some());
+        assert!(split(r#"["a",[2]]"#, 1).is_none());
         assert!(split("[1,2,3]", 1).is_none(), "these are the tokens of one input");
     }
 }

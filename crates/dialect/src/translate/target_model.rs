@@ -84,8 +84,12 @@ impl<'a> TargetModel<'a> {
     #[must_use]
     pub fn split_embed_content(&self, request: &EmbedContent) -> Option<SplitEmbeddings> {
         let is_vertex = self.vendor.is_some_and(|vendor| vendor.paths == PathStyle::Predict);
-        (self.dialect != Dialect::Gemini || is_vertex)
-            .then(|| self.split_list(request.batch()?, "requests"))?
+        if self.dialect == Dialect::Gemini && !is_vertex {
+            return None;
+        }
+        // An entry that cannot be translated skips the target before any part is paid for.
+        let split = self.split_list(request.batch()?, "requests")?;
+        request.upstream_body(self.name, self.dialect).is_ok().then_some(split)
     }
 
     fn split_list(&self, body: &Bytes, field: &str) -> Option<SplitEmbeddings> {

@@ -3,7 +3,7 @@
 use super::concurrency_permits::Permits;
 use http::HeaderMap;
 use quorate_catalog::{ApiKey, Claim};
-use quorate_domain::{Secret, Unit};
+use quorate_domain::{BudgetId, Secret, Unit};
 use quorate_wallet::Charge;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -24,8 +24,8 @@ pub struct Payer {
     pub permits: Permits,
     /// Whether the request is a shadow, which none of the client's budgets pays for.
     pub is_shadow: bool,
-    /// Whether the request is sent in parts, and its budgets of requests have counted it already.
-    pub is_counted: bool,
+    /// The budgets of requests that have counted an earlier part of this request.
+    counted: Vec<BudgetId>,
 }
 
 impl Payer {
@@ -40,7 +40,7 @@ impl Payer {
             budgets,
             permits: Permits::default(),
             is_shadow: false,
-            is_counted: false,
+            counted: Vec::new(),
         }
     }
 
@@ -48,9 +48,19 @@ impl Payer {
     /// those that have counted the request.
     pub(crate) fn budgets_to_reserve(&self) -> Cow<'_, [Charge]> {
         let mut budgets = self.permits.not_held(&self.budgets);
-        if self.is_counted {
-            budgets.to_mut().retain(|charge| charge.unit != Unit::Requests);
+        if !self.counted.is_empty() {
+            budgets.to_mut().retain(|charge| !self.counted.contains(&charge.budget));
         }
         budgets
+    }
+
+    /// Records that the current budgets of requests have counted the request, so that its further parts are free
+    /// there.
+    pub(crate) fn mark_counted(&mut self) {
+        for charge in self.budgets.iter().filter(|charge| charge.unit == Unit::Requests) {
+            if !self.counted.contains(&charge.budget) {
+                self.counted.push(charge.budget);
+            }
+        }
     }
 }

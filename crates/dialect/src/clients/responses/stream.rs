@@ -340,6 +340,10 @@ impl Encoder {
     }
 
     fn close(&mut self, out: &mut Vec<u8>) {
+        self.close_as(Status::Complete, out);
+    }
+
+    fn close_as(&mut self, status: Status, out: &mut Vec<u8>) {
         let Some(mut open) = self.open.take() else { return };
         match &open.kind {
             ItemKind::Call { tool, .. } if tool.call_form == CallForm::Custom => {
@@ -353,7 +357,7 @@ impl Encoder {
                 self.end_text(&mut open, out);
             }
         }
-        let item = open.item(open.part().into_iter().collect(), Status::Complete);
+        let item = open.item(open.part().into_iter().collect(), status);
         self.emit_item("response.output_item.done", &item, out);
         self.output.push(item);
     }
@@ -395,7 +399,8 @@ impl Encoder {
         for fragment in self.sequence.end()? {
             self.encode_fragment(fragment, out);
         }
-        self.close(out);
+        // A client must not run a call whose arguments were cut off.
+        self.close_as(if self.status == Status::InProgress { Status::Complete } else { self.status }, out);
         self.stage = Stage::Finished;
         match self.status {
             Status::InProgress | Status::Complete => {

@@ -85,7 +85,12 @@ impl<'a> Messages<'a> {
             Turn::User(parts) => (Role::User, self.blocks(parts)?),
             Turn::Assistant(Assistant { reasoning, parts, calls }) => {
                 let mut blocks: Vec<_> = reasoning.blocks.iter().map(|raw| encode_thought(raw)).collect();
-                blocks.extend(self.blocks(parts)?);
+                let mut content = self.blocks(parts)?;
+                // Bedrock rejects a cache point that follows reasoning, as one on a blank text would.
+                let n_misplaced =
+                    content.iter().take_while(|it| !blocks.is_empty() && it.is_cache_point()).count();
+                let misplaced = content.drain(..n_misplaced).next();
+                blocks.extend(content);
                 for Call { id, tool, arguments, cache } in calls {
                     blocks.push(Block::ToolUse(ToolUse {
                         tool_use_id: id,
@@ -93,6 +98,13 @@ impl<'a> Messages<'a> {
                         input: arguments,
                     }));
                     blocks.extend(cache.map(CachePoint::of).map(Block::CachePoint));
+                }
+                match blocks.last() {
+                    Some(Block::ReasoningContent(_)) if misplaced.is_some() => {
+                        self.ignored.insert("messages.content.cache_control");
+                    }
+                    Some(Block::CachePoint(_)) => {}
+                    _ => blocks.extend(misplaced),
                 }
                 (Role::Assistant, blocks)
             }
@@ -119,9 +131,12 @@ impl<'a> Messages<'a> {
         parts: Vec<Part<'a>>,
         status: Option<Status>,
     ) -> Result<Vec<Block<'a>>, Untranslatable> {
-        let is_cache_point = |block: &Block<'_>| matches!(block, Block::CachePoint(_));
-        let (cache_points, content): (Vec<_>, Vec<_>) =
-            self.blocks(parts)?.into_iter().partition(is_cache_point);
+        let (cache_points, mut content): (Vec<_>, Vec<_>) =
+            self.blocks(parts)?.into_iter().partition(Block::is_cache_point);
+        if status.is_some() && content.is_empty() {
+            // Bedrock rejects an error without content.
+            content.push(Block::Text("Error".to_owned().into()));
+        }
         let result = Block::ToolResult(ToolResult { tool_use_id: call, content, status });
         Ok([result].into_iter().chain(cache_points.into_iter().take(1)).collect())
     }
@@ -141,7 +156,7 @@ impl<'a> Messages<'a> {
                     blocks.push(Block::Audio(Media::of(source, "messages.content.input_audio")?));
                 }
                 Part::File { source, name } => {
-                    let mut document = Media::of(source, "messages.content.file")?;
+                    let mut document = Media::document(source)?;
                     document.name = Some(self.document_name(name.as_deref().unwrap_or_default()));
                     blocks.push(Block::Document(document));
                 }
@@ -173,6 +188,12 @@ pub(super) enum Block<'a> {
     ToolResult(ToolResult<'a>),
     ReasoningContent(Reasoning),
     CachePoint(CachePoint),
+}
+
+impl Block<'_> {
+    const fn is_cache_point(&self) -> bool {
+        matches!(self, Self::CachePoint(_))
+    }
 }
 
 /// An image, an audio clip or a document.
@@ -269,6 +290,9 @@ const FORMATS: [(&str, &str); 11] = [
     ("application/csv", "csv"),
 ];
 
+/// The values of `DocumentFormat` in the Converse API.
+const DOCUMENT_FORMATS: [&str; 9] = ["pdf", "csv", "doc", "docx", "xls", "xlsx", "html", "txt", "md"];
+
 impl<'a> Media<'a> {
     /// Converts inline media.
     ///
@@ -282,6 +306,21 @@ impl<'a> Media<'a> {
             Source::Url(_) => return Err(Untranslatable::Unsupported { field }),
         };
         Ok(Self { format, name: None, source })
+    }
+
+    /// Converts an inline file. Text of a format that Bedrock does not know, such as JSON, is plain text.
+    ///
+    /// # Errors
+    /// The source is a URL, or has another format.
+    fn document(source: Source<'a>) -> Result<Self, Untranslatable> {
+        const FIELD: &str = "messages.content.file";
+        let is_known = matches!(&source, Source::Inline { media_type, .. }
+            if DOCUMENT_FORMATS.contains(&&*format_of(Cow::Borrowed(media_type))));
+        if is_known {
+            return Self::of(source, FIELD);
+        }
+        source.as_text().ok_or(Untranslatable::Unsupported { field: FIELD })?;
+        Ok(Self { format: "txt".into(), ..Self::of(source, FIELD)? })
     }
 }
 

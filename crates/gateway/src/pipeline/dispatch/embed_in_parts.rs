@@ -6,7 +6,6 @@
 use super::read_response::RESPONSE_BYTES_MAX;
 use super::reserve_and_send::send;
 use super::resolve_target::{begin_attempt, resolve_target};
-use super::settle_failure::invalid_response;
 use super::state::{DispatchState, EmbeddingParts};
 use crate::error::RequestError;
 use crate::pipeline::provider_response::ProviderResponse;
@@ -16,11 +15,16 @@ use axum::response::Response;
 use bytes::Bytes;
 use quorate_dialect::chat::read_response;
 use quorate_dialect::operations::{NonChatRequest, SplitEmbeddings};
-use quorate_dialect::{EmbedContent, EmbedMethod, Operation};
+use quorate_dialect::{EmbedContent, EmbedMethod, Operation, Untranslatable};
 use quorate_routing::Cause;
 use std::mem::replace;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// The pauses before the retries of one part, unless the provider asks for another.
+const BACKOFFS: [Duration; 3] = [Duration::from_millis(250), Duration::from_secs(1), Duration::from_secs(2)];
+/// The longest pause before a retry.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Returns the parts in which the request goes to this target, if it needs several.
 ///
@@ -64,31 +68,68 @@ pub(super) async fn embed_in_parts(
 /// Returns the status and headers of the last part's response.
 async fn send_remaining(
     state: &mut DispatchState<'_>,
-    (index, mut target): (usize, Target),
+    (index, target): (usize, Target),
     parts: &mut EmbeddingParts,
-    mut capacity_wait: Duration,
+    capacity_wait: Duration,
 ) -> Result<Response<()>, FailedAttempt> {
     if !parts.split.has_started() {
         state.services.reserver.check_affordable(state.request, &target, state.client).await?;
     }
-    loop {
-        if parts.split.response_len() > RESPONSE_BYTES_MAX || !parts.are_for(&target) {
-            return Err(invalid_response(&target, Cause::Unsuited, Charged::NOTHING));
+    let provider = target.provider.name().to_string();
+    let mut head = send_next(state, target, &mut parts.split, capacity_wait).await?;
+    while !parts.split.is_complete() {
+        if parts.split.projected_len() > RESPONSE_BYTES_MAX {
+            let source = Untranslatable::Unsupported { field: "input" };
+            return Err(RequestError::UnsupportedParameter { provider, source }.into());
         }
-        let head = send_next(state, target, &mut parts.split, capacity_wait).await?;
-        if parts.split.is_complete() {
-            return Ok(head);
-        }
-        // The parts together are one attempt, with any of the provider's credentials.
+        // The parts together are one attempt.
         state.exchange.attempts.pop();
-        state.exchange.credentials.pop();
-        if state.client.is_gone() {
+        head = send_with_retries(state, index, parts).await?;
+    }
+    Ok(head)
+}
+
+/// Sends a part after the first. Giving up would waste what was paid, so it waits out brief failures.
+async fn send_with_retries(
+    state: &mut DispatchState<'_>,
+    index: usize,
+    parts: &mut EmbeddingParts,
+) -> Result<Response<()>, FailedAttempt> {
+    let mut backoffs = BACKOFFS.into_iter();
+    loop {
+        // A client with an idempotency key comes back for the response.
+        if state.client.is_gone() && state.request.idempotency_key.is_none() {
             return Err(FailedAttempt::Abandoned { charged: Charged::NOTHING });
         }
-        // Moving on to another model would now waste what was paid.
-        capacity_wait = capacity_wait.max(state.request.options.budget_wait);
-        target = resolve_target(state, index).await?;
-        begin_attempt(state, &mut target).map_err(FailedAttempt::HeldBack)?;
+        let mut target = resolve_target(state, index).await?;
+        if !parts.are_for(&target) {
+            // An operator has changed the model meanwhile.
+            return Err(FailedAttempt::skipped(Cause::Unusable, RequestError::NoUsableProvider));
+        }
+        // Each part may use any of the provider's credentials.
+        state.exchange.credentials.pop();
+        let sent = match begin_attempt(state, &mut target) {
+            Ok(()) => send_next(state, target, &mut parts.split, state.request.options.budget_wait).await,
+            Err(cooldown) => Err(FailedAttempt::HeldBack(cooldown)),
+        };
+        let pause = sent.as_ref().err().and_then(|failed| pause_after(failed, backoffs.next()?));
+        let Some(pause) = pause.filter(|pause| *pause <= PAUSE_MAX.min(state.exchange.time_left())) else {
+            return sent;
+        };
+        tokio::time::sleep(pause).await;
+        state.exchange.skip_wait();
+    }
+}
+
+/// Returns how long to wait before a part is sent again, if its failure was free and may pass.
+fn pause_after(failed: &FailedAttempt, backoff: Duration) -> Option<Duration> {
+    match failed {
+        FailedAttempt::HeldBack(cooldown) => Some(cooldown.left.max(backoff)),
+        FailedAttempt::Target { failure, charged, .. } => {
+            let may_pass = matches!(failure.cause, Cause::Connect | Cause::Status(429 | 500..=599));
+            (may_pass && *charged == Charged::NOTHING).then(|| failure.retry_after.unwrap_or(backoff))
+        }
+        FailedAttempt::TakenByOtherLeg | FailedAttempt::Rejected(_) | FailedAttempt::Abandoned { .. } => None,
     }
 }
 
@@ -114,7 +155,7 @@ async fn send_next(
     (state.request.inference, state.request.native_call) = whole;
 
     let response = response?;
-    state.request.payer.is_counted = true;
+    state.request.payer.mark_counted();
     let ProviderResponse::Buffered(response) = response else { return Err(invalid()) };
     let (head, body) = response.into_parts();
     let body = axum::body::to_bytes(body, RESPONSE_BYTES_MAX).await.map_err(|_| invalid())?;
