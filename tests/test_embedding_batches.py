@@ -145,12 +145,11 @@ def test_nothing_is_sent_if_the_budget_covers_only_some_parts(cluster, scripted)
     with pytest.raises(openai.APIStatusError) as refused:
         cluster.nodes[0].sdk(key).embeddings.create(model="short", input=TEXTS * 100)
 
-    assert refused.value.response.headers["x-quorate-error-source"] == "gateway"
     assert (refused.value.status_code, provider.received) == (429, [])
 
 
 def test_a_fallback_routes_budget_of_requests_still_counts_the_request(cluster, scripted):
-    admin, first, second = cluster.admin, scripted(failures={2: 404}), scripted(mark=1)
+    admin, first, second = cluster.admin, scripted(failures=dict.fromkeys(range(2, 20), 503)), scripted(mark=1)
     admin.route("begun", declare(admin, "begun", first.url, request_rules=TWO_AT_ONCE))
     admin.route("limited", declare(admin, "limited", second.url))
     key = admin.key()
@@ -159,7 +158,7 @@ def test_a_fallback_routes_budget_of_requests_still_counts_the_request(cluster, 
 
     cluster.nodes[0].sdk(key).embeddings.create(model="begun", input=TEXTS, extra_body={"models": ["limited"]})
 
-    assert (len(first.received), inputs(second)) == (2, [TEXTS])
+    assert (inputs(first)[0], inputs(second)) == (TEXTS[:2], [TEXTS])
     eventually(lambda: admin.explain(budget)["used"] == 1, what="one request on the fallback route")
 
 

@@ -1,6 +1,7 @@
 //! Turns the call of the tool that stands in for a response's schema back into the response's text.
 
 use crate::wire::editable_json::Json;
+use std::mem;
 
 /// The state of one choice of a response.
 #[derive(Debug, Default)]
@@ -8,13 +9,23 @@ pub(super) struct AnswerCall {
     /// The indexes of the answer tool's calls. Only the first becomes text: two would not be valid JSON.
     answers: Vec<usize>,
     has_other_calls: bool,
+    /// The model's own text. It would spoil the answer's JSON, so the client gets it only if no answer comes.
+    held_text: String,
 }
 
 impl AnswerCall {
     /// Rewrites a buffered choice, or the next chunk's. `field` is `message` or `delta`.
     pub(super) fn rewrite(&mut self, choice: &mut Json<'_>, field: &str, tool: &str) {
+        let is_last = field == "message" || choice.get("finish_reason").is_some();
         if let Some(message) = choice.get(field) {
+            if let Some(text) = message.text_at("content").filter(|text| !text.is_empty()) {
+                self.held_text.push_str(&text);
+                message.set("content", Json::string(""));
+            }
             self.move_arguments(message, tool);
+            if is_last && self.answers.is_empty() && !self.held_text.is_empty() {
+                message.set("content", Json::string(&mem::take(&mut self.held_text)));
+            }
         }
         if !self.has_other_calls && choice.is("finish_reason", "tool_calls") {
             choice.set("finish_reason", Json::string("stop"));
@@ -76,6 +87,16 @@ mod tests {
             rewrite(&mut AnswerCall::default(), "message", &choice),
             json!({"message": {"content": r#"{"a":1}"#}, "finish_reason": "stop"})
         );
+    }
+
+    #[test]
+    fn other_text_reaches_the_client_only_without_an_answer() {
+        for (last, text) in [(json!({"tool_calls": [call("answer", "{}")]}), "{}"), (json!({}), "Sorry")] {
+            let mut state = AnswerCall::default();
+            let first = rewrite(&mut state, "delta", &json!({"delta": {"content": "Sorry"}}));
+            let last = rewrite(&mut state, "delta", &json!({"delta": last, "finish_reason": "stop"}));
+            assert_eq!([&first["delta"]["content"], &last["delta"]["content"]], ["", text]);
+        }
     }
 
     #[test]

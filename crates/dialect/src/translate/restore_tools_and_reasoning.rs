@@ -85,8 +85,10 @@ impl Restorer {
 
     /// Restores one event of a stream, and appends it to `out`.
     pub(super) fn event(&mut self, event: &[u8], out: &mut Vec<u8>) {
-        let is_plain =
-            self.has_begun && self.pending.is_none() && !MARKERS.iter().any(|it| it.find(event).is_some());
+        let is_plain = self.has_begun
+            && self.pending.is_none()
+            && self.translation.answer_tool.is_none()
+            && !MARKERS.iter().any(|it| it.find(event).is_some());
         let data = if is_plain { None } else { Event::read(event).data };
         match data.and_then(|data| self.restore(&data, "delta")) {
             Some(restored) => write_json_event(&restored, out),
