@@ -8,6 +8,7 @@ import agent_programs
 import pytest
 from loopback_server import Balancer
 
+from support.scripted import ScriptedProvider
 from support.strict_vendors import SIGNING, TARGETS, assert_charged, assert_reasoning_returned, budgeted_key
 
 pytestmark = pytest.mark.timeout(agent_programs.RUN_S + 120)
@@ -138,3 +139,19 @@ def test_an_agent_finishes_a_tool_loop_with_a_fallback_and_back(cluster, finish_
 
     assert (set(usual.served), set(fallback.served)) == ({0, 2, 3}, {1})
     assert_reasoning_returned(first, usual.served[3], returned_turns(agent, first, 2))
+
+
+@pytest.mark.campaign
+def test_codex_recognises_another_vendors_context_overflow(cluster, tmp_path):
+    error = {"type": "invalid_request_error", "message": "prompt is too long: 210000 tokens > 200000 maximum"}
+    claude = ScriptedProvider(lambda _: (400, {"type": "error", "error": error}))
+    (route,), workspace = AGENTS["codex"].routes, tmp_path / "workspace"
+    workspace.mkdir()
+    cluster.admin.route(route, TARGETS["anthropic"].declare(cluster.admin, claude.url))
+    try:
+        _, printed = agent_programs.run(agent_programs.codex, cluster.nodes[0].client_url, cluster.admin.key(), workspace)
+    finally:
+        cluster.admin.call("DELETE", f"/routes/{route}")
+        claude.stop()
+
+    assert "ran out of room in the model's context window" in printed

@@ -1,19 +1,14 @@
 """A real llama-server spends a token budget to its end through three nodes, and never more than that."""
 
-import os
-import re
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import httpx
 import pytest
 
-from support.processes import Process, free_ports
+from support.llama import llama_server, own_usage
 from support.wait import eventually
 
 pytestmark = pytest.mark.campaign
-ROOT = Path(__file__).parents[2]
-SERVER, WEIGHTS = ROOT / ".conda-llama/bin/llama-server", ROOT / ".model-llama/model.gguf"
 LIMIT = 700
 # The model's declared `output_tokens_max`. The server has no maximum of its own unless it is started with one.
 OUTPUT_MAX = 32
@@ -33,41 +28,8 @@ REQUESTS = (
 
 @pytest.fixture
 def server(request, tmp_path):
-    """The address of a llama-server that can reach nothing but this test."""
-    missing = None
-    if not hasattr(request.config, "workerinput"):
-        missing = "a network namespace of its own: run pytest as root with -n 1"
-    elif not (SERVER.exists() and WEIGHTS.exists()):
-        missing = "llama.cpp and the model: run `make campaign-tools`"
-    if missing:
-        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(f"this test needs {missing}")
-    (port,) = free_ports(1)
-    # Its counters leave out cached prompt tokens, so the cache is off.
-    options = "--ctx-size 2048 --parallel 1 --threads 1 --threads-batch 1 --jinja --metrics --no-cache-prompt"
-    command = [SERVER, "--model", WEIGHTS, "--host", "127.0.0.1", "--port", str(port), "--offline", "--no-webui"]
-    process = Process(command + options.split(), tmp_path / "llama.log", env={"HOME": str(tmp_path)})
-    url = f"http://127.0.0.1:{port}"
-
-    def is_ready():
-        process.check_alive()
-        try:
-            return httpx.get(f"{url}/health").is_success
-        except httpx.TransportError:
-            return False
-
-    try:
-        eventually(is_ready, 120, "a loaded model")
+    with llama_server(request.config, tmp_path, context_tokens=2_048) as url:
         yield url
-    finally:
-        process.kill()
-
-
-def own_usage(server):
-    """The tokens that the server itself has counted."""
-    text = httpx.get(f"{server}/metrics", timeout=120).text
-    counts = re.findall(r"^llamacpp:(?:prompt_tokens|tokens_predicted)_total (\S+)$", text, re.MULTILINE)
-    assert len(counts) == 2, text
-    return sum(int(float(count)) for count in counts)
 
 
 @pytest.mark.timeout(900)

@@ -1,4 +1,4 @@
-//! Gauges of budgets, grants and sessions, read from the local replica and wallet at each scrape.
+//! Gauges of budgets, grants, sessions, providers and credentials, read from this node's state at each scrape.
 
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::family::Family;
