@@ -9,7 +9,14 @@ import pytest
 
 from support.conversations import BEHAVIOUR, CLIENTS, FINAL_TEXT, SCHEMA, WEATHER, Chat, Messages, Responses
 from support.provider import OwnProvider
-from support.strict_vendors import TARGETS, TOKEN_PREFIX, assert_charged, assert_reasoning_returned, budgeted_key
+from support.strict_vendors import (
+    SIGNATURE,
+    TARGETS,
+    TOKEN_PREFIX,
+    assert_charged,
+    assert_reasoning_returned,
+    budgeted_key,
+)
 
 MODES = {"buffered": False, "streamed": True}
 # A route's first target, its fallback, and the mode of the client.
@@ -274,3 +281,22 @@ def test_gemini_2_calls_tools_and_then_answers_in_the_output_schema(cluster, key
     assert (call.cities, answer.cities) == (["Oslo"], [])
     assert json.loads(answer.text) == {"city": "Lima"}
     assert "response_format" not in answer.ignored
+
+
+@pytest.mark.parametrize(
+    ("client", "vendor"),
+    [("messages", "anthropic"), ("messages", "bedrock"), ("chat", "vertex-claude"), ("chat", "gemini"), ("gemini", "gemini")],
+)
+def test_a_signature_that_the_vendor_rejects_is_dropped_and_the_loop_finishes(cluster, key, models, provider, client, vendor):
+    conversation = CLIENTS[client](key, models[vendor])
+    first = conversation.turn(cluster.nodes[0])
+    sent_back = json.dumps(conversation.history, default=lambda it: it.model_dump(mode="json", exclude_none=True))
+    forged, count = SIGNATURE.subn(lambda found: found[0][:9] + "AAAAAAAA" + found[0][17:], sent_back)
+    assert count > 0
+    conversation.history = json.loads(forged)
+
+    second, third = conversation.turn(cluster.nodes[0]), conversation.turn(cluster.nodes[0])
+
+    assert_finished([first, second, third])
+    assert second.ignored & {"messages.thinking_blocks", "messages.content.thinking", "thoughtSignature"}
+    assert ["signature_invalid" in rejection for rejection in provider.rejections()] == [True, True]

@@ -77,7 +77,7 @@ pub(crate) struct ModelFields {
     /// Whether the provider retains no request data. Keys and requests can require it.
     #[arg(long)]
     zero_retention: Option<bool>,
-    /// Overrides of what the model accepts in a request, as JSON such as '{"forced_tool":false}'.
+    /// Overrides of what the model accepts in a request, as JSON such as '{"forced_tool":false}'. A null removes one.
     #[arg(long, value_parser = request_rules)]
     request_rules: Option<Value>,
 }

@@ -21,6 +21,10 @@ impl Fit<'_> {
         let mut has_dropped = false;
         for assistant in turns.iter_mut().filter_map(Turn::as_assistant) {
             let ReasoningState { blocks, signature, .. } = mem::take(&mut assistant.reasoning);
+            if self.drops_signatures {
+                has_dropped |= signature.is_some() || !blocks.is_empty();
+                continue;
+            }
             has_dropped |= signature.is_some() && self.api != ProviderApi::Gemini;
             assistant.reasoning.signature = signature.filter(|_| self.api == ProviderApi::Gemini);
             for block in blocks {

@@ -15,6 +15,8 @@ pub(crate) struct Fit<'a> {
     pub(crate) is_claude: bool,
     /// Whether to add cache marks to a request that has none.
     pub(crate) adds_cache_marks: bool,
+    /// Whether to drop all signed reasoning.
+    pub(crate) drops_signatures: bool,
     /// The name of the tool that stands in for the response's schema, if one was added.
     pub(crate) answer_tool: Option<String>,
     /// The dropped fields, by their internal names.

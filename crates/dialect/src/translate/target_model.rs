@@ -33,6 +33,8 @@ pub struct TargetModel<'a> {
     pub limit_field: OutputLimitField,
     /// Whether to add cache marks to a request that has none.
     pub adds_cache_marks: bool,
+    /// Whether to drop all signed reasoning, because the provider has rejected a signature.
+    pub drops_signatures: bool,
 }
 
 impl<'a> TargetModel<'a> {
@@ -59,6 +61,7 @@ impl<'a> TargetModel<'a> {
             rules,
             is_claude,
             adds_cache_marks: self.adds_cache_marks,
+            drops_signatures: self.drops_signatures,
             answer_tool: None,
             ignored: BTreeSet::new(),
         }

@@ -91,4 +91,5 @@ pub(super) fn denial_text(denial: &Denial) -> String {
 }
 
 const LARGE_BOUND_HINT: &str = "; media and hosted tools reserve the model's whole context window, unless an \
-    operator sets the model's media_tokens_max or the key's bounds.hosted_tool_result_tokens";
+    operator sets the model's media_tokens_max or the key's bounds.hosted_tool_result_tokens; text reserves a token \
+    for each byte, unless the model has a tokenizer";

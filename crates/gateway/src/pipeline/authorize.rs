@@ -57,6 +57,7 @@ pub(crate) async fn authorize(
         model_override,
         may_use_cheaper: true,
         was_sent: false,
+        drops_signatures: false,
     }))
 }
 

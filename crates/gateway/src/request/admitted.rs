@@ -42,6 +42,8 @@ pub(crate) struct Admitted {
     pub(crate) may_use_cheaper: bool,
     /// Whether an attempt was sent or the route has changed. The next attempt must then repeat admission.
     pub(crate) was_sent: bool,
+    /// Whether a provider has rejected a signature in the conversation, so that attempts leave them all out.
+    pub(crate) drops_signatures: bool,
 }
 
 impl Admitted {

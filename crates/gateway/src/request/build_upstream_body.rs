@@ -103,5 +103,6 @@ pub(crate) fn target_model<'a>(
             OutputLimitParameter::MaxCompletionTokens => OutputLimitField::MaxCompletionTokens,
         },
         adds_cache_marks,
+        drops_signatures: false,
     }
 }

@@ -57,11 +57,12 @@ impl Target {
 
     /// Describes the model for the translation of `request`.
     pub(crate) fn model_for(&self, request: &Admitted) -> TargetModel<'_> {
-        target_model(
+        let model = target_model(
             &self.model.spec,
             (self.provider.dialect(), self.vendor()),
             request.route.spec.auto_cache_marks,
-        )
+        );
+        TargetModel { drops_signatures: request.drops_signatures, ..model }
     }
 
     /// Makes the request's bounds and its choice of credential apply to this target.

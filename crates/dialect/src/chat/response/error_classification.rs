@@ -44,6 +44,14 @@ const CONTENT_POLICY_CODES: [&str; 3] = ["content_filter", "content_policy_viola
 const CONTENT_POLICY_PHRASES: [&str; 4] =
     ["content management policy", "content filtering policy", "violating our usage policy", "content policy"];
 
+/// Lower-case message fragments with which Claude and Gemini reject the signature of earlier reasoning.
+const INVALID_SIGNATURE_PHRASES: [&str; 4] = [
+    "invalid `signature` in `thinking` block",
+    "invalid `data` in `redacted_thinking` block",
+    "corrupted thought signature",
+    "thought signature is not valid",
+];
+
 /// Error codes and types for an account that is out of credit or at its spend limit.
 const UNPAID_CODES: [&str; 12] = [
     // OpenAI.
@@ -95,6 +103,13 @@ impl ProviderError {
         let codes = [&self.code, &self.kind];
         codes.into_iter().flatten().any(|code| UNPAID_CODES.contains(&&**code))
             || UNPAID_MESSAGES.iter().any(matches_message)
+    }
+
+    /// Checks whether the provider rejects a signature of earlier reasoning, which only it can verify.
+    #[must_use]
+    pub fn is_invalid_signature(&self) -> bool {
+        let message = self.message.to_ascii_lowercase();
+        INVALID_SIGNATURE_PHRASES.iter().any(|phrase| message.contains(phrase))
     }
 
     /// Returns the message. If the context window was exceeded and it lacks the `wording` of the client's API, it

@@ -47,17 +47,20 @@ pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) -> Result<(), Untra
     Ok(())
 }
 
-/// Drops the thinking blocks of other models. Returns whether there were any.
+/// Drops the thinking blocks of other models, or all after a rejected signature. Returns whether there were any.
 ///
 /// Releases without reasoning tokens gave such blocks an empty signature, which Claude rejects too.
 fn drop_foreign_thinking(fit: &mut Fit<'_>, request: &mut Json<'_>) -> bool {
     let drops_unsigned = fit.rules.has(|rules| rules.billing_line)
         && (mentions(request, r#""signature":"""#) || mentions(request, r#""signature": """#));
-    if !(drops_unsigned || may_have_tokens(request)) {
+    let drops_all = fit.drops_signatures;
+    if !(drops_all || drops_unsigned || may_have_tokens(request)) {
         return false;
     }
     let is_own = |block: &mut Json<'_>| {
-        !(has_token(block, "signature") || (drops_unsigned && block.is("signature", "")))
+        let is_rejected =
+            drops_all && (block.is("type", "thinking") || block.is("type", "redacted_thinking"));
+        !(is_rejected || has_token(block, "signature") || (drops_unsigned && block.is("signature", "")))
     };
     let mut has_dropped = false;
     if let Some(messages) = request.get("messages") {

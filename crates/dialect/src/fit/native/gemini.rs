@@ -14,14 +14,15 @@ pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) {
     {
         thinking(fit, generation);
     }
-    if may_have_tokens(request)
+    let drops_all = fit.drops_signatures;
+    if (drops_all || may_have_tokens(request))
         && let Some(contents) = request.get("contents")
     {
         contents.retain(|content| {
             let Some(parts) = content.get("parts") else { return true };
-            let is_foreign = parts.items().any(|part| SIGNATURE.iter().any(|field| has_token(part, field)));
+            let is_foreign = parts.items().any(|part| foreign_signature(part, drops_all).is_some());
             fit.ignore_if(is_foreign, "messages.thinking_blocks");
-            !(is_foreign && parts.retain(without_reasoning) && parts.is_empty())
+            !(is_foreign && parts.retain(|part| without_reasoning(part, drops_all)) && parts.is_empty())
         });
     }
 }
@@ -58,9 +59,14 @@ fn thinking(fit: &mut Fit<'_>, generation: &mut Json<'_>) {
     fit.ignore_if(!fitted.mode.is_on() || mode == Mode::Off, "thinkingConfig");
 }
 
+/// Returns the field of a part's signature, if that is another model's or if `drops_all`.
+fn foreign_signature(part: &mut Json<'_>, drops_all: bool) -> Option<&'static str> {
+    SIGNATURE.into_iter().find(|field| has_token(part, field) || (drops_all && part.get(field).is_some()))
+}
+
 /// Removes another model's reasoning from a part. Returns whether anything is left of the part.
-fn without_reasoning(part: &mut Json<'_>) -> bool {
-    if let Some(field) = SIGNATURE.into_iter().find(|field| has_token(part, field)) {
+fn without_reasoning(part: &mut Json<'_>, drops_all: bool) -> bool {
+    if let Some(field) = foreign_signature(part, drops_all) {
         if either(part, ["functionCall", "function_call"]).is_some() {
             part.set(field, Json::string(UNSIGNED));
         } else {

@@ -16,6 +16,10 @@ use quorate_upstream::{AttemptError, Refusal, Reply, UpstreamResponse};
 /// The largest error body that is passed on.
 pub(crate) const ERROR_BYTES_MAX: usize = 256 << 10;
 
+/// Marks the response with which a provider rejected the signature of earlier reasoning.
+#[derive(Clone, Copy)]
+pub(super) struct InvalidSignature;
+
 /// Handles an attempt that got no response. It is charged in full if the provider may have received it.
 pub(crate) async fn no_response(
     services: &Services,
@@ -89,11 +93,11 @@ async fn provider_error(
     } else {
         services.settler.settle(reserved, usage, target, WithoutUsage::Nothing).await
     };
-    target.failed(
-        AttemptFailure { retry_after, ..cause.into() },
-        response_from(status, headers, body.into()),
-        charged,
-    )
+    let mut response = response_from(status, headers, body.into());
+    if status == StatusCode::BAD_REQUEST && error.is_some_and(|error| error.is_invalid_signature()) {
+        response.extensions_mut().insert(InvalidSignature);
+    }
+    target.failed(AttemptFailure { retry_after, ..cause.into() }, response, charged)
 }
 
 /// Handles an error inside a response with a success status, as if it had come with its own status.
