@@ -1,6 +1,6 @@
 //! Who belongs to a cluster, and who is refused.
 
-use crate::harness::{Cluster, PATIENCE, Running, create, ids, remove, settings, token, wait};
+use crate::harness::{Cluster, PATIENCE, Running, create, ids, remove, settings, token, transfer, wait};
 use quorate_consensus::{
     Refusal, Replica, Role, RunError, Settings, SnapshotPolicy, Start, StartError, StoreError,
 };
@@ -282,7 +282,7 @@ async fn a_copy_of_a_node_that_runs_and_leads_by_now_is_refused_by_it() {
     let (at, copy) = ((cluster.leader().await + 1) % 3, TempDir::new().unwrap());
     let original = cluster.node(at).node();
     copy_dir(cluster.dirs[at].path(), copy.path());
-    assert_eq!(cluster.node(at).transfer_leadership(Some(original)).await, Ok(original));
+    assert_eq!(transfer(cluster.node(at), Some(original)).await, Ok(original));
     let clone = Running::start(settings(copy.path()), Start::Resume).await.unwrap();
     let RunError::Expelled(Refusal::Card(told)) = clone.ended().await else { unreachable!("it is refused") };
     assert_eq!(told, Mismatch::Cloned(original));

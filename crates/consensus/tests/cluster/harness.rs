@@ -2,8 +2,8 @@
 
 use prometheus_client::registry::Registry;
 use quorate_consensus::{
-    CERTIFICATE_LIFETIME, Command, Fingerprint, MachineLimits, Metrics, Outcome, ProposeError, Replica,
-    RunError, Settings, SnapshotPolicy, Start, StartError, Status, Timings,
+    CERTIFICATE_LIFETIME, ChangeError, Command, Fingerprint, MachineLimits, Metrics, Outcome, ProposeError,
+    Replica, RunError, Settings, SnapshotPolicy, Start, StartError, Status, Timings,
 };
 use quorate_domain::{Amount, Clock, LogTime, MonoTime, Name, NodeId, Span, Subject, Unit};
 use quorate_lease::RevocationBound;
@@ -325,6 +325,19 @@ pub(crate) async fn wait(node: &Replica, what: &str, wanted: impl Fn(&Status) ->
         }
     });
     assert!(seen.await.is_ok(), "{what}: {:?}", node.status());
+}
+
+/// Transfers leadership. Retries while no node leads, as just after an earlier transfer.
+pub(crate) async fn transfer(node: &Replica, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
+    let decided = async {
+        loop {
+            match node.transfer_leadership(to).await {
+                Err(ChangeError::NotLeader(_)) => tokio::time::sleep(Duration::from_millis(10)).await,
+                result => return result,
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, decided).await.expect("a node leads")
 }
 
 /// A token that lets one node in.

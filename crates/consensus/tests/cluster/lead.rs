@@ -1,6 +1,6 @@
 //! Who leads after a hand-over, and who does not lead any more.
 
-use crate::harness::{Cluster, PATIENCE, wait};
+use crate::harness::{Cluster, PATIENCE, transfer, wait};
 use quorate_consensus::{ChangeError, Command, Outcome, Replica, SnapshotPolicy};
 use quorate_domain::NodeId;
 use quorate_membership::{self as membership, By, Change, Objection, Order};
@@ -28,7 +28,7 @@ async fn leadership_goes_to_the_node_that_is_named_from_wherever_it_is_asked_for
         for asked in cluster.running() {
             wait(asked, "a leader is known", |status| status.leader.is_some()).await;
         }
-        let leader = cluster.node((at + 1) % 3).transfer_leadership(Some(heir)).await;
+        let leader = transfer(cluster.node((at + 1) % 3), Some(heir)).await;
         assert_eq!(leader, Ok(heir));
         for node in cluster.running() {
             wait(node, "all follow it", |status| status.leader == Some(heir)).await;
@@ -45,11 +45,8 @@ async fn a_leader_that_is_to_drain_leaves_the_lead_and_gets_it_from_nobody() {
         wait(node, "another one leads", |status| status.leader.is_some_and(|leader| leader != first)).await;
     }
     let leader = cluster.node(cluster.leader().await);
-    assert_eq!(
-        leader.transfer_leadership(Some(first)).await,
-        Err(ChangeError::Unsuited(first, Objection::Leaving))
-    );
+    assert_eq!(transfer(leader, Some(first)).await, Err(ChangeError::Unsuited(first, Objection::Leaving)));
     let second = leader.node();
-    let third = leader.transfer_leadership(None).await.unwrap();
+    let third = transfer(leader, None).await.unwrap();
     assert!(third != first && third != second, "{third}");
 }

@@ -1,6 +1,6 @@
 //! Writes and reads on any node, also while the leader goes.
 
-use crate::harness::{Cluster, PATIENCE, Running, count, create, settings, wait};
+use crate::harness::{Cluster, PATIENCE, Running, count, create, settings, transfer, wait};
 use quorate_consensus::{ProposeError, Role, SnapshotPolicy, Start};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -52,7 +52,7 @@ async fn every_write_happens_once_while_leadership_moves() {
     for _ in 0..3 {
         let leader = cluster.node(cluster.leader().await);
         let before = count(leader);
-        leader.transfer_leadership(None).await.unwrap();
+        transfer(leader, None).await.unwrap();
         wait(leader, "writes go on", |_| count(leader) > before + 50 || count(leader) == 960).await;
     }
     writers.join_all().await;
