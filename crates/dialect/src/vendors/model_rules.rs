@@ -12,6 +12,14 @@ static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
     serde_json::from_str(include_str!("../../data/request_rules.json")).expect("a test parses the table")
 });
 
+/// For each first byte of a name, the rows that can apply to it. Every request looks its model up.
+static ROWS_BY_INITIAL: LazyLock<[Vec<&Row>; 256]> = LazyLock::new(|| {
+    std::array::from_fn(|initial| {
+        let has_initial = |prefix: &String| prefix.bytes().next().is_none_or(|it| usize::from(it) == initial);
+        ROWS.iter().filter(|row| row.models.is_empty() || row.models.iter().any(has_initial)).collect()
+    })
+});
+
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Row {
@@ -58,7 +66,8 @@ impl<'a> ModelRules<'a> {
         overrides: Option<&'a RequestRules>,
     ) -> Self {
         let name = family_name(model);
-        let rows = ROWS.iter().filter(|row| row.applies_to(dialect, vendor.unwrap_or_default(), &name));
+        let candidates = &ROWS_BY_INITIAL[usize::from(name.bytes().next().unwrap_or_default())];
+        let rows = candidates.iter().filter(|row| row.applies_to(dialect, vendor.unwrap_or_default(), &name));
         let mut rules = Self { layers: overrides.into_iter().collect(), names_model: overrides.is_some() };
         for row in rows {
             rules.layers.push(&row.rules);

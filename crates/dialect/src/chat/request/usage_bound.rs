@@ -173,10 +173,14 @@ impl ChatRequest {
     /// Checks whether the request may ask for a cache entry that lasts an hour. It errs towards yes.
     #[must_use]
     pub fn may_cache_for_an_hour(&self) -> bool {
-        static SPELLINGS: LazyLock<[Finder<'static>; 3]> =
-            LazyLock::new(|| [r#""1h""#, r"\u0031", r"1\u0068"].map(Finder::new));
-        let body = self.native().1;
-        SPELLINGS.iter().any(|spelling| spelling.find(body).is_some())
+        static FINDERS: LazyLock<[Finder<'static>; 2]> =
+            LazyLock::new(|| [r#""1h""#, r"\u00"].map(Finder::new));
+        let ([hour, escape], body) = (&*FINDERS, self.native().1);
+        let hides_hour = |at: usize| {
+            let code = &body[at + escape.needle().len()..];
+            code.starts_with(b"31") || (code.starts_with(b"68") && body[..at].ends_with(b"1"))
+        };
+        hour.find(body).is_some() || escape.find_iter(body).any(hides_hour)
     }
 
     /// Returns the value of a field that some servers obey before the output limit, such as `n_predict`.
