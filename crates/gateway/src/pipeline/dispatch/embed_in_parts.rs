@@ -95,7 +95,8 @@ async fn send_with_retries(
     index: usize,
     parts: &mut EmbeddingParts,
 ) -> Result<Response<()>, FailedAttempt> {
-    let mut backoffs = BACKOFFS.into_iter();
+    let retries_max = state.services.limits.attempts_max.saturating_sub(1);
+    let mut backoffs = BACKOFFS.into_iter().take(retries_max.into());
     loop {
         // A client with an idempotency key comes back for the response.
         if state.client.is_gone() && state.request.idempotency_key.is_none() {
