@@ -127,8 +127,12 @@ fn cell(value: &Value) -> String {
         Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(", "),
         Value::Object(fields) => {
             let known = fields.iter().filter(|(_, value)| !value.is_null());
-            let text =
-                known.map(|(name, value)| format!("{name}={}", cell(value))).collect::<Vec<_>>().join(" ");
+            // Unset fields are left out, so an empty list must not look like one.
+            let field = |(name, value): (&String, &Value)| match value.as_array() {
+                Some(items) if items.is_empty() => format!("{name}=[]"),
+                Some(_) | None => format!("{name}={}", cell(value)),
+            };
+            let text = known.map(field).collect::<Vec<_>>().join(" ");
             if text.is_empty() { "-".to_owned() } else { text }
         }
         Value::Bool(_) | Value::Number(_) => value.to_string(),
