@@ -4,6 +4,8 @@ import httpx
 import openai
 import pytest
 
+from support.admin import Admin
+from support.node_file import NodeFile
 from support.scripted import ScriptedProvider
 from support.wait import eventually
 
@@ -173,3 +175,22 @@ def test_a_response_that_would_be_too_large_ends_the_request_after_one_part(clus
         provider.stop()
 
     assert (refused.value.code, refused.value.param, len(provider.received)) == ("unsupported_parameter", "input", 1)
+
+
+def test_a_part_is_not_retried_beyond_the_operators_limit(tmp_path, scripted):
+    provider, file = scripted(failures={2: 503}), NodeFile(tmp_path, found=True)
+    file.objects = "[limits]\nattempts_max = 1"
+    process = file.start()
+    try:
+        file.wait_for(process, "/readyz")
+        admin = Admin(f"http://{file.admin}", (file.data / "admin-token").read_text().strip())
+        admin.route("once", declare(admin, "once", provider.url, request_rules=TWO_AT_ONCE))
+        headers = {"authorization": f"Bearer {admin.key()['secret']}"}
+
+        response = httpx.post(
+            f"http://{file.client}/v1/embeddings", json={"model": "once", "input": TEXTS}, headers=headers
+        )
+
+        assert (response.status_code, inputs(provider)) == (503, [TEXTS[:2], TEXTS[2:4]])
+    finally:
+        process.kill()
