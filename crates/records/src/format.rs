@@ -3,6 +3,7 @@
 //! Both formats identify a column by name or tag, so a later release may add columns. Never reuse either.
 
 mod column;
+mod column_runs;
 mod frame;
 mod parquet_file;
 mod spool_encoding;
@@ -11,7 +12,7 @@ mod tables;
 mod tests;
 
 pub use column::{ColumnKind, ColumnShape, Nesting};
-pub(crate) use frame::{append_frame, frames};
+pub(crate) use frame::{append_frame, frames, own_payloads};
 pub(crate) use parquet_file::{ParquetFile, encode_parquet, may_have_request_id, spool_to_parquet};
 pub(crate) use spool_encoding::{decode_rows, encode_first_columns, encode_row_without};
 pub use tables::{record_schema, to_parquet};

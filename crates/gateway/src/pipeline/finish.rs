@@ -6,6 +6,7 @@ use crate::node_context::NodeContext;
 use crate::request::{AttemptSummary, Ending, Exchange, Kind, Outcome};
 use crate::telemetry::{Metrics, RequestResult};
 use axum::response::Response;
+use build_record::FinishedRequest;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use tokio_util::task::task_tracker::TaskTrackerToken;
@@ -35,7 +36,8 @@ impl ExchangeGuard {
         if let Some(recording) = self.node.recording.get()
             && (self.exchange.kind != Kind::Local || error.is_some())
         {
-            recording.store.record(build_record::build(&self.node, &mut self.exchange, status, error));
+            let finished = FinishedRequest::take(&self.node, &mut self.exchange, status, error);
+            recording.store.record_with(|| finished.into_record());
         }
     }
 }

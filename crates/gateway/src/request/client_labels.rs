@@ -58,14 +58,19 @@ impl ClientLabels {
     /// # Errors
     /// One of our own headers is not the JSON object that it must be, or exceeds the limits of properties.
     pub(crate) fn read(headers: &HeaderMap) -> Result<Option<Box<Self>>, RequestError> {
+        if headers.keys().any(|name| may_be_label(name.as_str())) {
+            Self::read_all(headers)
+        } else {
+            Ok(None)
+        }
+    }
+
+    #[inline(never)]
+    fn read_all(headers: &HeaderMap) -> Result<Option<Box<Self>>, RequestError> {
         let (mut session, mut end_user, mut properties) = (None, None, BTreeMap::new());
         let mut foreign = Vec::new();
-        for (header, value) in headers {
+        for (header, value) in headers.iter().filter(|(name, _)| may_be_label(name.as_str())) {
             let name = header.as_str();
-            // Most headers begin like none of ours.
-            if !matches!(name.as_bytes(), [b'x', b'-', ..] | [b'h', b'e', ..] | [b's', b'e', b's', ..]) {
-                continue;
-            }
             keep_first(&mut session, &SESSION_HEADERS, name, value);
             keep_first(&mut end_user, &END_USER_HEADERS, name, value);
             let named = NAMED_HEADERS.iter().find(|(known, _)| *known == name).map(|(_, property)| *property);
@@ -101,6 +106,11 @@ impl ClientLabels {
         let labels = Self { session: session.map(id), end_user, properties: properties.collect() };
         Ok((labels != Self::default()).then(|| Box::new(labels)))
     }
+}
+
+/// Most headers begin like none of those above.
+const fn may_be_label(header: &str) -> bool {
+    matches!(header.as_bytes(), [b'x', b'-', ..] | [b'h', b'e', ..] | [b's', b'e', b's', ..])
 }
 
 /// Keeps the value of the header that stands first in `names`.

@@ -59,7 +59,8 @@ pub(crate) struct Column<R> {
     /// Identifies the column in the spool.
     pub(crate) tag: u8,
     pub(crate) shape: ColumnShape,
-    pub(crate) len: fn(&R) -> usize,
+    /// Appends the column's cells of a row, in the spool's encoding.
+    pub(crate) encode: fn(&R, &mut Vec<u8>),
     pub(crate) get: fn(&R, usize) -> Cell<'_>,
     pub(crate) set: fn(&mut R, usize, Cell<'_>),
 }
@@ -67,6 +68,8 @@ pub(crate) struct Column<R> {
 /// A type that is stored as a row. The columns of one collection are adjacent, and the first has no nulls.
 pub(crate) trait Row: Default + 'static {
     fn columns() -> &'static [Column<Self>];
+    /// Appends the cells of all columns from the one at this index.
+    fn encode_from(&self, first: usize, out: &mut Vec<u8>);
 }
 
 /// A field that is stored in a cell. A cell of another type gives the default.

@@ -43,6 +43,14 @@ pub(crate) fn frames(mut rest: &[u8]) -> Frames<'_> {
     found
 }
 
+/// Returns the payloads of frames that never left memory, without checking them.
+pub(crate) fn own_payloads(mut rest: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let length = rest.split_off(..HEADER_BYTES)?[4..].first_chunk()?;
+        rest.split_off(..usize::try_from(u32::from_le_bytes(*length)).ok()?)
+    })
+}
+
 fn first_payload(bytes: &[u8]) -> Option<&[u8]> {
     let (length, rest) = bytes.strip_prefix(&MAGIC)?.split_first_chunk()?;
     let (checksum, rest) = rest.split_first_chunk()?;

@@ -1,7 +1,8 @@
 //! Writes and reads Parquet files of one row group, column by column.
 
 use super::column::{Cell, Column, ColumnKind, ColumnShape, Nesting, Row};
-use super::frame::{append_frame, frames};
+use super::column_runs::{Run, split};
+use super::frame::{append_frame, own_payloads};
 use super::spool_encoding::{RawCell, encode_row, take_cell_of};
 use bytes::Bytes;
 use parquet::basic::{Compression, Encoding, ZstdLevel};
@@ -21,37 +22,28 @@ use std::sync::Arc;
 /// The column with a Bloom filter, so that a lookup reads only the file that has the request.
 const REQUEST_ID: &str = "request_id";
 const BLOOM_FALSE_POSITIVES: f64 = 0.001;
-
-/// The cells of a row that are not written yet.
-struct RowCursor<'a> {
-    rest: &'a [u8],
-    /// The length of the current collection. Its first column shows that, because it has no nulls.
-    n_items: Option<usize>,
-}
+/// Cells go to the encoder about this many at a time, while they are in the CPU's cache.
+const BATCH_CELLS: usize = 1_024;
+/// In a smaller file, a compressor for each column costs more than it saves.
+const COMPRESSED_ROWS_MIN: usize = 64;
 
 /// Encodes rows as one file.
 pub(crate) fn encode_parquet<R: Row>(rows: &[&R]) -> io::Result<Vec<u8>> {
     let mut spool = Vec::new();
     rows.iter().for_each(|row| append_frame(&mut spool, |out| encode_row(*row, out)));
-    spool_to_parquet::<R>(frames(&spool).payloads)
+    spool_to_parquet::<R>(&own_payloads(&spool).collect::<Vec<_>>())
 }
 
-/// Encodes rows that this release has encoded for the spool. They are far smaller than their structures, which
-/// matters because each column reads all of them.
-pub(crate) fn spool_to_parquet<R: Row>(rows: Vec<&[u8]>) -> io::Result<Vec<u8>> {
+/// Encodes rows that this release has encoded for the spool.
+pub(crate) fn spool_to_parquet<R: Row>(rows: &[&[u8]]) -> io::Result<Vec<u8>> {
     let shapes: Vec<_> = R::columns().iter().map(|column| column.shape).collect();
     let schema = Arc::new(parse_message_type(&schema_text(&shapes))?);
     let mut file = SerializedFileWriter::new(Vec::new(), schema, Arc::new(properties(&shapes, rows.len())))?;
     let mut group = file.next_row_group()?;
-    let mut rows: Vec<_> = rows.into_iter().map(|rest| RowCursor { rest, n_items: None }).collect();
-    for columns in R::columns().chunk_by(|one, other| one.shape.nesting == other.shape.nesting) {
-        let n_items = (columns[0].shape.nesting == Nesting::None).then_some(1);
-        rows.iter_mut().for_each(|row| row.n_items = n_items);
-        for column in columns {
-            let mut writer = group.next_column()?.ok_or_else(|| unexpected("a column is missing"))?;
-            write_column(&mut writer, column, &mut rows)?;
-            writer.close()?;
-        }
+    for (column, runs) in R::columns().iter().zip(split(R::columns(), rows)) {
+        let mut writer = group.next_column()?.ok_or_else(|| unexpected("a column is missing"))?;
+        write_column(&mut writer, column, &runs)?;
+        writer.close()?;
     }
     group.close()?;
     Ok(file.into_inner()?)
@@ -105,8 +97,13 @@ fn defined_level(shape: &ColumnShape) -> i16 {
 }
 
 fn properties(shapes: &[ColumnShape], n_rows: usize) -> WriterProperties {
+    let compression = if n_rows < COMPRESSED_ROWS_MIN {
+        Compression::UNCOMPRESSED
+    } else {
+        Compression::ZSTD(ZstdLevel::default())
+    };
     let mut builder = WriterProperties::builder()
-        .set_compression(Compression::ZSTD(ZstdLevel::default()))
+        .set_compression(compression)
         .set_statistics_enabled(EnabledStatistics::None)
         .set_offset_index_disabled(true)
         .set_dictionary_enabled(false);
@@ -130,65 +127,68 @@ fn properties(shapes: &[ColumnShape], n_rows: usize) -> WriterProperties {
 fn write_column<R>(
     writer: &mut SerializedColumnWriter<'_>,
     column: &Column<R>,
-    rows: &mut [RowCursor<'_>],
+    runs: &[Run<'_>],
 ) -> Result<()> {
     let integer = |cell: RawCell<'_>| if let RawCell::Integer(value) = cell { Some(value) } else { None };
     match column.shape.kind {
-        ColumnKind::Integer | ColumnKind::Time => {
-            write_values::<R, Int64Type>(writer, column, rows, |cell| {
-                integer(cell).map(|value| i64::try_from(value).unwrap_or(i64::MAX))
-            })
-        }
+        ColumnKind::Integer | ColumnKind::Time => write_runs::<R, Int64Type>(writer, column, runs, |cell| {
+            integer(cell).map(|value| i64::try_from(value).unwrap_or(i64::MAX))
+        }),
         ColumnKind::Flag => {
-            write_values::<R, BoolType>(writer, column, rows, |cell| integer(cell).map(|value| value != 0))
+            write_runs::<R, BoolType>(writer, column, runs, |cell| integer(cell).map(|value| value != 0))
         }
-        ColumnKind::Float => write_values::<R, DoubleType>(writer, column, rows, |cell| {
+        ColumnKind::Float => write_runs::<R, DoubleType>(writer, column, runs, |cell| {
             if let RawCell::Float(value) = cell { Some(value) } else { None }
         }),
-        ColumnKind::Label | ColumnKind::Id => {
-            // Runs of one label are common, and share one allocation.
-            let mut last = Bytes::new();
-            write_values::<R, ByteArrayType>(writer, column, rows, |cell| {
-                let RawCell::Text(text) = cell else { return None };
-                if last != text {
-                    last = Bytes::copy_from_slice(text);
-                }
-                Some(ByteArray::from(last.clone()))
-            })
-        }
+        ColumnKind::Label | ColumnKind::Id => write_runs::<R, ByteArrayType>(writer, column, runs, |cell| {
+            let RawCell::Text(text) = cell else { return None };
+            Some(ByteArray::from(Bytes::copy_from_slice(text)))
+        }),
     }
 }
 
-fn write_values<R, T: DataType>(
+fn write_runs<R, T: DataType>(
     writer: &mut SerializedColumnWriter<'_>,
     column: &Column<R>,
-    rows: &mut [RowCursor<'_>],
-    mut convert: impl FnMut(RawCell<'_>) -> Option<T::T>,
+    runs: &[Run<'_>],
+    convert: impl Fn(RawCell<'_>) -> Option<T::T>,
 ) -> Result<()> {
     let (defined, is_nested) = (defined_level(&column.shape), column.shape.nesting != Nesting::None);
-    let mut values = Vec::with_capacity(rows.len());
-    let (mut definitions, mut repetitions) = (Vec::with_capacity(rows.len()), Vec::with_capacity(rows.len()));
-    for row in rows {
-        let mut index = 0;
-        while row.n_items != Some(index) {
-            let cell = take_cell_of(&mut row.rest, column.tag, index);
-            if cell.is_none() && row.n_items.is_none() {
-                row.n_items = Some(index);
-                break;
+    let (mut values, mut definitions, mut repetitions) = (Vec::new(), Vec::new(), Vec::new());
+    for (at, &Run { mut cells, n_items, n_rows }) in runs.iter().enumerate().filter(|(_, run)| run.n_rows > 0)
+    {
+        let (first_value, first_level) = (values.len(), definitions.len());
+        definitions.resize(first_level + n_items.max(1), if n_items == 0 { 0 } else { defined - 1 });
+        repetitions.extend((0..n_items.max(1)).map(|index| i16::from(index > 0)));
+        while let Some((index, cell)) = take_cell_of(&mut cells, column.tag) {
+            if let Some(value) = convert(cell) {
+                definitions[first_level + index] = defined;
+                values.push(value);
             }
-            let value = cell.and_then(&mut convert);
-            definitions.push(defined - i16::from(value.is_none()));
-            repetitions.push(i16::from(index > 0));
-            values.extend(value);
-            index += 1;
         }
-        if index == 0 {
-            definitions.push(0);
-            repetitions.push(0);
+        repeat_tail(&mut values, first_value, n_rows);
+        repeat_tail(&mut definitions, first_level, n_rows);
+        repeat_tail(&mut repetitions, first_level, n_rows);
+        if definitions.len() >= BATCH_CELLS || at + 1 == runs.len() {
+            writer.typed::<T>().write_batch(
+                &values,
+                Some(&definitions),
+                is_nested.then_some(&repetitions),
+            )?;
+            values.clear();
+            definitions.clear();
+            repetitions.clear();
         }
     }
-    writer.typed::<T>().write_batch(&values, Some(&definitions), is_nested.then_some(&repetitions))?;
     Ok(())
+}
+
+/// Repeats the items from `start` on, until they stand there this many times.
+fn repeat_tail<T: Clone>(items: &mut Vec<T>, start: usize, times: usize) {
+    let end = start + (items.len() - start) * times;
+    while items.len() < end {
+        items.extend_from_within(start..items.len().min(start + end - items.len()));
+    }
 }
 
 /// Checks a file's Bloom filter. `false` is certain.

@@ -10,7 +10,7 @@ const INTEGER: u64 = 0;
 const FLOAT: u64 = 1;
 const TEXT: u64 = 2;
 /// No collection in a row is longer.
-const INDEX_MAX: usize = 1 << 16;
+pub(super) const INDEX_MAX: usize = 1 << 16;
 
 /// A cell whose text is not checked yet.
 #[derive(Clone, Copy)]
@@ -26,11 +26,7 @@ pub(crate) fn encode_row<R: Row>(row: &R, out: &mut Vec<u8>) {
 
 /// Encodes a row without its first columns. [`encode_first_columns`] supplies them later.
 pub(crate) fn encode_row_without<R: Row>(n_columns: usize, row: &R, out: &mut Vec<u8>) {
-    for column in &R::columns()[n_columns..] {
-        for index in 0..(column.len)(row).min(INDEX_MAX) {
-            put_cell(out, column.tag, index, (column.get)(row, index));
-        }
-    }
+    row.encode_from(n_columns, out);
     out.push(END_OF_ROW);
 }
 
@@ -42,35 +38,48 @@ pub(crate) fn encode_first_columns<R: Row>(values: &[u64], out: &mut Vec<u8>) {
         .for_each(|(column, value)| put_cell(out, column.tag, 0, Cell::Integer(*value)));
 }
 
-fn put_cell(out: &mut Vec<u8>, tag: u8, index: usize, cell: Cell<'_>) {
-    let (wire_type, value, text) = match cell {
-        Cell::Null => return,
-        Cell::Integer(value) => (INTEGER, value, ""),
-        Cell::Float(value) => (FLOAT, value.to_bits(), ""),
-        Cell::Text(text) => (TEXT, text.len() as u64, text),
-    };
-    let header = (index as u64) << 2 | wire_type;
-    if header | value < 0x80 {
-        out.extend_from_slice(&[tag, header as u8, value as u8]);
-    } else {
-        out.push(tag);
-        put_varint(out, header);
-        put_varint(out, value);
-    }
-    if !text.is_empty() {
-        out.extend_from_slice(text.as_bytes());
+/// Inlined for each column, where the cell's type is known.
+#[inline(always)]
+pub(super) fn put_cell(out: &mut Vec<u8>, tag: u8, index: usize, cell: Cell<'_>) {
+    let header = (index as u64) << 2;
+    match cell {
+        Cell::Null => {}
+        Cell::Integer(value) => put_head(out, tag, header | INTEGER, value),
+        Cell::Float(value) => put_head(out, tag, header | FLOAT, value.to_bits()),
+        Cell::Text(text) => {
+            put_head(out, tag, header | TEXT, text.len() as u64);
+            out.extend_from_slice(text.as_bytes());
+        }
     }
 }
 
-/// Takes a row's next cell, if it is that of this column and index.
-pub(super) fn take_cell_of<'a>(row: &mut &'a [u8], tag: u8, index: usize) -> Option<RawCell<'a>> {
+#[inline(always)]
+fn put_head(out: &mut Vec<u8>, tag: u8, header: u64, value: u64) {
+    if header | value < 0x80 {
+        out.extend_from_slice(&[tag, header as u8, value as u8]);
+    } else {
+        put_long_head(out, tag, header, value);
+    }
+}
+
+#[inline(never)]
+fn put_long_head(out: &mut Vec<u8>, tag: u8, header: u64, value: u64) {
+    out.push(tag);
+    put_varint(out, header);
+    put_varint(out, value);
+}
+
+/// Takes a row's next cell with its index, if it belongs to this column.
+#[inline]
+pub(super) fn take_cell_of<'a>(row: &mut &'a [u8], tag: u8) -> Option<(usize, RawCell<'a>)> {
     let mut rest = row.strip_prefix(&[tag])?;
-    let (_, cell) = take_cell(&mut rest).filter(|(found, _)| *found == index)?;
+    let cell = take_cell(&mut rest)?;
     *row = rest;
     Some(cell)
 }
 
 /// Takes what follows a tag, and returns the index and the cell.
+#[inline]
 fn take_cell<'a>(bytes: &mut &'a [u8]) -> Option<(usize, RawCell<'a>)> {
     let (header, value) = (take_varint(bytes)?, take_varint(bytes)?);
     let cell = match header & 3 {
@@ -113,6 +122,7 @@ fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
+#[inline]
 fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {

@@ -2,6 +2,7 @@
 
 use super::column::{Cell, Column, ColumnKind, ColumnShape, Nesting, Row, Stored, item};
 use super::parquet_file::encode_parquet;
+use super::spool_encoding::{INDEX_MAX, put_cell};
 use crate::record::RequestRecord;
 use crate::spend::{ChargeRow, SpendRow};
 use std::io;
@@ -11,7 +12,7 @@ macro_rules! column {
         Column {
             tag: $tag,
             shape: ColumnShape { name: $name, kind: ColumnKind::$kind, nesting: Nesting::None },
-            len: |_| 1,
+            encode: |row, out| put_cell(out, $tag, 0, row.$($field).+.to_cell()),
             get: |row, _| row.$($field).+.to_cell(),
             set: |row, _, cell| row.$($field).+ = Stored::from_cell(cell),
         }
@@ -23,7 +24,11 @@ macro_rules! nested {
         Column {
             tag: $tag,
             shape: ColumnShape { name: $name, kind: ColumnKind::$kind, nesting: Nesting::$nesting($list_name) },
-            len: |row| row.$($list).+.len(),
+            encode: |row, out| {
+                for (index, item) in row.$($list).+.iter().enumerate().take(INDEX_MAX) {
+                    put_cell(out, $tag, index, item$(.$field)*.to_cell());
+                }
+            },
             get: |row, index| row.$($list).+[index]$(.$field)*.to_cell(),
             set: |row, index, cell| {
                 let item = item(&mut row.$($list).+, index);
@@ -33,7 +38,30 @@ macro_rules! nested {
     };
 }
 
-static RECORD: &[Column<RequestRecord>] = &[
+macro_rules! table {
+    ($row:ty: $($column:expr,)+) => {
+        impl Row for $row {
+            fn columns() -> &'static [Column<Self>] {
+                static COLUMNS: &[Column<$row>] = &[$($column),+];
+                COLUMNS
+            }
+
+            // A loop over the table would make an indirect call for each column.
+            fn encode_from(&self, first: usize, out: &mut Vec<u8>) {
+                let mut indices = 0..;
+                $(
+                    let column: Column<$row> = $column;
+                    if indices.next() >= Some(first) {
+                        (column.encode)(self, out);
+                    }
+                )+
+            }
+        }
+    };
+}
+
+table!(
+    RequestRecord:
     column!(1, "node", Integer, node),
     column!(2, "sequence", Integer, sequence),
     column!(3, "ended_at", Time, ended_at),
@@ -104,16 +132,18 @@ static RECORD: &[Column<RequestRecord>] = &[
     nested!(68, Structs("charges"), "window_start_ms", Integer, charges[].window_start_ms),
     nested!(69, Structs("charges"), "amount", Integer, charges[].amount),
     nested!(70, Structs("charges"), "assumed", Flag, charges[].assumed),
-];
+);
 
-static CHARGES: &[Column<ChargeRow>] = &[
+table!(
+    ChargeRow:
     column!(1, "budget", Integer, budget),
     column!(2, "window_start_ms", Integer, window_start_ms),
     column!(3, "reported", Integer, reported),
     column!(4, "assumed", Integer, assumed),
-];
+);
 
-static SPEND: &[Column<SpendRow>] = &[
+table!(
+    SpendRow:
     column!(1, "start", Time, start),
     column!(2, "key", Integer, key.key),
     column!(3, "user", Label, key.user),
@@ -139,25 +169,7 @@ static SPEND: &[Column<SpendRow>] = &[
     column!(23, "cost_nano_usd", Integer, amounts.usage.cost_nano_usd),
     column!(24, "assumed_nano_usd", Integer, amounts.usage.assumed_nano_usd),
     nested!(25, List("tags"), "element", Label, key.tags[]),
-];
-
-impl Row for RequestRecord {
-    fn columns() -> &'static [Column<Self>] {
-        RECORD
-    }
-}
-
-impl Row for ChargeRow {
-    fn columns() -> &'static [Column<Self>] {
-        CHARGES
-    }
-}
-
-impl Row for SpendRow {
-    fn columns() -> &'static [Column<Self>] {
-        SPEND
-    }
-}
+);
 
 /// Returns the columns of a record file in order, each with whether it ever holds a null.
 #[must_use]
@@ -167,7 +179,7 @@ pub fn record_schema() -> Vec<(ColumnShape, bool)> {
         (column.set)(&mut record, 0, Cell::Null);
         (column.get)(&record, 0) == Cell::Null
     };
-    RECORD.iter().map(|column| (column.shape, is_optional(column))).collect()
+    RequestRecord::columns().iter().map(|column| (column.shape, is_optional(column))).collect()
 }
 
 /// Encodes records as a Parquet file.

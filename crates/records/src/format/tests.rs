@@ -90,6 +90,32 @@ proptest! {
     }
 }
 
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    /// Sealing skips what a row shares with the row before, so rows here differ in few cells.
+    #[test]
+    fn runs_of_similar_records_come_back_unchanged(
+        edits in prop::collection::vec((any::<prop::sample::Index>(), 0..3_usize, 0..3_u64, 1..40_usize), 1..60),
+    ) {
+        let (mut record, mut records) = (crate::test_data::record(1), Vec::new());
+        for (column, index, value, n_copies) in edits {
+            let column = column.get(RequestRecord::columns());
+            let cell = match column.shape.kind {
+                _ if value == 0 => Cell::Null,
+                ColumnKind::Integer | ColumnKind::Time | ColumnKind::Flag => Cell::Integer(value << 6),
+                ColumnKind::Float => Cell::Float(0.5),
+                ColumnKind::Label | ColumnKind::Id => Cell::Text(&"ab"[..value as usize]),
+            };
+            (column.set)(&mut record, index, cell);
+            record.attempts.truncate(record.attempts.len().saturating_sub(usize::from(n_copies % 8 == 0)));
+            records.extend(std::iter::repeat_n(record.clone(), n_copies));
+        }
+        let file = ParquetFile::open(to_parquet(&records).unwrap()).unwrap();
+        prop_assert_eq!(file.read_fields::<RequestRecord>(|_| true).unwrap(), records);
+    }
+}
+
 #[test]
 fn damage_to_any_byte_loses_only_its_frame() {
     let records: Vec<_> = (1..=3).map(crate::test_data::record).collect();

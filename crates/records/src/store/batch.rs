@@ -1,11 +1,13 @@
 //! Consecutive records in the spool's encoding. The store holds them in this form until it seals them.
 
-use crate::format::{append_frame, decode_rows, encode_first_columns, encode_row_without, frames};
+use crate::format::{append_frame, decode_rows, encode_first_columns, encode_row_without, own_payloads};
 use crate::record::RequestRecord;
 use quorate_domain::LogTime;
 
 /// `node` and `sequence`, which only the writer knows.
 const NUMBER_COLUMNS: usize = 2;
+/// A frame's header and those two columns.
+const FRAME_BYTES: usize = 28;
 
 /// A part of the spool.
 #[derive(Default)]
@@ -19,14 +21,18 @@ pub(super) struct Batch {
 }
 
 /// Encodes a record for [`Batch::push`].
-pub(super) fn encode_unnumbered(record: &RequestRecord) -> Vec<u8> {
-    // Enough for an ordinary record.
-    let mut row = Vec::with_capacity(512);
-    encode_row_without(NUMBER_COLUMNS, record, &mut row);
-    row
+pub(super) fn encode_unnumbered(record: &RequestRecord, out: &mut Vec<u8>) {
+    encode_row_without(NUMBER_COLUMNS, record, out);
 }
 
 impl Batch {
+    pub(super) fn with_room_for<'a>(unnumbered: impl Iterator<Item = &'a [u8]>) -> Self {
+        Self {
+            bytes: Vec::with_capacity(unnumbered.map(|row| row.len() + FRAME_BYTES).sum()),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn push(&mut self, (node, sequence): (u64, u64), ended_at: LogTime, unnumbered: &[u8]) {
         append_frame(&mut self.bytes, |out| {
             encode_first_columns::<RequestRecord>(&[node, sequence], out);
@@ -40,11 +46,11 @@ impl Batch {
     }
 
     /// Returns the encoded rows.
-    pub(super) fn rows(&self) -> Vec<&[u8]> {
-        frames(&self.bytes).payloads
+    pub(super) fn rows(&self) -> impl Iterator<Item = &[u8]> {
+        own_payloads(&self.bytes)
     }
 
     pub(super) fn decode(&self) -> Vec<RequestRecord> {
-        self.rows().into_iter().filter_map(decode_rows).flatten().collect()
+        self.rows().filter_map(decode_rows).flatten().collect()
     }
 }

@@ -1,6 +1,6 @@
-//! The store as the rest of the node uses it. Only `record` and `record_bodies` never wait for the disk.
+//! The store as the rest of the node uses it. Only the `record` functions never wait for the disk.
 
-use super::batch::{Batch, encode_unnumbered};
+use super::batch::Batch;
 use super::directory::Directory;
 use super::file_names::{FileId, FileName};
 use super::metrics::{Dropped, Metrics};
@@ -18,12 +18,18 @@ use std::time::Duration;
 /// How long a record waits in the queue, where a crash of the process loses it.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 const WRITES_PER_MAINTENANCE: u64 = 10;
+/// Records are built this many at a time. Between two requests, the code that builds one leaves the CPU's caches.
+const BUILD_BATCH: usize = 128;
+
+type BuildRecord = Box<dyn FnOnce() -> RequestRecord + Send>;
 
 /// The records of one node.
 pub struct Store {
     pub(crate) node: u64,
     pub(crate) clock: Arc<dyn Clock>,
     metrics: Metrics,
+    /// The records that are not built yet. Lock it after `queue`, so that none is ever in neither.
+    unbuilt: Mutex<Vec<BuildRecord>>,
     queue: Mutex<Queue>,
     pub(super) writer: Mutex<Writer>,
 }
@@ -50,6 +56,7 @@ impl Store {
             node: node.get(),
             clock,
             metrics,
+            unbuilt: Mutex::default(),
             queue: Mutex::default(),
             writer: Mutex::new(writer),
         })
@@ -57,12 +64,29 @@ impl Store {
 
     /// Queues a record. If the queue is full, only its spend totals are kept.
     pub fn record(&self, record: RequestRecord) {
-        let row = encode_unnumbered(&record);
-        let is_kept = self.queue.lock().push(&record, &row);
-        drop(record);
-        if !is_kept {
-            self.metrics.dropped(Dropped::Record, 1);
+        self.record_with(|| record);
+    }
+
+    /// Queues the record that `build` returns. It is called later, together with others.
+    pub fn record_with(&self, build: impl FnOnce() -> RequestRecord + Send + 'static) {
+        let build = Box::new(build);
+        let mut unbuilt = self.unbuilt.lock();
+        unbuilt.push(build);
+        if unbuilt.len() == BUILD_BATCH {
+            drop(unbuilt);
+            drop(self.complete_queue());
         }
+    }
+
+    /// Locks the queue, after it has taken the unbuilt records.
+    fn complete_queue(&self) -> MutexGuard<'_, Queue> {
+        let mut queue = self.queue.lock();
+        let unbuilt = std::mem::replace(&mut *self.unbuilt.lock(), Vec::with_capacity(BUILD_BATCH));
+        let n_dropped = unbuilt.into_iter().map(|build| u64::from(!queue.push(&build()))).sum();
+        if n_dropped > 0 {
+            self.metrics.dropped(Dropped::Record, n_dropped);
+        }
+        queue
     }
 
     /// Queues the bodies of the record with this `bodies_id`, unless the queue is full.
@@ -79,7 +103,7 @@ impl Store {
             tokio::time::sleep(WRITE_INTERVAL).await;
             if round % WRITES_PER_MAINTENANCE == 0 {
                 self.blocking(Self::maintain).await;
-            } else if !self.queue.lock().is_empty() {
+            } else if !self.complete_queue().is_empty() {
                 self.blocking(|store| drop(store.current())).await;
             }
         }
@@ -115,7 +139,10 @@ impl Store {
     /// Locks the writer, after it has taken what is queued.
     pub(super) fn current(&self) -> MutexGuard<'_, Writer> {
         let mut writer = self.writer.lock();
-        let queue = std::mem::take(&mut *self.queue.lock());
+        let mut locked = self.complete_queue();
+        let successor = locked.successor();
+        let queue = std::mem::replace(&mut *locked, successor);
+        drop(locked);
         if !queue.is_empty() {
             writer.ingest(&queue);
         }

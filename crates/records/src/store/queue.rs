@@ -1,10 +1,10 @@
 //! The bounded queue between requests and the writer. Pure.
 //!
-//! It holds records encoded and summed. A request does that while the record is in its core's cache, and then frees
-//! it. The writer never touches the structures.
+//! It holds records encoded and summed, so the writer never touches their structures.
 
+use super::batch::encode_unnumbered;
 use crate::record::{Bodies, RequestRecord};
-use crate::spend::{HOUR_MS, SpendKey, Totals, shares};
+use crate::spend::{Amounts, HOUR_MS, SpendKey, Totals, shares};
 use quorate_domain::LogTime;
 use std::collections::{BTreeMap, HashMap};
 
@@ -16,6 +16,14 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 /// A successful request's duration and time to its first token, in microseconds.
 pub(super) type Timing = (u64, Option<u64>);
 
+/// The sums of the queued records of one hour.
+#[derive(Default)]
+pub(super) struct HourSums {
+    pub(super) by_key: HashMap<SpendKey, (Amounts, Vec<Timing>)>,
+    /// Totals without spend.
+    pub(super) charges: Totals,
+}
+
 /// What waits for the writer.
 #[derive(Default)]
 pub(super) struct Queue {
@@ -23,31 +31,28 @@ pub(super) struct Queue {
     /// The length of each row, and when its request ended.
     index: Vec<(usize, LogTime)>,
     /// The totals by hour, also of the records that did not fit.
-    pub(super) totals: BTreeMap<u64, Totals>,
-    pub(super) timings: HashMap<SpendKey, Vec<Timing>>,
+    pub(super) hours: BTreeMap<u64, HourSums>,
     pub(super) bodies: Vec<(u64, Bodies)>,
     body_bytes: usize,
 }
 
 impl Queue {
-    /// Takes a record with its encoded row. Returns `false` if the queue is full, so that only its totals are kept.
-    pub(super) fn push(&mut self, record: &RequestRecord, row: &[u8]) -> bool {
+    /// Takes a record. Returns `false` if the queue is full, so that only its totals are kept.
+    pub(super) fn push(&mut self, record: &RequestRecord) -> bool {
         let has_room = self.index.len() < RECORDS_MAX && self.rows.len() < RECORD_BYTES_MAX;
         if has_room {
-            self.rows.extend_from_slice(row);
-            self.index.push((row.len(), record.ended_at));
+            let start = self.rows.len();
+            encode_unnumbered(record, &mut self.rows);
+            self.index.push((self.rows.len() - start, record.ended_at));
         }
-        let totals = self.totals.entry(record.ended_at.millis() / HOUR_MS).or_default();
-        totals.add_charges_of(record);
+        let hour = self.hours.entry(record.ended_at.millis() / HOUR_MS).or_default();
+        hour.charges.add_charges_of(record);
         for (key, amounts) in shares(record) {
+            let (sums, timings) = hour.by_key.entry(key).or_default();
+            sums.add(&amounts);
             if has_room && amounts.requests > amounts.errors {
-                let timing = (record.duration_us, record.first_token_us);
-                match self.timings.get_mut(&key) {
-                    Some(timings) => timings.push(timing),
-                    None => drop(self.timings.insert(key.clone(), vec![timing])),
-                }
+                timings.push((record.duration_us, record.first_token_us));
             }
-            totals.add_spend(key, &amounts);
         }
         has_room
     }
@@ -63,8 +68,15 @@ impl Queue {
         has_room
     }
 
+    /// Returns an empty queue with room for as many records as this one has.
+    pub(super) fn successor(&self) -> Self {
+        let (rows, index) =
+            (Vec::with_capacity(self.rows.len() * 5 / 4), Vec::with_capacity(self.index.len() * 5 / 4));
+        Self { rows, index, ..Self::default() }
+    }
+
     /// Returns each record's time and row, in order.
-    pub(super) fn rows(&self) -> impl ExactSizeIterator<Item = (LogTime, &[u8])> {
+    pub(super) fn rows(&self) -> impl ExactSizeIterator<Item = (LogTime, &[u8])> + Clone {
         let mut rest = self.rows.as_slice();
         self.index
             .iter()

@@ -7,13 +7,13 @@ use super::directory::{self, Directory, ignore_missing};
 use super::export_cursors::{self, TOTALS};
 use super::file_names::{BodiesFile, FileId, FileName, Segment};
 use super::metrics::{Dropped, Metrics, ModelMetrics};
-use super::queue::Queue;
+use super::queue::{HourSums, Queue};
 use super::retention::{self, Candidate, Room};
 use super::settings::Settings;
 use super::totals::PendingTotals;
 use crate::format::{decode_rows, frames, spool_to_parquet};
 use crate::record::RequestRecord;
-use crate::spend::{Period, Totals};
+use crate::spend::Period;
 use quorate_domain::{Clock, MonoTime, Span};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -115,7 +115,11 @@ impl Writer {
         let used = versions.chain(self.cursors.values().copied()).chain(spooled.last().map(|it| it.sequence));
         self.next_sequence = self.next_sequence.max(used.fold(sealed_to, u64::max) + 1);
         let mut batch = Batch::default();
-        spooled.iter().for_each(|it| batch.push((it.node, it.sequence), it.ended_at, &encode_unnumbered(it)));
+        for record in &spooled {
+            let mut row = Vec::new();
+            encode_unnumbered(record, &mut row);
+            batch.push((record.node, record.sequence), record.ended_at, &row);
+        }
         self.unsealed.extend((batch.n_records > 0).then(|| Arc::new(batch)));
         self.seal();
         self.checkpoint();
@@ -155,8 +159,7 @@ impl Writer {
         let (first_sequence, n_records) = (self.next_sequence, queue.rows().len() as u64);
         self.next_sequence += n_records;
         // The queue overflows only when it holds records, so each batch of totals has a new version.
-        queue.totals.iter().for_each(|(hour, totals)| self.add_totals(*hour, totals));
-        queue.timings.iter().for_each(|(key, timings)| self.by_model.time(key, timings));
+        queue.hours.iter().for_each(|(hour, sums)| self.add_totals(*hour, sums));
         let bodies = &queue.bodies;
         if self.room < Room::RecordsAndBodies {
             self.metrics.dropped(Dropped::Bodies, bodies.len() as u64);
@@ -172,7 +175,7 @@ impl Writer {
         }
         let mut rows = (first_sequence..).zip(queue.rows()).peekable();
         while rows.peek().is_some() {
-            let mut batch = Batch::default();
+            let mut batch = Batch::with_room_for(rows.clone().take(SEGMENT_RECORDS).map(|(_, (_, row))| row));
             for (sequence, (ended_at, row)) in rows.by_ref().take(SEGMENT_RECORDS - self.spool_size.0) {
                 batch.push((self.node, sequence), ended_at, row);
             }
@@ -180,19 +183,23 @@ impl Writer {
         }
     }
 
-    fn add_totals(&mut self, hour: u64, totals: &Totals) {
-        for period in Period::containing(Period::Hour(hour).start()) {
-            self.totals.add(period, totals, self.next_sequence - 1);
+    fn add_totals(&mut self, hour: u64, sums: &HourSums) {
+        let mut totals = sums.charges.clone();
+        for (key, (amounts, timings)) in &sums.by_key {
+            totals.add_spend(key.clone(), amounts);
+            self.by_model.count(key, amounts);
+            self.by_model.time(key, timings);
         }
-        totals.spend.iter().for_each(|(key, amounts)| self.by_model.count(key, amounts));
+        for period in Period::containing(Period::Hour(hour).start()) {
+            self.totals.add(period, &totals, self.next_sequence - 1);
+        }
     }
 
-    fn spool(&mut self, mut batch: Batch) {
+    fn spool(&mut self, batch: Batch) {
         // If this fails, the records are still sealed from memory.
         self.check("write its spool", directory::append(&self.directory.path(SPOOL), &batch.bytes));
         self.metrics.written.inc_by(batch.n_records as u64);
         self.spool_size = (self.spool_size.0 + batch.n_records, self.spool_size.1 + batch.bytes.len());
-        batch.bytes.shrink_to_fit();
         self.unsealed.push(Arc::new(batch));
         self.seal_at = self.seal_at.min(self.clock.mono().plus(SEGMENT_AGE));
         if self.spool_size.0 >= SEGMENT_RECORDS || self.spool_size.1 >= SEGMENT_BYTES {
@@ -216,8 +223,8 @@ impl Writer {
 
     fn write_segment(&mut self, batches: &[Arc<Batch>], n_records: u64) -> io::Result<()> {
         let (Some(first), Some(last)) = (batches.first(), batches.last()) else { return Ok(()) };
-        let bytes =
-            spool_to_parquet::<RequestRecord>(batches.iter().flat_map(|batch| batch.rows()).collect())?;
+        let rows: Vec<_> = batches.iter().flat_map(|batch| batch.rows()).collect();
+        let bytes = spool_to_parquet::<RequestRecord>(&rows)?;
         let segment = Segment {
             node: self.node,
             first_sequence: first.first_sequence,

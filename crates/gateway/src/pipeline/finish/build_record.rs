@@ -1,102 +1,157 @@
 //! Turns a finished exchange into its record.
 
 use crate::node_context::NodeContext;
-use crate::request::{AttemptSummary, Charged, Exchange, Kind};
-use quorate_catalog::EndUser;
+use crate::request::{AttemptSummary, Charged, ClientLabels, Exchange, Kind, Label, Trace};
+use quorate_catalog::{ApiKey, Claim, EndUser};
 use quorate_dialect::{ClientApi, Operation};
+use quorate_domain::LogTime;
 use quorate_records::{Attempt, BudgetCharge, RecordKind, RequestRecord, Text, Usage};
 use quorate_wallet::{Cost, Receipt, ReceiptLine};
+use std::sync::Arc;
 use std::time::Duration;
 
-/// Builds the record. It takes the client's labels out of the exchange.
-pub(super) fn build(
-    node: &NodeContext,
-    exchange: &mut Exchange,
+/// What a record is built from. Taking it from an exchange only moves values.
+pub(super) struct FinishedRequest {
+    label: Label,
+    number: u64,
+    record_kind: RecordKind,
+    kind: Kind,
+    api: ClientApi,
+    is_stream: bool,
     status: u16,
     error: Option<&'static str>,
-) -> RequestRecord {
-    let (elapsed, labels) =
-        (exchange.elapsed(), exchange.labels.take().map(|labels| *labels).unwrap_or_default());
-    let attempts: Vec<_> =
-        (0..exchange.attempts.len()).map(|index| attempt(exchange, index, elapsed)).collect();
-    let streamed = exchange.attempts.last().filter(|last| exchange.is_stream && last.error.is_none());
-    let trace = exchange.trace.as_ref();
-    let mut record = RequestRecord {
-        ended_at: node.clock.wall(),
-        kind: match (exchange.is_shadow, exchange.is_child) {
-            (true, _) => RecordKind::Shadow,
-            (false, true) => RecordKind::Hedge,
-            (false, false) => RecordKind::Request,
-        },
-        request_id: Text::copy(exchange.label.request()),
-        operation: operation(exchange.kind).into(),
-        api: api(exchange.api).into(),
-        stream: exchange.is_stream,
-        status: status.into(),
-        error: error.map(Text::from),
-        duration_us: micros(elapsed),
-        first_token_us: streamed.map(|last| micros(last.start + last.latency)),
-        route: exchange.label.route.as_ref().map(Text::from).or_else(|| attempts.last()?.route.clone()),
-        provider: attempts.last().map(|last| last.provider.clone()),
-        model: attempts.last().and_then(|last| last.model.clone()),
-        usage: usage(&exchange.charged),
-        trace_id: trace.map(|trace| Text::copy(&format!("{:032x}", trace.id))),
-        span_id: trace.and_then(|trace| trace.span).map(span_id),
-        parent_span_id: trace.and_then(|trace| trace.parent).map(span_id),
-        bodies_id: exchange.bodies_id.filter(|_| !exchange.is_child),
-        attempts,
-        charges: exchange.receipt.iter().flat_map(Receipt::take).map(charge).collect(),
-        ..RequestRecord::default()
-    };
-    debug_assert_eq!(
-        record.usage,
-        record.attempts.iter().fold(Usage::default(), |sum, it| sum.plus(it.usage))
-    );
-    if !exchange.is_shadow {
-        (record.session, record.end_user, record.properties) =
-            (labels.session, labels.end_user, labels.properties);
-        add_owner(&mut record, node, exchange);
-    }
-    record
+    stream_error: Option<&'static str>,
+    ended_at: LogTime,
+    elapsed: Duration,
+    labels: Option<Box<ClientLabels>>,
+    trace: Option<Trace>,
+    bodies_id: Option<u64>,
+    owner: Option<Owner>,
+    attempts: Vec<AttemptSummary>,
+    charged: Charged,
+    charges: Vec<ReceiptLine>,
 }
 
-fn add_owner(record: &mut RequestRecord, node: &NodeContext, exchange: &Exchange) {
-    let Some(key) = &exchange.key else { return };
-    (record.key, record.user) = (Some(key.id.get()), key.spec.owner.user.as_ref().map(Text::from));
-    let catalog = node.catalog();
-    let (team, organisation) = catalog.team_and_organisation(key);
-    (record.team, record.organisation) = (team.map(Text::from), organisation.map(Text::from));
-    drop(catalog);
-    let claim = exchange.attribution.as_ref();
-    // A refused request may name any tag, and totals are kept by tag.
-    let allowed =
-        claim.iter().flat_map(|claim| claim.tags.iter()).filter(|tag| key.spec.request_tags.contains(tag));
-    record.tags = key.spec.tags.iter().chain(allowed).map(Text::from).collect();
-    record.tags.sort_unstable();
-    record.tags.dedup();
-    if let Some(EndUser::Is(id)) = claim.map(|claim| &claim.end_user) {
-        record.end_user = Some(Text::Shared(id.shared()));
+struct Owner {
+    key: Arc<ApiKey>,
+    team: Option<Text>,
+    organisation: Option<Text>,
+    attribution: Option<Claim>,
+}
+
+impl FinishedRequest {
+    pub(super) fn take(
+        node: &NodeContext,
+        exchange: &mut Exchange,
+        status: u16,
+        error: Option<&'static str>,
+    ) -> Self {
+        let owner = exchange.key.take().filter(|_| !exchange.is_shadow).map(|key| {
+            let catalog = node.catalog();
+            let (team, organisation) = catalog.team_and_organisation(&key);
+            let (team, organisation) = (team.map(Text::from), organisation.map(Text::from));
+            Owner { key, team, organisation, attribution: exchange.attribution.take() }
+        });
+        Self {
+            label: exchange.label.clone(),
+            number: exchange.number,
+            record_kind: match (exchange.is_shadow, exchange.is_child) {
+                (true, _) => RecordKind::Shadow,
+                (false, true) => RecordKind::Hedge,
+                (false, false) => RecordKind::Request,
+            },
+            kind: exchange.kind,
+            api: exchange.api,
+            is_stream: exchange.is_stream,
+            status,
+            error,
+            stream_error: exchange.stream_error,
+            ended_at: node.clock.wall(),
+            elapsed: exchange.elapsed(),
+            labels: exchange.labels.take().filter(|_| !exchange.is_shadow),
+            trace: exchange.trace,
+            bodies_id: exchange.bodies_id.filter(|_| !exchange.is_child),
+            owner,
+            attempts: std::mem::take(&mut exchange.attempts),
+            charged: exchange.charged,
+            charges: exchange.receipt.as_ref().map(Receipt::take).unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn into_record(self) -> RequestRecord {
+        let attempts: Vec<_> = (0..self.attempts.len()).map(|index| self.attempt(index)).collect();
+        let streamed = self.attempts.last().filter(|last| self.is_stream && last.error.is_none());
+        let (trace, labels) = (self.trace.as_ref(), self.labels.map(|labels| *labels).unwrap_or_default());
+        let mut record = RequestRecord {
+            ended_at: self.ended_at,
+            kind: self.record_kind,
+            request_id: Text::copy(self.label.request()),
+            operation: operation(self.kind).into(),
+            api: api(self.api).into(),
+            stream: self.is_stream,
+            status: self.status.into(),
+            error: self.error.map(Text::from),
+            duration_us: micros(self.elapsed),
+            first_token_us: streamed.map(|last| micros(last.start + last.latency)),
+            end_user: labels.end_user,
+            session: labels.session,
+            route: self.label.route.as_ref().map(Text::from).or_else(|| attempts.last()?.route.clone()),
+            provider: attempts.last().map(|last| last.provider.clone()),
+            model: attempts.last().and_then(|last| last.model.clone()),
+            usage: usage(&self.charged),
+            trace_id: trace.map(|trace| Text::copy(&format!("{:032x}", trace.id))),
+            span_id: trace.and_then(|trace| trace.span).map(span_id),
+            parent_span_id: trace.and_then(|trace| trace.parent).map(span_id),
+            bodies_id: self.bodies_id,
+            properties: labels.properties,
+            attempts,
+            charges: self.charges.into_iter().map(charge).collect(),
+            ..RequestRecord::default()
+        };
+        debug_assert_eq!(
+            record.usage,
+            record.attempts.iter().fold(Usage::default(), |sum, it| sum.plus(it.usage))
+        );
+        self.owner.into_iter().for_each(|owner| owner.add_to(&mut record));
+        record
+    }
+
+    fn attempt(&self, index: usize) -> Attempt {
+        let AttemptSummary { provider, model, route, start, latency, status, error, charged, .. } =
+            &self.attempts[index];
+        // A stream's attempt goes on after its first content.
+        let is_open = self.is_stream && error.is_none() && index + 1 == self.attempts.len();
+        Attempt {
+            provider: (&provider.spec.name).into(),
+            vendor: provider.spec.vendor.as_ref().map(Text::from),
+            route: route.as_ref().map(Text::from),
+            model: model.as_ref().map(|model| (&model.spec.name).into()),
+            upstream_model: model.as_ref().map(|model| Text::copy(model.spec.upstream_model.as_str())),
+            price_revision: model.as_ref().map(|model| model.revision.get()),
+            status: status.map(u64::from),
+            error: error.or(self.stream_error.filter(|_| is_open)).map(Text::from),
+            start_us: micros(*start),
+            duration_us: micros(if is_open { self.elapsed.saturating_sub(*start) } else { *latency }),
+            span_id: self.trace.and_then(|trace| trace.attempt_span(self.number, index)).map(span_id),
+            usage: usage(charged),
+        }
     }
 }
 
-fn attempt(exchange: &Exchange, index: usize, elapsed: Duration) -> Attempt {
-    let AttemptSummary { provider, model, route, start, latency, status, error, charged, .. } =
-        &exchange.attempts[index];
-    // A stream's attempt goes on after its first content.
-    let is_open = exchange.is_stream && error.is_none() && index + 1 == exchange.attempts.len();
-    Attempt {
-        provider: (&provider.spec.name).into(),
-        vendor: provider.spec.vendor.as_ref().map(Text::from),
-        route: route.as_ref().map(Text::from),
-        model: model.as_ref().map(|model| (&model.spec.name).into()),
-        upstream_model: model.as_ref().map(|model| Text::copy(model.spec.upstream_model.as_str())),
-        price_revision: model.as_ref().map(|model| model.revision.get()),
-        status: status.map(u64::from),
-        error: error.or(exchange.stream_error.filter(|_| is_open)).map(Text::from),
-        start_us: micros(*start),
-        duration_us: micros(if is_open { elapsed.saturating_sub(*start) } else { *latency }),
-        span_id: exchange.trace.and_then(|trace| trace.attempt_span(exchange.number, index)).map(span_id),
-        usage: usage(charged),
+impl Owner {
+    fn add_to(self, record: &mut RequestRecord) {
+        let Self { key, team, organisation, attribution } = self;
+        (record.key, record.user) = (Some(key.id.get()), key.spec.owner.user.as_ref().map(Text::from));
+        (record.team, record.organisation) = (team, organisation);
+        // A refused request may name any tag, and totals are kept by tag.
+        let claimed = attribution.iter().flat_map(|claim| claim.tags.iter());
+        let allowed = claimed.filter(|tag| key.spec.request_tags.contains(tag));
+        record.tags = key.spec.tags.iter().chain(allowed).map(Text::from).collect();
+        record.tags.sort_unstable();
+        record.tags.dedup();
+        if let Some(EndUser::Is(id)) = attribution.map(|claim| claim.end_user) {
+            record.end_user = Some(Text::Shared(id.shared()));
+        }
     }
 }
 
