@@ -10,8 +10,8 @@ pub(super) struct Run<'a> {
     /// The encoded cells of each row. Nulls are left out.
     pub(super) cells: &'a [u8],
     /// The length of each row's collection, or 1 for a plain column.
-    pub(super) n_items: usize,
-    pub(super) n_rows: usize,
+    pub(super) n_items: u32,
+    pub(super) n_rows: u32,
 }
 
 /// Returns the runs of each column. This release must have encoded the rows, so that their cells are in order.
@@ -38,7 +38,7 @@ pub(super) fn split<'a, R>(columns: &[Column<R>], rows: &[&'a [u8]]) -> Vec<Vec<
                 continue;
             }
             let start = rest;
-            let n_cells = std::iter::from_fn(|| take_cell_of(&mut rest, tag)).count();
+            let n_cells = std::iter::from_fn(|| take_cell_of(&mut rest, tag).map(|_| 1)).sum();
             if begins_collection {
                 n_items = if is_plain { 1 } else { n_cells };
             }

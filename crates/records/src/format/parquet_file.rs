@@ -157,6 +157,7 @@ fn write_runs<R, T: DataType>(
     let (mut values, mut definitions, mut repetitions) = (Vec::new(), Vec::new(), Vec::new());
     for (at, &Run { mut cells, n_items, n_rows }) in runs.iter().enumerate().filter(|(_, run)| run.n_rows > 0)
     {
+        let (n_items, n_rows) = (n_items as usize, n_rows as usize);
         let (first_value, first_level) = (values.len(), definitions.len());
         definitions.resize(first_level + n_items.max(1), if n_items == 0 { 0 } else { defined - 1 });
         repetitions.extend((0..n_items.max(1)).map(|index| i16::from(index > 0)));

@@ -26,11 +26,16 @@ pub(super) fn encode_unnumbered(record: &RequestRecord, out: &mut Vec<u8>) {
 }
 
 impl Batch {
-    pub(super) fn with_room_for<'a>(unnumbered: impl Iterator<Item = &'a [u8]>) -> Self {
-        Self {
-            bytes: Vec::with_capacity(unnumbered.map(|row| row.len() + FRAME_BYTES).sum()),
-            ..Self::default()
-        }
+    /// Creates a batch with room for these rows. It takes the last spare buffer, if that is about the right size.
+    pub(super) fn with_room_for<'a>(
+        unnumbered: impl Iterator<Item = &'a [u8]>,
+        spares: &mut Vec<Vec<u8>>,
+    ) -> Self {
+        let n_bytes: usize = unnumbered.map(|row| row.len() + FRAME_BYTES).sum();
+        let spare = spares.pop().filter(|spare| (n_bytes..=n_bytes * 3).contains(&spare.capacity()));
+        let mut bytes = spare.unwrap_or_else(|| Vec::with_capacity(n_bytes * 3 / 2));
+        bytes.clear();
+        Self { bytes, ..Self::default() }
     }
 
     pub(super) fn push(&mut self, (node, sequence): (u64, u64), ended_at: LogTime, unnumbered: &[u8]) {

@@ -49,6 +49,8 @@ pub(super) struct Writer {
     metrics: Metrics,
     by_model: ModelMetrics,
     bodies_file: Option<BodiesFile>,
+    /// The buffers of the last segment. New memory would cost page faults.
+    spare_buffers: Vec<Vec<u8>>,
     /// The number of records in the spool, and their bytes.
     spool_size: (usize, usize),
     seal_at: MonoTime,
@@ -82,6 +84,7 @@ impl Writer {
             clock,
             metrics,
             bodies_file: None,
+            spare_buffers: Vec::new(),
             spool_size: (0, 0),
             seal_at: MonoTime::NEVER,
             checkpoint_at: MonoTime::default(),
@@ -175,8 +178,10 @@ impl Writer {
         }
         let mut rows = (first_sequence..).zip(queue.rows()).peekable();
         while rows.peek().is_some() {
-            let mut batch = Batch::with_room_for(rows.clone().take(SEGMENT_RECORDS).map(|(_, (_, row))| row));
-            for (sequence, (ended_at, row)) in rows.by_ref().take(SEGMENT_RECORDS - self.spool_size.0) {
+            let n_rows = SEGMENT_RECORDS - self.spool_size.0;
+            let unnumbered = rows.clone().take(n_rows).map(|(_, (_, row))| row);
+            let mut batch = Batch::with_room_for(unnumbered, &mut self.spare_buffers);
+            for (sequence, (ended_at, row)) in rows.by_ref().take(n_rows) {
                 batch.push((self.node, sequence), ended_at, row);
             }
             self.spool(batch);
@@ -218,6 +223,8 @@ impl Writer {
             // Nothing else on the disk holds their totals.
             self.checkpoint();
         }
+        self.spare_buffers =
+            batches.into_iter().filter_map(Arc::into_inner).map(|batch| batch.bytes).collect();
         self.check("delete its spool", ignore_missing(fs::remove_file(self.directory.path(SPOOL))));
     }
 

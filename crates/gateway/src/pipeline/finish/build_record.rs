@@ -1,18 +1,21 @@
 //! Turns a finished exchange into its record.
 
 use crate::node_context::NodeContext;
-use crate::request::{AttemptSummary, Charged, ClientLabels, Exchange, Kind, Label, Trace};
+use crate::request::{AttemptSummary, Charged, ClientLabels, Exchange, Kind, Trace};
 use quorate_catalog::{ApiKey, Claim, EndUser};
 use quorate_dialect::{ClientApi, Operation};
-use quorate_domain::LogTime;
+use quorate_domain::{LogTime, Name};
 use quorate_records::{Attempt, BudgetCharge, RecordKind, RequestRecord, Text, Usage};
 use quorate_wallet::{Cost, Receipt, ReceiptLine};
+use smallvec::SmallVec;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a record is built from. Taking it from an exchange only moves values.
+/// What a record is built from. It is usually one allocation, so the request's others are freed while they are
+/// still in the CPU's cache.
 pub(super) struct FinishedRequest {
-    label: Label,
+    request_id: SmallVec<[u8; 40]>,
+    route: Option<Name>,
     number: u64,
     record_kind: RecordKind,
     kind: Kind,
@@ -27,9 +30,9 @@ pub(super) struct FinishedRequest {
     trace: Option<Trace>,
     bodies_id: Option<u64>,
     owner: Option<Owner>,
-    attempts: Vec<AttemptSummary>,
+    attempts: SmallVec<[AttemptSummary; 1]>,
     charged: Charged,
-    charges: Vec<ReceiptLine>,
+    charges: SmallVec<[ReceiptLine; 5]>,
 }
 
 struct Owner {
@@ -53,7 +56,8 @@ impl FinishedRequest {
             Owner { key, team, organisation, attribution: exchange.attribution.take() }
         });
         Self {
-            label: exchange.label.clone(),
+            request_id: SmallVec::from_slice(exchange.label.request().as_bytes()),
+            route: exchange.label.route.take(),
             number: exchange.number,
             record_kind: match (exchange.is_shadow, exchange.is_child) {
                 (true, _) => RecordKind::Shadow,
@@ -72,9 +76,9 @@ impl FinishedRequest {
             trace: exchange.trace,
             bodies_id: exchange.bodies_id.filter(|_| !exchange.is_child),
             owner,
-            attempts: std::mem::take(&mut exchange.attempts),
+            attempts: exchange.attempts.drain(..).collect(),
             charged: exchange.charged,
-            charges: exchange.receipt.as_ref().map(Receipt::take).unwrap_or_default(),
+            charges: SmallVec::from_slice(&exchange.receipt.as_ref().map(Receipt::take).unwrap_or_default()),
         }
     }
 
@@ -85,7 +89,7 @@ impl FinishedRequest {
         let mut record = RequestRecord {
             ended_at: self.ended_at,
             kind: self.record_kind,
-            request_id: Text::copy(self.label.request()),
+            request_id: Text::copy(str::from_utf8(&self.request_id).unwrap_or_default()),
             operation: operation(self.kind).into(),
             api: api(self.api).into(),
             stream: self.is_stream,
@@ -95,7 +99,7 @@ impl FinishedRequest {
             first_token_us: streamed.map(|last| micros(last.start + last.latency)),
             end_user: labels.end_user,
             session: labels.session,
-            route: self.label.route.as_ref().map(Text::from).or_else(|| attempts.last()?.route.clone()),
+            route: self.route.as_ref().map(Text::from).or_else(|| attempts.last()?.route.clone()),
             provider: attempts.last().map(|last| last.provider.clone()),
             model: attempts.last().and_then(|last| last.model.clone()),
             usage: usage(&self.charged),
@@ -105,7 +109,7 @@ impl FinishedRequest {
             bodies_id: self.bodies_id,
             properties: labels.properties,
             attempts,
-            charges: self.charges.into_iter().map(charge).collect(),
+            charges: self.charges.iter().copied().map(charge).collect(),
             ..RequestRecord::default()
         };
         debug_assert_eq!(
