@@ -17,7 +17,7 @@ const BACKOFF_MIN: Duration = Duration::from_millis(500);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// The most records in memory. A segment is decoded once for all its batches.
 const READ_MAX: usize = 16_384;
-/// The records that are sent after a failure, to find out cheaply whether the target is back.
+/// The records that are kept after a failure and sent again, to find out cheaply whether the target is back.
 const PROBE_RECORDS: usize = 100;
 
 /// Where an exporter delivers.
@@ -62,7 +62,7 @@ impl Exporter {
     pub async fn run(self: Arc<Self>) {
         let Batching { records_max, linger, .. } = self.sink.batching();
         let (exporter, mut cursor) = (self.name.as_str(), self.first_cursor);
-        let (mut due, mut backoff) = (None, None::<Duration>);
+        let (mut due, mut backoff, mut probe) = (None, None::<Duration>, Vec::new());
         loop {
             let (backlog, now) = (self.backlog().await, self.clock.mono());
             due = (backlog > 0).then(|| due.unwrap_or(now.plus(linger)));
@@ -71,8 +71,7 @@ impl Exporter {
                 tokio::time::sleep(POLL_INTERVAL).await;
                 continue;
             }
-            let limit = if backoff.is_some() { PROBE_RECORDS } else { READ_MAX };
-            match self.deliver(&mut cursor, limit).await {
+            match self.deliver_next(&mut cursor, &mut probe).await {
                 Ok(n_records) => {
                     if backoff.take().is_some() {
                         tracing::info!(exporter, "the exporter delivers again");
@@ -115,14 +114,24 @@ impl Exporter {
         self.store.blocking(move |store| store.backlog(name.as_str())).await
     }
 
-    /// Delivers up to `limit` records after the cursor, which moves with each batch. Returns their number.
-    async fn deliver(&self, cursor: &mut u64, limit: usize) -> Result<usize, String> {
-        let after = *cursor;
-        let read = self.store.blocking(move |store| store.read_after(after, limit)).await;
-        let records = Arc::new(read.map_err(|error| error.to_string())?);
+    /// Delivers the probe, or else the next records of the store. A failure leaves a new probe.
+    async fn deliver_next(&self, cursor: &mut u64, probe: &mut Vec<RequestRecord>) -> Result<usize, String> {
+        let (after, mut records) = (*cursor, std::mem::take(probe));
+        if records.is_empty() {
+            let read = self.store.blocking(move |store| store.read_after(after, READ_MAX)).await;
+            records = read.map_err(|error| error.to_string())?;
+        }
+        let records = Arc::new(records);
+        self.deliver(cursor, &records).await.inspect_err(|_| {
+            probe.extend(records.iter().filter(|it| it.sequence > *cursor).take(PROBE_RECORDS).cloned());
+        })
+    }
+
+    /// Delivers records, and moves the cursor with each batch. Returns their number.
+    async fn deliver(&self, cursor: &mut u64, records: &Arc<Vec<RequestRecord>>) -> Result<usize, String> {
         let mut n_sent = 0;
         while n_sent < records.len() {
-            let (all, sink) = (Arc::clone(&records), Arc::clone(&self.sink));
+            let (all, sink) = (Arc::clone(records), Arc::clone(&self.sink));
             let (payload, n_records) =
                 self.store.blocking(move |_| encode_batch(&*sink, &all[n_sent..])).await?;
             n_sent += n_records;
