@@ -19,7 +19,7 @@ use std::time::Duration;
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 const WRITES_PER_MAINTENANCE: u64 = 10;
 /// Records are built this many at a time. Between two requests, the code that builds one leaves the CPU's caches.
-const BUILD_BATCH: usize = 128;
+pub(super) const BUILD_BATCH: usize = 128;
 
 type BuildRecord = Box<dyn FnOnce() -> RequestRecord + Send>;
 

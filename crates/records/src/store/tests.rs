@@ -1,5 +1,6 @@
 //! A store through crashes, damage, overload and time.
 
+use super::handle::BUILD_BATCH;
 use super::writer::SEGMENT_RECORDS;
 use super::{Metrics, Settings, Store};
 use crate::query::{Field, Position, RecordQuery, SpendQuery};
@@ -176,10 +177,10 @@ fn a_stalled_writer_on_a_full_disk_drops_records_and_keeps_their_totals() {
     let dir = tempfile::tempdir().unwrap();
     let full = Settings { free_bytes_min: u64::MAX, free_percent_min: 100, ..settings() };
     let (store, metrics) = with_registry(dir.path(), full);
-    let (stalled, count) = (store.writer.lock(), 4 * SEGMENT_RECORDS as u64 + 10);
+    let (stalled, count) = (store.writer.lock(), (4 * SEGMENT_RECORDS + BUILD_BATCH) as u64);
     (0..count).for_each(|_| store.record(record(2)));
     store.record_bodies(1, Bodies::default());
-    assert!(metrics().contains("records_dropped_total{what=\"record\"} 10\n"), "{}", metrics());
+    assert!(metrics().contains(&format!("records_dropped_total{{what=\"record\"}} {BUILD_BATCH}\n")));
     assert!(metrics().contains("records_dropped_total{what=\"bodies\"} 1\n"));
     drop(stalled);
 
