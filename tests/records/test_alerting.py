@@ -86,6 +86,15 @@ def wait_for_check(admin, url):
     wait_for_alert(admin, subject=subject)
 
 
+def wait_for_spend_check(admin, url):
+    """The same for soft budgets and anomalies, which are checked less often."""
+    key = admin.key()
+    subject = f"key:{key['id']}"
+    admin.call("PUT", "/soft-budgets", {"subject": subject, "unit": "requests", "window": "day", "limit": 1})
+    send(url, key, 1)
+    wait_for_alert(admin, subject=subject)
+
+
 def wait_for_delivery(admin, inbox):
     """Waits until all earlier alerts have arrived. They are delivered in order."""
     alert = admin.call("POST", "/alerts/test", {})
@@ -351,9 +360,7 @@ def test_a_day_of_three_times_the_usual_spend_is_an_anomaly_once_a_day(tmp_path,
             for team, counts in requests.items():
                 for response in send(node.url, keys[team], counts[day]):
                     price = Decimal(record_of(admin, response)["cost_usd"])
-            # The second check starts after all of the day's records were written.
-            for _ in range(2):
-                wait_for_check(admin, node.url)
+            wait_for_spend_check(admin, node.url)
             subjects.append([it["subject"] for it in fired(admin, kind="spend_anomaly") if it["subject"] != "cluster"])
 
         assert subjects == [[], [], [], ["team:spiky"], ["team:spiky"] * 2]
