@@ -7,10 +7,10 @@ use crate::error::AdminError;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use quorate_alerts::{BudgetUsage, Command, Finding, Incident, Rules};
 use quorate_audit::Note;
-use quorate_domain::{Amount, BudgetId, LogTime, Unit, Window};
+use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Unit, Window};
 use quorate_gateway_replica::{ClusterStatus, MemberStatus};
 use quorate_ledger::{Budget, BudgetSpec, Ledger};
-use quorate_membership::{Fill, Membership, Standing};
+use quorate_membership::{Event, Fill, Membership, Standing, What};
 use std::time::Duration;
 
 /// So many findings fit in one log entry. The rest are found again by the next check.
@@ -29,7 +29,7 @@ impl Admin {
         let (status, now) = (replica.status(), replica.ledger().read().time());
         let (mut incidents, mut budgets) = (self.provider_outages(rules, &status), Vec::new());
         if status.leader == Some(status.node) {
-            incidents.extend(cluster_incidents(rules, &status, &replica.membership().read(), uptime));
+            incidents.extend(cluster_incidents(rules, &status, &replica.membership().read(), uptime, now));
             budgets = budgets_to_check(rules, &replica.ledger().read());
         }
         // Incidents come first, so that they never wait behind many budgets.
@@ -145,12 +145,16 @@ fn cluster_incidents(
     status: &ClusterStatus,
     table: &Membership,
     uptime: Duration,
+    now: LogTime,
 ) -> Vec<Incident> {
     let (mut incidents, strength) = (Vec::new(), status.strength(table).sentence("reachable"));
     for MemberStatus { node, silent_ms, disk, .. } in &status.members {
         let mut add =
             |kind, message| incidents.push(Incident { kind, subject: format!("node:{node}"), message });
-        let silence = silent_ms.map_or(uptime, Duration::from_millis);
+        // A node that has just joined or returned may not have been heard yet.
+        let serving_for = serving_since(*node, table.events().iter()).map(|since| now.since(since).into());
+        let silence =
+            silent_ms.map_or(uptime, Duration::from_millis).min(serving_for.unwrap_or(Duration::MAX));
         // A drained node is expected to stop.
         let is_expected = table.get(*node).is_some_and(|record| record.standing == Standing::Serving);
         if *node != status.node && is_expected && silence >= rules.outage.into() {
@@ -168,4 +172,39 @@ fn cluster_incidents(
         }
     }
     incidents
+}
+
+/// Returns when a node last began to serve, if the events still show that.
+fn serving_since<'a>(node: NodeId, events: impl DoubleEndedIterator<Item = &'a Event>) -> Option<LogTime> {
+    let begins = |event: &&Event| {
+        matches!(
+            &event.what,
+            What::Admitted(it) | What::AdmittedFor(it, _) | What::Restarted(it) | What::Undrained(it) if it.id == node
+        )
+    };
+    events.rev().find(begins).map(|event| event.at)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_membership::{By, Named};
+
+    #[test]
+    fn a_node_serves_since_it_last_joined_or_returned() {
+        let named = |id| Named { id: NodeId::new(id), name: "node".parse().unwrap() };
+        let happened = [
+            What::Admitted(named(2)),
+            What::Admitted(named(3)),
+            What::AdmittedFor(named(4), named(3)),
+            What::Restarted(named(2)),
+            What::Undrained(named(5)),
+            What::Draining(named(2)),
+        ];
+        let by = By { actor: "test".to_owned(), reason: None };
+        let event = |(what, number)| Event { number, at: LogTime::from_millis(number), by: by.clone(), what };
+        let events: Vec<_> = happened.into_iter().zip(1..).map(event).collect();
+        let since = |id| serving_since(NodeId::new(id), events.iter()).map(LogTime::millis);
+        assert_eq!([1, 2, 3, 4, 5].map(since), [None, Some(4), Some(2), Some(3), Some(5)]);
+    }
 }
