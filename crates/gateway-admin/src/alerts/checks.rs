@@ -29,7 +29,8 @@ impl Admin {
         let (status, now) = (replica.status(), replica.ledger().read().time());
         let (mut incidents, mut budgets) = (self.provider_outages(rules, &status), Vec::new());
         if status.leader == Some(status.node) {
-            incidents.extend(cluster_incidents(rules, &status, &replica.membership().read(), uptime, now));
+            let wall = self.clock.wall();
+            incidents.extend(cluster_incidents(rules, &status, &replica.membership().read(), uptime, wall));
             budgets = budgets_to_check(rules, &replica.ledger().read());
         }
         // Incidents come first, so that they never wait behind many budgets.
@@ -145,14 +146,14 @@ fn cluster_incidents(
     status: &ClusterStatus,
     table: &Membership,
     uptime: Duration,
-    now: LogTime,
+    wall: LogTime,
 ) -> Vec<Incident> {
     let (mut incidents, strength) = (Vec::new(), status.strength(table).sentence("reachable"));
     for MemberStatus { node, silent_ms, disk, .. } in &status.members {
         let mut add =
             |kind, message| incidents.push(Incident { kind, subject: format!("node:{node}"), message });
         // A node that has just joined or returned may not have been heard yet.
-        let serving_for = serving_since(*node, table.events().iter()).map(|since| now.since(since).into());
+        let serving_for = serving_for(*node, table.events().iter(), wall);
         let silence =
             silent_ms.map_or(uptime, Duration::from_millis).min(serving_for.unwrap_or(Duration::MAX));
         // A drained node is expected to stop.
@@ -174,15 +175,20 @@ fn cluster_incidents(
     incidents
 }
 
-/// Returns when a node last began to serve, if the events still show that.
-fn serving_since<'a>(node: NodeId, events: impl DoubleEndedIterator<Item = &'a Event>) -> Option<LogTime> {
+/// Returns how long ago a node last began to serve. That is unknown if the event is gone, or lies in the future
+/// because a clock was set back.
+fn serving_for<'a>(
+    node: NodeId,
+    events: impl DoubleEndedIterator<Item = &'a Event>,
+    wall: LogTime,
+) -> Option<Duration> {
     let begins = |event: &&Event| {
         matches!(
             &event.what,
             What::Admitted(it) | What::AdmittedFor(it, _) | What::Restarted(it) | What::Undrained(it) if it.id == node
         )
     };
-    events.rev().find(begins).map(|event| event.at)
+    events.rev().find(begins).filter(|event| event.at <= wall).map(|event| wall.since(event.at).into())
 }
 
 #[cfg(test)]
@@ -204,7 +210,11 @@ mod tests {
         let by = By { actor: "test".to_owned(), reason: None };
         let event = |(what, number)| Event { number, at: LogTime::from_millis(number), by: by.clone(), what };
         let events: Vec<_> = happened.into_iter().zip(1..).map(event).collect();
-        let since = |id| serving_since(NodeId::new(id), events.iter()).map(LogTime::millis);
-        assert_eq!([1, 2, 3, 4, 5].map(since), [None, Some(4), Some(2), Some(3), Some(5)]);
+        let at = |wall| {
+            let of = |id| serving_for(NodeId::new(id), events.iter(), LogTime::from_millis(wall));
+            [1, 2, 3, 4, 5].map(|id| of(id).map(|serving| serving.as_millis()))
+        };
+        assert_eq!(at(10), [None, Some(6), Some(8), Some(7), Some(5)]);
+        assert_eq!(at(3), [None, None, Some(1), Some(0), None], "the clock was set back");
     }
 }
