@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// The column with a Bloom filter, so that a lookup reads only the file that has the request.
 const REQUEST_ID: &str = "request_id";
 const BLOOM_FALSE_POSITIVES: f64 = 0.001;
-/// Cells go to the encoder about this many at a time, while they are in the CPU's cache.
+/// Runs go to the encoder once they have this many cells, so that short ones are still in the CPU's cache.
 const BATCH_CELLS: usize = 1_024;
 /// In a smaller file, a compressor for each column costs more than it saves.
 const COMPRESSED_ROWS_MIN: usize = 64;

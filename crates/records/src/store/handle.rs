@@ -18,7 +18,8 @@ use std::time::Duration;
 /// How long a record waits in the queue, where a crash of the process loses it.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 const WRITES_PER_MAINTENANCE: u64 = 10;
-/// Records are built this many at a time. Between two requests, the code that builds one leaves the CPU's caches.
+/// Waiting records are built by the writer, or by the request that finds this many. Between two requests, the code
+/// that builds one would leave the CPU's caches.
 pub(super) const BUILD_BATCH: usize = 128;
 
 type BuildRecord = Box<dyn FnOnce() -> RequestRecord + Send>;
