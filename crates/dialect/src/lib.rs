@@ -18,6 +18,7 @@
 //! | Folder | Job |
 //! |---|---|
 //! | `deprecated_rust_aliases` | Old public names |
+//! | [`content`] | Finds and replaces the text in requests, responses and streams of the client APIs |
 //! | `translate` | The entry points above, which select a client API or a dialect |
 //! | `fit` | Fits a request to its model: parameters, schemas, names and the conversation |
 //! | `clients` | One folder per client API: decodes requests, encodes responses |
@@ -31,6 +32,7 @@
 mod api;
 pub mod chat;
 mod clients;
+pub mod content;
 mod deprecated_rust_aliases;
 mod fit;
 pub mod operations;

@@ -1,0 +1,23 @@
+//! Finds and replaces the text of requests, responses and streams, in the client's own format.
+//!
+//! Guardrails, prompt templates and the cache work on content only through this module. Bytes that they do not
+//! change stay as they are.
+
+mod canonical_hash;
+mod embedding_inputs;
+mod filter;
+mod json_text;
+mod question_and_answer;
+mod request_editor;
+mod rewrite_body;
+mod rewrite_stream;
+mod stream_deltas;
+mod text_fields;
+
+pub use canonical_hash::canonical_hash;
+pub use embedding_inputs::{EmbeddingInputs, Embeddings};
+pub use filter::{Filter, WholeTexts};
+pub use question_and_answer::{Question, answer_text};
+pub use request_editor::{Author, RequestEditor};
+pub use rewrite_body::{NotJson, has_token_input, rewrite_request, rewrite_response, wants_raw_output};
+pub use rewrite_stream::StreamRewriter;

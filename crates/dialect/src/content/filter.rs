@@ -1,0 +1,29 @@
+//! The interface between the formats and whatever edits their text.
+
+/// Edits texts that may arrive in chunks.
+pub trait Filter {
+    /// What the filter remembers about one text. Several texts of a stream can be open at once.
+    type State: Default;
+
+    /// Takes the next chunk of a text, and appends to `out` what can be sent on.
+    ///
+    /// The filter may hold text back until `is_end` is set. The state is not used after that.
+    fn push(&mut self, state: &mut Self::State, chunk: &str, is_end: bool, out: &mut String);
+}
+
+/// A filter that holds each text back until it is complete, and then calls a function with it and the output.
+pub struct WholeTexts<F>(pub F);
+
+impl<F: FnMut(&str, &mut String)> Filter for WholeTexts<F> {
+    type State = String;
+
+    fn push(&mut self, held: &mut String, chunk: &str, is_end: bool, out: &mut String) {
+        if is_end && held.is_empty() {
+            return (self.0)(chunk, out);
+        }
+        held.push_str(chunk);
+        if is_end {
+            (self.0)(held, out);
+        }
+    }
+}

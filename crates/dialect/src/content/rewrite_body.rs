@@ -1,0 +1,140 @@
+//! Applies a filter to every text of a request or of a buffered response.
+
+use super::filter::Filter;
+use super::json_text::{JsonText, decode, encode};
+use super::text_fields::{Form, parse, walk_request, walk_response};
+use crate::wire::json_scan::borrowed_value::Node;
+use crate::wire::splice::{Edit, Insert, apply_edits};
+use bytes::Bytes;
+
+/// A response is not JSON, so its text cannot be found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NotJson;
+
+/// Filters a request, which must be valid JSON.
+pub fn rewrite_request(body: &Bytes, filter: &mut impl Filter) -> Bytes {
+    let mut edits = Vec::new();
+    walk_request(Node::of(body), |_, value, form| edits.extend(edit(body, value, form, filter)));
+    apply_edits(body, edits)
+}
+
+/// Filters a buffered response.
+///
+/// # Errors
+/// See [`NotJson`].
+pub fn rewrite_response(body: &Bytes, filter: &mut impl Filter) -> Result<Bytes, NotJson> {
+    let mut edits = Vec::new();
+    walk_response(parse(body).ok_or(NotJson)?, |_, value, form| {
+        edits.extend(edit(body, value, form, filter));
+    });
+    Ok(apply_edits(body, edits))
+}
+
+/// Filters one complete field of `body`. Returns `None` if that changes nothing.
+pub(super) fn edit<F: Filter>(
+    body: &[u8],
+    value: Node<'_>,
+    form: Form,
+    filter: &mut F,
+) -> Option<Edit<'static>> {
+    let text = if form == Form::Data { value.raw().into() } else { decode(value.raw()) };
+    let mut out = String::with_capacity(text.len());
+    match form {
+        Form::Text => filter.push(&mut F::State::default(), &text, true, &mut out),
+        Form::Arguments => JsonText::default().push(filter, &text, true, &mut out),
+        Form::Data => JsonText::of_value().push(filter, &text, true, &mut out),
+    }
+    (out != text)
+        .then(|| (value.span(body), Insert::Owned(if form == Form::Data { out } else { encode(&out) })))
+}
+
+/// Returns whether a request gives its input as token ids, which only the model's tokenizer can read.
+#[must_use]
+pub fn has_token_input(body: &[u8]) -> bool {
+    let inputs = Node::of(body).fields().filter(|(name, _)| name == "input" || name == "prompt");
+    let is_number = |value: Node<'_>| value.raw().starts_with(|first: char| first.is_ascii_digit());
+    inputs.flat_map(|(_, input)| input.items()).any(|item| item.is_list() || is_number(item))
+}
+
+/// Returns the field by which a request asks for its output in a form that no filter covers: log probabilities,
+/// which spell it token by token, or audio.
+#[must_use]
+pub fn wants_raw_output(body: &[u8]) -> Option<&'static str> {
+    let of_field = |name: &str, value: Node<'_>| {
+        let mentions = |word: &str| {
+            value.items().filter_map(Node::text).any(|item| item.to_ascii_lowercase().ends_with(word))
+        };
+        match name {
+            "logprobs" | "responseLogprobs" | "response_logprobs" if value.is_set() => Some("logprobs"),
+            "top_logprobs" | "n_probs" if value.is_set() && value.count() != Some(0) => Some("logprobs"),
+            "include" if mentions("logprobs") => Some("logprobs"),
+            "modalities" | "responseModalities" | "response_modalities" if mentions("audio") => {
+                Some("audio output")
+            }
+            _ => None,
+        }
+    };
+    Node::of(body).fields().find_map(|(name, value)| match &*name {
+        "generationConfig" | "generation_config" => value.fields().find_map(|(name, it)| of_field(&name, it)),
+        name => of_field(name, value),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::filter::WholeTexts;
+    use super::*;
+    use serde_json::{Value, json};
+
+    /// Checks that exactly the strings `yes` are found, among them those inside arguments.
+    fn check(body: &Value) {
+        let mut filter = WholeTexts(|text: &str, out: &mut String| {
+            out.push_str(&text.replace("yes", "YES").replace("not", "NOT"));
+        });
+        let written = body.to_string();
+        let rewritten = rewrite_request(&written.clone().into(), &mut filter);
+        assert_eq!(str::from_utf8(&rewritten).unwrap(), written.replace("yes", "YES"));
+    }
+
+    #[test]
+    fn the_text_of_each_api_is_found_and_ids_and_media_are_not() {
+        let call = json!({"id": "not", "function": {"name": "not", "arguments": r#"{"name":"yes"}"#}});
+        check(&json!({"model": "not", "user": "not", "messages": [
+            {"role": "user", "content": [{"text": "yes"}, {"image_url": {"url": "not"}}]},
+            {"tool_calls": [call]}, {"tool_call_id": "not", "content": "yes"},
+        ], "tools": [{"function": {"name": "not", "description": "yes", "parameters": {"enum": ["not"]}}}]}));
+        check(&json!({"system": [{"text": "yes"}], "messages": [{"content": [
+            {"type": "tool_use", "input": {"id": "yes", "yes": ["yes"]}},
+            {"type": "tool_result", "content": [{"text": "yes"}, {"source": {"type": "base64", "data": "not"}}]},
+            {"type": "document", "source": {"type": "text", "data": "yes"}},
+            {"thinking": "yes", "signature": "not"}, {"type": "of_the_future", "remark": "yes"},
+        ]}]}));
+        check(
+            &json!({"instructions": "yes", "prompt": {"id": "not", "variables": {"name": "yes"}}, "input": [
+            {"call_id": "not", "output": "yes"}, {"encrypted_content": "not", "summary": [{"text": "yes"}]},
+        ], "tools": [{"type": "mcp", "authorization": "not"}]}),
+        );
+        check(&json!({"systemInstruction": {"parts": [{"text": "yes"}]}, "contents": [{"parts": [
+            {"functionCall": {"name": "not", "args": {"url": "yes"}}, "thoughtSignature": "not"},
+            {"functionResponse": {"response": {"data": "yes"}}}, {"inlineData": {"data": "not"}},
+        ]}]}));
+        check(&json!({"query": "yes", "documents": ["yes", {"name": "yes"}]}));
+    }
+
+    #[test]
+    fn duplicate_fields_and_lone_surrogates_hide_nothing() {
+        let mut filter = WholeTexts(|text: &str, out: &mut String| out.push_str(&text.replace('x', "y")));
+        let body = Bytes::from(r#"{"input":"x","\u0069nput":"\ud800x"}"#);
+        assert_eq!(rewrite_request(&body, &mut filter), "{\"input\":\"y\",\"\\u0069nput\":\"\u{fffd}y\"}");
+    }
+
+    #[test]
+    fn forms_that_bypass_a_filter_are_recognised() {
+        assert!(has_token_input(br#"{"prompt":[1,2]}"#) && has_token_input(br#"{"input":["a",[1]]}"#));
+        assert!(!has_token_input(br#"{"input":["1",{"role":"user"}],"prompt":null}"#));
+        for asks in [r#"{"logprobs":0}"#, r#"{"generationConfig":{"responseLogprobs":true}}"#] {
+            assert_eq!(wants_raw_output(asks.as_bytes()), Some("logprobs"));
+        }
+        assert_eq!(wants_raw_output(br#"{"logprobs":false,"top_logprobs":0,"modalities":["text"]}"#), None);
+    }
+}
