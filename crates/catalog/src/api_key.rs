@@ -1,6 +1,6 @@
 //! API keys: whose they are, what they open, and for how long.
 
-use crate::{BoundPolicy, Digest, ObjectId, Text};
+use crate::{BoundPolicy, Digest, ObjectId, Text, guardrail};
 use quorate_domain::{KeyId, LogTime, Name, Revision, Tags};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -63,6 +63,9 @@ pub struct KeySpec {
     /// Whether the bodies of its requests and responses are recorded. `zero_retention` overrides it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub record_bodies: bool,
+    /// The guardrails that screen the requests of the key.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub guardrails: BTreeSet<Name>,
 }
 
 /// Whether requests must name the end user they are for.
@@ -227,6 +230,11 @@ impl ApiKey {
     pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
         let routes = self.spec.allowed_models.listed().cloned().map(ObjectId::Route);
         let providers = self.spec.passthrough.iter().cloned().map(ObjectId::Provider);
-        self.spec.owner.references().chain(routes).chain(providers)
+        self.spec
+            .owner
+            .references()
+            .chain(routes)
+            .chain(providers)
+            .chain(guardrail::references(&self.spec.guardrails))
     }
 }

@@ -3,7 +3,7 @@
 use crate::table::{Before, Spec};
 use crate::{
     ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec, KeyState,
-    NewKey, Object, ObjectId, Outcome, Pepper, Rejection, Role,
+    NewKey, Object, ObjectId, Outcome, Pepper, PromptEdit, PromptSpec, Rejection, Role,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Span};
 use std::sync::Arc;
@@ -63,7 +63,7 @@ impl Catalog {
             });
         }
         let revision = self.revision.next();
-        let mut attempt = Attempt { catalog: self, at, revision, touched: Vec::new() };
+        let mut attempt = Attempt { catalog: self, at, revision, touched: Vec::new(), purged: Vec::new() };
         match attempt.run(changes) {
             Ok(()) => Ok(attempt.keep()),
             Err(rejection) => {
@@ -89,6 +89,8 @@ struct Attempt<'a> {
     at: LogTime,
     revision: Revision,
     touched: Vec<Before>,
+    /// Purges take effect in `keep`, so there is nothing to undo.
+    purged: Vec<Option<ObjectId>>,
 }
 
 impl Attempt<'_> {
@@ -98,8 +100,16 @@ impl Attempt<'_> {
     }
 
     fn keep(self) -> Revision {
-        if !self.touched.is_empty() {
+        if !self.touched.is_empty() || !self.purged.is_empty() {
             self.catalog.revision = self.revision;
+        }
+        let content = &mut self.catalog.content;
+        for target in self.purged {
+            if target.is_none() {
+                content.purges.clear();
+            }
+            content.purges.insert(target, self.revision);
+            content.last_purge = self.revision;
         }
         self.catalog.revision
     }
@@ -130,6 +140,11 @@ impl Attempt<'_> {
                 self.rotate_key(id, expected, digest, overlap)
             }
             Change::RevokeKey { id, expected } => self.revoke_key(id, expected),
+            Change::PutGuardrail { expected, spec } => self.put(expected, spec),
+            Change::DeleteGuardrail { expected, name } => self.delete::<crate::GuardrailSpec>(expected, name),
+            Change::EditPrompt { expected, name, edit } => self.edit_prompt(expected, name, edit),
+            Change::DeletePrompt { expected, name } => self.delete::<PromptSpec>(expected, name),
+            Change::PurgeCache { target } => self.purge(target),
         }
     }
 
@@ -156,6 +171,25 @@ impl Attempt<'_> {
         expected.check(object, Some(found.revision))?;
         S::table_mut(self.catalog).remove(&name);
         self.touched.push(S::before(name, before));
+        Ok(())
+    }
+
+    fn edit_prompt(&mut self, expected: Expected, name: Name, edit: PromptEdit) -> Result<(), Rejection> {
+        let (object, before) = (ObjectId::Prompt(name.clone()), self.catalog.content.prompts.get(&name));
+        expected.check(object.clone(), before.map(|prompt| prompt.revision))?;
+        let before = match before {
+            Some(prompt) => prompt.spec.clone(),
+            None if matches!(edit, PromptEdit::Write(_)) => PromptSpec::empty(name),
+            None => return Err(Rejection::Missing { object }),
+        };
+        self.put(expected, before.edited(edit).map_err(|problem| Rejection::Invalid { object, problem })?)
+    }
+
+    fn purge(&mut self, target: Option<ObjectId>) -> Result<(), Rejection> {
+        if let Some(object) = target.clone().filter(|object| !self.catalog.exists(object)) {
+            return Err(Rejection::Missing { object });
+        }
+        self.purged.push(target);
         Ok(())
     }
 
@@ -238,5 +272,7 @@ impl Attempt<'_> {
     }
 }
 
+#[cfg(test)]
+mod content_tests;
 #[cfg(test)]
 mod tests;

@@ -2,8 +2,8 @@
 
 use crate::table::Table;
 use crate::{
-    ApiKey, Digest, Model, ModelSpec, Organisation, OrganisationSpec, Pepper, Provider, ProviderSpec, Route,
-    RouteSpec, Team, TeamSpec, User, UserSpec,
+    ApiKey, ContentTables, Digest, Model, ModelSpec, Organisation, OrganisationSpec, Pepper, Provider,
+    ProviderSpec, Route, RouteSpec, Team, TeamSpec, User, UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Secret};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,8 @@ pub struct Catalog {
     pub(crate) teams: Table<TeamSpec>,
     pub(crate) users: Table<UserSpec>,
     pub(crate) keys: BTreeMap<KeyId, Arc<ApiKey>>,
+    #[serde(skip)]
+    pub(crate) content: ContentTables,
 }
 
 /// What a cluster began with.

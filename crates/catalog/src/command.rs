@@ -1,8 +1,9 @@
 //! What can be asked of the catalogue. Commands are stored in the log: see the ADR on catalogue identity.
 
+use crate::stored::LEVEL_JSON;
 use crate::{
-    ApiKeyText, Digest, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Pepper, ProviderSpec, Rejection,
-    Role, RouteSpec, TeamSpec, UserSpec,
+    ApiKeyText, Digest, GuardrailSpec, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Pepper, PromptEdit,
+    ProviderSpec, Rejection, Role, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, Name, NodeId, Revision, Secret, Span};
 use serde::{Deserialize, Serialize};
@@ -202,6 +203,43 @@ pub enum Change {
         /// The version meant.
         expected: Expected,
     },
+    /// Writes a guardrail.
+    PutGuardrail {
+        /// The version meant.
+        expected: Expected,
+        /// What it is to be.
+        #[serde(with = "crate::stored::json")]
+        spec: GuardrailSpec,
+    },
+    /// Deletes a guardrail that is attached to nothing.
+    DeleteGuardrail {
+        /// The version meant.
+        expected: Expected,
+        /// Which one.
+        name: Name,
+    },
+    /// Changes the versions or labels of a prompt.
+    EditPrompt {
+        /// The revision meant.
+        expected: Expected,
+        /// Which one.
+        name: Name,
+        /// The change.
+        #[serde(with = "crate::stored::json")]
+        edit: PromptEdit,
+    },
+    /// Deletes a prompt with all its versions.
+    DeletePrompt {
+        /// The revision meant.
+        expected: Expected,
+        /// Which one.
+        name: Name,
+    },
+    /// Invalidates cached responses.
+    PurgeCache {
+        /// The route or owner whose requests produced them. `None` purges all.
+        target: Option<ObjectId>,
+    },
 }
 
 impl Command {
@@ -215,6 +253,12 @@ impl Command {
     }
 }
 
+impl From<crate::PromptDraft> for Change {
+    fn from(draft: crate::PromptDraft) -> Self {
+        Self::EditPrompt { expected: Expected::Any, name: draft.name.clone(), edit: PromptEdit::Write(draft) }
+    }
+}
+
 impl Change {
     /// The lowest cluster level at which it may be written.
     #[must_use]
@@ -224,12 +268,17 @@ impl Change {
             Self::PutModel { spec, .. } => spec.level(),
             Self::PutRoute { spec, .. } => spec.level(),
             Self::CreateKey(NewKey { spec, .. }) | Self::UpdateKey { spec, .. } => spec.level(),
+            Self::PutOrganisation { spec, .. } => spec.level(),
+            Self::PutTeam { spec, .. } => spec.level(),
+            Self::PutGuardrail { .. }
+            | Self::DeleteGuardrail { .. }
+            | Self::EditPrompt { .. }
+            | Self::DeletePrompt { .. }
+            | Self::PurgeCache { .. } => LEVEL_JSON,
             Self::DeleteProvider { .. }
             | Self::DeleteModel { .. }
             | Self::DeleteRoute { .. }
-            | Self::PutOrganisation { .. }
             | Self::DeleteOrganisation { .. }
-            | Self::PutTeam { .. }
             | Self::DeleteTeam { .. }
             | Self::PutUser { .. }
             | Self::DeleteUser { .. }
@@ -259,6 +308,12 @@ impl fmt::Display for Change {
             Self::UpdateKey { id, .. } => write!(f, "put key {id}"),
             Self::RotateKey { id, .. } => write!(f, "rotate key {id}"),
             Self::RevokeKey { id, .. } => write!(f, "revoke key {id}"),
+            Self::PutGuardrail { spec, .. } => write!(f, "put guardrail {}", spec.name),
+            Self::DeleteGuardrail { name, .. } => write!(f, "delete guardrail {name}"),
+            Self::EditPrompt { name, .. } => write!(f, "edit prompt {name}"),
+            Self::DeletePrompt { name, .. } => write!(f, "delete prompt {name}"),
+            Self::PurgeCache { target: Some(target) } => write!(f, "purge the cache of {target}"),
+            Self::PurgeCache { target: None } => write!(f, "purge the cache"),
         }
     }
 }

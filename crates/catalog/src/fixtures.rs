@@ -129,6 +129,8 @@ pub(crate) fn route(route: &str, models: &[&str]) -> RouteSpec {
         shadow: None,
         auto_cache_marks: false,
         record_bodies: false,
+        cache: None,
+        guardrails: Default::default(),
     }
 }
 
@@ -137,12 +139,18 @@ pub(crate) fn put_route(named: &str, models: &[&str]) -> Change {
 }
 
 pub(crate) fn put_organisation(organisation: &str) -> Change {
-    let spec = OrganisationSpec { name: name(organisation), description: None };
+    let spec =
+        OrganisationSpec { name: name(organisation), description: None, guardrails: Default::default() };
     Change::PutOrganisation { expected: Expected::Any, spec }
 }
 
 pub(crate) fn put_team(team: &str, organisation: Option<&str>) -> Change {
-    let spec = TeamSpec { name: name(team), organisation: organisation.map(name), description: None };
+    let spec = TeamSpec {
+        name: name(team),
+        organisation: organisation.map(name),
+        description: None,
+        guardrails: Default::default(),
+    };
     Change::PutTeam { expected: Expected::Any, spec }
 }
 

@@ -1,4 +1,4 @@
-//! The replicated configuration: providers, models, routes, tenants and API keys.
+//! The replicated configuration: providers, models, routes, tenants, API keys, guardrails and prompts.
 //!
 //! Pure: commands in, outcomes out; no I/O, no clock, no randomness (a proposer brings drawn bytes along). A
 //! refusal is an outcome and leaves the catalogue untouched. Start with [`Catalog`], then [`Change`].
@@ -10,13 +10,17 @@ mod authenticate;
 mod base62;
 mod base_url;
 mod bound_policy;
+mod cache_policy;
 mod catalog;
 mod claim;
 mod command;
 mod condition;
+mod content_tables;
 mod credential;
 mod deposit;
 mod field_path;
+mod fraction;
+mod guardrail;
 mod header_name;
 mod health_check;
 mod key_text;
@@ -28,11 +32,13 @@ mod outcome;
 mod pepper;
 mod pool;
 mod price;
+mod prompt;
 mod provider;
 mod references;
 mod route;
 pub mod stored;
 mod table;
+mod template;
 mod tenant;
 mod text;
 mod validate;
@@ -47,13 +53,17 @@ pub use auth::{Auth, AwsAuth, AwsRole, AwsWord, AwsWordError, EntraAuth};
 pub use authenticate::AuthenticationFailure;
 pub use base_url::{BaseUrl, BaseUrlError};
 pub use bound_policy::{Allowance, BoundPolicy, UnknownFields};
+pub use cache_policy::{CacheOrigin, CachePolicy, CacheScope, SemanticPolicy};
 pub use catalog::{Catalog, Foundation};
 pub use claim::{Claim, EndUser};
 pub use command::{Actor, Apply, Change, Command, Expected, Founding, NewKey};
 pub use condition::{Conditions, ConditionsError, Described};
+pub use content_tables::ContentTables;
 pub use credential::{Credential, CredentialError, Reference};
 pub use deposit::{Deposit, DepositKind};
 pub use field_path::{FieldPath, FieldPathError};
+pub use fraction::Fraction;
+pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
 pub use header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
 pub use health_check::{CheckPath, CheckPathError, HealthCheck};
 pub use key_text::{ApiKeyText, MalformedKey};
@@ -69,8 +79,13 @@ pub use price::{
     MultiplierError, Priced, Prices, RegionPrices, ServiceTierPrice, ServiceTierPrices, TokenClass, ToolFees,
     UsageLimits,
 };
+pub use prompt::{
+    Prompt, PromptDraft, PromptEdit, PromptLabel, PromptMessage, PromptRole, PromptSpec, PromptVersion,
+    Weights,
+};
 pub use provider::{Dialect, Provider, ProviderSpec, RetryRule, RetryRules, Timeouts, WhenClientLeaves};
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
+pub use template::{Segment, Template, TemplateError};
 pub use tenant::{Organisation, OrganisationSpec, Team, TeamSpec, User, UserSpec};
 pub use text::{Text, TextError};
 pub use validate::BrokenInvariant;

@@ -35,6 +35,10 @@ pub enum ObjectId {
     User(Name),
     /// An API key.
     Key(KeyId),
+    /// A guardrail.
+    Guardrail(Name),
+    /// A prompt.
+    Prompt(Name),
 }
 
 impl fmt::Display for ObjectId {
@@ -47,6 +51,8 @@ impl fmt::Display for ObjectId {
             Self::Team(name) => write!(f, "team {name}"),
             Self::User(name) => write!(f, "user {name}"),
             Self::Key(id) => write!(f, "key {id}"),
+            Self::Guardrail(name) => write!(f, "guardrail {name}"),
+            Self::Prompt(name) => write!(f, "prompt {name}"),
         }
     }
 }

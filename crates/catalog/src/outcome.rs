@@ -171,6 +171,14 @@ pub enum Rejection {
         /// Which one.
         route: Name,
     },
+    /// A guardrail, a prompt or a cache setting breaks a rule.
+    #[error("{object}: {problem}")]
+    Invalid {
+        /// Which one.
+        object: ObjectId,
+        /// The field and the rule.
+        problem: String,
+    },
 }
 
 /// Returns a hint for a missing route target of the form `PROVIDER/MODEL`, and otherwise an empty string.

@@ -81,6 +81,8 @@ impl Catalog {
             | Before::Provider(..)
             | Before::Model(..)
             | Before::Route(..)
+            | Before::Guardrail(..)
+            | Before::Prompt(..)
             | Before::Organisation(..) => Ok(()),
         }
     }
@@ -107,10 +109,19 @@ impl Catalog {
         let teams = self.teams.keys().cloned().map(ObjectId::Team);
         let users = self.users.keys().cloned().map(ObjectId::User);
         let keys = self.keys.keys().copied().map(ObjectId::Key);
-        providers.chain(models).chain(routes).chain(organisations).chain(teams).chain(users).chain(keys)
+        let guardrails = self.guardrails().keys().cloned().map(ObjectId::Guardrail);
+        let content = guardrails.chain(self.prompts().keys().cloned().map(ObjectId::Prompt));
+        providers
+            .chain(models)
+            .chain(routes)
+            .chain(organisations)
+            .chain(teams)
+            .chain(users)
+            .chain(keys)
+            .chain(content)
     }
 
-    fn exists(&self, id: &ObjectId) -> bool {
+    pub(crate) fn exists(&self, id: &ObjectId) -> bool {
         match id {
             ObjectId::Provider(name) => self.providers.contains_key(name),
             ObjectId::Model(name) => self.models.contains_key(name),
@@ -119,12 +130,20 @@ impl Catalog {
             ObjectId::Team(name) => self.teams.contains_key(name),
             ObjectId::User(name) => self.users.contains_key(name),
             ObjectId::Key(id) => self.keys.contains_key(id),
+            ObjectId::Guardrail(name) => self.guardrails().contains_key(name),
+            ObjectId::Prompt(name) => self.prompts().contains_key(name),
         }
     }
 
     fn references_of(&self, id: &ObjectId) -> Vec<ObjectId> {
         match id {
-            ObjectId::Provider(_) | ObjectId::Organisation(_) => Vec::new(),
+            ObjectId::Provider(_) | ObjectId::Prompt(_) => Vec::new(),
+            ObjectId::Organisation(name) => {
+                self.organisations.get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
+            }
+            ObjectId::Guardrail(name) => {
+                self.guardrails().get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
+            }
             ObjectId::Model(name) => {
                 self.models.get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
             }
@@ -167,6 +186,9 @@ impl Catalog {
         let routes = self.routes.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
         let teams = self.teams.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
         let users = self.users.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
+        let organisations =
+            self.organisations.iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
+        let guardrails = self.guardrails().iter().filter(move |(_, o)| naming(Box::new(o.spec.references())));
         let keys = self.keys.iter().filter(move |(_, key)| naming(Box::new(key.references())));
         models
             .map(|(name, _)| ObjectId::Model(name.clone()))
@@ -174,6 +196,8 @@ impl Catalog {
             .chain(teams.map(|(name, _)| ObjectId::Team(name.clone())))
             .chain(users.map(|(name, _)| ObjectId::User(name.clone())))
             .chain(keys.map(|(id, _)| ObjectId::Key(*id)))
+            .chain(organisations.map(|(name, _)| ObjectId::Organisation(name.clone())))
+            .chain(guardrails.map(|(name, _)| ObjectId::Guardrail(name.clone())))
     }
 
     /// Checks that all ways lead to one organisation.
@@ -185,6 +209,8 @@ impl Catalog {
             | ObjectId::Model(_)
             | ObjectId::Route(_)
             | ObjectId::Organisation(_)
+            | ObjectId::Guardrail(_)
+            | ObjectId::Prompt(_)
             | ObjectId::Team(_) => None,
         };
         let Some(place) = place else { return Ok(()) };

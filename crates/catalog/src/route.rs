@@ -1,6 +1,8 @@
 //! Routes: the model names that clients use, and the models behind them.
 
-use crate::{Conditions, Described, FieldPath, Object, ObjectId, PublicHeader, Rejection};
+use crate::{
+    CachePolicy, Conditions, Described, FieldPath, Object, ObjectId, PublicHeader, Rejection, guardrail,
+};
 use quorate_domain::{Name, Span, Tags};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -37,6 +39,12 @@ pub struct RouteSpec {
     /// Whether the bodies of its requests and responses are recorded, except those that ask for zero retention.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub record_bodies: bool,
+    /// How its responses are cached, if they are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cache: Option<CachePolicy>,
+    /// The guardrails that screen the requests of all keys.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub guardrails: BTreeSet<Name>,
 }
 
 /// A model that is sent copies of requests. Nobody hears its answers, and no client pays for them.
@@ -148,6 +156,8 @@ impl RouteSpec {
             shadow: None,
             auto_cache_marks: false,
             record_bodies: false,
+            cache: None,
+            guardrails: BTreeSet::new(),
         }
     }
 
@@ -172,7 +182,8 @@ impl RouteSpec {
         if self.shadow.as_ref().is_some_and(|shadow| !(1..=100).contains(&shadow.percent)) {
             return Err(Rejection::ShadowPercent { route: route() });
         }
-        Ok(())
+        let invalid = |problem| Rejection::Invalid { object: ObjectId::Route(route()), problem };
+        self.cache.as_ref().map_or(Ok(()), CachePolicy::check).map_err(invalid)
     }
 
     /// What a client asks for beyond the prefix that the route is for; all of it, if it is for one name. `None` if that cannot be the name of a
@@ -197,6 +208,8 @@ impl RouteSpec {
 
     pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
         let shadow = self.shadow.iter().map(|shadow| &shadow.model);
-        self.models().chain(shadow).cloned().map(ObjectId::Model)
+        let helpers = self.cache.iter().flat_map(CachePolicy::helper_routes).cloned().map(ObjectId::Route);
+        let models = self.models().chain(shadow).cloned().map(ObjectId::Model);
+        models.chain(helpers).chain(guardrail::references(&self.guardrails))
     }
 }

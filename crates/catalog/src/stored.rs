@@ -2,7 +2,8 @@
 //!
 //! Log entries, peer frames, snapshots and backups are positional: a new field would shift every byte after it. So in a
 //! format that is not human-readable, a [`ModelSpec`](crate::ModelSpec), [`ProviderSpec`](crate::ProviderSpec),
-//! [`RouteSpec`](crate::RouteSpec) or [`KeySpec`](crate::KeySpec) serialises itself in one of two ways:
+//! [`RouteSpec`](crate::RouteSpec), [`KeySpec`](crate::KeySpec), [`TeamSpec`](crate::TeamSpec) or
+//! [`OrganisationSpec`](crate::OrganisationSpec) serialises itself in one of two ways:
 //!
 //! - **V1**, the frozen layout of level 1, if the spec comes back from that layout unchanged;
 //! - otherwise an empty text in place of its first field, which no V1 value has, and then its JSON. This needs level 3.
@@ -34,6 +35,7 @@ mod key;
 mod model;
 mod provider;
 mod route;
+mod tenant;
 
 use serde::de::{self, DeserializeOwned, SeqAccess, Visitor};
 use serde::{Deserializer, Serialize, Serializer};

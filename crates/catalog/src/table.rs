@@ -1,8 +1,8 @@
-//! What the six kinds of named objects have in common, so that putting and deleting is written once.
+//! What the kinds of named objects have in common, so that putting and deleting is written once.
 
 use crate::{
-    ApiKey, Catalog, ModelSpec, Object, ObjectId, OrganisationSpec, ProviderSpec, Rejection, RouteSpec,
-    TeamSpec, UserSpec,
+    ApiKey, Catalog, GuardrailSpec, ModelSpec, Object, ObjectId, OrganisationSpec, PromptSpec, ProviderSpec,
+    Rejection, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{KeyId, Name};
 use std::collections::BTreeMap;
@@ -39,6 +39,8 @@ pub(crate) enum Before {
     Team(Name, Option<Arc<Object<TeamSpec>>>),
     User(Name, Option<Arc<Object<UserSpec>>>),
     Key(KeyId, Option<Arc<ApiKey>>),
+    Guardrail(Name, Option<Arc<Object<GuardrailSpec>>>),
+    Prompt(Name, Option<Arc<Object<PromptSpec>>>),
 }
 
 impl Before {
@@ -52,6 +54,8 @@ impl Before {
             Self::Team(name, _) => ObjectId::Team(name.clone()),
             Self::User(name, _) => ObjectId::User(name.clone()),
             Self::Key(id, _) => ObjectId::Key(*id),
+            Self::Guardrail(name, _) => ObjectId::Guardrail(name.clone()),
+            Self::Prompt(name, _) => ObjectId::Prompt(name.clone()),
         }
     }
 
@@ -65,6 +69,8 @@ impl Before {
             Self::Team(name, object) => put_back(&mut catalog.teams, name, object),
             Self::User(name, object) => put_back(&mut catalog.users, name, object),
             Self::Key(id, key) => put_back(&mut catalog.keys, id, key),
+            Self::Guardrail(name, object) => put_back(&mut catalog.content.guardrails, name, object),
+            Self::Prompt(name, object) => put_back(&mut catalog.content.prompts, name, object),
         }
     }
 }
@@ -78,7 +84,7 @@ fn put_back<K: Ord, V>(table: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
 
 /// The parts of [`Spec`] that are the same for every kind, and after them those that are not.
 macro_rules! spec {
-    ($spec:ty, $variant:ident, $table:ident $(, $own:item)*) => {
+    ($spec:ty, $variant:ident, $($table:ident).+ $(, $own:item)*) => {
         impl Spec for $spec {
             fn name(&self) -> &Name {
                 &self.name
@@ -89,11 +95,11 @@ macro_rules! spec {
             }
 
             fn table(catalog: &Catalog) -> &Table<Self> {
-                &catalog.$table
+                &catalog.$($table).+
             }
 
             fn table_mut(catalog: &mut Catalog) -> &mut Table<Self> {
-                &mut catalog.$table
+                &mut catalog.$($table).+
             }
 
             fn before(name: Name, object: Option<Arc<Object<Self>>>) -> Before {
@@ -135,3 +141,12 @@ spec!(
 spec!(OrganisationSpec, Organisation, organisations);
 spec!(TeamSpec, Team, teams);
 spec!(UserSpec, User, users);
+spec!(
+    GuardrailSpec,
+    Guardrail,
+    content.guardrails,
+    fn check(&self) -> Result<(), Rejection> {
+        self.check().map_err(|problem| Rejection::Invalid { object: Self::id(self.name.clone()), problem })
+    }
+);
+spec!(PromptSpec, Prompt, content.prompts);

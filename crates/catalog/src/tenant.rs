@@ -1,8 +1,9 @@
 //! Tenants: organisations, their teams, and users.
 
-use crate::{Object, ObjectId, Owner, Text};
+use crate::{Object, ObjectId, Owner, Text, guardrail};
 use quorate_domain::Name;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// An organisation as the catalogue keeps it.
 pub type Organisation = Object<OrganisationSpec>;
@@ -13,18 +14,21 @@ pub type User = Object<UserSpec>;
 
 /// An organisation as people write it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
 pub struct OrganisationSpec {
     /// Its identity.
     pub name: Name,
     /// What people want to remember about it.
     #[serde(default)]
     pub description: Option<Text>,
+    /// The guardrails that screen the requests of its keys.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub guardrails: BTreeSet<Name>,
 }
 
 /// A team as people write it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
 pub struct TeamSpec {
     /// Its identity.
     pub name: Name,
@@ -34,6 +38,9 @@ pub struct TeamSpec {
     /// What people want to remember about it.
     #[serde(default)]
     pub description: Option<Text>,
+    /// The guardrails that screen the requests of its keys.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub guardrails: BTreeSet<Name>,
 }
 
 /// A user as people write it.
@@ -53,9 +60,19 @@ pub struct UserSpec {
     pub description: Option<Text>,
 }
 
+impl OrganisationSpec {
+    pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
+        guardrail::references(&self.guardrails)
+    }
+}
+
 impl TeamSpec {
     pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
-        self.organisation.iter().cloned().map(ObjectId::Organisation)
+        self.organisation
+            .iter()
+            .cloned()
+            .map(ObjectId::Organisation)
+            .chain(guardrail::references(&self.guardrails))
     }
 }
 

@@ -53,7 +53,18 @@ impl Catalog {
         let organisations =
             self.organisations.iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Organisation));
         let keys = self.keys.iter().map(|(id, key)| (ObjectId::Key(*id), key.revision));
-        providers.chain(models).chain(routes).chain(organisations).chain(teams).chain(users).chain(keys)
+        let guardrails =
+            self.guardrails().iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Guardrail));
+        let prompts = self.prompts().iter().map(|(name, o)| (name, o.revision)).map(named(ObjectId::Prompt));
+        let content = guardrails.chain(prompts);
+        providers
+            .chain(models)
+            .chain(routes)
+            .chain(organisations)
+            .chain(teams)
+            .chain(users)
+            .chain(keys)
+            .chain(content)
     }
 
     /// The place of an object that is not kept under its own name.
@@ -63,7 +74,9 @@ impl Catalog {
             .chain(self.routes.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.organisations.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.teams.iter().map(|(name, o)| (name, &o.spec.name)))
-            .chain(self.users.iter().map(|(name, o)| (name, &o.spec.name)));
+            .chain(self.users.iter().map(|(name, o)| (name, &o.spec.name)))
+            .chain(self.guardrails().iter().map(|(name, o)| (name, &o.spec.name)))
+            .chain(self.prompts().iter().map(|(name, o)| (name, &o.spec.name)));
         let named = names.find(|(place, own)| place != own).map(|(place, _)| place.to_string());
         let mut keys = self.keys.iter().map(|(id, key)| (*id, key.id));
         named.or_else(|| keys.find(|(place, own)| place != own).map(|(place, _)| place.to_string()))

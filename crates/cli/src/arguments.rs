@@ -5,12 +5,14 @@ use crate::audit::AuditVerb;
 use crate::authority::AuthorityVerb;
 use crate::autopilot::AutopilotVerb;
 use crate::budget::{BudgetVerb, Usage};
+use crate::cache::CacheVerb;
 use crate::cluster::ClusterVerb;
 use crate::config::ConfigCommand;
 use crate::debug::Debug;
 use crate::dev::Dev;
 use crate::doctor::Doctor;
 use crate::document::ApplyDocument;
+use crate::guardrail::GuardrailFields;
 use crate::key::KeyVerb;
 use crate::model::ModelFields;
 use crate::node::NodeVerb;
@@ -18,6 +20,7 @@ use crate::object::Verb;
 use crate::output::Format;
 use crate::prices::PricesVerb;
 use crate::probe::Probe;
+use crate::prompt::PromptVerb;
 use crate::provider::ProviderFields;
 use crate::records::{RequestsVerb, Spend};
 use crate::recover::RecoverVerb;
@@ -162,6 +165,15 @@ pub(crate) enum Question {
     /// Manage routes: the model names that clients request, with their targets and fallbacks.
     #[command(subcommand)]
     Route(Verb<RouteFields>),
+    /// Purge the response cache. `route set --cache-ttl` turns it on.
+    #[command(subcommand)]
+    Cache(CacheVerb),
+    /// Manage guardrails, which screen requests and responses.
+    #[command(subcommand, alias = "guardrails")]
+    Guardrail(Verb<GuardrailFields>),
+    /// Manage prompt templates: their versions and labels.
+    #[command(subcommand, alias = "prompts")]
+    Prompt(PromptVerb),
     /// Manage organisations.
     #[command(subcommand)]
     Org(Verb<OrganisationFields>),

@@ -6,7 +6,7 @@ use crate::amount::Wish;
 use crate::calendar::CalendarFields;
 use crate::client::Client;
 use crate::error::CliError;
-use crate::object::{Parts, overlay};
+use crate::object::{Parts, listed, overlay};
 use crate::output::{Column, Output, tell};
 use crate::span;
 use bounds::{BoundFlags, restore_defaults};
@@ -115,6 +115,9 @@ pub(crate) struct KeyFields {
     /// Record the bodies of requests and responses. Has no effect with --zero-retention.
     #[arg(long)]
     record_bodies: Option<bool>,
+    /// A guardrail for all of the key's requests. Can be repeated; `-` clears the list.
+    #[arg(long)]
+    guardrail: Vec<String>,
     /// When the key expires: a duration such as 90d, or a time such as 2030-01-31T12:00:00Z.
     #[arg(long)]
     expires: Option<String>,
@@ -172,7 +175,7 @@ const COLUMNS: &[Column] = &[
     ("REVISION", "/revision"),
 ];
 /// What of a key is written back when it is changed.
-const WRITTEN: [&str; 14] = [
+const WRITTEN: [&str; 15] = [
     "label",
     "owner",
     "allowed_models",
@@ -187,6 +190,7 @@ const WRITTEN: [&str; 14] = [
     "zero_retention",
     "bounds",
     "record_bodies",
+    "guardrails",
 ];
 const SHOWN_ONCE: &str = "this is the only time the secret is shown";
 
@@ -214,21 +218,13 @@ impl KeyFields {
             .with("region", self.region.clone())
             .with("zero_retention", self.zero_retention)
             .with("record_bodies", self.record_bodies)
+            .with("guardrails", listed(&self.guardrail))
             .within("bounds", self.bounds.given());
         match self.expires.as_deref().map(|text| (text, span::millis(text))) {
             None => parts,
             Some((_, Ok(millis))) => parts.with("expires_at", Some("-")).with("expires_in_ms", Some(millis)),
             Some((time, Err(_))) => parts.with("expires_at", Some(time)),
         }
-    }
-}
-
-/// What was given of a list; `-` alone stands for an empty one.
-fn listed(given: &[String]) -> Option<Value> {
-    match given {
-        [] => None,
-        [none] if none == "-" => Some(json!([])),
-        given => Some(json!(given)),
     }
 }
 

@@ -8,6 +8,7 @@ mod audit;
 mod authority;
 mod autopilot;
 mod budget;
+mod cache;
 mod calendar;
 mod client;
 mod cluster;
@@ -17,6 +18,7 @@ mod dev;
 mod doctor;
 mod document;
 mod error;
+mod guardrail;
 mod key;
 mod model;
 mod node;
@@ -25,6 +27,7 @@ mod output;
 mod plan;
 mod prices;
 mod probe;
+mod prompt;
 mod provider;
 mod records;
 mod recover;
@@ -36,6 +39,7 @@ mod snapshot;
 mod span;
 mod status;
 mod tenant;
+mod text_file;
 mod token;
 mod upgrade;
 mod watch;
@@ -90,6 +94,9 @@ async fn ask(question: Question, client: &Client, output: &Output) -> Result<(),
         Question::Model(verb) => verb.run(client, output).await,
         Question::Prices(verb) => verb.run(client, output).await,
         Question::Route(verb) => verb.run(client, output).await,
+        Question::Cache(verb) => verb.run(client, output).await,
+        Question::Guardrail(verb) => verb.run(client, output).await,
+        Question::Prompt(verb) => verb.run(client, output).await,
         Question::Org(verb) => verb.run(client, output).await,
         Question::Team(verb) => verb.run(client, output).await,
         Question::User(verb) => verb.run(client, output).await,

@@ -5,7 +5,7 @@ use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use clap::{Args, Subcommand};
 use quorate_domain::Name;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 /// What can be done with a kind of named object.
 #[derive(Subcommand)]
@@ -90,6 +90,15 @@ impl Parts {
 
     pub(crate) fn into_map(self) -> Map<String, Value> {
         self.0
+    }
+}
+
+/// Returns the values of a repeated flag, if it was given. `-` alone stands for an empty list.
+pub(crate) fn listed(given: &[String]) -> Option<Value> {
+    match given {
+        [] => None,
+        [none] if none == "-" => Some(json!([])),
+        given => Some(json!(given)),
     }
 }
 

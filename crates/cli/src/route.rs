@@ -1,6 +1,7 @@
 //! `quorate route`.
 
-use crate::object::{Fields, Parts};
+use crate::cache::CacheFlags;
+use crate::object::{Fields, Parts, listed};
 use crate::output::Column;
 use clap::{Args, ValueEnum};
 use quorate_domain::Name;
@@ -50,6 +51,11 @@ pub(crate) struct RouteFields {
     /// Record the bodies of requests and responses, except those that ask for zero retention.
     #[arg(long)]
     record_bodies: Option<bool>,
+    /// A guardrail for all requests to the route. Can be repeated; `-` clears the list.
+    #[arg(long)]
+    guardrail: Vec<String>,
+    #[command(flatten)]
+    cache: CacheFlags,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -145,6 +151,8 @@ impl Fields for RouteFields {
             .with("shadow", shadow)
             .with("auto_cache_marks", self.auto_cache_marks)
             .with("record_bodies", self.record_bodies)
+            .with("guardrails", listed(&self.guardrail))
+            .with("cache", self.cache.given())
             .within("fallbacks", fallbacks)
     }
 }

@@ -1,6 +1,6 @@
 //! `quorate org`, `quorate team`, `quorate user`.
 
-use crate::object::{Fields, Parts};
+use crate::object::{Fields, Parts, listed};
 use crate::output::Column;
 use clap::Args;
 
@@ -10,6 +10,9 @@ pub(crate) struct OrganisationFields {
     /// A free-text description.
     #[arg(long)]
     description: Option<String>,
+    /// A guardrail for the requests of all its keys. Can be repeated; `-` clears the list.
+    #[arg(long)]
+    guardrail: Vec<String>,
 }
 
 /// The parts of a team.
@@ -21,6 +24,9 @@ pub(crate) struct TeamFields {
     /// A free-text description.
     #[arg(long)]
     description: Option<String>,
+    /// A guardrail for the requests of all its keys. Can be repeated; `-` clears the list.
+    #[arg(long)]
+    guardrail: Vec<String>,
 }
 
 /// The parts of a user.
@@ -44,7 +50,9 @@ impl Fields for OrganisationFields {
         &[("NAME", "/name"), ("DESCRIPTION", "/description"), ("REVISION", "/revision")];
 
     fn given(&self) -> Parts {
-        Parts::default().with("description", self.description.clone())
+        Parts::default()
+            .with("description", self.description.clone())
+            .with("guardrails", listed(&self.guardrail))
     }
 }
 
@@ -62,6 +70,7 @@ impl Fields for TeamFields {
         Parts::default()
             .with("organisation", self.organisation.clone())
             .with("description", self.description.clone())
+            .with("guardrails", listed(&self.guardrail))
     }
 }
 

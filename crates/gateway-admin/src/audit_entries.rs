@@ -1,7 +1,9 @@
 //! Describes catalogue changes for the audit log, by the fields that they change. Pure.
 
 use quorate_audit::Change as Described;
-use quorate_catalog::{ApiKey, Catalog, Change, Expected, KeySpec, NewKey, Object, ProviderSpec};
+use quorate_catalog::{
+    ApiKey, Catalog, Change, Expected, KeySpec, NewKey, Object, PromptEdit, PromptSpec, ProviderSpec,
+};
 use quorate_domain::{Name, Revision};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -118,6 +120,31 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Descr
         }
         Change::RevokeKey { id, .. } => (!key(*id).is_some_and(|old| old.is_revoked()))
             .then(|| action("revoke", format!("key {id}"), &Value::Null)),
+        Change::PutGuardrail { spec, .. } => of("guardrail", catalog.guardrails(), &spec.name, Some(spec)),
+        Change::DeleteGuardrail { name, .. } => of("guardrail", catalog.guardrails(), name, None),
+        Change::EditPrompt { name, edit, .. } => prompt(catalog, name, Some(edit)),
+        Change::DeletePrompt { name, .. } => prompt(catalog, name, None),
+        Change::PurgeCache { target } => {
+            let object = target.as_ref().map_or_else(|| "cache".to_owned(), |it| format!("cache of {it}"));
+            Some(action("purge", object, &Value::Null))
+        }
+    }
+}
+
+/// Lists each version and label as a field. Versions never change, so their text is left to the catalogue.
+fn prompt(catalog: &Catalog, name: &Name, edit: Option<&PromptEdit>) -> Option<Described> {
+    let outline = |spec: &PromptSpec| {
+        let versions = spec.versions.keys().map(|number| (format!("versions.{number}"), json!(true)));
+        let labels =
+            spec.labels.iter().map(|(name, label)| (format!("labels.{name}"), json!(label.versions)));
+        versions.chain(labels).chain([("description".to_owned(), json!(spec.description))]).collect()
+    };
+    let (object, old) = (format!("prompt {name}"), catalog.prompts().get(name).map(|old| &old.spec));
+    let base = || old.cloned().unwrap_or_else(|| PromptSpec::empty(name.clone()));
+    match edit.map(|edit| base().edited(edit.clone())).transpose() {
+        Ok(new) => difference(object, old.map(outline), new.as_ref().map(outline)),
+        // The edit may be valid against a version that this catalogue does not have.
+        Err(_) => Some(action("write", object, &json!(edit))),
     }
 }
 
@@ -162,7 +189,17 @@ pub(crate) fn pin_to_current(catalog: &Catalog, change: &mut Change) -> bool {
         Change::DeleteOrganisation { expected, name } => (expected, revision(catalog.organisations(), name)),
         Change::DeleteTeam { expected, name } => (expected, revision(catalog.teams(), name)),
         Change::DeleteUser { expected, name } => (expected, revision(catalog.users(), name)),
-        Change::CreateKey(_) | Change::RotateKey { .. } | Change::RevokeKey { .. } => return true,
+        Change::PutGuardrail { expected, spec } => (expected, revision(catalog.guardrails(), &spec.name)),
+        Change::DeleteGuardrail { expected, name } => (expected, revision(catalog.guardrails(), name)),
+        Change::EditPrompt { expected, name, .. } | Change::DeletePrompt { expected, name } => {
+            (expected, revision(catalog.prompts(), name))
+        }
+        Change::CreateKey(_)
+        | Change::RotateKey { .. }
+        | Change::RevokeKey { .. }
+        | Change::PurgeCache { .. } => {
+            return true;
+        }
     };
     let current = current.map_or(Expected::Absent, Expected::Revision);
     if *expected == Expected::Any {

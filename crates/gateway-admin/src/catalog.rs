@@ -1,9 +1,12 @@
-//! The endpoints for the catalogue: providers, models, routes, tenants and keys.
+//! The endpoints for the catalogue: providers, models, routes, tenants, keys, guardrails and prompts.
 
 pub(crate) mod apply_document;
 pub(crate) mod crud;
 pub(crate) mod key_crud;
 mod key_request_bodies;
 pub(crate) mod price_updates;
+mod prompt_diff;
+pub(crate) mod prompts;
+pub(crate) mod purge_cache;
 pub(crate) mod resolve_provider_definition;
 mod revocation_barrier;

@@ -295,6 +295,7 @@ fn catalog_info(rejection: &Rejection) -> ErrorInfo {
         | Rejection::NoWeight { .. }
         | Rejection::ShadowPercent { .. }
         | Rejection::ExpiredAtBirth { .. }
+        | Rejection::Invalid { .. }
         | Rejection::OverlapTooLong { .. } => (
             StatusCode::UNPROCESSABLE_ENTITY,
             "invalid_object",

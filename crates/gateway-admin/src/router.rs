@@ -10,7 +10,9 @@ use crate::{alerts, audit_log, budgets, catalog, log_filter, records};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{delete, get, post, put};
-use quorate_catalog::{ModelSpec, OrganisationSpec, ProviderSpec, RouteSpec, TeamSpec, UserSpec};
+use quorate_catalog::{
+    GuardrailSpec, ModelSpec, OrganisationSpec, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
+};
 use std::sync::Arc;
 
 /// The largest request body, enough for a document of a thousand objects. A larger one gets 413.
@@ -21,6 +23,7 @@ impl Admin {
     pub fn router(self: &Arc<Self>) -> Router {
         let api = Router::new()
             .merge(catalog_routes())
+            .merge(content_routes())
             .merge(budget_routes())
             .merge(cluster_routes())
             .route("/requests", get(records::requests::list))
@@ -59,6 +62,22 @@ fn catalog_routes() -> Router<Arc<Admin>> {
         .route("/keys/{id}", get(catalog::key_crud::show).put(catalog::key_crud::set))
         .route("/keys/{id}/rotate", post(catalog::key_crud::rotate))
         .route("/keys/{id}/revoke", post(catalog::key_crud::revoke))
+}
+
+fn content_routes() -> Router<Arc<Admin>> {
+    use catalog::prompts;
+    Router::new()
+        .merge(catalog::crud::routes::<GuardrailSpec>("/guardrails"))
+        .route("/prompts", get(prompts::list).post(prompts::create))
+        .route("/prompts/{name}", get(prompts::show).put(prompts::write).delete(prompts::remove))
+        .route(
+            "/prompts/{name}/versions/{version}",
+            get(prompts::show_version).delete(prompts::remove_version),
+        )
+        .route("/prompts/{name}/labels/{label}", put(prompts::set_label).delete(prompts::remove_label))
+        .route("/prompts/{name}/labels/{label}/rollback", post(prompts::roll_back))
+        .route("/prompts/{name}/diff/{from}/{to}", get(prompts::diff))
+        .route("/cache/purge", post(catalog::purge_cache::purge))
 }
 
 fn budget_routes() -> Router<Arc<Admin>> {

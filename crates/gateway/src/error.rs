@@ -5,6 +5,7 @@
 
 mod budget_denial;
 mod code;
+mod content;
 mod from_provider_failure;
 mod http_response;
 mod idempotency;
@@ -13,6 +14,7 @@ mod source_and_retry_headers;
 
 pub use budget_denial::Denial;
 pub use code::ErrorCode;
+pub use content::ContentError;
 pub(crate) use from_provider_failure::attempt_error;
 pub(crate) use http_response::{discourage_retry, discourages_retry, mark_as_providers};
 pub use idempotency::NotExecuted;

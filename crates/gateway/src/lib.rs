@@ -11,6 +11,7 @@
 //! | `pipeline` | The stages of a request, in order |
 //! | `receive_provider_hints` | Applies what other nodes learned about providers |
 //! | `billing` | Bounds, reserves and settles the cost of an attempt |
+//! | `guardrails` | Compiles guardrails, and calls the external ones |
 //! | `targets` | Models, providers and their health |
 //! | `admission` | Checks keys and finds a request's budgets |
 //! | `request` | Types that the stages share |
@@ -25,6 +26,7 @@ mod deprecated_rust_aliases;
 mod drain;
 mod endpoints;
 mod error;
+mod guardrails;
 mod node_context;
 mod pipeline;
 mod proxy_lifecycle;
@@ -41,7 +43,7 @@ pub use admin_listener::Operations;
 /// The router of a listener, so that its owner need not depend on axum.
 pub use axum::Router;
 pub use drain::CUT_LIMIT;
-pub use error::{Denial, ErrorCode, NotExecuted, RequestError, Retry, Source};
+pub use error::{ContentError, Denial, ErrorCode, NotExecuted, RequestError, Retry, Source};
 pub use proxy_lifecycle::{Parts, Proxy};
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;

@@ -5,18 +5,22 @@
 //! |---|---|---|
 //! | [`accept`] | [`Accepted`] | Assigns an id, counts the request as in flight, checks for a drain |
 //! | [`authenticate`] | [`Authenticated`] | Checks the key, reads the body, checks the key again |
-//! | [`parse`] | [`Parsed`] | Decodes the options and the body |
+//! | [`parse`] | [`Parsed`] | Decodes the options and the body, and expands the prompt template |
 //! | [`authorize`] | `Admitted` | Finds the route, the attribution and the budgets |
+//! | [`screen`] | `Screened` | Runs the input guardrails |
+//! | [`cache`] | `Cached` | Serves a cached response, or waits for an identical request |
 //! | [`deduplicate`] | `IdempotencyRecord` | Replays a duplicate, or claims its `Idempotency-Key` |
 //! | [`dispatch`] | `ProviderResponse` | Per target: reserves, sends, and awaits the first content |
 //! | [`relay`] | `Outcome` | Streams the response to the client and settles it |
 //! | [`finish`] | the response | Reports the request in metrics, the log and its record |
 //!
-//! [`respond`] then converts the response to the client's format, in the connection's task.
+//! [`respond`] then converts the response to the client's format, runs the output guardrails and fills the cache,
+//! in the connection's task.
 
 mod accept;
 mod authenticate;
 mod authorize;
+mod cache;
 mod deduplicate;
 pub(crate) mod dispatch;
 mod finish;
@@ -25,6 +29,7 @@ mod provider_response;
 mod relay;
 pub(crate) mod respond;
 pub(crate) mod response_headers;
+mod screen;
 mod services;
 
 pub(crate) use accept::{Accepted, accept};
@@ -32,12 +37,14 @@ pub(crate) use authenticate::{Authenticated, authenticate};
 pub(crate) use authorize::authorize;
 pub(crate) use finish::{ExchangeGuard, finish};
 pub(crate) use parse::{Parsed, parse};
+pub(crate) use screen::{refuse_opaque, screen};
 pub(crate) use services::Services;
 
 use crate::drain::detach;
 use crate::request::{Client, Endpoint, Kind};
 use axum::extract::Request;
 use axum::response::Response;
+use cache::Cached;
 use deduplicate::deduplicate;
 use dispatch::dispatch;
 use relay::relay;
@@ -55,14 +62,25 @@ pub(crate) async fn serve_inference(
     let admitted = async {
         let request = authenticate(&admission.keys, limits, &mut exchange, request?).await?;
         let request = parse(node, limits, &endpoint, &mut exchange, request)?;
-        authorize(admission, &targets.reasoning_origins, &mut exchange, request).await
+        let request = authorize(admission, &targets.reasoning_origins, &mut exchange, request).await?;
+        screen(&services, &endpoint, &mut exchange, request).await
     };
-    let mut request = match admitted.await {
-        Ok(request) => request,
+    let (mut request, guardrails) = match admitted.await {
+        Ok(screened) => screened,
         Err(error) => return responder.respond(finish(exchange, error.into())).await,
     };
     responder.enable_keep_alive(limits, &mut request);
     responder.capture_bodies(&mut exchange, &request);
+    let (fill, early_outcome) = match cache::look_up(&services, &endpoint, &mut exchange, &mut request).await
+    {
+        Ok(Cached::Miss(fill)) => (fill, None),
+        Ok(Cached::Hit(response)) => (None, Some(response.into())),
+        Err(error) => (None, Some(error.into())),
+    };
+    responder.take_on(&services, &mut exchange, guardrails, fill);
+    if let Some(outcome) = early_outcome {
+        return responder.respond(finish(exchange, outcome)).await;
+    }
 
     // One task owns the reservation from here on. A client that disconnects must not cancel it, because the
     // provider keeps billing.

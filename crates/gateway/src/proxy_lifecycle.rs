@@ -56,6 +56,11 @@ impl Proxy {
         self.services.node.recording.get_or_init(|| Recording { store, sampled_share });
     }
 
+    /// Caches the responses of routes that ask for it, from now on. Only the first call has an effect.
+    pub fn cache_in(&self, cache: Arc<quorate_cache::Cache>) {
+        self.services.cache.get_or_init(|| cache);
+    }
+
     /// Returns the routes of the client port.
     pub fn router(self: &Arc<Self>) -> Router {
         endpoints::router().with_state(Arc::clone(&self.services))
@@ -126,6 +131,9 @@ impl Proxy {
         gauges.read(&*node.replica, &node.funds, node.now());
         gauges.read_credentials(targets.providers.credential_states(&targets.health));
         gauges.read_providers(self.health_checker().results());
+        if let Some(cache) = self.services.cache.get() {
+            node.metrics.content.observe_cache(cache.cluster().usage());
+        }
     }
 
     pub(crate) fn outages_longer_than(&self, duration: Duration) -> Vec<(Name, u64)> {

@@ -99,12 +99,23 @@ impl Beginning {
 
 fn changes(config: Config) -> impl Iterator<Item = Placed> {
     use Expected::Any;
-    placed("organisations", config.organisations, |spec| Change::PutOrganisation { expected: Any, spec })
+    let mut routes: Vec<_> =
+        placed("routes", config.routes, |spec| Change::PutRoute { expected: Any, spec }).collect();
+    // A semantic cache names other routes, which must exist first.
+    routes.sort_by_key(|(_, change)| {
+        matches!(change, Change::PutRoute { spec, .. } if spec.cache.as_ref().is_some_and(|it| it.semantic.is_some()))
+    });
+    placed("providers", config.providers, |spec| Change::PutProvider { expected: Any, spec })
+        .chain(placed("guardrails", config.guardrails, |spec| Change::PutGuardrail { expected: Any, spec }))
+        .chain(placed("organisations", config.organisations, |spec| Change::PutOrganisation {
+            expected: Any,
+            spec,
+        }))
         .chain(placed("teams", config.teams, |spec| Change::PutTeam { expected: Any, spec }))
         .chain(placed("users", config.users, |spec| Change::PutUser { expected: Any, spec }))
-        .chain(placed("providers", config.providers, |spec| Change::PutProvider { expected: Any, spec }))
         .chain(placed("models", config.models, |spec| Change::PutModel { expected: Any, spec }))
-        .chain(placed("routes", config.routes, |spec| Change::PutRoute { expected: Any, spec }))
+        .chain(routes)
+        .chain(placed("prompts", config.prompts, Change::from))
 }
 
 fn placed<S>(table: &'static str, specs: Vec<S>, change: fn(S) -> Change) -> impl Iterator<Item = Placed> {
@@ -138,6 +149,7 @@ fn key(place: &str, declared: &declared::Key, problems: &mut Problems) -> Option
         zero_retention: declared.zero_retention,
         bounds: declared.bounds,
         record_bodies: declared.record_bodies,
+        guardrails: declared.guardrails.iter().cloned().collect(),
     };
     Some((text, spec))
 }
@@ -161,9 +173,14 @@ fn try_out(trial: &mut Catalog, change: Change) -> Result<(), String> {
     if let Some(object) = existing(trial, &change) {
         return Err(format!("{object} is defined twice"));
     }
+    let compiled = if let Change::PutGuardrail { spec, .. } = &change {
+        quorate_guardrails::validate(spec)
+    } else {
+        Ok(())
+    };
     let apply = Apply { actor: Actor::Node(NodeId::new(0)), reason: None, changes: vec![change] };
     match trial.apply(LogTime::from_millis(0), Command::Apply(apply)) {
-        Outcome::Applied { .. } => Ok(()),
+        Outcome::Applied { .. } => compiled,
         Outcome::Rejected(rejection) => Err(rejection.to_string()),
     }
 }
@@ -189,6 +206,12 @@ fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
         Change::PutUser { spec, .. } => {
             (ObjectId::User(spec.name.clone()), catalog.users().contains_key(&spec.name))
         }
+        Change::PutGuardrail { spec, .. } => {
+            (ObjectId::Guardrail(spec.name.clone()), catalog.guardrails().contains_key(&spec.name))
+        }
+        Change::EditPrompt { name, .. } => {
+            (ObjectId::Prompt(name.clone()), catalog.prompts().contains_key(name))
+        }
         Change::CreateKey(new) => (ObjectId::Key(new.id), catalog.keys().contains_key(&new.id)),
         Change::DeleteProvider { .. }
         | Change::DeleteModel { .. }
@@ -196,6 +219,9 @@ fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
         | Change::DeleteOrganisation { .. }
         | Change::DeleteTeam { .. }
         | Change::DeleteUser { .. }
+        | Change::DeleteGuardrail { .. }
+        | Change::DeletePrompt { .. }
+        | Change::PurgeCache { .. }
         | Change::UpdateKey { .. }
         | Change::RotateKey { .. }
         | Change::RevokeKey { .. } => return None,

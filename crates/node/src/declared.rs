@@ -1,10 +1,11 @@
 //! The configuration file as people write it (TOML). Nothing is checked here but its shape; see `settings`.
 
 use crate::alerts::AlertsTable;
+use crate::cache::CacheTable;
 use crate::records::{ExporterTable, RecordsTable};
 use quorate_catalog::{
-    BoundPolicy, EndUserPolicy, ModelSpec, OnRevocation, OrganisationSpec, ProviderSpec, RouteSpec, TeamSpec,
-    UserSpec, WithoutQuorum,
+    BoundPolicy, EndUserPolicy, GuardrailSpec, ModelSpec, OnRevocation, OrganisationSpec, PromptDraft,
+    ProviderSpec, RouteSpec, TeamSpec, UserSpec, WithoutQuorum,
 };
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
 use quorate_domain::{Name, Tags};
@@ -34,6 +35,8 @@ pub struct Config {
     pub exporters: Vec<ExporterTable>,
     /// When alerts fire, and where they go.
     pub alerts: AlertsTable,
+    /// The size of its share of the response cache.
+    pub cache: CacheTable,
     /// Organisations to begin with.
     pub organisations: Vec<OrganisationSpec>,
     /// Teams to begin with.
@@ -49,6 +52,10 @@ pub struct Config {
     /// Routes to begin with.
     #[serde(deserialize_with = "quorate_prices::read_routes")]
     pub routes: Vec<RouteSpec>,
+    /// Guardrails to begin with.
+    pub guardrails: Vec<GuardrailSpec>,
+    /// Prompts to begin with.
+    pub prompts: Vec<PromptDraft>,
     /// API keys to begin with.
     pub keys: Vec<Key>,
     /// Budgets to begin with, as the admin API takes them.
@@ -319,4 +326,7 @@ pub struct Key {
     /// Whether the bodies of its requests and responses are recorded.
     #[serde(default)]
     pub record_bodies: bool,
+    /// The guardrails that screen its requests.
+    #[serde(default)]
+    pub guardrails: Vec<Name>,
 }

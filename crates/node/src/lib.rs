@@ -4,6 +4,7 @@
 mod alerts;
 mod beginning;
 mod bridge;
+mod cache;
 mod clock;
 mod declared;
 mod doubts;
@@ -16,6 +17,7 @@ mod log;
 mod mint;
 mod next_step;
 mod offline;
+mod peer_calls;
 mod problems;
 mod records;
 mod reference;

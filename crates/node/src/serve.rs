@@ -11,10 +11,11 @@ use crate::tally_file::TallyFile;
 use crate::tasks::{Ended, OnEnd, Tasks};
 use crate::waiting_room::WaitingRoom;
 use crate::watchdog::{Watchdog, Watched};
-use crate::{Settings, SystemClock, alerts, environment, log, refused, reserve, ticker};
+use crate::{Settings, SystemClock, alerts, cache, environment, log, peer_calls, refused, reserve, ticker};
 use anyhow::{Context, Result, anyhow};
 use futures_util::future::OptionFuture;
 use prometheus_client::registry::Registry;
+use quorate_cache::Cache;
 use quorate_consensus::{Journal, JournalMetrics, Replica, Runner};
 use quorate_domain::Clock;
 use quorate_gateway::admin::Admin;
@@ -80,7 +81,9 @@ pub async fn serve(settings: Settings) -> Result<()> {
         let started = RunningRecords::start(wanted, &data_dir, &member.replica, &clock, record_metrics).await;
         admin.attach_records(Arc::clone(&records.insert(started?).cluster));
     }
-    let node = Node { settings, clock, metrics, admin, operations, operators, records };
+    let cache = cache::create(settings.cache, &member.replica, &clock);
+    peer_calls::serve(&member.replica, &cache, records.as_ref().map(|records| &records.cluster));
+    let node = Node { settings, clock, metrics, admin, operations, operators, records, cache };
     let ended = node.live(member, journal, client_listener, stop).await;
     ended.inspect_err(|error| refused::note(&data_dir, error))
 }
@@ -163,6 +166,7 @@ struct Node {
     operations: Arc<Operations>,
     operators: Tasks,
     records: Option<RunningRecords>,
+    cache: Arc<Cache>,
 }
 
 impl Node {
@@ -220,6 +224,7 @@ impl Node {
         spawn_server(&mut edge, "client server", client_server);
         edge.spawn_until_stop("notices", Arc::clone(&proxy).receive_gossip());
         edge.spawn_until_stop("health checks", Arc::clone(&proxy).check_providers());
+        edge.spawn_until_stop("cache", Arc::clone(&self.cache).run());
         tracing::info!(client = %self.settings.client_listen, admin = %self.settings.admin_listen, "serving");
 
         let leaving = Leaving {
@@ -372,6 +377,7 @@ impl Node {
         if let (Some(records), Some(settings)) = (&self.records, &self.settings.records) {
             proxy.record_to(Arc::clone(records.cluster.store()), settings.sampled_share);
         }
+        proxy.cache_in(Arc::clone(&self.cache));
         proxy
     }
 

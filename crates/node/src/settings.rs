@@ -91,6 +91,8 @@ pub struct Settings {
     pub records: Option<RecordSettings>,
     /// When alerts fire and where they go; `None` if they are turned off.
     pub alerts: Option<AlertSettings>,
+    /// Its share of the response cache.
+    pub cache: quorate_cache::Settings,
     /// What the catalogue and the ledger begin with.
     pub beginning: Beginning,
 }
@@ -205,6 +207,7 @@ impl Settings {
             cluster,
             records: RecordSettings::check(&config.records, &config.exporters, &machine, &mut problems),
             alerts: AlertSettings::check(&config.alerts, &mut problems),
+            cache: config.cache.check(&mut problems),
             machine,
             reserve_bytes: config.disk.reserve_bytes,
             log_level: config.log.level.clone(),

@@ -28,8 +28,8 @@ pub use query::{
     Field, Filter, Interval, Position, RecordQuery, ReportRow, SpendQuery, SpendReport, TimeRange,
 };
 pub use record::{
-    Attempt, Bodies, BudgetCharge, InvalidFeedback, Property, RecordKind, RequestRecord, TokenCounts, Usage,
-    format_time,
+    Attempt, Bodies, BudgetCharge, GuardrailResult, InvalidFeedback, Property, RecordKind, RequestRecord,
+    TokenCounts, Usage, format_time,
 };
 pub use spend::{Amounts, ChargeRow};
 pub use store::{Metrics, Settings, Store};

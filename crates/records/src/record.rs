@@ -7,5 +7,7 @@ mod usage;
 
 pub use api_json::format_time;
 pub use feedback::InvalidFeedback;
-pub use request_record::{Attempt, Bodies, BudgetCharge, Property, RecordKind, RequestRecord};
+pub use request_record::{
+    Attempt, Bodies, BudgetCharge, GuardrailResult, Property, RecordKind, RequestRecord,
+};
 pub use usage::{TokenCounts, Usage};

@@ -17,6 +17,10 @@ pub struct Amounts {
     pub requests: u64,
     /// The requests that ended with an error.
     pub errors: u64,
+    /// The requests that the cache served.
+    pub cache_hits: u64,
+    /// What cached responses would have cost.
+    pub saved_nano_usd: u64,
     /// What their attempts were charged.
     #[serde(flatten)]
     pub usage: Usage,
@@ -106,6 +110,8 @@ impl Amounts {
     pub const fn add(&mut self, more: &Self) {
         self.requests = self.requests.saturating_add(more.requests);
         self.errors = self.errors.saturating_add(more.errors);
+        self.cache_hits = self.cache_hits.saturating_add(more.cache_hits);
+        self.saved_nano_usd = self.saved_nano_usd.saturating_add(more.saved_nano_usd);
         self.usage = self.usage.plus(more.usage);
     }
 }
@@ -133,6 +139,8 @@ pub(crate) fn shares(record: &RequestRecord) -> impl Iterator<Item = (SpendKey, 
         let usage = attempt.map(|attempt| attempt.usage).unwrap_or_default();
         let is_counted = index + 1 == n_shares && record.kind == RecordKind::Request;
         let errors = u64::from(is_counted && record.error.is_some());
+        let cache_hits = u64::from(is_counted && record.is_cache_hit());
+        let saved_nano_usd = record.saved_nano_usd.filter(|_| is_counted).unwrap_or(0);
         let key = || SpendKey {
             key: record.key,
             user: record.user.clone(),
@@ -144,8 +152,9 @@ pub(crate) fn shares(record: &RequestRecord) -> impl Iterator<Item = (SpendKey, 
             provider: attempt.map(|attempt| attempt.provider.clone()),
             model: attempt.and_then(|attempt| attempt.model.clone()),
         };
-        (is_counted || usage.is_charged())
-            .then(|| (key(), Amounts { requests: is_counted.into(), errors, usage }))
+        (is_counted || usage.is_charged()).then(|| {
+            (key(), Amounts { requests: is_counted.into(), errors, cache_hits, saved_nano_usd, usage })
+        })
     })
 }
 

@@ -142,7 +142,11 @@ fn replica() -> Result<(Local, Secret<String>)> {
     let changes = vec![
         Change::PutOrganisation {
             expected: Expected::Absent,
-            spec: OrganisationSpec { name: organisation.clone(), description: None },
+            spec: OrganisationSpec {
+                name: organisation.clone(),
+                description: None,
+                guardrails: Default::default(),
+            },
         },
         Change::PutTeam {
             expected: Expected::Absent,
@@ -150,6 +154,7 @@ fn replica() -> Result<(Local, Secret<String>)> {
                 name: team.clone(),
                 organisation: Some(organisation.clone()),
                 description: None,
+                guardrails: Default::default(),
             },
         },
         Change::CreateKey(NewKey {

@@ -194,7 +194,11 @@ fn an_end_user_belongs_to_the_organisation_of_the_key() {
     let mut catalog = furnished();
     let organisation = Change::PutOrganisation {
         expected: Expected::Any,
-        spec: OrganisationSpec { name: "a/b".parse().unwrap(), description: None },
+        spec: OrganisationSpec {
+            name: "a/b".parse().unwrap(),
+            description: None,
+            guardrails: Default::default(),
+        },
     };
     let slashed = create_key(7, Role::Client, owned_by(Some("a/b"), None, None));
     let free = create_key(6, Role::Client, KeySpec::default());

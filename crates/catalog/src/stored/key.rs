@@ -66,6 +66,7 @@ impl Layout for KeySpec {
             zero_retention: v1.zero_retention,
             bounds: BoundPolicy::default(),
             record_bodies: false,
+            guardrails: BTreeSet::new(),
         })
     }
 }

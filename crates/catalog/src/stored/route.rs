@@ -4,6 +4,7 @@ use super::{Layout, frozen_enum, stored_spec};
 use crate::{Fallbacks, RouteSpec, Shadow, Strategy, Target};
 use quorate_domain::{Name, Span};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 stored_spec!(RouteSpec);
 frozen_enum!(StrategyV1 = Strategy { Ordered, Weighted, LeastLatency, LeastBusy, Cheapest, Consistent });
@@ -49,6 +50,8 @@ impl Layout for RouteSpec {
             shadow: v1.shadow,
             auto_cache_marks: false,
             record_bodies: false,
+            cache: None,
+            guardrails: BTreeSet::new(),
         })
     }
 }

@@ -39,6 +39,8 @@ const ATTEMPTS: &[Column] = &[
     ("USD", "/cost_usd"),
     ("ERROR", "/error"),
 ];
+const GUARDRAILS: &[Column] =
+    &[("GUARDRAIL", "/name"), ("STAGE", "/stage"), ("RESULT", "/result"), ("FOUND", "/found")];
 const RELATED: &[Column] = &[
     ("SAME ID", "/kind"),
     ("ENDED", "/ended_at"),
@@ -136,12 +138,14 @@ fn show(mut request: Value, output: &Output) {
     let (true, Some(fields)) = (output.is_table(), request.as_object_mut()) else {
         return output.show(&request);
     };
-    let [attempts, related, feedback, bodies, ..] =
-        ["attempts", "related", "feedback", "bodies", "partial", "missing_nodes"]
+    let [attempts, guardrails, related, feedback, bodies, ..] =
+        ["attempts", "guardrails", "related", "feedback", "bodies", "partial", "missing_nodes"]
             .map(|name| fields.remove(name));
     fields.retain(|name, value| !(value.is_null() || (name.ends_with("_tokens") && *value == 0)));
     output.show(&request);
-    for (rows, columns) in [(attempts, ATTEMPTS), (related, RELATED), (feedback, FEEDBACK)] {
+    for (rows, columns) in
+        [(attempts, ATTEMPTS), (guardrails, GUARDRAILS), (related, RELATED), (feedback, FEEDBACK)]
+    {
         output.rows(&rows.unwrap_or_default(), columns);
     }
     match bodies {

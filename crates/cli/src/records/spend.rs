@@ -13,13 +13,13 @@ const PAGE_MAX: usize = 10_000;
 /// The width of the longest bar, in characters.
 const BAR_WIDTH: u128 = 24;
 const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
-const AMOUNTS: [(&str, &str); 6] = [
+const CACHE_AMOUNTS: [(&str, &str); 2] = [("CACHE HITS", "/cache_hits"), ("SAVED USD", "/saved_usd")];
+const AMOUNTS: [(&str, &str); 5] = [
     ("REQUESTS", "/requests"),
     ("ERRORS", "/errors"),
     ("INPUT", "/input_tokens"),
     ("OUTPUT", "/output_tokens"),
     ("USD", "/cost_usd"),
-    ("", "/bar"),
 ];
 
 #[derive(Args)]
@@ -94,14 +94,27 @@ fn print_chart(mut items: Vec<Value>, report: &Value, output: &Output) {
     let groups: Vec<_> = groups
         .map(|name| (name.to_uppercase(), format!("/{}", name.replace('~', "~0").replace('/', "~1"))))
         .collect();
-    let columns: Vec<_> =
-        groups.iter().map(|(heading, place)| (heading.as_str(), place.as_str())).chain(AMOUNTS).collect();
-    output.rows(&items.into(), &columns);
     let (total, from, to) = (&report["total"], text(&report["from"]), text(&report["to"]));
+    let has_saved =
+        total["cache_hits"].as_u64() > Some(0) || total["saved_usd"].as_str().is_some_and(is_not_zero);
+    let groups = groups.iter().map(|(heading, place)| (heading.as_str(), place.as_str()));
+    let cache = CACHE_AMOUNTS.into_iter().filter(|_| has_saved);
+    let columns: Vec<_> = groups.chain(AMOUNTS).chain(cache).chain([("", "/bar")]).collect();
+    output.rows(&items.into(), &columns);
+    let saved =
+        if has_saved { format!("; the cache saved ${}", text(&total["saved_usd"])) } else { String::new() };
     output.sentence(
-        &format!("${} for {} requests from {from} to {to}", text(&total["cost_usd"]), total["requests"]),
+        &format!(
+            "${} for {} requests from {from} to {to}{saved}",
+            text(&total["cost_usd"]),
+            total["requests"]
+        ),
         report,
     );
+}
+
+fn is_not_zero(dollars: &str) -> bool {
+    dollars.parse().is_ok_and(|amount: NanoUsd| amount.get() > 0)
 }
 
 /// Draws a cost as a share of the highest. Any cost above zero is visible.

@@ -3,6 +3,7 @@
 mod alerts;
 mod audit;
 mod catalogue;
+mod content;
 mod growth;
 mod idempotency;
 mod ledger;
@@ -78,6 +79,7 @@ fn commands(samples: &mut Samples) {
         idempotency::commands(),
         audit::commands(),
         alerts::commands(),
+        content::commands(),
     ]
     .concat();
     for (name, command) in all {
@@ -110,6 +112,7 @@ fn what_any_version_stored_is_read_and_written_for_ever_and_every_variant_has_a_
     growth::check(&mut samples);
     audit::check(&mut samples);
     alerts::check(&mut samples);
+    content::check(&mut samples);
     samples.check_that_none_is_missing();
 }
 

@@ -296,6 +296,9 @@ impl Frozen {
         if !ledger.increases().is_empty() {
             sections.put("increases", ledger.increases());
         }
+        if !catalog.content_tables().is_empty() {
+            sections.put("content", catalog.content_tables());
+        }
         sections.encode()
     }
 
@@ -313,7 +316,9 @@ impl Frozen {
             leads,
             members: sections.require("members")?,
             dedup: sections.require("dedup")?,
-            catalog: sections.require("catalog")?,
+            catalog: sections
+                .require::<Catalog>("catalog")?
+                .with_content_tables(sections.take("content")?.unwrap_or_default()),
             ledger: sections
                 .require::<Ledger>("ledger")?
                 .with_increases(sections.take("increases")?.unwrap_or_default()),

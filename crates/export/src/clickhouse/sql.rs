@@ -90,7 +90,9 @@ pub(super) fn report(table: &str, query: &SpendQuery) -> Statement {
     statement.with_text(format!(
         "SELECT CAST({start} AS Nullable(UInt64)) AS group_start, \
          CAST([{values}] AS Array(Nullable(String))) AS group_values, \
-         countIf({is_counted}) AS requests, countIf({is_counted} AND error IS NOT NULL) AS errors, {sums} \
+         countIf({is_counted}) AS requests, countIf({is_counted} AND error IS NOT NULL) AS errors, {sums}, \
+         countIf({is_counted} AND cache IN ('hit', 'semantic-hit')) AS cache_hits, \
+         sumIf(ifNull(saved_nano_usd, 0), {is_counted}) AS saved_nano_usd \
          FROM {table} FINAL LEFT ARRAY JOIN attempts AS a, arrayEnumerate(attempts) AS n \
          WHERE {conditions} AND ({is_counted} OR a.total_tokens > 0 OR a.cost_nano_usd > 0) \
          GROUP BY group_start, group_values HAVING count() > 0 LIMIT {} FORMAT JSONEachRow",
@@ -121,6 +123,8 @@ impl Statement {
                 format!("hasAny(tags, [{values}])")
             } else if *field == Field::Budget {
                 format!("arrayExists(charge -> toString(charge.budget) IN ({values}), charges)")
+            } else if *field == Field::Guardrail {
+                format!("arrayExists(result -> result.name IN ({values}), guardrails)")
             } else {
                 format!("{} IN ({values})", self.value(field, subject))
             });

@@ -8,10 +8,12 @@ use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_catalog::{
-    Change, Expected, ModelSpec, OrganisationSpec, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
+    Change, Expected, GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec,
+    TeamSpec, UserSpec,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The objects of a configuration file or of `POST /admin/v1/apply`. Other objects are left unchanged.
@@ -33,6 +35,12 @@ pub struct Document {
     pub teams: Vec<TeamSpec>,
     /// Users.
     pub users: Vec<UserSpec>,
+    /// Guardrails.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub guardrails: Vec<GuardrailSpec>,
+    /// Prompts. Each becomes a new version if it differs from the latest.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub prompts: Vec<PromptDraft>,
 }
 
 impl Document {
@@ -48,7 +56,16 @@ impl Document {
             self.organisations.into_iter().map(|spec| Change::PutOrganisation { expected, spec });
         let teams = self.teams.into_iter().map(|spec| Change::PutTeam { expected, spec });
         let users = self.users.into_iter().map(|spec| Change::PutUser { expected, spec });
-        providers.chain(models).chain(routes).chain(organisations).chain(teams).chain(users).collect()
+        let guardrails = self.guardrails.into_iter().map(|spec| Change::PutGuardrail { expected, spec });
+        let content = guardrails.chain(self.prompts.into_iter().map(Change::from));
+        providers
+            .chain(models)
+            .chain(routes)
+            .chain(organisations)
+            .chain(teams)
+            .chain(users)
+            .chain(content)
+            .collect()
     }
 }
 
@@ -58,6 +75,11 @@ pub(crate) async fn apply(
     body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
     let document: Document = body.read()?;
+    // Two versions in one document would both be added again at every apply.
+    let mut names = BTreeSet::new();
+    if let Some(twice) = document.prompts.iter().find(|prompt| !names.insert(&prompt.name)) {
+        return Err(AdminError::Body(format!("prompt {} is defined twice", twice.name)));
+    }
     let revision = complete_and_commit(&admin, &caller, document.changes()).await?;
     Ok(Json(json!({ "revision": revision })))
 }

@@ -1,5 +1,5 @@
 //! The list, create, show, update and delete handlers shared by providers, models, routes, organisations,
-//! teams and users.
+//! teams, users and guardrails.
 
 use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
 use crate::catalog::price_updates::complete_and_commit;
@@ -15,8 +15,8 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use http::StatusCode;
 use quorate_catalog::{
-    Catalog, Change, Expected, ModelSpec, Object, OrganisationSpec, ProviderSpec, RouteSpec, TeamSpec,
-    UserSpec,
+    Catalog, Change, Expected, GuardrailSpec, ModelSpec, Object, OrganisationSpec, ProviderSpec, RouteSpec,
+    TeamSpec, UserSpec,
 };
 use quorate_domain::{LogTime, Name};
 use serde::Serialize;
@@ -112,6 +112,7 @@ resource!(
 resource!(OrganisationSpec, "organisation", organisations, PutOrganisation, DeleteOrganisation);
 resource!(TeamSpec, "team", teams, PutTeam, DeleteTeam);
 resource!(UserSpec, "user", users, PutUser, DeleteUser);
+resource!(GuardrailSpec, "guardrail", guardrails, PutGuardrail, DeleteGuardrail);
 
 /// Returns the routes of one kind of object.
 pub(crate) fn routes<R: Resource>(path: &str) -> Router<Arc<Admin>> {

@@ -198,6 +198,7 @@ fn to_json(key: &ApiKey, now: LogTime) -> Value {
         "zero_retention": key.spec.zero_retention,
         "bounds": key.spec.bounds,
         "record_bodies": key.spec.record_bodies,
+        "guardrails": key.spec.guardrails,
         "old_secret_valid_until": until.map(json_response::time),
         "revoked_at": revoked_at.map(json_response::time),
     });

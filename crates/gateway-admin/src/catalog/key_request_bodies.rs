@@ -30,6 +30,7 @@ pub(super) struct KeyInput {
     zero_retention: bool,
     bounds: BoundPolicy,
     record_bodies: bool,
+    guardrails: BTreeSet<Name>,
 }
 
 /// The body of a key creation.
@@ -52,6 +53,7 @@ pub(super) struct NewKeyInput {
     zero_retention: bool,
     bounds: BoundPolicy,
     record_bodies: bool,
+    guardrails: BTreeSet<Name>,
     /// The key's own budgets. They are stored first, so that the key is never usable without them.
     budgets: Vec<NewBudget>,
 }
@@ -118,6 +120,7 @@ impl KeyInput {
             zero_retention: self.zero_retention,
             bounds: self.bounds,
             record_bodies: self.record_bodies,
+            guardrails: self.guardrails,
         })
     }
 }
@@ -142,6 +145,7 @@ impl NewKeyInput {
             zero_retention: self.zero_retention,
             bounds: self.bounds,
             record_bodies: self.record_bodies,
+            guardrails: self.guardrails,
         };
         (role, input, budgets)
     }

@@ -26,12 +26,13 @@ struct UpdateRequest {
     dry_run: bool,
 }
 
-/// Completes the models among the changes, adds those that routes imply, and commits the result.
+/// Compiles the guardrails among the changes, completes the models, adds those that routes imply, and commits the result.
 pub(super) async fn complete_and_commit(
     admin: &Admin,
     caller: &Administrator,
     changes: Vec<Change>,
 ) -> Result<Revision, AdminError> {
+    let changes = validate_guardrails(changes).await?;
     if !changes.iter().any(|change| matches!(change, Change::PutModel { .. } | Change::PutRoute { .. })) {
         return admin.commit_catalog(caller, changes).await;
     }
@@ -41,6 +42,22 @@ pub(super) async fn complete_and_commit(
     let level = replica.membership().read().level();
     let changes = quorate_prices::prepare(&replica.catalog().read(), &changes, level);
     admin.commit_catalog(caller, changes.map_err(|error| AdminError::Body(error.to_string()))?).await
+}
+
+/// Compiling patterns can take too long for a thread that also serves requests.
+async fn validate_guardrails(changes: Vec<Change>) -> Result<Vec<Change>, AdminError> {
+    if !changes.iter().any(|change| matches!(change, Change::PutGuardrail { .. })) {
+        return Ok(changes);
+    }
+    let validated = tokio::task::spawn_blocking(move || {
+        for change in &changes {
+            if let Change::PutGuardrail { spec, .. } = change {
+                quorate_guardrails::validate(spec).map_err(AdminError::Body)?;
+            }
+        }
+        Ok(changes)
+    });
+    validated.await.map_err(|error| AdminError::Failed(error.to_string()))?
 }
 
 pub(crate) async fn update(

@@ -210,7 +210,7 @@ fn values(field: &Field, text: &str) -> Result<Vec<String>, String> {
             (Field::StatusClass, None) => return expected("a class such as 4xx"),
             (Field::Failed, _) if lower != "true" && lower != "false" => return expected("true or false"),
             (Field::Kind, _) if RecordKind::ALL.iter().all(|kind| kind.name() != lower) => {
-                return expected("request, hedge, shadow or feedback");
+                return expected("request, hedge, shadow, cache or feedback");
             }
             (Field::StatusClass | Field::Failed | Field::Kind | Field::TraceId, _) => values.push(lower),
             _ if !field.is_number() => values.push(value.to_owned()),

@@ -6,7 +6,7 @@ use crate::error::AdminError;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_TYPE;
-use quorate_domain::{LogTime, Span};
+use quorate_domain::{LogTime, NanoUsd, Span};
 use quorate_records::{
     Amounts, ClusterResult, Field, Interval, ReportRow, SpendQuery, SpendReport, TimeRange, format_time,
 };
@@ -99,6 +99,9 @@ fn read_query(parameters: &mut Parameters, format: Format) -> Result<SpendQuery,
         if field == Field::Budget {
             return Err(invalid("group_by", "a request has several budgets: use /budgets/ID/reconcile"));
         }
+        if field == Field::Guardrail {
+            return Err(invalid("group_by", "a request can have several guardrails: filter by one instead"));
+        }
         if !group_by.contains(&field) {
             group_by.push(field);
         }
@@ -140,7 +143,13 @@ fn fields(query: &SpendQuery, row: &ReportRow) -> impl Iterator<Item = (String, 
 
 fn amount_fields(amounts: &Amounts) -> impl Iterator<Item = (String, Value)> + use<> {
     let counts = [("requests", json!(amounts.requests)), ("errors", json!(amounts.errors))];
-    counts.into_iter().chain(amounts.usage.api_fields()).map(|(name, value)| (name.to_owned(), value))
+    let saved = NanoUsd::new(amounts.saved_nano_usd).to_string();
+    let cache = [("cache_hits", json!(amounts.cache_hits)), ("saved_usd", json!(saved))];
+    counts
+        .into_iter()
+        .chain(amounts.usage.api_fields())
+        .chain(cache)
+        .map(|(name, value)| (name.to_owned(), value))
 }
 
 fn object(fields: impl Iterator<Item = (String, Value)>) -> Value {

@@ -7,7 +7,7 @@ use crate::admission::SendGuard;
 use crate::billing::CountTimeout;
 use crate::error::RequestError;
 use crate::pipeline::dispatch::{no_target_error, plan};
-use crate::pipeline::{Accepted, Services, accept, authenticate, authorize, finish, parse};
+use crate::pipeline::{Accepted, Services, accept, authenticate, authorize, finish, parse, screen};
 use crate::request::{Admitted, Endpoint, Exchange, Kind, response_from};
 use crate::targets::Target;
 use crate::telemetry::Phase;
@@ -37,7 +37,8 @@ pub(super) async fn serve(services: Arc<Services>, endpoint: Endpoint, request: 
     let result = async {
         let request = authenticate(&admission.keys, limits, &mut exchange, request?).await?;
         let request = parse(node, limits, &endpoint, &mut exchange, request)?;
-        let mut request = authorize(admission, &targets.reasoning_origins, &mut exchange, request).await?;
+        let request = authorize(admission, &targets.reasoning_origins, &mut exchange, request).await?;
+        let (mut request, _) = screen(&services, &endpoint, &mut exchange, request).await?;
         exchange.end_phase(Phase::Parse);
         count(&services, &mut exchange, &mut request).await
     };

@@ -40,6 +40,7 @@ async fn check_and_send(
     if !request.key.spec.passthrough.contains(&provider) || !Needs::of_key(&request.key.spec).are_none() {
         return Err(not_allowed());
     }
+    request.refuse_if_guarded([], "passthrough")?;
     if provider_budget_lookup::provider_has_budget(&request.services.node, &provider)
         || is_key_limited(request, &provider).await?
     {

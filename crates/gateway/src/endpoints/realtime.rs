@@ -13,7 +13,9 @@ use crate::drain::detach;
 use crate::error::RequestError;
 use crate::pipeline::dispatch::DispatchState;
 use crate::pipeline::response_headers::serving_details;
-use crate::pipeline::{Accepted, Authenticated, Parsed, Services, accept, authenticate, authorize, finish};
+use crate::pipeline::{
+    Accepted, Authenticated, Parsed, Services, accept, authenticate, authorize, finish, refuse_opaque,
+};
 use crate::request::{Admitted, Client, Exchange, Inference, Kind, Outcome, RequestOptions, Turn};
 use axum::body::Body;
 use axum::extract::ws::WebSocketUpgrade;
@@ -54,6 +56,8 @@ pub(super) async fn open(State(services): State<Arc<Services>>, mut request: Req
         let request = authenticate(&admission.keys, limits, &mut exchange, without_body(request?)).await?;
         let (request, upgrade) = parse(&services, request).await?;
         let request = authorize(admission, &targets.reasoning_origins, &mut exchange, request).await?;
+        let caller = (&*request.payer.key, request.payer.headers.expose());
+        refuse_opaque(node, caller, [&request.route.spec], "a realtime session")?;
         Ok::<_, RequestError>((request, upgrade))
     };
     let (mut request, upgrade) = match admitted.await {
@@ -88,7 +92,17 @@ async fn parse(
     let options = RequestOptions::read(&head.headers, &services.limits)?;
     let inference = Inference::Turn(Turn::new(model(&head.uri)?, PromptBound::default(), None));
     Ok((
-        Parsed { key, head, body, options, inference, native: None, native_call: None, stored_at: None },
+        Parsed {
+            key,
+            head,
+            body,
+            options,
+            directives: None,
+            inference,
+            native: None,
+            native_call: None,
+            stored_at: None,
+        },
         upgrade,
     ))
 }

@@ -97,6 +97,20 @@ pub enum ErrorCode {
     IdempotencyUnavailable,
     /// The body has a `Content-Encoding` that the gateway cannot decode.
     UnsupportedContentEncoding,
+    /// A guardrail blocked the request or its response.
+    GuardrailBlocked,
+    /// A guardrail that fails closed could not screen the content.
+    GuardrailUnavailable,
+    /// The request names a guardrail that does not exist.
+    GuardrailNotFound,
+    /// A guardrail applies to content that cannot be screened.
+    GuardrailUnsupported,
+    /// The prompt, or its version or label, does not exist.
+    PromptNotFound,
+    /// A prompt's variable is missing or is not text.
+    InvalidPromptVariable,
+    /// The client accepts only a cached response, and there is none.
+    NotCached,
 }
 
 impl ErrorCode {
@@ -151,6 +165,13 @@ impl ErrorCode {
             Self::IdempotencyFull => "idempotency_full",
             Self::IdempotencyUnavailable => "idempotency_unavailable",
             Self::UnsupportedContentEncoding => "unsupported_content_encoding",
+            Self::GuardrailBlocked => "guardrail_blocked",
+            Self::GuardrailUnavailable => "guardrail_unavailable",
+            Self::GuardrailNotFound => "guardrail_not_found",
+            Self::GuardrailUnsupported => "guardrail_unsupported",
+            Self::PromptNotFound => "prompt_not_found",
+            Self::InvalidPromptVariable => "invalid_prompt_variable",
+            Self::NotCached => "not_cached",
         }
     }
 }

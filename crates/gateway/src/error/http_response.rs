@@ -22,6 +22,7 @@ impl RequestError {
         use Source::{Caller, Gateway, Provider};
         let caller = |status, code| (status, InvalidRequestError, code, Caller, Useless);
         let bad_request = |code| caller(StatusCode::BAD_REQUEST, code);
+        let unavailable = |code| (StatusCode::SERVICE_UNAVAILABLE, ServerError, code, Gateway, Safe);
         match self {
             Self::MissingKey => caller(StatusCode::UNAUTHORIZED, Code::MissingApiKey),
             Self::InvalidKey => caller(StatusCode::UNAUTHORIZED, Code::InvalidApiKey),
@@ -50,9 +51,7 @@ impl RequestError {
             Self::UnknownId(_) => caller(StatusCode::NOT_FOUND, Code::UnknownId),
             Self::PassthroughNotAllowed(_) => caller(StatusCode::FORBIDDEN, Code::PassthroughNotAllowed),
             Self::Denied(denial) => denial.classify(),
-            Self::QuotaUnavailable => {
-                (StatusCode::SERVICE_UNAVAILABLE, ServerError, Code::QuotaUnavailable, Gateway, Safe)
-            }
+            Self::QuotaUnavailable => unavailable(Code::QuotaUnavailable),
             Self::NoMatchingProvider => caller(StatusCode::NOT_FOUND, Code::NoMatchingProvider),
             Self::MissingCapability(_) => bad_request(Code::MissingCapability),
             Self::NoUsableProvider => {
@@ -79,10 +78,11 @@ impl RequestError {
                 let retry = Retry::MayChargeTwice;
                 (StatusCode::BAD_GATEWAY, ServerError, Code::ProviderBadAnswer, Provider, retry)
             }
-            Self::NotReady => (StatusCode::SERVICE_UNAVAILABLE, ServerError, Code::NotReady, Gateway, Safe),
-            Self::CutOff => (StatusCode::SERVICE_UNAVAILABLE, ServerError, Code::CutOff, Gateway, Safe),
-            Self::NotFresh => (StatusCode::SERVICE_UNAVAILABLE, ServerError, Code::NotFresh, Gateway, Safe),
+            Self::NotReady => unavailable(Code::NotReady),
+            Self::CutOff => unavailable(Code::CutOff),
+            Self::NotFresh => unavailable(Code::NotFresh),
             Self::NotExecuted(reason) => reason.classify(),
+            Self::Content(reason) => reason.classify(),
         }
     }
 
@@ -101,6 +101,10 @@ impl RequestError {
             Self::UnboundedField { field, .. } => {
                 ErrorBody::new(kind, self.to_string()).with_param(field.clone()).with_code(code.as_str())
             }
+            Self::Content(reason) => ErrorBody {
+                param: reason.param().map(Into::into),
+                ..ErrorBody::new(kind, self.to_string()).with_code(code.as_str())
+            },
             Self::ServiceTier(_) => {
                 ErrorBody::new(kind, self.to_string()).with_param("service_tier").with_code(code.as_str())
             }
@@ -184,6 +188,7 @@ impl RequestError {
             | Self::ProviderTimeout { .. }
             | Self::DeadlineExceeded
             | Self::CredentialsExhausted
+            | Self::Content(_)
             | Self::ProviderBadAnswer(_) => None,
         }
     }

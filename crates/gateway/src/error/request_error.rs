@@ -1,6 +1,7 @@
 //! Every way in which a request can fail, with its message.
 
 use super::budget_denial::{Denial, denial_text};
+use super::content::ContentError;
 use super::idempotency::NotExecuted;
 use http::HeaderName;
 use quorate_dialect::Untranslatable;
@@ -173,6 +174,9 @@ pub enum RequestError {
     /// The request's `Idempotency-Key` prevents its execution.
     #[error(transparent)]
     NotExecuted(#[from] NotExecuted),
+    /// A guardrail, a prompt template or the cache fails the request.
+    #[error(transparent)]
+    Content(#[from] ContentError),
 }
 
 /// Returns the start of a client's text, for an error message to quote.

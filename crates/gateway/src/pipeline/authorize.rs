@@ -23,7 +23,7 @@ pub(crate) async fn authorize(
     exchange: &mut Exchange,
     request: Parsed,
 ) -> Result<Box<Admitted>, RequestError> {
-    let Parsed { key, head, body, options, inference, native, native_call, stored_at } = request;
+    let Parsed { key, head, body, options, directives, inference, native, native_call, stored_at } = request;
     let Routing { route, model_override, mut preferences } = Routing::of(&admission.keys, &key, &inference)?;
     if let Some(provider) = stored_at {
         preferences.get_or_insert_default().providers.keep_to(provider);
@@ -37,7 +37,9 @@ pub(crate) async fn authorize(
         None
     } else {
         let digest = || attribution::digest(&head.headers, &attribution);
-        IdempotencyKey::read(&head.headers, key.id, (operation, head.uri.path(), &body), digest)?
+        // A retry is the same request even if its prompt's label has moved.
+        let body = directives.as_ref().and_then(|it| it.original_body.as_ref()).unwrap_or(&body);
+        IdempotencyKey::read(&head.headers, key.id, (operation, head.uri.path(), body), digest)?
     };
     let budgets = match idempotency_key {
         None => admission.budgets(&key, &attribution).await?,
@@ -48,10 +50,12 @@ pub(crate) async fn authorize(
         forwarded_headers: forwarded_headers(operation, &head.headers),
         payer: Payer::new(head.headers, key, attribution, budgets),
         route,
+        body,
         inference,
         native,
         native_call,
         options,
+        directives,
         preferences,
         idempotency_key,
         model_override,

@@ -23,10 +23,14 @@ pub(crate) use routing_inputs::plan;
 pub(crate) use state::DispatchState;
 
 use super::provider_response::ProviderResponse;
-use super::response_headers::{rate_limit, serving_details};
+use super::response_headers::{X_MAX_TOKENS, rate_limit, serving_details};
+use super::screen::Screened;
 use super::services::Services;
 use crate::request::{Admitted, Client, Exchange, Outcome};
 use crate::telemetry::Phase;
+use http::HeaderMap;
+use quorate_catalog::Route;
+use quorate_domain::Tokens;
 use std::sync::Arc;
 
 /// Tries the route's targets until one succeeds.
@@ -38,13 +42,14 @@ use std::sync::Arc;
 pub(super) async fn dispatch(
     services: &Arc<Services>,
     exchange: &mut Exchange,
-    mut request: Box<Admitted>,
+    mut request: Screened,
     client: &mut Client,
 ) -> Result<ProviderResponse, Outcome> {
     let plan = plan(services, &request, exchange);
     exchange.end_phase(Phase::Parse);
     // An idempotency record stores the response of exactly one attempt.
     let hedge_delay = request.route.spec.hedge.filter(|_| request.idempotency_key.is_none());
+    let cached_route = request.route.spec.cache.is_some().then(|| Arc::clone(&request.route));
     let mut state = DispatchState::new(services, exchange, &mut request, client);
     let mut response = match hedge_delay.zip(plan.of_second()) {
         None => failover::try_targets(&mut state, plan).await?,
@@ -56,6 +61,19 @@ pub(super) async fn dispatch(
     if services.shows_details {
         serving_details::add_remaining(response.headers_mut(), &services.node, &request.payer.budgets);
     }
+    if let Some(route) = cached_route {
+        note_quality(exchange, (&route, &request), response.headers_mut());
+    }
     shadow::send_if_sampled(services, exchange, &request);
     Ok(response)
+}
+
+/// Notes what the cache needs to know of a response that this client's budget or fallbacks have shaped.
+fn note_quality(exchange: &mut Exchange, (route, request): (&Route, &Admitted), headers: &HeaderMap) {
+    let model = exchange.attempts.last().and_then(|attempt| attempt.model.as_ref());
+    let is_cheaper = model.is_some_and(|model| route.spec.fallbacks.budget.contains(&model.spec.name));
+    let notes = exchange.notes();
+    notes.is_substitute = is_cheaper || request.route.spec.name != route.spec.name;
+    notes.lowered_limit =
+        headers.get(X_MAX_TOKENS).and_then(|it| it.to_str().ok()?.parse().ok()).map(Tokens::new);
 }

@@ -1,6 +1,9 @@
 //! The last stage of every request: reports it in metrics, the log and its record, exactly once.
 
 mod build_record;
+mod open_record;
+
+pub(super) use open_record::OpenRecord;
 
 use crate::node_context::NodeContext;
 use crate::request::{AttemptSummary, Ending, Exchange, Kind, Outcome};
@@ -9,6 +12,7 @@ use axum::response::Response;
 use build_record::FinishedRequest;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
+use tokio::sync::oneshot;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 /// An exchange that counts as in flight until it is passed to [`finish`].
@@ -18,12 +22,28 @@ pub(crate) struct ExchangeGuard {
     exchange: Exchange,
     node: Arc<NodeContext>,
     is_reported: bool,
+    /// Takes the record, if the connection's task still has work to do on the response.
+    record_to: Option<oneshot::Sender<OpenRecord>>,
     _in_flight: TaskTrackerToken,
 }
 
 impl ExchangeGuard {
     pub(super) fn new(node: &Arc<NodeContext>, exchange: Exchange) -> Self {
-        Self { exchange, node: Arc::clone(node), is_reported: false, _in_flight: node.drain.track() }
+        Self {
+            exchange,
+            node: Arc::clone(node),
+            is_reported: false,
+            record_to: None,
+            _in_flight: node.drain.track(),
+        }
+    }
+
+    /// Keeps the record open after [`finish`], for the holder of the receiver.
+    pub(super) fn keep_record_open(&mut self) -> oneshot::Receiver<OpenRecord> {
+        let (sender, receiver) = oneshot::channel();
+        self.exchange.notes();
+        self.record_to = Some(sender);
+        receiver
     }
 
     fn report(&mut self, outcome: &Outcome) {
@@ -32,6 +52,14 @@ impl ExchangeGuard {
         count(&self.node.metrics, &self.exchange, status, outcome.ending);
         let error = outcome.error_code().or(self.exchange.stream_error);
         log(&self.exchange, status, outcome.ending, error);
+        if self.exchange.content.is_some() {
+            let record = OpenRecord::new(&self.node, &mut self.exchange, status, error);
+            // A record that nobody takes is dropped, which writes it.
+            if let Some(sender) = self.record_to.take() {
+                drop(sender.send(record));
+            }
+            return;
+        }
         // A model list that succeeds costs nothing, and tools poll for it.
         if let Some(recording) = self.node.recording.get()
             && (self.exchange.kind != Kind::Local || error.is_some())

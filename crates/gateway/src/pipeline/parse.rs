@@ -1,13 +1,18 @@
-//! The stage that decodes a request's options and body.
+//! The stage that decodes a request's options and body, and expands its prompt template.
+
+mod directives;
+mod render_prompt;
 
 use super::authenticate::Authenticated;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request::{
-    BodyFormat, Endpoint, Exchange, Inference, NativeCall, RequestOptions, stored_id_mapping,
+    Admitted, BodyFormat, Directives, Endpoint, Exchange, Inference, NativeCall, RequestOptions,
+    stored_id_mapping,
 };
 use crate::request_caps_and_timeouts::Limits;
 use bytes::Bytes;
+use http::HeaderMap;
 use http::request::Parts;
 use quorate_catalog::ApiKey;
 use quorate_dialect::operations::Compaction;
@@ -22,6 +27,7 @@ pub(crate) struct Parsed {
     /// The client's body, with the provider's ids for stored objects.
     pub(crate) body: Bytes,
     pub(crate) options: RequestOptions,
+    pub(crate) directives: Option<Box<Directives>>,
     pub(crate) inference: Inference,
     /// The client's original request, if that is not in OpenAI's chat format.
     pub(crate) native: Option<Box<NativeRequest>>,
@@ -42,35 +48,60 @@ pub(crate) fn parse(
     exchange: &mut Exchange,
     Authenticated { key, head, body }: Authenticated,
 ) -> Result<Parsed, RequestError> {
-    let Endpoint { api, operation, ref address, format } = *endpoint;
+    let Endpoint { api, operation, format, .. } = *endpoint;
     let mut options = RequestOptions::read(&head.headers, limits)?;
     exchange.set_timeout(options.timeout);
-    let body = if format == BodyFormat::GeminiCount {
+    let mut body = if format == BodyFormat::GeminiCount {
         quorate_dialect::operations::unwrap_count_request(body)
     } else {
         body
     };
+    let directives =
+        directives::read(node, endpoint, exchange, (&head.headers, &mut body), limits.body_bytes_max)?;
     // Image generation has its own stream events, but its requests name files as chat requests do.
     let id_api = if operation == Operation::Images { ClientApi::OpenAi } else { api };
     let (body, stored_at) = stored_id_mapping::open_in_body(node, id_api, &key, body)?;
-    let decode = |api, body: &Bytes| Inference::decode(api, operation, (&head.headers, body, address));
-    // A native call is bounded and routed through a view of it as the ordinary operation.
-    let ((inference, native), native_call) = match format {
-        BodyFormat::Standard | BodyFormat::GeminiCount => (decode(api, &body)?, None),
-        BodyFormat::Compaction => {
-            let (view, call) = Compaction::parse(&body)?;
-            (decode(ClientApi::Responses, &view)?, Some(NativeCall::Compaction(call)))
-        }
-        BodyFormat::GeminiEmbed(method) => {
-            let (view, call) = EmbedContent::parse(method, &address.model, &body)?;
-            (decode(ClientApi::OpenAi, &view)?, Some(NativeCall::GeminiEmbed(call)))
-        }
-    };
+    let (inference, native, native_call) = decode(endpoint, &head.headers, &body)?;
     if native_call.is_some() {
         // These endpoints take no output limit, so the whole output must be covered.
         options.output_tokens_min = Tokens::new(u64::MAX);
     }
     exchange.is_stream = inference.is_stream();
-    let (native, native_call) = (native.map(Box::new), native_call.map(Box::new));
-    Ok(Parsed { key, head, body, options, inference, native, native_call, stored_at })
+    Ok(Parsed { key, head, body, options, directives, inference, native, native_call, stored_at })
+}
+
+/// Replaces the body of a request that a guardrail or the cache has edited.
+///
+/// # Errors
+/// The new body is invalid.
+pub(super) fn replace_body(
+    endpoint: &Endpoint,
+    request: &mut Admitted,
+    body: Bytes,
+) -> Result<(), RequestError> {
+    (request.inference, request.native, request.native_call) =
+        decode(endpoint, request.payer.headers.expose(), &body)?;
+    request.body = body;
+    Ok(())
+}
+
+type Decoded = (Inference, Option<Box<NativeRequest>>, Option<Box<NativeCall>>);
+
+#[inline]
+fn decode(endpoint: &Endpoint, headers: &HeaderMap, body: &Bytes) -> Result<Decoded, RequestError> {
+    let Endpoint { api, operation, ref address, format } = *endpoint;
+    let decode = |api, body: &Bytes| Inference::decode(api, operation, (headers, body, address));
+    // A native call is bounded and routed through a view of it as the ordinary operation.
+    let ((inference, native), native_call) = match format {
+        BodyFormat::Standard | BodyFormat::GeminiCount => (decode(api, body)?, None),
+        BodyFormat::Compaction => {
+            let (view, call) = Compaction::parse(body)?;
+            (decode(ClientApi::Responses, &view)?, Some(NativeCall::Compaction(call)))
+        }
+        BodyFormat::GeminiEmbed(method) => {
+            let (view, call) = EmbedContent::parse(method, &address.model, body)?;
+            (decode(ClientApi::OpenAi, &view)?, Some(NativeCall::GeminiEmbed(call)))
+        }
+    };
+    Ok((inference, native.map(Box::new), native_call.map(Box::new)))
 }

@@ -1,17 +1,25 @@
-//! Prepares a finished response for the client's connection: request id, client format and keep-alive
-//! comments.
+//! Prepares a finished response for the client's connection: request id, client format, output guardrails,
+//! cache and keep-alive comments.
 //!
 //! This runs in the connection's task, outside the task that owns the reservation.
 
 mod capture_bodies;
 pub(crate) mod client_format;
+mod content_work;
 mod keep_alive;
+mod restore_placeholders;
+mod screen_and_store;
 
+use super::cache::Fill;
+use super::finish::ExchangeGuard;
+use super::screen::OutputGuardrails;
+use super::services::Services;
 use crate::node_context::NodeContext;
 use crate::request::{Admitted, Exchange, RequestId, X_REQUEST_ID};
 use crate::request_caps_and_timeouts::Limits;
 use axum::response::Response;
 use capture_bodies::Capture;
+use content_work::ContentWork;
 use http::header::CONNECTION;
 use http::{HeaderValue, StatusCode, Version};
 use quorate_dialect::ClientApi;
@@ -28,12 +36,21 @@ pub(crate) struct Responder {
     is_http1: bool,
     keep_alive: Option<Duration>,
     capture: Option<Box<Capture>>,
+    content: Option<Box<ContentWork>>,
 }
 
 impl Responder {
     pub(super) fn new(node: &Arc<NodeContext>, exchange: &Exchange, version: Version) -> Self {
         let (id, is_http1) = (exchange.label.id.clone(), version <= Version::HTTP_11);
-        Self { api: exchange.api, node: Arc::clone(node), id, is_http1, keep_alive: None, capture: None }
+        Self {
+            api: exchange.api,
+            node: Arc::clone(node),
+            id,
+            is_http1,
+            keep_alive: None,
+            capture: None,
+            content: None,
+        }
     }
 
     /// Turns on keep-alive comments if the request streams and its API has them.
@@ -51,6 +68,17 @@ impl Responder {
     /// Records the bodies of the request and its response, if its key or route asks for that.
     pub(super) fn capture_bodies(&mut self, exchange: &mut Exchange, request: &Admitted) {
         self.capture = Capture::start(&self.node, exchange, request);
+    }
+
+    /// Takes on what guardrails and the cache have left to do with the response.
+    pub(super) fn take_on(
+        &mut self,
+        services: &Arc<Services>,
+        exchange: &mut ExchangeGuard,
+        guardrails: Option<Box<OutputGuardrails>>,
+        fill: Option<Box<Fill>>,
+    ) {
+        self.content = ContentWork::of(services, exchange, guardrails, fill);
     }
 
     /// Waits for the response of the request's task, and prepares it.
@@ -72,6 +100,9 @@ impl Responder {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response.headers_mut().insert(X_REQUEST_ID, self.id.header());
+        if let Some(content) = self.content {
+            return Box::pin(content.apply(self.api, response, self.capture)).await;
+        }
         let response = client_format::for_client(self.api, response).await;
         match self.capture {
             None => response,

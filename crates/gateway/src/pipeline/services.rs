@@ -4,11 +4,13 @@ use super::deduplicate::Deduplicator;
 use super::relay::RelayServices;
 use crate::admission::Admission;
 use crate::billing::{Estimates, Reserver, Settler};
+use crate::guardrails::Detectors;
 use crate::node_context::NodeContext;
 use crate::request_caps_and_timeouts::Limits;
 use crate::targets::Targets;
+use quorate_cache::Cache;
 use quorate_upstream::Upstream;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The services of the request path.
 pub(crate) struct Services {
@@ -22,6 +24,9 @@ pub(crate) struct Services {
     pub(crate) reserver: Reserver,
     pub(crate) settler: Settler,
     pub(super) deduplicator: Deduplicator,
+    pub(super) detectors: Detectors,
+    /// Until it is set, every request bypasses the cache.
+    pub(crate) cache: OnceLock<Arc<Cache>>,
 }
 
 impl Services {
@@ -37,6 +42,8 @@ impl Services {
             reserver: Reserver::new(&node, &admission, &estimates),
             settler: Settler::new(&node, &estimates),
             deduplicator: Deduplicator::new(&node, &admission, limits.idempotency),
+            detectors: Detectors::default(),
+            cache: OnceLock::new(),
             node,
             limits,
             shows_details,

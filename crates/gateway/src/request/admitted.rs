@@ -2,6 +2,7 @@
 
 use super::compaction_and_gemini_embeddings::NativeCall;
 use super::concurrency_permits::Permits;
+use super::content_notes::Directives;
 use super::decoded_inference::Inference;
 use super::header_options::RequestOptions;
 use super::id_and_log_label::{Label, X_REQUEST_ID};
@@ -26,12 +27,15 @@ pub(crate) struct Admitted {
     pub(crate) payer: Payer,
     /// The version of the route that the request started with.
     pub(crate) route: Arc<Route>,
+    /// The body in the client's format, from which the next three fields are decoded.
+    pub(crate) body: Bytes,
     pub(crate) inference: Inference,
     /// The client's original request, if that is not in OpenAI's chat format.
     pub(crate) native: Option<Box<NativeRequest>>,
     /// The body to send instead, if the endpoint has a wire format of its own.
     pub(crate) native_call: Option<Box<NativeCall>>,
     pub(crate) options: RequestOptions,
+    pub(crate) directives: Option<Box<Directives>>,
     pub(crate) preferences: Option<Box<Preferences>>,
     pub(crate) idempotency_key: Option<IdempotencyKey>,
     /// The client's headers that providers may see.

@@ -7,7 +7,7 @@ use quorate_domain::{EndUserId, Name, Tags};
 use quorate_idempotency::Digest;
 
 const X_TAGS: HeaderName = HeaderName::from_static("x-quorate-tags");
-const X_END_USER: HeaderName = HeaderName::from_static("x-quorate-end-user");
+pub(crate) const X_END_USER: HeaderName = HeaderName::from_static("x-quorate-end-user");
 
 /// Reads the attribution of a request. The end user header overrides `body_user`, the end user in the body.
 ///

@@ -10,7 +10,7 @@ use std::time::Duration;
 const X_MIN_TOKENS: HeaderName = HeaderName::from_static("x-quorate-min-tokens");
 const X_MAX_WAIT_MS: HeaderName = HeaderName::from_static("x-quorate-max-wait-ms");
 const X_TIMEOUT_MS: HeaderName = HeaderName::from_static("x-quorate-timeout-ms");
-const X_SESSION: HeaderName = HeaderName::from_static("x-quorate-session");
+pub(crate) const X_SESSION: HeaderName = HeaderName::from_static("x-quorate-session");
 
 /// A request's timeouts and routing options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

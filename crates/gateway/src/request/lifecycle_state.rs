@@ -3,6 +3,7 @@
 use super::attempt_summary::{AttemptSummary, CLIENT_CLOSED, error_code};
 use super::charged_amount::Charged;
 use super::client_labels::ClientLabels;
+use super::content_notes::ContentNotes;
 use super::failed_attempt::FailedAttempt;
 use super::id_and_log_label::{Label, RequestId};
 use super::trace_context::{self, TRACEPARENT, Trace};
@@ -40,7 +41,7 @@ pub(crate) struct Exchange {
     pub(crate) number: u64,
     pub(crate) kind: Kind,
     pub(crate) api: ClientApi,
-    /// Whether this is a hedge or a shadow. Its cost is counted, but it is not counted as a request.
+    /// Whether this is a hedge, a shadow or a call of the semantic cache. Its cost is counted, but it is not counted as a request.
     pub(crate) is_child: bool,
     pub(crate) is_shadow: bool,
     /// Whether the client asked for a stream.
@@ -48,6 +49,7 @@ pub(crate) struct Exchange {
     /// The code of the error that ended a stream after its status was sent.
     pub(crate) stream_error: Option<&'static str>,
     pub(crate) labels: Option<Box<ClientLabels>>,
+    pub(crate) content: Option<Box<ContentNotes>>,
     pub(crate) trace: Option<Trace>,
     /// Identifies the captured bodies, if there are any.
     pub(crate) bodies_id: Option<u64>,
@@ -84,6 +86,7 @@ impl Exchange {
             is_stream: false,
             stream_error: None,
             labels: None,
+            content: None,
             trace: recording
                 .and_then(|it| Trace::of(headers, it.sampled_share, trace_context::seed(boot, number))),
             bodies_id: None,
@@ -114,6 +117,10 @@ impl Exchange {
             stopwatch: Stopwatch::start(node.now()),
             ..self.clone()
         }
+    }
+
+    pub(crate) fn notes(&mut self) -> &mut ContentNotes {
+        self.content.get_or_insert_default()
     }
 
     pub(crate) fn set_key(&mut self, key: &Arc<ApiKey>) {

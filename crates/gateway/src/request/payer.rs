@@ -24,7 +24,7 @@ pub struct Payer {
     pub permits: Permits,
     /// Whether the request is a shadow, which none of the client's budgets pays for.
     pub is_shadow: bool,
-    /// The budgets of requests that have counted an earlier part of this request.
+    /// The budgets that need nothing more: they have counted an earlier part of the request, or it is a cache hit.
     counted: Vec<BudgetId>,
 }
 
@@ -52,6 +52,12 @@ impl Payer {
             budgets.to_mut().retain(|charge| !self.counted.contains(&charge.budget));
         }
         budgets
+    }
+
+    /// Exempts a cache hit from every budget that does not count requests.
+    pub(crate) fn pay_only_for_requests(&mut self) {
+        let others = self.budgets.iter().filter(|charge| charge.unit != Unit::Requests);
+        self.counted.extend(others.map(|charge| charge.budget));
     }
 
     /// Records that the current budgets of requests have counted the request, so that its further parts are free

@@ -122,6 +122,15 @@ impl StreamSender {
         self.is_connected && !self.chunks.is_closed()
     }
 
+    /// Resolves some time after the client has disconnected. The body does not end before it is dropped.
+    pub(crate) fn disconnected_for(&self, time: Duration) -> impl Future<Output = ()> + use<> {
+        let chunks = self.chunks.clone();
+        async move {
+            chunks.closed().await;
+            tokio::time::sleep(time).await;
+        }
+    }
+
     /// Resolves when the client disconnects.
     pub(crate) async fn disconnected(&self) {
         self.chunks.closed().await;

@@ -2,12 +2,14 @@
 //!
 //! The registry adds the prefix `quorate_` to each name.
 
+mod content;
 mod indexed_family;
 mod labels;
 
 pub(crate) use labels::{Idempotent, RequestResult};
 
 use super::overhead_stopwatch::{Phase, Stopwatch};
+use content::ContentMetrics;
 use indexed_family::IndexedFamily;
 use labels::{
     AttemptFault, AttemptFaultLabel, IdempotentLabel, KeyFault, KeyFaultLabel, MissingRateLabel, PhaseLabel,
@@ -72,6 +74,7 @@ pub struct Metrics {
     assumed_nano_usd: Counter,
     idempotent: IndexedFamily<IdempotentLabel, Counter>,
     records_ended_late: Counter,
+    pub(crate) content: ContentMetrics,
 }
 
 impl Metrics {
@@ -135,8 +138,10 @@ impl Metrics {
                 Counter::default,
             ),
             records_ended_late: Counter::default(),
+            content: ContentMetrics::default(),
         };
         metrics.register(registry);
+        metrics.content.register(registry);
         metrics
     }
 

@@ -47,12 +47,6 @@ impl RunningRecords {
         });
         let cluster =
             ClusterRecords::new(Arc::clone(&store), Arc::new(ReplicaPeers(replica.clone())), external);
-        // The replica must not keep itself alive through its handler.
-        let service = Arc::downgrade(&cluster);
-        replica.serve_calls(move |peer, message| {
-            let service = service.upgrade()?;
-            Some(Box::pin(async move { service.serve(peer.get(), message).await }))
-        });
         let (mut tasks, mut exporters) = (Tasks::new(CancellationToken::new()), Vec::new());
         for (name, target) in settings.exporters.iter().cloned() {
             let exporter = Exporter::new(name, target, Arc::clone(&store), Arc::clone(clock)).await;

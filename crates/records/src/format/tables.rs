@@ -132,6 +132,15 @@ table!(
     nested!(68, Structs("charges"), "window_start_ms", Integer, charges[].window_start_ms),
     nested!(69, Structs("charges"), "amount", Integer, charges[].amount),
     nested!(70, Structs("charges"), "assumed", Flag, charges[].assumed),
+    column!(71, "cache", Label, cache),
+    column!(72, "cache_check", Label, cache_check),
+    column!(73, "saved_nano_usd", Integer, saved_nano_usd),
+    column!(74, "prompt", Label, prompt),
+    column!(75, "prompt_version", Integer, prompt_version),
+    nested!(76, Structs("guardrails"), "name", Label, guardrails[].name),
+    nested!(77, Structs("guardrails"), "stage", Label, guardrails[].stage),
+    nested!(78, Structs("guardrails"), "result", Label, guardrails[].result),
+    nested!(79, Structs("guardrails"), "found", Label, guardrails[].found),
 );
 
 table!(
@@ -169,6 +178,8 @@ table!(
     column!(23, "cost_nano_usd", Integer, amounts.usage.cost_nano_usd),
     column!(24, "assumed_nano_usd", Integer, amounts.usage.assumed_nano_usd),
     nested!(25, List("tags"), "element", Label, key.tags[]),
+    column!(26, "cache_hits", Integer, amounts.cache_hits),
+    column!(27, "saved_nano_usd", Integer, amounts.saved_nano_usd),
 );
 
 /// Returns the columns of a record file in order, each with whether it ever holds a null.

@@ -38,6 +38,12 @@ pub enum Field {
     TraceId,
     /// The id of each budget that was charged. Reports cannot group by it.
     Budget,
+    Cache,
+    CacheCheck,
+    Prompt,
+    PromptVersion,
+    /// Each guardrail that found something or failed. Reports cannot group by it.
+    Guardrail,
     /// The custom property of this name.
     Property(Text),
 }
@@ -57,7 +63,7 @@ pub struct Filter(pub Vec<(Field, Vec<Text>)>);
 
 impl Field {
     /// The fields with fixed names.
-    pub const NAMED: [Self; 21] = [
+    pub const NAMED: [Self; 26] = [
         Self::Key,
         Self::User,
         Self::Team,
@@ -79,6 +85,11 @@ impl Field {
         Self::RequestId,
         Self::TraceId,
         Self::Budget,
+        Self::Cache,
+        Self::CacheCheck,
+        Self::Prompt,
+        Self::PromptVersion,
+        Self::Guardrail,
     ];
 
     /// Finds a field by its name in the API, such as `team` or `property.feature`.
@@ -116,6 +127,11 @@ impl Field {
             Self::RequestId => "request_id",
             Self::TraceId => "trace_id",
             Self::Budget => "charges",
+            Self::Cache => "cache",
+            Self::CacheCheck => "cache_check",
+            Self::Prompt => "prompt",
+            Self::PromptVersion => "prompt_version",
+            Self::Guardrail => "guardrails",
             Self::Property(_) => "properties",
         }
     }
@@ -129,7 +145,7 @@ impl Field {
     /// Checks whether its values are whole numbers.
     #[must_use]
     pub const fn is_number(&self) -> bool {
-        matches!(self, Self::Key | Self::Status | Self::Node | Self::Budget)
+        matches!(self, Self::Key | Self::Status | Self::Node | Self::Budget | Self::PromptVersion)
     }
 
     /// Returns the field's values in a row of totals, or `None` if totals lack the field.
@@ -157,15 +173,25 @@ impl Field {
             | Self::RequestId
             | Self::TraceId
             | Self::Budget
+            | Self::Cache
+            | Self::CacheCheck
+            | Self::Prompt
+            | Self::PromptVersion
+            | Self::Guardrail
             | Self::Property(_) => None,
         }
     }
 
-    /// Returns the field's values in a record. Only tags and budgets have several.
+    /// Returns the field's values in a record. Only tags, budgets and guardrails have several.
     pub(crate) fn of_record(&self, record: &RequestRecord) -> Vec<Text> {
         let value = match self {
             Self::Tag => return record.tags.clone(),
             Self::Budget => return record.budgets().map(number).collect(),
+            Self::Guardrail => return record.guardrails.iter().map(|result| result.name.clone()).collect(),
+            Self::Cache => record.cache.clone(),
+            Self::CacheCheck => record.cache_check.clone(),
+            Self::Prompt => record.prompt.clone(),
+            Self::PromptVersion => record.prompt_version.map(number),
             Self::Key => record.key.map(number),
             Self::User => record.user.clone(),
             Self::Team => record.team.clone(),
@@ -205,6 +231,7 @@ impl fmt::Display for Field {
             (Self::StatusClass, "status_class"),
             (Self::Failed, "failed"),
             (Self::Budget, "budget"),
+            (Self::Guardrail, "guardrail"),
         ];
         f.write_str(own_names.iter().find(|(field, _)| field == self).map_or(self.column(), |(_, name)| name))
     }

@@ -56,6 +56,12 @@ impl RequestRecord {
             "provider": self.provider,
             "model": self.model,
             "trace_id": self.trace_id,
+            "cache": self.cache,
+            "cache_check": self.cache_check,
+            "saved_usd": NanoUsd::new(self.saved_nano_usd.unwrap_or(0)).to_string(),
+            "prompt": self.prompt,
+            "prompt_version": self.prompt_version,
+            "guardrails": self.guardrails,
             "budgets": self.budgets().collect::<Vec<_>>(),
             "attempts": self.attempts.iter().map(Attempt::to_json).collect::<Vec<_>>(),
         }))

@@ -19,6 +19,8 @@ pub enum RecordKind {
     Shadow,
     /// A score for an earlier request.
     Feedback,
+    /// An embedding or a check of the semantic cache. The client's budgets pay for it.
+    Cache,
 }
 
 /// One finished request.
@@ -89,6 +91,32 @@ pub struct RequestRecord {
     pub attempts: Vec<Attempt>,
     /// What each budget was charged.
     pub charges: Vec<BudgetCharge>,
+    /// `hit`, `semantic-hit`, `miss` or `bypass`, if the route has a cache.
+    pub cache: Option<Text>,
+    /// The result of comparing a semantic hit with the real response, such as `shadow-wrong`.
+    pub cache_check: Option<Text>,
+    /// What the cached response cost when it was produced.
+    pub saved_nano_usd: Option<u64>,
+    /// The prompt template.
+    pub prompt: Option<Text>,
+    /// Its version.
+    pub prompt_version: Option<u64>,
+    /// The guardrails that found something or failed.
+    pub guardrails: Vec<GuardrailResult>,
+}
+
+/// What a guardrail did with a request or its response.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GuardrailResult {
+    /// The guardrail.
+    pub name: Text,
+    /// `input` or `output`.
+    pub stage: Text,
+    /// `observed`, `blocked`, `masked`, `pseudonymized` or `failed`.
+    pub result: Text,
+    /// The labels of what it found, separated by commas.
+    pub found: Text,
 }
 
 /// A request's charge to one window of a budget.
@@ -158,7 +186,7 @@ pub struct Bodies {
 
 impl RecordKind {
     /// Every kind.
-    pub const ALL: [Self; 4] = [Self::Request, Self::Hedge, Self::Shadow, Self::Feedback];
+    pub const ALL: [Self; 5] = [Self::Request, Self::Hedge, Self::Shadow, Self::Feedback, Self::Cache];
 
     /// Returns its name in records and filters.
     #[must_use]
@@ -168,6 +196,7 @@ impl RecordKind {
             Self::Hedge => "hedge",
             Self::Shadow => "shadow",
             Self::Feedback => "feedback",
+            Self::Cache => "cache",
         }
     }
 }
@@ -188,6 +217,12 @@ impl RequestRecord {
     /// Returns the ids of the budgets that were charged, in order.
     pub(crate) fn budgets(&self) -> impl Iterator<Item = u64> {
         self.charges.iter().map(|charge| charge.budget).collect::<BTreeSet<_>>().into_iter()
+    }
+
+    /// Returns whether the cache served the whole response.
+    #[must_use]
+    pub fn is_cache_hit(&self) -> bool {
+        self.cache.as_ref().is_some_and(|status| status.ends_with("hit"))
     }
 
     /// Returns the value of a custom property.

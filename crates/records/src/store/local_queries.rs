@@ -88,7 +88,9 @@ impl Store {
         let contents: Vec<_> = files.map(|file| writer.directory.read_totals(file)).collect();
         drop(writer);
         let is_wanted = |field: &str| {
-            matches!(field, "start" | "requests" | "errors") || is_usage(field) || query.reads(field)
+            matches!(field, "start" | "requests" | "errors" | "cache_hits" | "saved_nano_usd")
+                || is_usage(field)
+                || query.reads(field)
         };
         for bytes in contents {
             let rows =
@@ -147,8 +149,10 @@ impl Store {
         let mut reports = Partial::<BTreeMap<u64, SpendReport>>::default();
         let own = reports.value.entry(self.node).or_default();
         unsealed.iter().flat_map(|batch| batch.decode()).for_each(|record| own.add_record(query, &record));
-        let is_wanted =
-            |field: &str| matches!(field, "ended_at" | "kind" | "error" | "attempts") || query.reads(field);
+        let is_wanted = |field: &str| {
+            matches!(field, "ended_at" | "kind" | "error" | "attempts" | "cache" | "saved_nano_usd")
+                || query.reads(field)
+        };
         for (file, _) in
             segments(&directory, removed).filter(|(_, it)| query.range.overlaps(it.oldest, it.newest))
         {

@@ -25,6 +25,8 @@ fn route(strategy: Strategy, weights: &[u32]) -> RouteSpec {
         shadow: None,
         auto_cache_marks: false,
         record_bodies: false,
+        cache: None,
+        guardrails: Default::default(),
     }
 }
 

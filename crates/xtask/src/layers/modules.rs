@@ -26,6 +26,8 @@ pub(super) const CHECKED: &[(&str, Option<&[&str]>)] = &[
     ("dialect", Some(DIALECT)),
     ("records", Some(&["cluster", "store", "query", "format", "spend", "record", "text"])),
     ("export", None),
+    ("cache", Some(&["lookup", "cluster", "shard", "protocol", "semantic", "entry"])),
+    ("guardrails", None),
 ];
 
 /// The top-level modules of `gateway`, highest first.
@@ -39,6 +41,7 @@ const GATEWAY: &[&str] = &[
     "pipeline",
     "receive_provider_hints",
     "billing",
+    "guardrails",
     "targets",
     "admission",
     "request",
@@ -52,6 +55,7 @@ const GATEWAY: &[&str] = &[
 /// The top-level modules of `dialect`, highest first.
 const DIALECT: &[&str] = &[
     "deprecated_rust_aliases",
+    "content",
     "translate",
     "fit",
     "clients",

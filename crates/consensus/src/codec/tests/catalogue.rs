@@ -121,9 +121,13 @@ fn writes() -> Vec<(&'static str, Change)> {
 
 fn tenants() -> [(&'static str, Change); 3] {
     let expected = Expected::Any;
-    let acme = OrganisationSpec { name: name("acme"), description: text("All of us") };
+    let acme = OrganisationSpec {
+        name: name("acme"),
+        description: text("All of us"),
+        guardrails: Default::default(),
+    };
     let (organisation, description) = (Some(name("acme")), text("Who searches"));
-    let search = TeamSpec { name: name("search"), organisation, description };
+    let search = TeamSpec { name: name("search"), organisation, description, guardrails: Default::default() };
     let (organisation, team) = (Some(name("acme")), Some(name("search")));
     let ann = UserSpec { name: name("ann"), organisation, team, description: text("Ann") };
     [
@@ -233,6 +237,8 @@ pub(super) fn put_route(strategy: Strategy) -> Change {
         shadow,
         auto_cache_marks: false,
         record_bodies: false,
+        cache: None,
+        guardrails: Default::default(),
     };
     Change::PutRoute { expected: Expected::Any, spec }
 }
@@ -278,6 +284,7 @@ pub(super) fn key_spec() -> KeySpec {
         zero_retention: true,
         bounds: quorate_catalog::BoundPolicy::default(),
         record_bodies: false,
+        guardrails: Default::default(),
     }
 }
 

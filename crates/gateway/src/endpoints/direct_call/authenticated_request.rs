@@ -2,13 +2,13 @@
 
 use crate::admission::{Coverage, SendGuard};
 use crate::error::{RequestError, excerpt};
-use crate::pipeline::{ExchangeGuard, Services};
+use crate::pipeline::{ExchangeGuard, Services, refuse_opaque};
 use crate::request::Attributes;
 use crate::request::stored_id_mapping::OwnerIdSealer;
 use bytes::Bytes;
 use http::{HeaderMap, Uri};
 use parking_lot::Mutex;
-use quorate_catalog::{ApiKey, Deposit, DepositKind};
+use quorate_catalog::{ApiKey, Deposit, DepositKind, RouteSpec};
 use quorate_domain::{Name, Secret};
 use std::sync::Arc;
 
@@ -36,6 +36,33 @@ impl DirectRequest {
         let found = self.services.node.catalog().open(id, &self.key);
         let found = found.filter(|object| kinds.contains(&object.kind));
         found.ok_or_else(|| RequestError::UnknownId(excerpt(id)))
+    }
+
+    /// Refuses content that no guardrail can screen, if the key or one of these routes has a guardrail.
+    pub(crate) fn refuse_if_guarded<'a>(
+        &self,
+        routes: impl IntoIterator<Item = &'a RouteSpec>,
+        content: &'static str,
+    ) -> Result<(), RequestError> {
+        refuse_opaque(&self.services.node, (&self.key, self.headers.expose()), routes, content)
+    }
+
+    /// The same for an object at a provider, which any of the key's routes to that provider may have produced or use.
+    pub(crate) fn refuse_if_guarded_at(
+        &self,
+        provider: &Name,
+        content: &'static str,
+    ) -> Result<(), RequestError> {
+        let routes: Vec<_> = {
+            let catalog = self.services.node.catalog();
+            let is_there =
+                |model: &Name| catalog.models().get(model).is_some_and(|it| it.spec.provider == *provider);
+            let guarded = catalog.routes().values().filter(|route| !route.spec.guardrails.is_empty());
+            let allowed =
+                guarded.filter(|route| self.key.spec.allowed_models.contains(route.spec.name.as_str()));
+            allowed.filter(|route| route.spec.models().any(is_there)).cloned().collect()
+        };
+        self.refuse_if_guarded(routes.iter().map(|route| &route.spec), content)
     }
 
     pub(crate) fn sealer(&self, provider: &Name) -> OwnerIdSealer {

@@ -71,6 +71,7 @@ async fn forward(
 
 /// Reads the input file back from the provider, reserves its maximum cost, and creates the batch.
 async fn create_batch(request: &DirectRequest) -> Result<Response, RequestError> {
+    request.refuse_if_guarded([], "a batch")?;
     let batch = Batch::parse(&request.body)?;
     // Only files uploaded for a batch had the stored-object ids in their lines checked and unsealed.
     let file = request.unseal(&batch.file, &[DepositKind::Requests])?;

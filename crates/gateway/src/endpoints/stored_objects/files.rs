@@ -54,6 +54,7 @@ pub(super) async fn content(
 ) -> Response {
     let content = async |request: &DirectRequest| {
         let file = request.unseal(&id, &FILE_KINDS)?;
+        request.refuse_if_guarded([], "the content of a file")?;
         let call = ProviderCall::get(format!("files/{}/content", encode_id(&file.id)));
         call.send(request, &file.provider).await?.into_client_response().await
     };
@@ -84,6 +85,7 @@ async fn send_and_show(
 
 /// Uploads a file, with the owner tag as the prefix of its name.
 async fn upload_file(request: &DirectRequest) -> Result<Response, RequestError> {
+    request.refuse_if_guarded([], "an uploaded file")?;
     let provider = storage_provider(request)?;
     let content_type = request.headers.expose().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let form = Form::parse(content_type.unwrap_or_default(), &request.body)?;
@@ -124,6 +126,7 @@ fn upstream_batch_file(
 /// Returns the provider's name for the model behind a route.
 fn upstream_model(request: &DirectRequest, provider: &Name, model: &str) -> Result<String, RequestError> {
     let route = request.services.admission.keys.route(&request.key, model)?;
+    request.refuse_if_guarded([&route.spec], "a batch")?;
     let catalog = request.services.node.catalog();
     let found = usable_models(request, &route.spec, &catalog)
         .into_iter()

@@ -56,6 +56,9 @@ async fn forward(
     suffix: &str,
 ) -> Result<Response, RequestError> {
     let response = request.unseal(id, &[DepositKind::Response])?;
+    if method != Method::DELETE {
+        request.refuse_if_guarded_at(&response.provider, "a stored response")?;
+    }
     let path = format!("responses/{}{suffix}{}", encode_id(&response.id), request.query());
     ProviderCall::new(method, path).send_and_seal(request, &response.provider).await
 }

@@ -53,8 +53,9 @@ pub(super) async fn race(
             decide(services, (primary, hedge), [primary_client, hedge_client], state.client).await
         }
     };
+    let is_child = state.exchange.is_child;
     *state.exchange = winner.exchange;
-    state.exchange.is_child = false;
+    state.exchange.is_child = is_child;
     let (response, request) = winner.result?;
     *state.request = *request;
     Ok(response)

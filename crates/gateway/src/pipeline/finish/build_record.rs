@@ -61,6 +61,9 @@ impl FinishedRequest {
             number: exchange.number,
             record_kind: match (exchange.is_shadow, exchange.is_child) {
                 (true, _) => RecordKind::Shadow,
+                (false, true) if exchange.content.as_ref().is_some_and(|notes| notes.is_for_cache) => {
+                    RecordKind::Cache
+                }
                 (false, true) => RecordKind::Hedge,
                 (false, false) => RecordKind::Request,
             },

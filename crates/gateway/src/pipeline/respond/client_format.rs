@@ -5,7 +5,7 @@ use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
-use http::{HeaderName, HeaderValue};
+use http::{HeaderMap, HeaderName, HeaderValue};
 use http_body::{Body as HttpBody, Frame};
 use quorate_dialect::{ClientApi, StreamEncoder};
 use std::pin::Pin;
@@ -21,10 +21,7 @@ pub(crate) async fn for_client(api: ClientApi, response: Response) -> Response {
         return response;
     }
     let (mut head, body) = response.into_parts();
-    if let (false, Some(id)) = (head.headers.contains_key(REQUEST_ID), head.headers.get(X_REQUEST_ID)) {
-        let id = id.clone();
-        head.headers.insert(REQUEST_ID, id);
-    }
+    add_request_id(api, &mut head.headers);
     if is_event_stream(&head.headers) {
         return Response::from_parts(head, Body::new(EncodedStream { body, encoder }));
     }
@@ -32,6 +29,13 @@ pub(crate) async fn for_client(api: ClientApi, response: Response) -> Response {
     let body = to_bytes(body, usize::MAX).await.unwrap_or_default();
     let encoded = api.encode_response(head.status.as_u16(), body);
     Response::from_parts(head, encoded.into())
+}
+
+/// Repeats the request id in the header that the SDKs of other APIs read.
+pub(super) fn add_request_id(api: ClientApi, headers: &mut HeaderMap) {
+    if let Some(id) = headers.get(X_REQUEST_ID).filter(|_| api != ClientApi::OpenAi).cloned() {
+        headers.entry(REQUEST_ID).or_insert(id);
+    }
 }
 
 /// Frames a stream as one JSON array. Any other response is returned unchanged.

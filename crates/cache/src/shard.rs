@@ -1,0 +1,206 @@
+//! The part of the cache that this node owns: entries and semantic indexes within one budget of bytes, and claims.
+
+use crate::entry::{Entry, Freshness, Key};
+use crate::protocol::{BATCH_BYTES, Reply, Request};
+use crate::semantic::{Advice, Index, Lesson};
+use moka::policy::EvictionPolicy;
+use parking_lot::Mutex;
+use quorate_catalog::CacheOrigin;
+use quorate_domain::{MonoTime, Span};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// A claim lapses unless its node renews it, so the requests that wait for a dead node go on.
+pub(crate) const CLAIM_TTL: Span = Span::from_millis(3_000);
+/// An index outlives its entries, because what it has learned is expensive.
+const INDEX_TTL: Duration = Duration::from_secs(7 * 86_400);
+
+type IsPurged<'a> = &'a dyn Fn(&CacheOrigin) -> bool;
+
+#[derive(Clone)]
+enum Value {
+    Entry(Entry),
+    /// With its size when it was last inserted.
+    Index(Arc<Mutex<Index>>, usize),
+}
+
+struct Expiry;
+
+pub(crate) struct Shard {
+    values: moka::sync::Cache<Key, Value>,
+    /// The node that is filling each entry, and until when.
+    claims: Mutex<HashMap<Key, (u64, MonoTime)>>,
+    bytes_max: u64,
+    /// The bytes inserted since moka last evicted.
+    unswept: AtomicU64,
+}
+
+impl Value {
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Entry(entry) => entry.bytes(),
+            Self::Index(_, bytes) => *bytes,
+        }
+    }
+
+    fn ttl(&self) -> Duration {
+        match self {
+            Self::Entry(entry) => entry.head.ttl.into(),
+            Self::Index(..) => INDEX_TTL,
+        }
+    }
+}
+
+impl moka::Expiry<Key, Value> for Expiry {
+    fn expire_after_create(&self, _: &Key, value: &Value, _: std::time::Instant) -> Option<Duration> {
+        Some(value.ttl())
+    }
+
+    fn expire_after_update(
+        &self,
+        _: &Key,
+        value: &Value,
+        _: std::time::Instant,
+        _: Option<Duration>,
+    ) -> Option<Duration> {
+        Some(value.ttl())
+    }
+}
+
+impl Shard {
+    pub(crate) fn new(bytes_max: u64) -> Self {
+        let values = moka::sync::Cache::builder()
+            .max_capacity(bytes_max)
+            .weigher(|_, value: &Value| u32::try_from(value.bytes()).unwrap_or(u32::MAX))
+            // The default policy may refuse a new entry, for which other requests are waiting.
+            .eviction_policy(EvictionPolicy::lru())
+            .expire_after(Expiry)
+            .build();
+        Self { values, claims: Mutex::default(), bytes_max, unswept: AtomicU64::new(0) }
+    }
+
+    /// Executes a request of the node `from`.
+    pub(crate) fn execute(
+        &self,
+        (from, now): (u64, MonoTime),
+        (request, entries): (Request, Vec<Entry>),
+        is_purged: IsPurged<'_>,
+    ) -> (Reply, Vec<Entry>) {
+        let get =
+            |key, freshness| self.get(key, freshness, now).filter(|entry| !is_purged(&entry.head.origin));
+        match request {
+            Request::GetOrClaim(key, freshness) => {
+                // A put stores before it releases, so under this lock a filled entry is never claimed again.
+                let mut claims = self.claims.lock();
+                if let Some(entry) = get(key, freshness) {
+                    return (Reply::Found(vec![true]), vec![entry]);
+                }
+                if claims.get(&key).is_some_and(|(node, until)| *node != from && now < *until) {
+                    return (Reply::Busy, Vec::new());
+                }
+                claims.insert(key, (from, now.plus(CLAIM_TTL)));
+                return (Reply::Claimed, Vec::new());
+            }
+            Request::Get(keys, freshness) => {
+                let (mut found, mut entries, mut bytes) = (Vec::new(), Vec::new(), 0);
+                for entry in keys.into_iter().map(|key| get(key, freshness)) {
+                    found.push(entry.is_some());
+                    bytes += entry.as_ref().map_or(0, Entry::bytes);
+                    entries.extend(entry);
+                    if bytes >= BATCH_BYTES {
+                        break;
+                    }
+                }
+                return (Reply::Found(found), entries);
+            }
+            Request::Search(partition, probe, rule) => {
+                let advice = self.index(partition).map(|index| index.lock().search(&probe, rule, now));
+                return (Reply::Advice(advice.unwrap_or(Advice::Miss)), Vec::new());
+            }
+            Request::Put(keys) => {
+                for (key, entry) in keys.into_iter().zip(entries) {
+                    self.insert(key, Value::Entry(entry));
+                    self.release(key, from);
+                }
+            }
+            Request::Renew(keys) => {
+                let mut claims = self.claims.lock();
+                for key in keys {
+                    let own = claims.get_mut(&key).filter(|(node, _)| *node == from);
+                    own.into_iter().for_each(|(_, until)| *until = now.plus(CLAIM_TTL));
+                }
+            }
+            Request::Release(key) => self.release(key, from),
+            Request::Learn(partition, lesson) => self.learn(partition, *lesson, now),
+        }
+        (Reply::Done, Vec::new())
+    }
+
+    pub(crate) fn get(&self, key: Key, freshness: Freshness, now: MonoTime) -> Option<Entry> {
+        let Value::Entry(entry) = self.values.get(&key)? else { return None };
+        entry.is_fresh(freshness, now).then_some(entry)
+    }
+
+    fn index(&self, partition: Key) -> Option<Arc<Mutex<Index>>> {
+        if let Value::Index(index, _) = self.values.get(&partition)? { Some(index) } else { None }
+    }
+
+    fn learn(&self, partition: Key, lesson: Lesson, now: MonoTime) {
+        // One index must leave room for the responses that it points to.
+        let bytes_max = usize::try_from(self.bytes_max / 4).unwrap_or(usize::MAX);
+        let new = || Value::Index(Arc::new(Mutex::new(Index::new(partition.short(), bytes_max))), 0);
+        let Value::Index(index, bytes_before) = self.values.get_with(partition, new) else { return };
+        let bytes = {
+            let mut index = index.lock();
+            index.learn(lesson, now);
+            index.bytes()
+        };
+        self.values.insert(partition, Value::Index(index, bytes));
+        self.count_growth(bytes.saturating_sub(bytes_before));
+    }
+
+    fn insert(&self, key: Key, value: Value) {
+        let bytes = value.bytes();
+        self.values.insert(key, value);
+        self.count_growth(bytes);
+    }
+
+    /// moka evicts after a number of writes, whatever their size, which would let large entries overshoot.
+    fn count_growth(&self, bytes: usize) {
+        if self.unswept.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64 > self.bytes_max / 128 {
+            self.unswept.store(0, Ordering::Relaxed);
+            self.values.run_pending_tasks();
+        }
+    }
+
+    fn release(&self, key: Key, from: u64) {
+        let mut claims = self.claims.lock();
+        if claims.get(&key).is_some_and(|(node, _)| *node == from) {
+            claims.remove(&key);
+        }
+    }
+
+    /// Frees what has expired.
+    pub(crate) fn sweep(&self, now: MonoTime) {
+        self.claims.lock().retain(|_, (_, until)| now < *until);
+        self.values.run_pending_tasks();
+    }
+
+    /// Frees the entries that a purge has invalidated, and their questions. Takes time in proportion to the cache.
+    pub(crate) fn drop_purged(&self, is_purged: IsPurged<'_>) {
+        for (key, value) in &self.values {
+            match value {
+                Value::Entry(entry) if is_purged(&entry.head.origin) => self.values.invalidate(&*key),
+                Value::Entry(_) => {}
+                Value::Index(index, _) => index.lock().forget(is_purged),
+            }
+        }
+    }
+
+    /// Returns the number of entries and indexes, and their bytes.
+    pub(crate) fn size(&self) -> (u64, u64) {
+        (self.values.entry_count(), self.values.weighted_size())
+    }
+}

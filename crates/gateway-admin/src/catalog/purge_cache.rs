@@ -1,0 +1,61 @@
+//! `POST /cache/purge`: invalidates the cached responses of a route, of an owner or of all.
+
+use crate::auth::extractors::Administrator;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use quorate_catalog::{Change, ObjectId};
+use quorate_domain::{KeyId, Name};
+use quorate_gateway_replica::Unavailable;
+use quorate_lease::Standing;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct PurgeRequest {
+    route: Option<Name>,
+    key: Option<KeyId>,
+    user: Option<Name>,
+    team: Option<Name>,
+    #[serde(alias = "organization")]
+    organisation: Option<Name>,
+    all: bool,
+}
+
+impl PurgeRequest {
+    /// Returns the target, or `None` for the whole cache.
+    fn target(self) -> Result<Option<ObjectId>, AdminError> {
+        let given = [
+            self.route.map(ObjectId::Route),
+            self.key.map(ObjectId::Key),
+            self.user.map(ObjectId::User),
+            self.team.map(ObjectId::Team),
+            self.organisation.map(ObjectId::Organisation),
+        ];
+        let mut targets = given.into_iter().flatten().map(Some).chain(self.all.then_some(None));
+        let invalid = || "give exactly one of route, key, user, team, organisation and all".to_owned();
+        targets.next().filter(|_| targets.next().is_none()).ok_or_else(|| AdminError::Body(invalid()))
+    }
+}
+
+/// Responds once every node has applied the purge or lost its lease. Lists the nodes that lost it.
+pub(crate) async fn purge(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    body: JsonBody,
+) -> Result<Json<Value>, AdminError> {
+    let target = body.read::<PurgeRequest>()?.target()?;
+    let purged = target.as_ref().map_or_else(|| "all".to_owned(), ToString::to_string);
+    let revision = admin.commit_catalog(&caller, vec![Change::PurgeCache { target }]).await?;
+    let silent = match admin.replica()?.everywhere(admin.clock.mono()).await {
+        Standing::Acknowledged => BTreeSet::new(),
+        Standing::WaitedOut(silent) => silent,
+        Standing::Open(_) => return Err(AdminError::Replica(Unavailable::TimedOut)),
+    };
+    Ok(Json(json!({ "purged": purged, "revision": revision, "silent_nodes": silent })))
+}

@@ -1,0 +1,104 @@
+//! Serves a cached response. It costs no tokens or money, counts against request limits, and needs a valid key.
+
+use crate::admission::Coverage;
+use crate::billing::{NotReserved, Queued};
+use crate::error::RequestError;
+use crate::pipeline::response_headers::{rate_limit, serving_details};
+use crate::pipeline::services::Services;
+use crate::request::{Admitted, CacheStatus, Exchange, response_from};
+use crate::telemetry::Phase;
+use axum::response::Response;
+use bytes::Bytes;
+use http::header::AGE;
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use quorate_cache::Entry;
+use quorate_domain::{MonoTime, Span};
+use quorate_wallet::{Cost, Need, Reservation};
+
+/// A response from the cache.
+pub(super) struct Hit {
+    pub(super) status: CacheStatus,
+    pub(super) headers: HeaderMap,
+    pub(super) body: Bytes,
+    pub(super) age: Span,
+    pub(super) saved_nano_usd: u64,
+}
+
+impl Hit {
+    /// Returns `None` if the entry is damaged.
+    pub(super) fn of(entry: &Entry, status: CacheStatus, now: MonoTime) -> Option<Self> {
+        let mut headers = HeaderMap::with_capacity(16);
+        for (name, value) in &entry.head().headers {
+            headers.insert(HeaderName::try_from(name).ok()?, HeaderValue::try_from(value).ok()?);
+        }
+        Some(Self {
+            status,
+            headers,
+            body: entry.body()?,
+            age: entry.age(now),
+            saved_nano_usd: entry.head().cost_nano_usd,
+        })
+    }
+
+    /// Admits the request as a hit, and returns its response.
+    ///
+    /// # Errors
+    /// The key is no longer valid, or a request limit is exhausted.
+    pub(super) async fn serve(
+        mut self,
+        services: &Services,
+        exchange: &mut Exchange,
+        request: &mut Admitted,
+    ) -> Result<Response, RequestError> {
+        let (node, keys) = (&services.node, &services.admission.keys);
+        exchange.end_phase(Phase::Parse);
+        request.payer.pay_only_for_requests();
+        let coverage = Coverage::of(&request.payer.budgets_to_reserve());
+        if coverage == Coverage::Grants {
+            let need = Cost::NOTHING.into();
+            let mut reservation = match services.reserver.queue.try_reserve(&request.payer, &need) {
+                Some(reservation) => reservation,
+                None => Box::pin(queue(services, request, &need)).await?,
+            };
+            exchange.receipt.iter().for_each(|receipt| reservation.attach(receipt));
+            // It holds one request of each budget. Settling at no cost would give them back.
+            node.funds.charge_in_full(reservation).await;
+        }
+        // Last, because everything before it may have waited.
+        let key = keys.recheck(&request.payer.key, request.payer.headers.expose(), coverage)?;
+        if key.revision != request.payer.key.revision {
+            keys.route(&key, request.model())?;
+        }
+        exchange.end_phase(Phase::Settle);
+        let notes = exchange.notes();
+        (notes.cache, notes.saved_nano_usd) = (Some(self.status), Some(self.saved_nano_usd));
+        self.headers.insert(AGE, (self.age.millis() / 1_000).into());
+        rate_limit::add(&mut self.headers, node, &request.payer.budgets);
+        if services.shows_details {
+            serving_details::add_remaining(&mut self.headers, node, &request.payer.budgets);
+            serving_details::add_progress(&mut self.headers, exchange);
+            serving_details::add_usage(&mut self.headers, exchange);
+        }
+        Ok(response_from(StatusCode::OK, self.headers, self.body.into()))
+    }
+}
+
+/// A client that disconnects cancels the handler, and with it this wait.
+async fn queue(
+    services: &Services,
+    request: &mut Admitted,
+    need: &Need,
+) -> Result<Reservation, RequestError> {
+    let queue = &services.reserver.queue;
+    let deadline = services.node.now().plus(Span::of(request.options.budget_wait));
+    let reserved = match queue.wait(request.payer_and_model(), need, deadline, std::future::pending()).await {
+        Ok(Queued::Reserved(reservation)) => Ok(reservation),
+        Ok(Queued::MayOverspend) => queue.overspend(&request.payer, need).await,
+        Err(reason) => Err(reason),
+    };
+    reserved.map_err(|reason| match reason {
+        NotReserved::Refused(refusal) => queue.reject(&refusal),
+        NotReserved::Rejected(error) => error,
+        NotReserved::ClientGone => RequestError::NotReady,
+    })
+}

@@ -1,0 +1,212 @@
+//! Runs a provider's response through its output guardrails, and then into the cache.
+
+use super::client_format;
+use crate::drain::detach;
+use crate::error::{ContentError, RequestError};
+use crate::guardrails::{Document, External, blocked};
+use crate::pipeline::cache::Fill;
+use crate::pipeline::finish::OpenRecord;
+use crate::pipeline::services::Services;
+use crate::request::{Client, StreamSender, X_REQUEST_ID, is_event_stream};
+use axum::body::{Body, to_bytes};
+use axum::response::{IntoResponse, Response};
+use bytes::{Bytes, BytesMut};
+use http::HeaderMap;
+use http::header::{CONNECTION, CONTENT_LENGTH};
+use http_body_util::BodyExt as _;
+use quorate_cache::Entry;
+use quorate_dialect::ClientApi;
+use quorate_dialect::content::{NotJson, StreamRewriter};
+use quorate_guardrails::service::Direction;
+use quorate_guardrails::{Progress, Screen};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The longest stream that is held for an external guardrail.
+const HELD_BYTES_MAX: usize = 32 << 20;
+/// SDKs disconnect at the last event, a moment before the stream ends and can be stored.
+const END_TIMEOUT: Duration = Duration::from_millis(50);
+
+/// The work on one response.
+pub(super) struct Output {
+    pub(super) services: Arc<Services>,
+    pub(super) api: ClientApi,
+    pub(super) screen: Screen,
+    pub(super) external: Option<External>,
+    pub(super) fill: Option<Box<Fill>>,
+    pub(super) record: oneshot::Receiver<OpenRecord>,
+}
+
+/// Why a stream does not reach its end.
+enum Stop {
+    ClientGone,
+    /// The request's task has aborted it.
+    Aborted,
+    Guardrail(RequestError),
+}
+
+impl Output {
+    /// Takes a response in the client's format. Returns what the client gets, with placeholders not yet restored.
+    pub(super) async fn apply(self, response: Response) -> Response {
+        if !response.status().is_success() {
+            return response;
+        }
+        let (mut head, body) = response.into_parts();
+        head.headers.remove(CONTENT_LENGTH);
+        if is_event_stream(&head.headers) {
+            // In a task of its own, so that a client that stops reading cannot keep the record or the flight open.
+            let (mut client, response) = Client::new();
+            let sender = client.start_stream(head.status, head.headers.clone());
+            detach(self.relay(head.headers, body, sender));
+            return response.await.expect("the stream has started");
+        }
+        let api = self.api;
+        match self.buffered(&head.headers, body).await {
+            Ok(body) => Response::from_parts(head, body.into()),
+            Err(error) => {
+                let mut failure = error.into_response();
+                let kept = [X_REQUEST_ID, CONNECTION]
+                    .into_iter()
+                    .filter_map(|it| Some((head.headers.remove(&it)?, it)));
+                failure.headers_mut().extend(kept.map(|(value, name)| (name, value)));
+                client_format::for_client(api, failure).await
+            }
+        }
+    }
+
+    async fn buffered(mut self, headers: &HeaderMap, body: Body) -> Result<Bytes, RequestError> {
+        let screened = self.screen_whole(to_bytes(body, usize::MAX).await.unwrap_or_default()).await;
+        let mut record = self.finished_record().await;
+        let result = match (screened, self.fill) {
+            (Ok(body), Some(fill)) => fill.complete((headers, body), &mut record).await,
+            (screened, _) => screened,
+        };
+        result.inspect_err(|error| record.iter_mut().for_each(|record| record.replace_response(error, false)))
+    }
+
+    async fn screen_whole(&mut self, mut body: Bytes) -> Result<Bytes, RequestError> {
+        if let Some(guardrail) = self.screen.first_name().cloned() {
+            match Document::Response.rewrite(&body, &mut self.screen) {
+                Ok(rewritten) if self.screen.has_replaced() => body = rewritten,
+                Err(NotJson) if self.screen.can_intervene() => {
+                    return Err(ContentError::Unavailable { guardrail, is_output: true }.into());
+                }
+                Ok(_) | Err(NotJson) => {}
+            }
+            self.check_block()?;
+        }
+        self.screen_externally(Document::Response, body).await
+    }
+
+    async fn screen_externally(&mut self, document: Document, body: Bytes) -> Result<Bytes, RequestError> {
+        let Some(external) = &self.external else { return Ok(body) };
+        external
+            .screen(
+                (&self.services.node, &self.services.targets.providers),
+                (document, body),
+                &mut self.screen,
+            )
+            .await
+    }
+
+    fn check_block(&self) -> Result<(), RequestError> {
+        self.screen.findings.block().map_or(Ok(()), |finding| Err(blocked(finding, Direction::Output, None)))
+    }
+
+    /// Waits until the request is settled, and adds the findings to its record.
+    async fn finished_record(&mut self) -> Option<OpenRecord> {
+        let mut record = (&mut self.record).await.ok()?;
+        record.notes.output_findings = std::mem::take(&mut self.screen.findings);
+        Some(record)
+    }
+
+    async fn relay(mut self, headers: HeaderMap, body: Body, mut sender: StreamSender) {
+        let mut rewriter = StreamRewriter::new(self.api);
+        let (whole, error) = match self.forward(body, &mut rewriter, &mut sender).await {
+            Ok(whole) => (whole, None),
+            Err(Stop::ClientGone) => (None, None),
+            Err(Stop::Aborted) => {
+                self.fill = None;
+                sender.abort();
+                return drop(self.finished_record().await);
+            }
+            Err(Stop::Guardrail(error)) => {
+                sender.send(rewriter.fail(error.classify().0.as_u16(), &error.body())).await;
+                (None, Some(error))
+            }
+        };
+        // Requests that wait for this one go on at once. A complete stream ends only when it is stored.
+        let to_store = self.fill.take().zip(whole).map(|(fill, whole)| (fill, whole, sender));
+        let mut record = self.finished_record().await;
+        if let Some((record, error)) = record.as_mut().zip(error) {
+            record.replace_response(&error, true);
+        }
+        if let Some((fill, whole, _sender)) = to_store {
+            drop(fill.complete((&headers, whole), &mut record).await);
+        }
+    }
+
+    /// Forwards a stream to its end. Returns all of it, unless it is too long to store or nothing needs it.
+    async fn forward(
+        &mut self,
+        mut body: Body,
+        rewriter: &mut StreamRewriter<Progress>,
+        sender: &mut StreamSender,
+    ) -> Result<Option<Bytes>, Stop> {
+        // A service needs the whole text, and what the client has cannot be taken back.
+        let mut holds = self.external.as_ref().is_some_and(External::can_intervene);
+        let bytes_max = if self.external.is_some() { HELD_BYTES_MAX } else { Entry::BODY_BYTES_MAX };
+        let mut whole = (self.external.is_some() || self.fill.is_some()).then(BytesMut::new);
+        let mut client_left = std::pin::pin!(sender.disconnected_for(END_TIMEOUT));
+        loop {
+            let frame = tokio::select! {
+                biased;
+                () = &mut client_left => return Err(Stop::ClientGone),
+                frame = body.frame() => frame.transpose().map_err(|_| Stop::Aborted)?,
+            };
+            let chunk = frame.map(|frame| frame.into_data().unwrap_or_default());
+            let screened = self.screen_chunk(rewriter, chunk.as_ref()).map_err(Stop::Guardrail)?;
+            if let Some(held) = whole.take_if(|whole| whole.len() + screened.len() > bytes_max) {
+                self.external
+                    .take()
+                    .map_or(Ok(()), |it| it.fail_all(&mut self.screen))
+                    .map_err(Stop::Guardrail)?;
+                if std::mem::take(&mut holds) {
+                    sender.send(held.freeze()).await;
+                }
+            }
+            whole.iter_mut().for_each(|whole| whole.extend_from_slice(&screened));
+            if !holds {
+                sender.send(screened).await;
+            }
+            if chunk.is_none() {
+                break;
+            }
+        }
+        let Some(whole) = whole else { return Ok(None) };
+        let whole = self
+            .screen_externally(Document::Stream(self.api), whole.freeze())
+            .await
+            .map_err(Stop::Guardrail)?;
+        if holds {
+            sender.send(whole.clone()).await;
+        }
+        Ok(Some(whole))
+    }
+
+    /// Runs the built-in guardrails on a chunk, or on the end of the stream.
+    fn screen_chunk(
+        &mut self,
+        rewriter: &mut StreamRewriter<Progress>,
+        chunk: Option<&Bytes>,
+    ) -> Result<Bytes, RequestError> {
+        let screened = match chunk {
+            _ if self.screen.is_empty() => Bytes::new(),
+            Some(chunk) => rewriter.feed(&mut self.screen, chunk),
+            None => rewriter.close(&mut self.screen),
+        };
+        self.check_block()?;
+        Ok(if self.screen.can_intervene() { screened } else { chunk.cloned().unwrap_or_default() })
+    }
+}

@@ -1,0 +1,205 @@
+//! The stage that runs a request's input guardrails, and prepares those for its response.
+//!
+//! It comes before the cache and before bodies are recorded, so neither sees what a guardrail replaces.
+
+use super::parse::replace_body;
+use super::services::Services;
+use crate::error::RequestError;
+use crate::guardrails::{Document, External, attached, blocked, refuse_unscreened, requested_in_header};
+use crate::node_context::NodeContext;
+use crate::request::{Admitted, Endpoint, Exchange, Kind};
+use http::HeaderMap;
+use quorate_catalog::{ApiKey, EndUser, Guardrail, GuardrailAction, RouteSpec};
+use quorate_dialect::content::{has_token_input, rewrite_request, wants_raw_output};
+use quorate_dialect::wire::BodyFields;
+use quorate_dialect::{ClientApi, Operation};
+use quorate_guardrails::service::{Caller, Direction};
+use quorate_guardrails::{Placeholders, Screen};
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+/// A request whose input has passed its guardrails. `dispatch` takes no other.
+pub(crate) struct Screened(Box<Admitted>);
+
+/// What a request's guardrails do with its response.
+#[derive(Default)]
+pub(crate) struct OutputGuardrails {
+    pub(super) built_in: Screen,
+    pub(super) external: Option<External>,
+    /// The values to restore.
+    pub(super) placeholders: Placeholders,
+}
+
+/// Screens a request. Also returns the guardrails for its response, if it has any.
+///
+/// # Errors
+/// A guardrail does not exist, blocks the request, cannot screen it, or fails.
+pub(crate) async fn screen(
+    services: &Services,
+    endpoint: &Endpoint,
+    exchange: &mut Exchange,
+    mut request: Box<Admitted>,
+) -> Result<(Screened, Option<Box<OutputGuardrails>>), RequestError> {
+    let output = match request.directives {
+        None => None,
+        Some(_) => Box::pin(apply(services, endpoint, exchange, &mut request)).await?,
+    };
+    Ok((Screened(request), output))
+}
+
+/// Refuses content that cannot be screened, if a guardrail of the key or of these routes applies.
+pub(crate) fn refuse_opaque<'a>(
+    node: &NodeContext,
+    (key, headers): (&ApiKey, &HeaderMap),
+    routes: impl IntoIterator<Item = &'a RouteSpec>,
+    content: &'static str,
+) -> Result<(), RequestError> {
+    let routes: Vec<_> = routes.into_iter().collect();
+    refuse_unscreened(&attached(&node.catalog(), key, routes, &requested_in_header(headers))?, content)
+}
+
+async fn apply(
+    services: &Services,
+    endpoint: &Endpoint,
+    exchange: &mut Exchange,
+    request: &mut Admitted,
+) -> Result<Option<Box<OutputGuardrails>>, RequestError> {
+    let (node, all) = (&services.node, guardrails_of(&services.node, request)?);
+    if all.is_empty() {
+        return Ok(None);
+    }
+    let returns_text = exchange.kind != Kind::TokenCount
+        && matches!(endpoint.operation, Operation::Chat | Operation::Completions | Operation::Rerank);
+    let on_input = || all.iter().filter(|guardrail| guardrail.spec.screens_input());
+    let on_output = || all.iter().filter(|guardrail| returns_text && guardrail.spec.screens_output());
+    refuse_what_cannot_be_screened(endpoint, request, &all, on_output())?;
+
+    let pseudonymizes = on_input().any(|guardrail| guardrail.spec.action == GuardrailAction::Pseudonymize);
+    let placeholders =
+        if pseudonymizes { Placeholders::for_request(&request.body) } else { Placeholders::default() };
+    let mut input = Screen::new(services.detectors.rules(node, on_input())?, placeholders);
+    let external = External::among(on_input(), Direction::Input, || caller(node, exchange, request));
+    let screened = screen_input(services, (endpoint, external), exchange, request, &mut input).await;
+    exchange.notes().input_findings = input.findings;
+    screened?;
+
+    let output = OutputGuardrails {
+        built_in: Screen::new(services.detectors.rules(node, on_output())?, Placeholders::default()),
+        external: External::among(on_output(), Direction::Output, || caller(node, exchange, request)),
+        placeholders: if returns_text { input.placeholders } else { Placeholders::default() },
+    };
+    request.directives.get_or_insert_default().guardrails = all;
+    Ok((output.screens() || !output.placeholders.is_empty()).then(|| Box::new(output)))
+}
+
+/// Includes the guardrails of every route that the content may reach.
+fn guardrails_of(node: &NodeContext, request: &Admitted) -> Result<Vec<Arc<Guardrail>>, RequestError> {
+    let (catalog, own) = (node.catalog(), &request.route.spec);
+    let fallbacks = request.preferences.iter().flat_map(|preferences| &preferences.fallback_routes);
+    let others = fallbacks.chain(own.cache.iter().flat_map(|cache| cache.helper_routes()));
+    let others: Vec<_> = others.filter_map(|name| catalog.route_for(name.as_str())).collect();
+    let requested = request.directives.as_ref().map_or(&[][..], |directives| &directives.requested);
+    attached(&catalog, &request.payer.key, others.iter().map(|route| &route.spec).chain([own]), requested)
+}
+
+fn refuse_what_cannot_be_screened<'a>(
+    endpoint: &Endpoint,
+    request: &Admitted,
+    all: &'a [Arc<Guardrail>],
+    on_output: impl Iterator<Item = &'a Arc<Guardrail>>,
+) -> Result<(), RequestError> {
+    if endpoint.operation.takes_form() {
+        return refuse_unscreened(all, "uploaded audio or images");
+    }
+    if matches!(endpoint.operation, Operation::Completions | Operation::Embeddings)
+        && has_token_input(&request.body)
+    {
+        refuse_unscreened(all.iter().filter(|it| it.spec.screens_input()), "token ids: send text")?;
+    }
+    let mut intervening = on_output.filter(|it| it.spec.action != GuardrailAction::Observe).peekable();
+    if let Some(content) = intervening.peek().and_then(|_| wants_raw_output(&request.body)) {
+        refuse_unscreened(intervening, content)?;
+    }
+    // The stored turns have placeholders for other values.
+    let mut pseudonymizing =
+        all.iter().filter(|it| it.spec.action == GuardrailAction::Pseudonymize).peekable();
+    let continues =
+        || BodyFields::read(&request.body).scalar_at(["previous_response_id"].into_iter()).is_some();
+    if pseudonymizing.peek().is_some() && endpoint.api == ClientApi::Responses && continues() {
+        refuse_unscreened(
+            pseudonymizing,
+            "the turns behind previous_response_id: send the whole conversation",
+        )?;
+    }
+    Ok(())
+}
+
+async fn screen_input(
+    services: &Services,
+    (endpoint, external): (&Endpoint, Option<External>),
+    exchange: &mut Exchange,
+    request: &mut Admitted,
+    screen: &mut Screen,
+) -> Result<(), RequestError> {
+    let rewritten = (!screen.is_empty()).then(|| rewrite_request(&request.body, screen));
+    if let Some(finding) = screen.findings.block() {
+        return Err(blocked(finding, Direction::Input, None));
+    }
+    let mut body = rewritten.filter(|_| screen.has_replaced()).unwrap_or_else(|| request.body.clone());
+    if let Some(external) = external {
+        body = external
+            .screen((&services.node, &services.targets.providers), (Document::Request, body), screen)
+            .await?;
+        exchange.skip_wait();
+        // `deduplicate` repeats admission for a request with an idempotency key.
+        if request.idempotency_key.is_none() {
+            let (payer, model) = request.payer_and_model();
+            services.admission.readmit(payer, model).await?;
+        }
+    }
+    if screen.has_replaced() { replace_body(endpoint, request, body) } else { Ok(()) }
+}
+
+fn caller(node: &NodeContext, exchange: &Exchange, request: &Admitted) -> Caller {
+    let (catalog, key) = (node.catalog(), &request.payer.key);
+    let (team, organisation) = catalog.team_and_organisation(key);
+    let end_user = &request.payer.attribution.end_user;
+    Caller {
+        request_id: exchange.label.request().to_owned(),
+        route: request.model().to_owned(),
+        key: key.id.get(),
+        key_label: key.spec.label.as_ref().map(ToString::to_string),
+        user: key.spec.owner.user.as_ref().map(ToString::to_string),
+        team: team.map(ToString::to_string),
+        organisation: organisation.map(ToString::to_string),
+        end_user: if let EndUser::Is(id) = end_user { Some(id.as_str().to_owned()) } else { None },
+    }
+}
+
+impl OutputGuardrails {
+    /// Returns whether any guardrail reads the response.
+    pub(super) const fn screens(&self) -> bool {
+        !self.built_in.is_empty() || self.external.is_some()
+    }
+}
+
+impl Screened {
+    /// Returns a request that is made only of this one's content, and of its response's.
+    pub(super) fn derive(&self, build: impl FnOnce(Admitted) -> Admitted) -> Self {
+        Self(Box::new(build(self.0.child())))
+    }
+}
+
+impl Deref for Screened {
+    type Target = Admitted;
+
+    fn deref(&self) -> &Admitted {
+        &self.0
+    }
+}
+
+impl DerefMut for Screened {
+    fn deref_mut(&mut self) -> &mut Admitted {
+        &mut self.0
+    }
+}

@@ -1,0 +1,62 @@
+//! What prompt templates, guardrails and the cache have done with a request.
+
+use bytes::Bytes;
+use quorate_catalog::Guardrail;
+use quorate_domain::{Name, Tokens};
+use quorate_guardrails::Findings;
+use std::sync::Arc;
+
+/// The part of an exchange that only requests with content features have.
+#[derive(Clone, Default)]
+pub(crate) struct ContentNotes {
+    /// The prompt and its version.
+    pub(crate) prompt: Option<(Name, u32)>,
+    pub(crate) input_findings: Findings,
+    pub(crate) output_findings: Findings,
+    pub(crate) cache: Option<CacheStatus>,
+    /// The result of comparing a semantic hit with the real response.
+    pub(crate) cache_check: Option<&'static str>,
+    /// What the cached responses cost when they were produced.
+    pub(crate) saved_nano_usd: Option<u64>,
+    /// Whether the semantic cache made this request, to embed a question or to judge a response.
+    pub(crate) is_for_cache: bool,
+    /// Whether a cheaper model or another route responded, so that the response must not be cached.
+    pub(crate) is_substitute: bool,
+    /// The output limit to which a budget lowered the client's.
+    pub(crate) lowered_limit: Option<Tokens>,
+}
+
+/// The value of `x-quorate-cache`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CacheStatus {
+    Hit,
+    SemanticHit,
+    Miss,
+    Bypass,
+}
+
+/// A request's instructions to the gateway. It has none unless the cluster has guardrails or prompts.
+#[derive(Clone, Default)]
+pub(crate) struct Directives {
+    /// The body before the gateway's fields were taken out and the prompt was put in.
+    pub(crate) original_body: Option<Bytes>,
+    /// The guardrails that the client asks for.
+    pub(crate) requested: Vec<String>,
+    /// All guardrails that apply, by name. The `screen` stage fills it.
+    pub(crate) guardrails: Vec<Arc<Guardrail>>,
+}
+
+impl CacheStatus {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Hit => "hit",
+            Self::SemanticHit => "semantic-hit",
+            Self::Miss => "miss",
+            Self::Bypass => "bypass",
+        }
+    }
+
+    pub(crate) const fn is_hit(self) -> bool {
+        matches!(self, Self::Hit | Self::SemanticHit)
+    }
+}

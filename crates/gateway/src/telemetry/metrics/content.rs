@@ -1,0 +1,65 @@
+//! The metrics of the cache and of guardrails.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use quorate_cache::Usage;
+use quorate_guardrails::Finding;
+use quorate_guardrails::service::Direction;
+
+type ByResult = Family<[(&'static str, &'static str); 1], Counter>;
+
+#[derive(Debug, Default)]
+pub(crate) struct ContentMetrics {
+    cache_requests: ByResult,
+    cache_checks: ByResult,
+    cache_saved: Counter,
+    cache_entries: Gauge,
+    cache_bytes: Gauge,
+    cache_peer_failures: Counter,
+    semantic_failures: Counter,
+    guardrail_results: Family<[(&'static str, String); 3], Counter>,
+}
+
+impl ContentMetrics {
+    #[rustfmt::skip]
+    pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register("cache_requests", "Requests to routes with a cache, by result", self.cache_requests.clone());
+        registry.register("cache_checks", "Semantic hits that were compared with the real response, by result", self.cache_checks.clone());
+        registry.register("cache_saved_nano_usd", "Billionths of a US dollar that cache hits would have cost", self.cache_saved.clone());
+        registry.register("cache_entries", "Cache entries and semantic indexes that this node owns", self.cache_entries.clone());
+        registry.register("cache_bytes", "Memory of the cache entries and semantic indexes that this node owns", self.cache_bytes.clone());
+        registry.register("cache_peer_failures", "Calls to the owner of a cache entry that failed or timed out", self.cache_peer_failures.clone());
+        registry.register("cache_semantic_failures", "Embedding and judge requests of the semantic cache that failed", self.semantic_failures.clone());
+        registry.register("guardrail_results", "Requests and responses in which a guardrail found something or failed", self.guardrail_results.clone());
+    }
+
+    pub(crate) fn cache_request(&self, result: &'static str, saved_nano_usd: u64) {
+        self.cache_requests.get_or_create(&[("result", result)]).inc();
+        self.cache_saved.inc_by(saved_nano_usd);
+    }
+
+    pub(crate) fn cache_check(&self, result: &'static str) {
+        self.cache_checks.get_or_create(&[("result", result)]).inc();
+    }
+
+    pub(crate) fn semantic_failure(&self) {
+        self.semantic_failures.inc();
+    }
+
+    pub(crate) fn guardrail_result(&self, direction: Direction, finding: &Finding) {
+        let labels = [
+            ("guardrail", finding.guardrail.as_str()),
+            ("stage", direction.name()),
+            ("result", finding.effect.name()),
+        ];
+        self.guardrail_results.get_or_create(&labels.map(|(name, value)| (name, value.to_owned()))).inc();
+    }
+
+    pub(crate) fn observe_cache(&self, usage: Usage) {
+        self.cache_entries.set(usage.entries.cast_signed());
+        self.cache_bytes.set(usage.bytes.cast_signed());
+        self.cache_peer_failures.inner().fetch_max(usage.failed_calls, std::sync::atomic::Ordering::Relaxed);
+    }
+}

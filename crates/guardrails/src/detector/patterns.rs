@@ -1,0 +1,142 @@
+//! Finds the matches of regular expressions. No search backtracks.
+
+use super::scan::{Input, Match, Scan};
+use regex_automata::Anchored;
+use regex_automata::meta::Regex;
+use regex_syntax::hir::{Capture, Hir, HirKind, Literal, Look, Repetition};
+
+/// The size of the compiled patterns of one guardrail.
+const COMPILED_BYTES_MAX: usize = 8 << 20;
+/// Trying every candidate by itself could take quadratic time.
+const FALSE_CANDIDATES_MAX: usize = 256;
+
+pub(super) struct Patterns {
+    complete: Regex,
+    /// The patterns without their Unicode word boundaries, if they have any. Those make a search about ten times
+    /// slower once it meets a character that is not ASCII.
+    candidates: Option<Regex>,
+    /// Matches from the first position at which an attempt to match reaches the end of the text.
+    partial: Regex,
+}
+
+impl Patterns {
+    pub(super) fn new(patterns: &[String]) -> Result<Self, String> {
+        let at = |index: usize| move |problem| format!("patterns[{index}]: {problem}");
+        let parsed = patterns.iter().enumerate().map(|(index, pattern)| parse(pattern).map_err(at(index)));
+        let trees: Vec<_> = parsed.collect::<Result<_, _>>()?;
+        Self::compile(&trees).ok_or_else(|| {
+            let culprit = trees.iter().position(|tree| Self::compile(std::slice::from_ref(tree)).is_none());
+            let problem = format!(
+                "too large when compiled (over {COMPILED_BYTES_MAX} bytes): lower the repetition counts, or write \
+                 [A-Za-z0-9_] for \\w"
+            );
+            culprit.map_or_else(|| format!("patterns: together {problem}"), |index| at(index)(problem.clone()))
+        })
+    }
+
+    fn compile(trees: &[Hir]) -> Option<Self> {
+        let build = |tree: Hir| {
+            let config = Regex::config().nfa_size_limit(Some(COMPILED_BYTES_MAX));
+            Regex::builder().configure(config).build_from_hir(&tree).ok()
+        };
+        let complete = Hir::alternation(trees.to_vec());
+        let partial = build(Hir::concat(vec![cut_anywhere(&complete), Hir::look(Look::End)]))?;
+        let has_boundaries = complete.properties().look_set().contains_word_unicode();
+        let candidates = has_boundaries.then(|| build(without_word_boundaries(&complete))).flatten();
+        Some(Self { complete: build(complete)?, candidates, partial })
+    }
+
+    fn find(
+        &self,
+        text: &str,
+        mut from: usize,
+        false_candidates: &mut usize,
+    ) -> Option<regex_automata::Match> {
+        let input = |from| regex_automata::Input::new(text).range(from..);
+        while let Some(candidates) =
+            self.candidates.as_ref().filter(|_| *false_candidates < FALSE_CANDIDATES_MAX)
+        {
+            let start = candidates.find(input(from))?.start();
+            if let Some(found) = self.complete.find(input(start).anchored(Anchored::Yes)) {
+                return Some(found);
+            }
+            *false_candidates += 1;
+            from = start + text[start..].chars().next()?.len_utf8();
+        }
+        self.complete.find(input(from))
+    }
+}
+
+fn parse(pattern: &str) -> Result<Hir, String> {
+    let tree = regex_syntax::ParserBuilder::new().nest_limit(32).build().parse(pattern).map_err(|error| {
+        let (span, reason) = if let regex_syntax::Error::Parse(error) = &error {
+            (error.span(), error.kind().to_string())
+        } else if let regex_syntax::Error::Translate(error) = &error {
+            (error.span(), error.kind().to_string())
+        } else {
+            return error.to_string();
+        };
+        format!("character {}: {reason}", pattern[..span.start.offset].chars().count() + 1)
+    })?;
+    if tree.properties().minimum_len() == Some(0) {
+        return Err("it matches the empty text".to_owned());
+    }
+    Ok(tree)
+}
+
+fn without_word_boundaries(tree: &Hir) -> Hir {
+    match tree.kind() {
+        HirKind::Look(_) if tree.properties().look_set().contains_word_unicode() => Hir::empty(),
+        HirKind::Empty | HirKind::Class(_) | HirKind::Look(_) | HirKind::Literal(_) => tree.clone(),
+        HirKind::Repetition(repetition) => Hir::repetition(Repetition {
+            sub: Box::new(without_word_boundaries(&repetition.sub)),
+            ..*repetition
+        }),
+        HirKind::Capture(Capture { sub, .. }) => without_word_boundaries(sub),
+        HirKind::Concat(parts) => Hir::concat(parts.iter().map(without_word_boundaries).collect()),
+        HirKind::Alternation(choices) => {
+            Hir::alternation(choices.iter().map(without_word_boundaries).collect())
+        }
+    }
+}
+
+/// Returns a pattern in which the end of the text satisfies every character and every assertion.
+fn cut_anywhere(tree: &Hir) -> Hir {
+    let or_end = |atom: Hir| Hir::alternation(vec![atom, Hir::look(Look::End)]);
+    match tree.kind() {
+        HirKind::Empty => Hir::empty(),
+        HirKind::Class(_) | HirKind::Look(_) => or_end(tree.clone()),
+        HirKind::Literal(Literal(bytes)) => {
+            let text = String::from_utf8_lossy(bytes);
+            Hir::concat(text.chars().map(|it| or_end(Hir::literal(it.to_string().into_bytes()))).collect())
+        }
+        HirKind::Repetition(repetition) => {
+            Hir::repetition(Repetition { sub: Box::new(cut_anywhere(&repetition.sub)), ..*repetition })
+        }
+        HirKind::Capture(Capture { sub, .. }) => cut_anywhere(sub),
+        HirKind::Concat(parts) => Hir::concat(parts.iter().map(cut_anywhere).collect()),
+        HirKind::Alternation(choices) => Hir::alternation(choices.iter().map(cut_anywhere).collect()),
+    }
+}
+
+impl Scan for Patterns {
+    fn scan(&self, Input { text, is_end }: Input<'_>, from: usize, report: &mut dyn FnMut(Match)) -> usize {
+        let undecided_from = |from| {
+            let partial = (!is_end)
+                .then(|| self.partial.find(regex_automata::Input::new(text).range(from..)))
+                .flatten();
+            partial.map_or(text.len(), |partial| partial.start())
+        };
+        let (mut at, mut undecided, mut false_candidates) = (from, undecided_from(from), 0);
+        while let Some(found) =
+            self.find(text, at, &mut false_candidates).filter(|found| found.start() < undecided)
+        {
+            report(Match { range: found.range(), label: None });
+            at = found.end();
+            if at > undecided {
+                undecided = undecided_from(at);
+            }
+        }
+        undecided
+    }
+}

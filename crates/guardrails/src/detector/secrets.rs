@@ -1,0 +1,163 @@
+//! Finds credentials whose form gives them away: tokens with a vendor's prefix, private keys, passwords in URLs.
+
+use super::scan::{Decided, Finder, Input, Match, NeedMore};
+use aho_corasick::{AhoCorasick, MatchKind};
+use std::ops::Range;
+
+const TOKEN_BYTES_MAX: usize = 4_096;
+/// Enough for an RSA key of 8,192 bits with a number before each line.
+const KEY_BYTES_MAX: usize = 16 << 10;
+
+/// What follows a prefix.
+#[derive(Clone, Copy)]
+enum Body {
+    /// At least this many letters and digits.
+    Alphanumeric(usize),
+    /// At least this many letters, digits, hyphens and underscores, and not a name in lower case.
+    UrlSafe(usize),
+    /// The same with dots and slashes between its parts.
+    Dotted(usize),
+    /// The rest of an AWS access key id.
+    AwsKeyId,
+    /// Some punctuation, and then an AWS secret access key.
+    AwsSecret,
+    JsonWebToken,
+    PrivateKey,
+    /// `USER:PASSWORD@`.
+    UrlPassword,
+}
+
+const RULES: &[(&[&str], Body, &str)] = &[
+    (&["AKIA", "ASIA"], Body::AwsKeyId, "AWS_KEY"),
+    (&["aws_secret_access_key", "AWS_SECRET_ACCESS_KEY", "SecretAccessKey"], Body::AwsSecret, "AWS_KEY"),
+    (&["ghp_", "gho_", "ghu_", "ghs_", "ghr_"], Body::Alphanumeric(36), "GITHUB_TOKEN"),
+    (&["github_pat_"], Body::UrlSafe(60), "GITHUB_TOKEN"),
+    (&["glpat-"], Body::Dotted(20), "GITLAB_TOKEN"),
+    (&["AIza"], Body::UrlSafe(35), "GOOGLE_KEY"),
+    (&["GOCSPX-", "ya29."], Body::Dotted(28), "GOOGLE_KEY"),
+    (&["xoxb-", "xoxp-", "xoxa-", "xoxr-", "xapp-"], Body::UrlSafe(20), "SLACK_TOKEN"),
+    (&["hooks.slack.com/services/"], Body::Dotted(30), "SLACK_TOKEN"),
+    (&["sk_live_", "sk_test_", "rk_live_", "whsec_"], Body::Alphanumeric(20), "STRIPE_KEY"),
+    // OpenAI, Anthropic, OpenRouter and LiteLLM; Quorate; xAI; Perplexity; PyPI; Vault.
+    (&["sk-", "qk_", "xai-", "pplx-", "pypi-Ag", "hvs."], Body::UrlSafe(20), "API_KEY"),
+    // Hugging Face, Groq, npm, DigitalOcean and Shopify.
+    (&["hf_", "gsk_", "npm_", "dop_v1_", "shpat_"], Body::Alphanumeric(32), "API_KEY"),
+    // SendGrid.
+    (&["SG."], Body::Dotted(60), "API_KEY"),
+    (&["eyJ"], Body::JsonWebToken, "JWT"),
+    (&["-----BEGIN "], Body::PrivateKey, "PRIVATE_KEY"),
+    (&["://"], Body::UrlPassword, "PASSWORD"),
+];
+
+pub(super) struct Secrets {
+    prefixes: AhoCorasick,
+    rules: Vec<(&'static str, Body, &'static str)>,
+}
+
+impl Secrets {
+    pub(super) fn new() -> Self {
+        let rules =
+            RULES.iter().flat_map(|(prefixes, body, label)| prefixes.iter().map(|it| (*it, *body, *label)));
+        let rules: Vec<_> = rules.collect();
+        let prefixes =
+            AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(rules.iter().map(|it| it.0));
+        Self { prefixes: prefixes.expect("the prefixes are few and short"), rules }
+    }
+}
+
+impl Finder for Secrets {
+    fn candidates(&self, text: &[u8], from: usize) -> Option<Range<usize>> {
+        self.prefixes.find(&text[from..]).map(|found| from + found.start()..from + found.start() + 1)
+    }
+
+    fn lead(&self) -> usize {
+        self.prefixes.max_pattern_len()
+    }
+
+    fn match_at(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {
+        let starts_word = input.starts_word(at);
+        for (prefix, body, label) in &self.rules {
+            if (starts_word || matches!(body, Body::UrlPassword | Body::PrivateKey))
+                && input.starts_with(at, prefix)?
+            {
+                return Ok(body.read(input, at, at + prefix.len())?.map(|range| Match::new(range, label)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+const fn is_url_safe(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')
+}
+
+impl Body {
+    /// Returns the secret whose prefix is at `at..start`.
+    fn read(self, input: Input<'_>, at: usize, start: usize) -> Decided<Option<Range<usize>>> {
+        let run = |from, is_part: fn(u8) -> bool| input.run(from, TOKEN_BYTES_MAX, is_part);
+        let token = |end: usize, length_min| {
+            let body = input.text[start..end].trim_end_matches(['.', '/']);
+            let is_random = body.bytes().any(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
+            (body.len() >= length_min && is_random).then_some(at..start + body.len())
+        };
+        Ok(match self {
+            Self::Alphanumeric(length) => token(run(start, |byte| byte.is_ascii_alphanumeric())?, length),
+            Self::UrlSafe(length) => token(input.run(start, 512, is_url_safe)?, length),
+            Self::Dotted(length) => {
+                token(run(start, |byte| is_url_safe(byte) || matches!(byte, b'.' | b'/'))?, length)
+            }
+            Self::AwsKeyId => {
+                let end = input.run(start, 17, |byte| byte.is_ascii_uppercase() || byte.is_ascii_digit())?;
+                (end == start + 16).then_some(at..end)
+            }
+            Self::AwsSecret => {
+                let start = input.run(start, 8, |byte| b" =:\"'\\".contains(&byte))?;
+                let end = input
+                    .run(start, 41, |byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/'))?;
+                (end == start + 40).then_some(start..end)
+            }
+            Self::JsonWebToken => {
+                let header_end = input.run(start, 1_024, is_url_safe)?;
+                if !input.starts_with(header_end, ".eyJ")? {
+                    return Ok(None);
+                }
+                token(run(header_end, |byte| is_url_safe(byte) || byte == b'.')?, 30)
+            }
+            Self::PrivateKey => private_key(input, start)?.map(|end| at..end),
+            Self::UrlPassword => {
+                let is_part = |byte: u8| byte.is_ascii_graphic() && !b"/@\"'<>".contains(&byte);
+                let colon = input.run(start, 128, |byte| is_part(byte) && byte != b':')?;
+                if input.byte(colon)? != b':' {
+                    return Ok(None);
+                }
+                let end = input.run(colon + 1, 256, is_part)?;
+                // `${PASSWORD}` and `{password}` only refer to one.
+                let is_value = end > colon + 1 && !matches!(input.byte(colon + 1)?, b'$' | b'{');
+                (is_value && input.byte(end)? == b'@').then_some(colon + 1..end)
+            }
+        })
+    }
+}
+
+/// Returns the end of a PEM block whose type starts at `start`, if it holds a private key.
+fn private_key(input: Input<'_>, start: usize) -> Decided<Option<usize>> {
+    const DASHES: &str = "-----";
+    let type_end = |from| input.run(from, 40, |byte| byte.is_ascii_uppercase() || byte == b' ');
+    let header_end = type_end(start)?;
+    if !input.text[start..header_end].contains("PRIVATE KEY") || !input.starts_with(header_end, DASHES)? {
+        return Ok(None);
+    }
+    let (body, bytes) = (header_end + DASHES.len(), input.text.as_bytes());
+    let window = &bytes[body..bytes.len().min(body + KEY_BYTES_MAX)];
+    match memchr::memmem::find(window, DASHES.as_bytes()).map(|offset| body + offset) {
+        Some(footer) if input.starts_with(footer, "-----END ")? => {
+            input.run(type_end(footer + DASHES.len())?, DASHES.len(), |byte| byte == b'-').map(Some)
+        }
+        None if window.len() < KEY_BYTES_MAX && !input.is_end => Err(NeedMore),
+        // A key that is cut off is still secret.
+        Some(_) | None => {
+            let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=\\\r\n".contains(&byte);
+            input.run(body, KEY_BYTES_MAX, is_base64).map(|end| (end > body + 32).then_some(end))
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Finds whole words and phrases of a list, in any letter case.
+
+use super::scan::{Decided, Finder, Input, Match, is_spaced_letter};
+use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
+use std::ops::Range;
+
+/// Up to this many bytes of words, a DFA is worth its memory.
+const DFA_BYTES_MAX: usize = 32 << 10;
+
+pub(super) struct Words {
+    searcher: AhoCorasick,
+    /// Sorted, and in ASCII lower case.
+    spellings: Vec<String>,
+}
+
+impl Words {
+    pub(super) fn new(words: &[String]) -> Result<Self, String> {
+        let words = words.iter().map(|word| word.trim_start_matches('\u{feff}').trim());
+        let mut spellings: Vec<_> = words.filter(|word| !word.is_empty()).flat_map(spellings).collect();
+        spellings.sort_unstable();
+        spellings.dedup();
+        let is_small = spellings.iter().map(String::len).sum::<usize>() <= DFA_BYTES_MAX;
+        let searcher = AhoCorasick::builder()
+            .match_kind(MatchKind::LeftmostFirst)
+            .ascii_case_insensitive(true)
+            .kind(is_small.then_some(AhoCorasickKind::DFA))
+            .build(&spellings);
+        Ok(Self { searcher: searcher.map_err(|error| format!("words: {error}"))?, spellings })
+    }
+}
+
+/// The searcher ignores the case of ASCII only, so other letters are listed in the cases that people write.
+fn spellings(word: &str) -> [String; 5] {
+    let capitalized = |text: &str| {
+        let mut characters = text.chars();
+        characters.next().into_iter().flat_map(char::to_uppercase).chain(characters).collect::<String>()
+    };
+    let lower = word.to_lowercase();
+    let title = lower.split_inclusive(' ').map(capitalized).collect();
+    [word.to_owned(), word.to_uppercase(), capitalized(&lower), title, lower]
+        .map(|it| it.to_ascii_lowercase())
+}
+
+impl Finder for Words {
+    fn candidates(&self, text: &[u8], from: usize) -> Option<Range<usize>> {
+        self.searcher.find(&text[from..]).map(|found| from + found.start()..from + found.start() + 1)
+    }
+
+    fn lead(&self) -> usize {
+        self.searcher.max_pattern_len()
+    }
+
+    fn match_at(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {
+        if is_spaced_letter(input.char(at)?) && is_spaced_letter(input.char_before(at)) {
+            return Ok(None);
+        }
+        let (mut left, mut longest) = (&self.spellings[..], None);
+        // All that are left start with the text's first `length` bytes, and the shortest comes first.
+        for length in 0.. {
+            if let Some(word) = left.first().filter(|word| word.len() == length) {
+                let is_cut = word.ends_with(is_spaced_letter) && is_spaced_letter(input.char(at + length)?);
+                longest = (!is_cut).then_some(at..at + length).or(longest);
+                left = &left[1..];
+            }
+            if left.is_empty() {
+                break;
+            }
+            let byte = input.byte(at + length)?.to_ascii_lowercase();
+            if at + length == input.text.len() {
+                break;
+            }
+            left = &left[left.partition_point(|word| word.as_bytes()[length] < byte)..];
+            left = &left[..left.partition_point(|word| word.as_bytes()[length] == byte)];
+        }
+        Ok(longest.map(|range| Match { range, label: None }))
+    }
+}

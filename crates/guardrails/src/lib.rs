@@ -1,0 +1,15 @@
+//! Finds sensitive text, and masks, pseudonymizes or blocks it. Pure: the gateway makes the calls to services.
+//!
+//! A [`Screen`] runs the built-in [`Detector`]s as a filter of [`quorate_dialect::content`], on whole texts and on
+//! streams alike. [`service`] has the requests and responses of external guardrails.
+
+mod detector;
+mod findings;
+mod placeholders;
+mod screen;
+pub mod service;
+
+pub use detector::{Detector, PII_ENTITIES, validate};
+pub use findings::{Effect, Finding, Findings};
+pub use placeholders::{Placeholders, Restorer};
+pub use screen::{Progress, Rule, Screen};

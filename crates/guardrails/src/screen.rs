@@ -1,0 +1,206 @@
+//! Runs built-in guardrails over texts that may arrive in chunks, and applies their actions.
+//!
+//! The output does not depend on how a text is cut. Text is held back only from the first position at which a
+//! detector still needs more input.
+
+use crate::detector::Detector;
+use crate::detector::scan::{Input, LOOK_BEHIND, Match};
+use crate::findings::{Effect, Findings};
+use crate::placeholders::Placeholders;
+use quorate_catalog::GuardrailAction;
+use quorate_dialect::content::Filter;
+use quorate_domain::Name;
+use std::cmp::Reverse;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// A longer undecided tail is scanned again only once it has grown by an eighth, which keeps the work linear.
+const RESCAN_BYTES_MAX: usize = 1_024;
+
+/// A built-in guardrail, ready to run.
+#[derive(Clone)]
+pub struct Rule {
+    /// The guardrail's name.
+    pub name: Name,
+    /// What happens to its matches.
+    pub action: GuardrailAction,
+    /// What it matches.
+    pub detector: Arc<Detector>,
+}
+
+/// The filter for the texts of one request or of one response.
+#[derive(Default)]
+pub struct Screen {
+    rules: Vec<Rule>,
+    /// What was found so far. After a block, the filter's output must not be sent.
+    pub findings: Findings,
+    /// The values that were pseudonymized.
+    pub placeholders: Placeholders,
+}
+
+/// How far a text has been scanned and sent.
+#[derive(Default)]
+pub struct Progress {
+    /// The end of the text so far. The positions below are within it.
+    tail: String,
+    sent: usize,
+    /// Where each scanner resumes.
+    cursors: Vec<usize>,
+    /// The matches that are not replaced yet, each with its rule.
+    matches: Vec<(Match, usize)>,
+    rescan_from_length: usize,
+}
+
+/// A part of a text to replace.
+pub(crate) struct Replacement<'a> {
+    pub(crate) range: Range<usize>,
+    pub(crate) label: &'a str,
+    pub(crate) action: GuardrailAction,
+}
+
+impl Screen {
+    /// Creates a screen that applies these rules together.
+    #[must_use]
+    pub fn new(rules: Vec<Rule>, placeholders: Placeholders) -> Self {
+        Self { rules, findings: Findings::default(), placeholders }
+    }
+
+    /// Returns whether it has no rules.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        self.rules.is_empty()
+    }
+
+    /// Returns the name of its first guardrail.
+    #[must_use]
+    pub fn first_name(&self) -> Option<&Name> {
+        self.rules.first().map(|rule| &rule.name)
+    }
+
+    /// Returns whether any rule does more than observe.
+    #[must_use]
+    pub fn can_intervene(&self) -> bool {
+        self.rules.iter().any(|rule| rule.action != GuardrailAction::Observe)
+    }
+
+    /// Returns whether it has replaced any text.
+    #[must_use]
+    pub fn has_replaced(&self) -> bool {
+        self.findings.0.iter().any(|finding| matches!(finding.effect, Effect::Masked | Effect::Pseudonymized))
+    }
+
+    /// Advances every scanner. Returns the position up to which no further match can start.
+    fn scan(&mut self, input: Input<'_>, progress: &mut Progress) -> usize {
+        let (mut decided, mut slot) = (input.text.len(), 0);
+        for (index, rule) in self.rules.iter().enumerate() {
+            let mut report = |found: Match| {
+                let label = found.label.unwrap_or(&rule.detector.label);
+                self.findings.note(&rule.name, Effect::of(rule.action), Some(label));
+                if rule.action != GuardrailAction::Observe {
+                    progress.matches.push((found, index));
+                }
+            };
+            for scanner in &rule.detector.scanners {
+                let cursor =
+                    scanner.scan(input, progress.cursors.get(slot).copied().unwrap_or(0), &mut report);
+                if !input.is_end {
+                    progress.cursors.resize(progress.cursors.len().max(slot + 1), 0);
+                    progress.cursors[slot] = cursor;
+                }
+                if rule.action != GuardrailAction::Observe {
+                    decided = decided.min(cursor);
+                }
+                slot += 1;
+            }
+        }
+        decided
+    }
+
+    /// Sends the text up to `decided`, or up to the match that reaches beyond it.
+    fn send(&mut self, text: &str, mut decided: usize, progress: &mut Progress, out: &mut String) {
+        let matches = &mut progress.matches;
+        // The order must not depend on which match was found first.
+        matches
+            .sort_by_key(|(found, rule)| (found.range.start, Reverse(found.range.end), *rule, found.label));
+        // A later match may still overlap one that ends after `decided`, and so all that this one overlaps.
+        for (found, _) in matches.iter().rev() {
+            if found.range.end > decided {
+                decided = decided.min(found.range.start);
+            }
+        }
+        let ready = matches.partition_point(|(found, _)| found.range.start < decided);
+        let replacements = matches.drain(..ready).map(|(found, rule)| {
+            let Rule { action, detector, .. } = &self.rules[rule];
+            Replacement { range: found.range, label: found.label.unwrap_or(&detector.label), action: *action }
+        });
+        replace(text, progress.sent..decided, replacements, &mut self.placeholders, out);
+        progress.sent = decided;
+    }
+}
+
+/// Copies a range of a text with replacements, which must be sorted by their start.
+///
+/// Those that overlap become one under the first label, and are pseudonymized only if all of them are.
+pub(crate) fn replace<'a>(
+    text: &str,
+    Range { start: mut at, end }: Range<usize>,
+    replacements: impl Iterator<Item = Replacement<'a>>,
+    placeholders: &mut Placeholders,
+    out: &mut String,
+) {
+    let mut replacements = replacements.peekable();
+    while let Some(Replacement { mut range, label, action }) = replacements.next() {
+        let mut is_restored = action == GuardrailAction::Pseudonymize;
+        while let Some(next) = replacements.next_if(|next| next.range.start < range.end) {
+            range.end = range.end.max(next.range.end);
+            is_restored &= next.action == GuardrailAction::Pseudonymize;
+        }
+        out.push_str(&text[at..range.start]);
+        at = range.end;
+        if is_restored {
+            out.push_str(placeholders.of(label, &text[range]));
+        } else {
+            out.extend(["[", label, "]"]);
+        }
+    }
+    out.push_str(&text[at..end]);
+}
+
+impl Progress {
+    /// Keeps only the part of the text that is still needed.
+    fn keep_tail(&mut self, mut text: String) {
+        let needed = self.cursors.iter().copied().fold(self.sent, usize::min);
+        let undecided = text.len() - needed;
+        let cut = text.floor_char_boundary(needed.saturating_sub(LOOK_BEHIND));
+        text.drain(..cut);
+        self.sent -= cut;
+        self.cursors.iter_mut().for_each(|cursor| *cursor -= cut);
+        for (Match { range, .. }, _) in &mut self.matches {
+            *range = range.start - cut..range.end - cut;
+        }
+        self.rescan_from_length = if undecided > RESCAN_BYTES_MAX { text.len() + undecided / 8 } else { 0 };
+        self.tail = text;
+    }
+}
+
+impl Filter for Screen {
+    type State = Progress;
+
+    fn push(&mut self, progress: &mut Progress, chunk: &str, is_end: bool, out: &mut String) {
+        let is_whole = is_end && progress.tail.is_empty();
+        let mut tail = std::mem::take(&mut progress.tail);
+        if !is_whole {
+            tail.push_str(chunk);
+        }
+        if !is_end && tail.len() < progress.rescan_from_length {
+            progress.tail = tail;
+            return;
+        }
+        let text = if is_whole { chunk } else { &tail };
+        let decided = self.scan(Input { text, is_end }, progress);
+        self.send(text, decided, progress, out);
+        if !is_end {
+            progress.keep_tail(tail);
+        }
+    }
+}

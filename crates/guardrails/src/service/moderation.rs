@@ -1,0 +1,57 @@
+//! OpenAI's moderation API.
+
+use super::verdict::{Call, Found, Verdict};
+use quorate_catalog::GuardrailSpec;
+use serde::Deserialize;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+
+const DEFAULT_MODEL: &str = "omni-moderation-latest";
+/// More texts are joined, so that a long conversation still takes one small call.
+const INPUTS_MAX: usize = 32;
+
+#[derive(Deserialize)]
+struct Response {
+    results: Vec<Moderation>,
+}
+
+#[derive(Deserialize)]
+struct Moderation {
+    flagged: bool,
+    categories: BTreeMap<String, Option<bool>>,
+    category_scores: BTreeMap<String, Option<f64>>,
+}
+
+fn inputs(texts: &[String]) -> std::slice::Chunks<'_, String> {
+    texts.chunks(texts.len().div_ceil(INPUTS_MAX).max(1))
+}
+
+pub(super) fn request(spec: &GuardrailSpec, texts: &[String]) -> Call {
+    let model = spec.model.as_ref().map_or(DEFAULT_MODEL, |model| model.as_str());
+    let input: Vec<_> = inputs(texts).map(|texts| texts.join("\n\n")).collect();
+    Call { path: "moderations".to_owned(), body: json!({ "model": model, "input": input }) }
+}
+
+pub(super) fn verdict(spec: &GuardrailSpec, texts: &[String], body: &[u8]) -> Option<Verdict> {
+    let results = serde_json::from_slice::<Response>(body).ok()?.results;
+    (results.len() == inputs(texts).len()).then_some(())?;
+    let wanted: Vec<_> =
+        spec.entities.iter().map(|entity| entity.as_str().trim().to_ascii_lowercase()).collect();
+    let mut labels = BTreeSet::new();
+    for Moderation { flagged, categories, category_scores } in results {
+        // A misspelled category must not let everything pass.
+        wanted.iter().all(|category| categories.contains_key(category)).then_some(())?;
+        let is_flagged = |(category, is_set): &(String, Option<bool>)| match spec.score_min {
+            Some(min) => {
+                category_scores.get(category).copied().flatten().is_some_and(|score| score >= min.get())
+            }
+            None => *is_set == Some(true),
+        };
+        let flagged_categories = categories.into_iter().filter(is_flagged).map(|(category, _)| category);
+        labels.extend(flagged_categories.filter(|category| wanted.is_empty() || wanted.contains(category)));
+        if flagged && labels.is_empty() && wanted.is_empty() && spec.score_min.is_none() {
+            labels.insert("flagged".to_owned());
+        }
+    }
+    Some(Verdict(if labels.is_empty() { Found::Nothing } else { Found::Flagged { labels, reason: None } }))
+}

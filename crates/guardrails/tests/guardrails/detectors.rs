@@ -1,0 +1,148 @@
+//! What each built-in detector finds and leaves alone, and what the actions make of it.
+
+use crate::{filtered, rule, screen, spec};
+use quorate_dialect::content::Filter;
+use quorate_guardrails::{Placeholders, Progress, Restorer, Screen, validate};
+use serde_json::{Value, json};
+
+/// Each case marks what must be masked as `<LABEL text>`.
+fn check(guardrail: Value, cases: &[&str]) {
+    let rules = [rule(guardrail)];
+    for case in cases {
+        let (mut text, mut expected) = (String::new(), String::new());
+        for (index, part) in case.split(['<', '>']).enumerate() {
+            let (label, own) = if index % 2 == 1 { part.split_once(' ').unwrap() } else { ("", part) };
+            text.push_str(own);
+            expected.push_str(&if label.is_empty() { own.to_owned() } else { format!("[{label}]") });
+        }
+        assert_eq!(filtered(&mut screen(&rules), &text), expected);
+    }
+}
+
+#[test]
+fn personal_data_is_masked_as_people_write_it() {
+    check(
+        json!({"kind": "pii"}),
+        &[
+            "<CARD 4111111111111111>, <CARD 4111 1111 1111 1111> 12/29, <CARD 3782-822463-10005>.",
+            "<CARD 5555 5555 5555 4444> 737 and card_<CARD 4222222222222>",
+            "<IBAN DE89 3704 0044 0532 0130 00> is not <IBAN gb82west12345698765432>.",
+            "Ask <EMAIL a.o'brien+x@mail.example.co.uk>. Or <EMAIL josé@bücher.example>, '<EMAIL b@c.de>'",
+            r"请联系<EMAIL li@example.cn>谢谢 mail:\n<EMAIL ann@example.com>\n<CARD 4111111111111111>",
+            "<IP 203.0.113.7>:443, <IP 2001:db8::8a2e:370:7334>. [<IP fe80::1>]",
+            "<PHONE +44 20 7946 0958>, <PHONE (415) 555-0132>, <PHONE 415.555.0132x12>; <PHONE 030 1234567>",
+            "<PHONE +46 (0)8 928 571 38> or call me on <PHONE 555 0132>, <PHONE 1-800-555-0199>",
+        ],
+    );
+}
+
+#[test]
+fn numbers_and_code_that_only_look_similar_are_left_alone() {
+    check(
+        json!({"kind": "pii"}),
+        &[
+            "4111111111111112 0.4111111111111111 4111111111111111.5 1735689600000 41111111111111110000",
+            "DE89370400440532013001 123e4567-e89b-12d3-a456-675984103431 2019 2020 2021 2022",
+            "icon@2x.png lodash@4.17.21 @decorator user@localhost",
+            "127.0.0.1 0.0.0.0 1.2.3.4.5 v1.2.3.4 300.1.1.1 x[1::2] Face::add 12:30:45",
+            "2024-01-15 10:30, 01.02.2024 10:30, +2024-01-15, 3.14159265, +1.23456789, 1 000 000, 054-28-6917",
+            "f(12345678) call_12345678 id 1234567890",
+        ],
+    );
+}
+
+#[test]
+fn only_the_chosen_entities_are_masked_and_a_card_is_not_taken_for_a_phone_number() {
+    let guardrail = json!({"kind": "pii", "entities": ["Phone_Number"]});
+    check(guardrail, &["call 4111 1111 1111 1111 a@b.de <PHONE +4930123456>"]);
+}
+
+#[test]
+fn secrets_are_masked() {
+    // Built here, so that no scanner finds a secret in this file.
+    let random = |length| "aB3dE5fG7h".chars().cycle().take(length).collect::<String>();
+    let pem = |word| format!("-----{word} RSA PRIVATE KEY-----");
+    let cases = [
+        format!("KEY=<API_KEY sk-ant-api03-{}>. <GITHUB_TOKEN ghp_{}>", random(80), random(36)),
+        format!(r#"\n<AWS_KEY AKIA{}> aws_secret_access_key = "<AWS_KEY {}>""#, "A2".repeat(8), random(40)),
+        format!("Bearer <JWT eyJ{0}.eyJ{0}.{0}>.", random(20)),
+        format!("<PRIVATE_KEY {}\n 2→{}\n{}> done", pem("BEGIN"), random(64), pem("END")),
+        format!("<PRIVATE_KEY {}\n{}>… (cut)", pem("BEGIN"), random(64)),
+        "postgres://app:<PASSWORD s3:cret>@db/x, https://host:8080/a@b, redis://:${PASSWORD}@host".to_owned(),
+        format!("sk-learn-is-a-library-for-python, task-{}, if line == '{}':", random(30), pem("BEGIN")),
+    ];
+    check(json!({"kind": "secrets"}), &cases.each_ref().map(String::as_str));
+}
+
+#[test]
+fn words_match_whole_and_in_any_case() {
+    let words = ["Falcon", " falcon heavy ", "ärger", "c++", "机密"];
+    check(
+        json!({"kind": "words", "words": words, "label": "code"}),
+        &[
+            "<CODE FALCON>, falconry, a <CODE falcon> heavyweight, <CODE Falcon Heavy>",
+            "<CODE ÄRGER> verärgert <CODE Ärger> <CODE C++>17 这是<CODE 机密>文件",
+        ],
+    );
+}
+
+#[test]
+fn matches_that_overlap_are_masked_as_one() {
+    let rules = [rule(json!({"kind": "pii"})), rule(json!({"kind": "patterns", "patterns": [r"com \d+"]}))];
+    assert_eq!(filtered(&mut screen(&rules), "a@b.com 12, com 3"), "[EMAIL], [REDACTED]");
+}
+
+#[test]
+fn placeholders_are_stable_avoid_the_clients_own_and_are_restored() {
+    let text = "[EMAIL_1]: a@b.de, c@d.de, a@b.de [EMAIL_";
+    let rules = vec![rule(json!({"kind": "pii", "action": "pseudonymize"}))];
+    let mut screen = Screen::new(rules, Placeholders::for_request(text.as_bytes()));
+    let sent = filtered(&mut screen, text);
+    assert_eq!(sent, "[EMAIL_1]: [EMAIL_2], [EMAIL_3], [EMAIL_2] [EMAIL_");
+    assert_eq!(filtered(&mut Restorer(&screen.placeholders), &sent), text);
+}
+
+#[test]
+fn only_the_tail_that_could_still_match_is_held_back() {
+    let sent = |guardrail: Value, chunk: &str| {
+        let mut out = String::new();
+        screen(&[rule(guardrail)]).push(&mut Progress::default(), chunk, false, &mut out);
+        out
+    };
+    assert_eq!(sent(json!({"kind": "pii"}), "write to ann"), "write to ");
+    assert_eq!(sent(json!({"kind": "pii"}), "a@b.de, 4111 11"), "[EMAIL], ");
+    assert_eq!(sent(json!({"kind": "pii", "entities": ["card"]}), "any other word"), "any other word");
+    assert_eq!(sent(json!({"kind": "pii", "action": "observe"}), "write to ann"), "write to ann");
+    assert_eq!(sent(json!({"kind": "secrets"}), "a task, gh"), "a task, ");
+    assert_eq!(sent(json!({"kind": "words", "words": ["red fox"]}), "red box, red f"), "red box, ");
+    assert_eq!(sent(json!({"kind": "patterns", "patterns": [r"EMP-\d{3}"]}), "EMP-x EMP-1"), "EMP-x ");
+}
+
+#[test]
+fn a_mistake_is_reported_with_its_field_and_position() {
+    let patterns = |pattern: &str| json!({"kind": "patterns", "patterns": ["ok", pattern]});
+    for (guardrail, expected) in [
+        (patterns("éa(b"), "patterns[1]: character 3: unclosed group"),
+        (patterns("a(?=b)"), "patterns[1]: character 2: look-around"),
+        (patterns("a*"), "patterns[1]: it matches the empty text"),
+        (patterns(r"(\w{100}){100}"), "patterns[1]: too large"),
+        (patterns(&"a".repeat(2_000)), "patterns[1] must have 1 to 1024 bytes"),
+        (json!({"kind": "pii", "entities": ["ssn"]}), r#"entities[0]: "ssn" is not one of card"#),
+        (json!({"kind": "pii", "words": ["a"]}), r#"the kind "pii" takes no `words`"#),
+        (json!({"kind": "presidio"}), r#"the kind "presidio" needs `provider`"#),
+        (json!({"kind": "openai_moderation", "provider": "p"}), "use the action observe or block"),
+    ] {
+        let message = validate(&spec(guardrail)).unwrap_err();
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+#[test]
+fn word_boundaries_of_a_pattern_know_all_letters_after_any_number_of_near_matches() {
+    let rules = [rule(json!({ "kind": "patterns", "patterns": [r"\bÄrger\b", r"\bcat\b"] }))];
+    for n_near_matches in [1, 1_000] {
+        let near = "écat Ärgernis ".repeat(n_near_matches);
+        let masked = filtered(&mut screen(&rules), &format!("{near}Ärger, cat"));
+        assert_eq!(masked, format!("{near}[REDACTED], [REDACTED]"));
+    }
+}
