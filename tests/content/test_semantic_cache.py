@@ -1,0 +1,148 @@
+"""The semantic cache: its wiring with a mock embedder, and near misses with all-MiniLM-L6-v2."""
+
+import pytest
+import real_servers
+from content_clients import APIS, Model, ask, cache_status, chat, content, record_of, route_to
+
+from support.metrics import metric
+from support.scripted import ScriptedProvider
+from support.wait import eventually
+
+NEAR_MISSES = [
+    ("Book a flight from Paris to Berlin", "Book a flight from Berlin to Paris"),
+    ("book a flight from paris to berlin", "book a flight to paris from berlin"),
+    ("Transfer money from checking to savings", "Transfer money from savings to checking"),
+    ("Is Alice older than Bob?", "Is Bob older than Alice?"),
+    ("Convert dollars into euros", "Convert euros into dollars"),
+    ("Is it safe to take ibuprofen with alcohol?", "Is it not safe to take ibuprofen with alcohol?"),
+    ("Why can I use my card abroad?", "Why can’t I use my card abroad?"),
+    ("Give me a cake recipe with eggs", "Give me a cake recipe without eggs"),
+    ("How do I lock my account?", "How do I unlock my account?"),
+    ("How do I enable two-factor authentication?", "How do I disable two-factor authentication?"),
+    ("What is 15% of 200?", "What is 15% of 300?"),
+    ("What is 12 + 7?", "What is 12 * 7?"),
+    ("Who won the World Cup in 2018?", "Who won the World Cup in 2014?"),
+    ("Book a table for two people", "Book a table for four people"),
+    ("is the shop open in october", "is the shop open in november"),
+    ("What is the capital of Austria?", "What is the capital of Australia?"),
+]
+PARAPHRASES = [
+    ("How do I reset my password?", "How can I reset my password?"),
+    ("What is the capital of France?", "Tell me the capital of France"),
+    ("When will my new card arrive?", "When is my new card going to arrive?"),
+]
+
+
+@pytest.fixture
+def model():
+    model = Model()
+    yield model
+    model.stop()
+
+
+@pytest.fixture
+def embedder():
+    """Texts are similar if their first words have the same length."""
+
+    def embed(request):
+        text = request.json()["input"]
+        length = len((text if isinstance(text, str) else text[0]).split()[0])
+        data = [{"object": "embedding", "index": 0, "embedding": [float(at == length) for at in range(16)]}]
+        return 200, {"object": "list", "model": "e", "data": data, "usage": {"prompt_tokens": 7, "total_tokens": 7}}
+
+    embedder = ScriptedProvider(embed)
+    yield embedder
+    embedder.stop()
+
+
+def semantic_route(cluster, model, url, **semantic):
+    semantic["embedding_route"] = route_to(cluster.admin, url)
+    return route_to(cluster.admin, model.url, cache={"ttl_ms": 600_000, "semantic": semantic})
+
+
+def spelled(number):
+    """A word of its own for each number, since digits would veto a hit."""
+    return "q" + "".join(chr(ord("a") + int(digit)) for digit in str(number))
+
+
+@pytest.mark.parametrize("api", APIS)
+def test_a_similar_question_gets_the_cached_stream_on_another_node(cluster, model, embedder, api):
+    route, key = semantic_route(cluster, model, embedder.url, threshold=0.9), cluster.admin.key()
+    assert ask(api, cluster.nodes[0], key, route, "reset my password", stream=True).cache == "miss"
+    reply = ask(api, cluster.nodes[1], key, route, "reset the password", stream=True)
+    assert (reply.cache, reply.text) == ("semantic-hit", "reset my password")
+    assert ask(api, cluster.nodes[2], key, route, "cancel my order", stream=True).cache == "miss"
+
+
+def test_the_rest_must_match_and_the_caller_pays_for_embeddings(cluster, model, embedder):
+    route, node = semantic_route(cluster, model, embedder.url, threshold=0.9), cluster.nodes[0]
+    key = cluster.admin.key(allowed_models=[route], budgets=[{"unit": "tokens", "limit": 1_000_000}])
+    assert cache_status(chat(node, key, route, "reset my password")) == "miss"
+    assert cache_status(chat(node, key, route, "reset the password")) == "semantic-hit"
+    assert cache_status(chat(node, key, route, "reset the password", temperature=0)) == "miss"
+    assert cache_status(chat(node, cluster.admin.key(), route, "reset the password")) == "miss"
+    eventually(
+        lambda: cluster.admin.explain(cluster.admin.budget_of(key))["used"] == 3 * 7 + 2 * 15,
+        what="the embeddings in the ledger",
+    )
+
+
+def test_a_failed_embedding_is_a_counted_miss(cluster, model, embedder):
+    route, node = semantic_route(cluster, model, embedder.url), cluster.nodes[0]
+    embedder.script = lambda _: (400, {"error": {"message": "no"}})
+    before = metric(node, "quorate_cache_semantic_failures_total")
+    assert cache_status(chat(node, cluster.admin.key(), route)) == "miss"
+    assert metric(node, "quorate_cache_semantic_failures_total") == before + 1
+
+
+def test_shadow_mode_reports_what_would_have_been_saved_and_wrong(cluster, model, embedder):
+    route, key = semantic_route(cluster, model, embedder.url, threshold=0.9, shadow=True), cluster.admin.key()
+    model.reply = lambda text: text.split()[0]
+    questions = ["reset my password", "reset the password", "renew the password"]
+    responses = [chat(cluster.nodes[0], key, route, question) for question in questions]
+    assert [(cache_status(it), content(it)) for it in responses] == [("miss", "reset")] * 2 + [("miss", "renew")]
+    checks = [record_of(cluster.admin, response.headers)["cache_check"] for response in responses]
+    assert checks == [None, "shadow-right", "shadow-wrong"]
+    rows = cluster.admin.items(f"/spend?key={key['id']}&kind=request&group_by=cache_check")
+    assert {row["cache_check"]: row["requests"] for row in rows} == dict.fromkeys(checks, 1)
+
+
+def test_a_judge_decides_whether_different_texts_agree(cluster, model, embedder):
+    judge = Model(lambda case: "No." if "renew" in case else "Yes.")
+    settings = {"threshold": 0.9, "shadow": True, "judge_route": route_to(cluster.admin, judge.url)}
+    route, key = semantic_route(cluster, model, embedder.url, **settings), cluster.admin.key()
+    questions = ["reset my password", "reset the password", "renew the password"]
+    responses = [chat(cluster.nodes[0], key, route, question) for question in questions]
+
+    def checks():
+        items = cluster.admin.items(f"/requests?key={key['id']}&kind=request")
+        by_id = {item["request_id"]: item["cache_check"] for item in items}
+        return len(items) == 3 and [by_id[response.headers["x-request-id"]] for response in responses]
+
+    assert eventually(checks) == [None, "shadow-right", "shadow-wrong"]
+    judge.stop()
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("is_predictable", [True, False])
+def test_a_learned_rule_serves_only_where_checks_agree(cluster, model, embedder, is_predictable):
+    route, key = semantic_route(cluster, model, embedder.url, max_error_rate="5%"), cluster.admin.key()
+    model.reply = (lambda _: "Use the link.") if is_predictable else (lambda text: text)
+    statuses = [cache_status(chat(cluster.nodes[n % 3], key, route, f"reset {spelled(n)}")) for n in range(200)]
+    assert set(statuses[:20]) == {"miss"}
+    assert statuses.count("semantic-hit") > 100 if is_predictable else "semantic-hit" not in statuses
+
+
+@pytest.mark.campaign
+def test_a_real_embedder_serves_paraphrases_and_no_near_miss(cluster, model, pytestconfig, tmp_path):
+    real_servers.require(pytestconfig, real_servers.LLAMA, real_servers.EMBEDDER)
+    with real_servers.embedder(tmp_path) as url:
+        route, key = semantic_route(cluster, model, url, threshold=0.8), cluster.admin.key()
+
+        def second_of(pair):
+            headers = {"x-quorate-cache-namespace": ascii(pair)}
+            return [cache_status(chat(cluster.nodes[0], key, route, text, headers)) for text in pair][1]
+
+        assert [pair for pair in PARAPHRASES if second_of(pair) != "semantic-hit"] == []
+        both_ways = NEAR_MISSES + [pair[::-1] for pair in NEAR_MISSES]
+        assert [pair for pair in both_ways if second_of(pair) != "miss"] == []
