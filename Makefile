@@ -124,6 +124,18 @@ tests/js/node_modules/ready: tests/js/package-lock.json
 .model-llama/ready: tests/llama/to_gguf.py | .venv-llama/ready
 	@$(call cached_tools,mkdir "$$tools"; HF_HUB_DISABLE_TELEMETRY=1 .venv-llama/bin/python $< "$$tools/model.gguf")
 
+.model-embedder/ready: tests/llama/embedder_to_gguf.py | .venv-llama/ready
+	@$(call cached_tools,mkdir "$$tools"; HF_HUB_DISABLE_TELEMETRY=1 .venv-llama/bin/python $< "$$tools/model.gguf")
+
+# Presidio and its language model, for tests/content.
+.venv-presidio/ready: tests/content/requirements.txt
+	@$(make_venv)
+
+.conda-presidio/ready: tests/content/conda.txt
+	@if command -v micromamba >/dev/null; then $(call cached_tools,micromamba create --quiet --yes --no-deps \
+	  --prefix "$$tools" --override-channels --channel conda-forge --file $<); \
+	else echo "##### setup: no micromamba: PRESIDIO WILL NOT BE TESTED #####"; fi
+
 # The export targets of tests/records: ClickHouse's engine and an S3 server.
 .venv-exporters/ready: tests/records/requirements.txt
 	@$(make_venv)
@@ -205,7 +217,8 @@ campaign-simulation:
 	@$(MAKE) --no-print-directory sim-cluster START=$(CAMPAIGN_SEED)
 
 .PHONY: campaign-tools
-campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready .venv-exporters/ready .conda-exporters/ready
+campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready .venv-exporters/ready .conda-exporters/ready \
+  .model-embedder/ready .venv-presidio/ready .conda-presidio/ready
 	@$(call install_missing,haproxy prometheus strace systemd)
 
 .PHONY: campaign-end-to-end
@@ -355,3 +368,9 @@ bench: rocksdb ## measure against nginx, a bare proxy and the last release (BASE
 	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --baseline $(abspath $(BASELINE)) \
 	  --report $(TARGET)/bench.md $(BENCH_ARGS)
 	@sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/bench.md' docs/performance.md
+
+.PHONY: quality
+quality: rocksdb .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of `pii` (DATA=folder; docs/testing.md); needs root
+	cargo build --release --package quorate-bench
+	PYTHONPATH=tests .venv/bin/python tests/content/embed_questions.py $(DATA)/banking77/train.csv $(TARGET)/banking77.jsonl
+	$(TARGET)/release/quorate-bench quality $(DATA) $(TARGET)/banking77.jsonl

@@ -37,6 +37,13 @@ pub(crate) enum Role {
         /// On so many nodes.
         nodes: u64,
     },
+    /// The accuracy of the semantic cache and of the `pii` guardrail.
+    Quality {
+        /// The folder with the labelled data.
+        data: PathBuf,
+        /// The embeddings of its questions.
+        vectors: PathBuf,
+    },
     /// The one who measures.
     Measure(Plan),
 }
@@ -92,6 +99,11 @@ impl Arguments {
                 "edge" => {
                     let nodes = words.next().context("edge needs a number of keys and one of nodes")?;
                     return Ok(Self { role: Role::Edge { keys: value.parse()?, nodes: nodes.parse()? } });
+                }
+                "quality" => {
+                    let vectors =
+                        words.next().context("quality needs a data folder and a file of vectors")?;
+                    return Ok(Self { role: Role::Quality { data: value.into(), vectors: vectors.into() } });
                 }
                 "bare" => return Ok(Self { role: Role::Bare { upstream: value.parse()? } }),
                 "replica" => {

@@ -15,12 +15,15 @@ mod agreement;
 mod arguments;
 mod bare;
 mod clock;
+mod content;
 mod edge;
 mod http;
 mod load;
 mod local;
 mod machine;
+mod pair;
 mod process;
+mod quality;
 mod quorate;
 mod records;
 mod report;
@@ -55,6 +58,7 @@ fn run() -> Result<()> {
         Role::Replica { folder, leader } => serving()?.block_on(agreement::play(folder, leader)),
         Role::Admission => serving()?.block_on(admission::measure()),
         Role::Edge { keys, nodes } => edge::measure(keys, nodes, &serving()?),
+        Role::Quality { data, vectors } => quality::measure(&data, &vectors),
         Role::Measure(plan) => measuring()?.block_on(rounds::measure(&plan)),
     }
 }

@@ -47,6 +47,14 @@ impl Administrator {
         Ok(Self { connection: Connection::open(address).await?, token: token.to_owned() })
     }
 
+    /// Reads one series of the node's metrics.
+    pub(crate) async fn metric(&mut self, series: &str) -> Result<f64> {
+        self.connection.exchange(&request("GET", "/metrics", &self.token, "")).await?;
+        let text = String::from_utf8_lossy(self.connection.body());
+        let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
+        value.with_context(|| format!("there is no metric {series}"))
+    }
+
     /// Sends a request and takes the answer apart.
     pub(crate) async fn call(&mut self, method: &str, path: &str, body: &Value) -> Result<Value> {
         let body = if body.is_null() { String::new() } else { body.to_string() };
@@ -96,7 +104,7 @@ pub(crate) async fn start_alone(
     binary: &Path,
     folder: &Path,
     upstream: SocketAddr,
-) -> Result<Target> {
+) -> Result<Cluster> {
     fs::create_dir_all(folder)?;
     let (client, admin) = (free_address()?, free_address()?);
     let (file, data, log) = (folder.join("node.toml"), folder.join("data"), folder.join("node.log"));
@@ -114,8 +122,9 @@ pub(crate) async fn start_alone(
     };
     poll("a ledger session", has_session).await?;
     let token = fs::read_to_string(data.join("admin-token"))?;
-    let key = set_up(&mut Administrator::open(admin, token.trim()).await?, upstream).await?;
-    Ok(Target { name, addresses: vec![client], key, process })
+    let mut leader = Administrator::open(admin, token.trim()).await?;
+    let key = set_up(&mut leader, upstream).await?;
+    Ok(Cluster { target: Target { name, addresses: vec![client], key, process }, leader })
 }
 
 fn address(url: &str) -> Result<SocketAddr> {

@@ -3,6 +3,7 @@
 use crate::admission;
 use crate::agreement::{self, Scheduling};
 use crate::arguments::Plan;
+use crate::content;
 use crate::http::request;
 use crate::load::{self, Found};
 use crate::machine;
@@ -59,6 +60,10 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
         println!("{}", records::measure(plan, binary, upstream).await?);
         return Ok(());
     }
+    if let Some(binary) = plan.quorate.as_deref().filter(|_| plan.only == "content") {
+        println!("{}", content::measure(plan, binary, upstream).await?);
+        return Ok(());
+    }
     let binaries = [(BASELINE, &plan.baseline), (ONE_NODE, &plan.quorate)];
     let binaries: Vec<_> =
         binaries.into_iter().filter_map(|(name, path)| Some((name, path.as_deref()?))).collect();
@@ -85,6 +90,7 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
         report::write(&Report { machine, plan, samples, writes: times, admission, agreement, startup });
     if let Some(binary) = plan.quorate.as_deref().filter(|_| plan.only.is_empty()) {
         text += &records::measure(plan, binary, upstream).await?;
+        text += &content::measure(plan, binary, upstream).await?;
     }
     match &plan.report {
         Some(path) => fs::write(path, text)?,

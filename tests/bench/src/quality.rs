@@ -1,0 +1,14 @@
+//! The accuracy of the semantic cache and of the `pii` guardrail on labelled public data (`make quality`).
+
+mod personal_data;
+mod semantic_cache;
+
+use anyhow::Result;
+use std::path::Path;
+
+/// Prints the tables of docs/guardrails.md and docs/cache.md.
+pub(crate) fn measure(data: &Path, vectors: &Path) -> Result<()> {
+    println!("{}", personal_data::measure(&data.join("pii/texts.jsonl"))?);
+    println!("{}", semantic_cache::measure(&data.join("banking77/train.csv"), vectors)?);
+    Ok(())
+}
