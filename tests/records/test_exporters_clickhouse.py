@@ -177,3 +177,18 @@ def test_intervals_are_in_utc_and_a_password_alone_is_the_default_users(pytestco
             for interval, first in {"hour": "31T23", "day": "31T00", "week": "25T00", "month": "01T00"}.items():
                 items = node.get("/spend", interval=interval, **query)["items"]
                 assert [item["start"] for item in items] == [f"2024-03-{first}:00:00Z", "2024-04-01T00:00:00Z"]
+
+
+def test_a_table_from_an_earlier_release_gets_the_new_columns(pytestconfig, tmp_path):
+    with ClickHouse(pytestconfig, tmp_path / "server") as clickhouse:
+        with ExportingNode(tmp_path / "node", warehouse=clickhouse.exporter) as node:
+            node.chat()
+            wait_for_rows(clickhouse, "quorate_requests", 1)
+            assert node.process.stop()
+            clickhouse.execute("ALTER TABLE quorate_requests DROP COLUMN saved_nano_usd, DROP COLUMN guardrails")
+            node.start_again()
+
+            node.chat()
+
+            wait_for_rows(clickhouse, "quorate_requests", 2)
+            assert len(same_items(node, "/requests")) == 2 and same_items(node, "/spend", group_by="model")

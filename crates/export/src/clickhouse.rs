@@ -15,6 +15,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use sql::Statement;
 use std::io;
+use std::sync::OnceLock;
 
 const RESULT_BYTES_MAX: usize = 256 << 20;
 const SETTINGS: [(&str, &str); 5] = [
@@ -28,13 +29,20 @@ const SETTINGS: [(&str, &str); 5] = [
     ("prefer_column_name_to_alias", "1"),
 ];
 
-/// A table on a ClickHouse server. It is created if it is missing.
+/// A table on a ClickHouse server. It is created if it is missing, and gets the columns that it lacks.
 #[derive(Clone, Debug)]
 pub struct ClickHouse {
     url: Secret<Url>,
     headers: Secret<HeaderMap>,
     table: String,
     for_queries: HttpClient,
+    has_all_columns: OnceLock<()>,
+}
+
+/// A row of [`sql::describe`].
+#[derive(Deserialize)]
+struct ColumnRow {
+    name: String,
 }
 
 /// A row of [`sql::report`].
@@ -81,6 +89,7 @@ impl ClickHouse {
             headers: Secret::new(headers),
             table,
             for_queries: HttpClient::default(),
+            has_all_columns: OnceLock::new(),
         })
     }
 
@@ -98,6 +107,21 @@ impl ClickHouse {
         }
         let body = data.unwrap_or_else(|| statement.text.into_bytes());
         http.send((Method::POST, url), self.headers.expose().clone(), body, RESULT_BYTES_MAX).await
+    }
+
+    /// Without this, an insert would silently drop the fields that the table lacks.
+    async fn add_missing_columns(&self, http: &HttpClient) -> Result<(), HttpError> {
+        let described = match self.execute(http, sql::describe(&self.table), None).await {
+            Err(HttpError::Status(StatusCode::NOT_FOUND, _)) => return Ok(()),
+            described => described?,
+        };
+        let rows = serde_json::Deserializer::from_slice(&described).into_iter::<ColumnRow>();
+        let existing: Vec<_> = rows.map_while(Result::ok).map(|row| row.name).collect();
+        if let Some(statement) = sql::add_columns(&self.table, &existing) {
+            self.execute(http, statement, None).await?;
+        }
+        self.has_all_columns.get_or_init(|| ());
+        Ok(())
     }
 
     async fn select<T: DeserializeOwned>(&self, statement: Statement) -> Result<Vec<T>, String> {
@@ -136,6 +160,9 @@ impl Sink for ClickHouse {
         _: LogTime,
     ) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
+            if self.has_all_columns.get().is_none() {
+                self.add_missing_columns(http).await.map_err(describe)?;
+            }
             let insert = |data| self.execute(http, sql::insert(&self.table), Some(data));
             let inserted = match insert(payload.body.clone()).await {
                 // The table is created only now, so that a user without that right can use one made beforehand.

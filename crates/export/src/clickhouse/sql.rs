@@ -20,8 +20,8 @@ enum Subject {
     Attempt,
 }
 
-/// Duplicates share the sort key, so the engine merges them, and `FINAL` hides those that it has not merged yet.
-pub(super) fn create_table(table: &str) -> Statement {
+/// Returns the name and the type of each column.
+fn columns() -> Vec<(&'static str, String)> {
     let scalar = |(shape, is_optional): &(ColumnShape, bool)| {
         let name = match shape.kind {
             ColumnKind::Integer => "UInt64",
@@ -33,19 +33,43 @@ pub(super) fn create_table(table: &str) -> Statement {
         if *is_optional { format!("Nullable({name})") } else { name.to_owned() }
     };
     let schema = record_schema();
-    let fields = schema.chunk_by(|(one, _), (other, _)| one.nesting == other.nesting).map(|columns| {
-        let named = join(columns.iter().map(|column| format!("`{}` {}", column.0.name, scalar(column))));
+    let is_one_field = |(one, _): &(ColumnShape, bool), (other, _): &(ColumnShape, bool)| {
+        one.nesting == other.nesting && one.nesting != Nesting::None
+    };
+    let fields = schema.chunk_by(is_one_field).map(|columns| {
+        let types = join(columns.iter().map(scalar));
         match columns[0].0.nesting {
-            Nesting::None => named,
-            Nesting::List(name) => format!("`{name}` Array({})", join(columns.iter().map(scalar))),
-            Nesting::Map(name) => format!("`{name}` Map({})", join(columns.iter().map(scalar))),
-            Nesting::Structs(name) => format!("`{name}` Array(Tuple({named}))"),
+            Nesting::None => (columns[0].0.name, types),
+            Nesting::List(name) => (name, format!("Array({types})")),
+            Nesting::Map(name) => (name, format!("Map({types})")),
+            Nesting::Structs(name) => {
+                let named =
+                    join(columns.iter().map(|column| format!("`{}` {}", column.0.name, scalar(column))));
+                (name, format!("Array(Tuple({named}))"))
+            }
         }
     });
+    fields.collect()
+}
+
+pub(super) fn describe(table: &str) -> Statement {
+    Statement::default().with_text(format!("DESCRIBE TABLE {table} FORMAT JSONEachRow"))
+}
+
+/// Adds what a table from an earlier release lacks. Returns `None` if it lacks nothing.
+pub(super) fn add_columns(table: &str, existing: &[String]) -> Option<Statement> {
+    let missing = columns().into_iter().filter(|(name, _)| existing.iter().all(|it| it != name));
+    let additions = join(missing.map(|(name, kind)| format!("ADD COLUMN IF NOT EXISTS `{name}` {kind}")));
+    (!additions.is_empty())
+        .then(|| Statement::default().with_text(format!("ALTER TABLE {table} {additions}")))
+}
+
+/// Duplicates share the sort key, so the engine merges them, and `FINAL` hides those that it has not merged yet.
+pub(super) fn create_table(table: &str) -> Statement {
     Statement::default().with_text(format!(
         "CREATE TABLE IF NOT EXISTS {table} ({}, INDEX by_request_id request_id TYPE bloom_filter GRANULARITY 1) \
          ENGINE = ReplacingMergeTree PARTITION BY toYYYYMM(ended_at) ORDER BY (ended_at, node, sequence)",
-        join(fields)
+        join(columns().into_iter().map(|(name, kind)| format!("`{name}` {kind}")))
     ))
 }
 
