@@ -37,7 +37,7 @@ impl Detector {
             GuardrailKind::Pii => pii(spec)?,
             GuardrailKind::Secrets => vec![Box::new(secrets::Secrets::new())],
             GuardrailKind::Words => vec![Box::new(words::Words::new(&spec.words)?)],
-            GuardrailKind::Patterns => vec![Box::new(patterns::Patterns::new(&spec.patterns)?)],
+            GuardrailKind::Patterns => patterns::Patterns::scanners(&spec.patterns)?,
             GuardrailKind::Webhook
             | GuardrailKind::Presidio
             | GuardrailKind::OpenAiModeration

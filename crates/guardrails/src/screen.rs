@@ -44,6 +44,8 @@ pub struct Progress {
     /// The end of the text so far. The positions below are within it.
     tail: String,
     sent: usize,
+    /// The length of the field name at its start, which only tells detectors what follows.
+    context: usize,
     /// Where each scanner resumes.
     cursors: Vec<usize>,
     /// The matches that are not replaced yet, each with its rule.
@@ -93,16 +95,25 @@ impl Screen {
     fn scan(&mut self, input: Input<'_>, progress: &mut Progress) -> usize {
         let (mut decided, mut slot) = (input.text.len(), 0);
         for (index, rule) in self.rules.iter().enumerate() {
-            let mut report = |found: Match| {
-                let label = found.label.unwrap_or(&rule.detector.label);
-                self.findings.note(&rule.name, Effect::of(rule.action), Some(label));
-                if rule.action != GuardrailAction::Observe {
-                    progress.matches.push((found, index));
-                }
-            };
             for scanner in &rule.detector.scanners {
-                let cursor =
-                    scanner.scan(input, progress.cursors.get(slot).copied().unwrap_or(0), &mut report);
+                let skipped = if scanner.reads_field_names() { 0 } else { progress.context };
+                let mut report = |Match { range, label }| {
+                    let range = range.start + skipped..range.end + skipped;
+                    if range.start < progress.context {
+                        return;
+                    }
+                    self.findings.note(
+                        &rule.name,
+                        Effect::of(rule.action),
+                        label.or(Some(&rule.detector.label)),
+                    );
+                    if rule.action != GuardrailAction::Observe {
+                        progress.matches.push((Match { range, label }, index));
+                    }
+                };
+                let from = progress.cursors.get(slot).map_or(0, |cursor| cursor - skipped);
+                let cursor = skipped
+                    + scanner.scan(Input { text: &input.text[skipped..], ..input }, from, &mut report);
                 if !input.is_end {
                     progress.cursors.resize(progress.cursors.len().max(slot + 1), 0);
                     progress.cursors[slot] = cursor;
@@ -113,7 +124,7 @@ impl Screen {
                 slot += 1;
             }
         }
-        decided
+        decided.max(progress.sent)
     }
 
     /// Sends the text up to `decided`, or up to the match that reaches beyond it.
@@ -173,7 +184,7 @@ impl Progress {
         let undecided = text.len() - needed;
         let cut = text.floor_char_boundary(needed.saturating_sub(LOOK_BEHIND));
         text.drain(..cut);
-        self.sent -= cut;
+        (self.sent, self.context) = (self.sent - cut, self.context.saturating_sub(cut));
         self.cursors.iter_mut().for_each(|cursor| *cursor -= cut);
         for (Match { range, .. }, _) in &mut self.matches {
             *range = range.start - cut..range.end - cut;
@@ -185,6 +196,11 @@ impl Progress {
 
 impl Filter for Screen {
     type State = Progress;
+
+    fn begin_value(&mut self, name: &str) -> Progress {
+        let tail = ["\"", name, "\": \""].concat();
+        Progress { sent: tail.len(), context: tail.len(), tail, ..Progress::default() }
+    }
 
     fn push(&mut self, progress: &mut Progress, chunk: &str, is_end: bool, out: &mut String) {
         let is_whole = is_end && progress.tail.is_empty();

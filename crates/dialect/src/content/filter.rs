@@ -5,6 +5,14 @@ pub trait Filter {
     /// What the filter remembers about one text. Several texts of a stream can be open at once.
     type State: Default;
 
+    /// Whether a text that looks like JSON, such as a tool's result, is filtered value by value.
+    const DECODES_JSON_TEXTS: bool = true;
+
+    /// Returns the state for the value of a JSON field, whose name may say what the value is.
+    fn begin_value(&mut self, _name: &str) -> Self::State {
+        Self::State::default()
+    }
+
     /// Takes the next chunk of a text, and appends to `out` what can be sent on.
     ///
     /// The filter may hold text back until `is_end` is set. The state is not used after that.
@@ -16,6 +24,7 @@ pub struct WholeTexts<F>(pub F);
 
 impl<F: FnMut(&str, &mut String)> Filter for WholeTexts<F> {
     type State = String;
+    const DECODES_JSON_TEXTS: bool = false;
 
     fn push(&mut self, held: &mut String, chunk: &str, is_end: bool, out: &mut String) {
         if is_end && held.is_empty() {

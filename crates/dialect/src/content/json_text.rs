@@ -1,4 +1,4 @@
-//! Filters the values inside JSON text, such as tool arguments, which may be cut anywhere.
+//! Filters the values inside JSON text, such as tool arguments and results, which may be cut anywhere.
 //!
 //! The filter sees strings decoded, so no escape hides a match, and its output is escaped again.
 
@@ -6,13 +6,27 @@ use super::filter::Filter;
 use std::borrow::Cow;
 use std::mem;
 
-/// The state of one JSON text.
+/// A longer string is not taken for the name of a field.
+const NAME_BYTES_MAX: usize = 64;
+/// A text must show within this many bytes that it is JSON.
+const START_BYTES_MAX: usize = 256;
+
+/// The state of one text. The default is for tool arguments.
 #[derive(Default)]
 pub(super) struct JsonText<S> {
     position: Position,
-    /// An incomplete escape, or a number that may go on.
+    /// Whether the text may be prose or code that only begins like JSON. Then it is plain from its first mistake on.
+    is_guessed: bool,
+    depth: usize,
+    /// An incomplete escape, a number that may go on, or a start that is not decided.
     pending: String,
     string: S,
+    /// The last string, or `None` if it is too long for a name.
+    name: Option<String>,
+    /// Whether a colon has followed it, so that the next string or token is its value.
+    is_value_next: bool,
+    /// Whether the filter has changed or held back anything.
+    pub(super) is_changed: bool,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -31,6 +45,12 @@ impl<S: Default> JsonText<S> {
         Self { position: Position::BetweenStrings, ..Self::default() }
     }
 
+    /// Starts a text that may be anything.
+    pub(super) fn of_text<F: Filter>() -> Self {
+        let position = if F::DECODES_JSON_TEXTS { Position::Start } else { Position::NotJson };
+        Self { position, is_guessed: true, ..Self::default() }
+    }
+
     pub(super) fn push(
         &mut self,
         filter: &mut impl Filter<State = S>,
@@ -45,10 +65,16 @@ impl<S: Default> JsonText<S> {
         let mut rest = Some(&*input);
         while let Some(text) = rest {
             rest = match self.position {
+                Position::Start if self.is_guessed => self.guess(text, is_end),
                 Position::Start => self.start(text, out),
                 Position::BetweenStrings => self.token(filter, text, is_end, out),
                 Position::InString => self.string(filter, text, is_end, out),
-                Position::NotJson => return filter.push(&mut self.string, text, is_end, out),
+                Position::NotJson => {
+                    let length = out.len();
+                    filter.push(&mut self.string, text, is_end, out);
+                    self.is_changed |= out[length..] != *text;
+                    None
+                }
             };
         }
     }
@@ -61,6 +87,20 @@ impl<S: Default> JsonText<S> {
         Some(trimmed)
     }
 
+    /// Takes opening brackets and then a quote for JSON. A link or a placeholder begins otherwise.
+    fn guess<'a>(&mut self, text: &'a str, is_end: bool) -> Option<&'a str> {
+        let head = &text.as_bytes()[..text.len().min(START_BYTES_MAX)];
+        let first = head.iter().position(|byte| !b"{[ \t\r\n".contains(byte));
+        if first.is_none() && !is_end && head.len() < START_BYTES_MAX {
+            text.clone_into(&mut self.pending);
+            return None;
+        }
+        let is_json = first.is_some_and(|at| head[at] == b'"' && !head[..at].trim_ascii().is_empty());
+        (self.position, self.string) =
+            (if is_json { Position::BetweenStrings } else { Position::NotJson }, S::default());
+        Some(text)
+    }
+
     /// Filters a number or another bare token, and copies the delimiter after it.
     fn token<'a>(
         &mut self,
@@ -69,29 +109,50 @@ impl<S: Default> JsonText<S> {
         is_end: bool,
         out: &mut String,
     ) -> Option<&'a str> {
-        let end = text.bytes().position(|byte| b"{}[],:\"".contains(&byte));
+        let (space, text) = text.split_at(text.len() - text.trim_ascii_start().len());
+        out.push_str(space);
+        let end = text.bytes().position(|byte| byte.is_ascii_whitespace() || b"{}[],:\"".contains(&byte));
         if end.is_none() && !is_end {
             text.clone_into(&mut self.pending);
             return None;
         }
-        let (padded, rest) = text.split_at(end.unwrap_or(text.len()));
-        let (token, mut filtered) = (padded.trim(), String::new());
-        let is_content = !matches!(token, "" | "true" | "false" | "null");
-        if is_content {
-            filter.push(&mut S::default(), token, true, &mut filtered);
-        }
-        // A number that is replaced becomes a string.
-        out.push_str(&if is_content && filtered != token {
-            encode(&filtered).into()
+        let (token, rest) = text.split_at(end.unwrap_or(text.len()));
+        if matches!(token, "" | "true" | "false" | "null") {
+            out.push_str(token);
+        } else if self.is_guessed && token.parse::<f64>().is_err() {
+            (self.position, self.string) = (Position::NotJson, S::default());
+            return Some(text);
         } else {
-            Cow::from(padded)
-        });
+            let (mut state, mut filtered) = (self.next_state(filter), String::new());
+            filter.push(&mut state, token, true, &mut filtered);
+            self.is_changed |= filtered != token;
+            // A number that is replaced becomes a string.
+            out.push_str(&if filtered == token { filtered } else { encode(&filtered) });
+        }
         let (delimiter, rest) = rest.split_at_checked(1)?;
         out.push_str(delimiter);
-        if delimiter == "\"" {
-            self.position = Position::InString;
+        match delimiter {
+            "\"" => {
+                self.string = self.next_state(filter);
+                (self.position, self.name) = (Position::InString, Some(String::new()));
+            }
+            "{" | "[" => self.depth += 1,
+            // Prose may follow, or the next line of JSON.
+            "}" | "]" if self.is_guessed && self.depth <= 1 => {
+                (self.position, self.depth) = (Position::Start, 0);
+            }
+            "}" | "]" => self.depth = self.depth.saturating_sub(1),
+            _ => {}
         }
+        self.is_value_next = delimiter == ":";
         Some(rest)
+    }
+
+    fn next_state(&self, filter: &mut impl Filter<State = S>) -> S {
+        self.name
+            .as_deref()
+            .filter(|_| self.is_value_next)
+            .map_or_else(S::default, |name| filter.begin_value(name))
     }
 
     fn string<'a>(
@@ -101,16 +162,21 @@ impl<S: Default> JsonText<S> {
         is_end: bool,
         out: &mut String,
     ) -> Option<&'a str> {
-        let ((decoded, rest), mut filtered) = (unescape(text, is_end), String::new());
-        let after = rest.strip_prefix('"');
-        filter.push(&mut self.string, &decoded, is_end || after.is_some(), &mut filtered);
-        let encoded = encode(&filtered);
+        let ((decoded, rest), mut filtered) = (unescape(text, is_end, self.is_guessed), String::new());
+        let is_over = rest.starts_with(['"', '\n']);
+        filter.push(&mut self.string, &decoded, is_end || is_over, &mut filtered);
+        self.is_changed |= filtered != decoded;
+        let name = self.name.take().filter(|name| name.len() + decoded.len() <= NAME_BYTES_MAX);
+        self.name = name.map(|name| name + &decoded);
+        let (encoded, after) = (encode(&filtered), rest.strip_prefix('"'));
         out.push_str(&encoded[1..encoded.len() - usize::from(after.is_none())]);
         match after {
-            Some(_) => (self.position, self.string) = (Position::BetweenStrings, S::default()),
+            Some(_) => self.position = Position::BetweenStrings,
+            // No JSON string has a line break.
+            None if is_over => (self.position, self.string) = (Position::NotJson, S::default()),
             None => rest.clone_into(&mut self.pending),
         }
-        after
+        is_over.then_some(after.unwrap_or(rest))
     }
 }
 
@@ -121,15 +187,16 @@ pub(super) fn encode(text: &str) -> String {
 
 /// Decodes a JSON string with its quotes. Unlike a strict parser, it replaces lone surrogates.
 pub(super) fn decode(string: &str) -> Cow<'_, str> {
-    unescape(string.strip_prefix('"').unwrap_or(string), true).0
+    unescape(string.strip_prefix('"').unwrap_or(string), true, false).0
 }
 
-/// Decodes the inside of a string. The rest begins at the closing quote, or at an escape that may be incomplete.
-fn unescape(mut text: &str, is_end: bool) -> (Cow<'_, str>, &str) {
-    let mut decoded = String::new();
+/// Decodes the inside of a string. The rest begins at the closing quote, at the end of the line if that ends it, or at an
+/// escape that may be incomplete.
+fn unescape(mut text: &str, is_end: bool, ends_with_line: bool) -> (Cow<'_, str>, &str) {
+    let (mut decoded, stop) = (String::new(), if ends_with_line { b'\n' } else { b'"' });
     loop {
         let (plain, rest) =
-            text.split_at(memchr::memchr2(b'"', b'\\', text.as_bytes()).unwrap_or(text.len()));
+            text.split_at(memchr::memchr3(b'"', b'\\', stop, text.as_bytes()).unwrap_or(text.len()));
         let escape = rest.starts_with('\\').then(|| read_escape(rest, is_end)).flatten();
         if escape.is_none() && decoded.is_empty() {
             return (plain.into(), rest);

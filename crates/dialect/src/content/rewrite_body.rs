@@ -39,13 +39,15 @@ pub(super) fn edit<F: Filter>(
 ) -> Option<Edit<'static>> {
     let text = if form == Form::Data { value.raw().into() } else { decode(value.raw()) };
     let mut out = String::with_capacity(text.len());
-    match form {
-        Form::Text => filter.push(&mut F::State::default(), &text, true, &mut out),
-        Form::Arguments => JsonText::default().push(filter, &text, true, &mut out),
-        Form::Data => JsonText::of_value().push(filter, &text, true, &mut out),
-    }
-    (out != text)
-        .then(|| (value.span(body), Insert::Owned(if form == Form::Data { out } else { encode(&out) })))
+    let mut json = match form {
+        Form::Text => JsonText::of_text::<F>(),
+        Form::Arguments => JsonText::default(),
+        Form::Data => JsonText::of_value(),
+    };
+    json.push(filter, &text, true, &mut out);
+    // A text without a finding keeps the spelling of its escapes.
+    let is_edited = if form == Form::Text { json.is_changed } else { out != text };
+    is_edited.then(|| (value.span(body), Insert::Owned(if form == Form::Data { out } else { encode(&out) })))
 }
 
 /// Returns whether a request gives its input as token ids, which only the model's tokenizer can read.
@@ -102,7 +104,7 @@ mod tests {
         check(&json!({"model": "not", "user": "not", "messages": [
             {"role": "user", "content": [{"text": "yes"}, {"image_url": {"url": "not"}}]},
             {"tool_calls": [call]}, {"tool_call_id": "not", "content": "yes"},
-        ], "tools": [{"function": {"name": "not", "description": "yes", "parameters": {"enum": ["not"]}}}]}));
+        ], "tools": [{"function": {"name": "not", "description": "yes", "parameters": {"enum": ["yes"]}}}]}));
         check(&json!({"system": [{"text": "yes"}], "messages": [{"content": [
             {"type": "tool_use", "input": {"id": "yes", "yes": ["yes"]}},
             {"type": "tool_result", "content": [{"text": "yes"}, {"source": {"type": "base64", "data": "not"}}]},

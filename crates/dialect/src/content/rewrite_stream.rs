@@ -30,7 +30,6 @@ pub struct StreamRewriter<S> {
 struct OpenText<S> {
     id: TextId,
     template: (String, String),
-    plain: S,
     json: JsonText<S>,
 }
 
@@ -45,11 +44,7 @@ struct Field<'a> {
 impl<S: Default> OpenText<S> {
     fn push(&mut self, filter: &mut impl Filter<State = S>, chunk: &str, is_end: bool) -> String {
         let mut out = String::new();
-        if self.id.is_json {
-            self.json.push(filter, chunk, is_end, &mut out);
-        } else {
-            filter.push(&mut self.plain, chunk, is_end, &mut out);
-        }
+        self.json.push(filter, chunk, is_end, &mut out);
         out
     }
 }
@@ -113,10 +108,10 @@ impl<S: Default> StreamRewriter<S> {
         out.into()
     }
 
-    fn rewrite_event(&mut self, filter: &mut impl Filter<State = S>, block: &[u8], out: &mut Vec<u8>) {
+    fn rewrite_event<F: Filter<State = S>>(&mut self, filter: &mut F, block: &[u8], out: &mut Vec<u8>) {
         let Some(data) = Event::read(block).data else { return out.extend_from_slice(block) };
         let Some(event) = parse(&data) else { return self.rewrite_other(filter, block, &data, out) };
-        let (fields, ended) = (self.fields_of(event), ended_by(self.api, event));
+        let (fields, ended) = (self.fields_of::<F>(event), ended_by(self.api, event));
         let is_continued = |id: &TextId, fields: &[Field<'_>]| {
             fields.iter().any(|field| field.continues.as_ref() == Some(id) && field.value.raw() != r#""""#)
         };
@@ -172,13 +167,14 @@ impl<S: Default> StreamRewriter<S> {
     }
 
     /// Lists the text fields of an event, and opens the texts that they begin.
-    fn fields_of<'a>(&mut self, event: Node<'a>) -> Vec<Field<'a>> {
+    fn fields_of<'a, F: Filter>(&mut self, event: Node<'a>) -> Vec<Field<'a>> {
         let mut fields = Vec::new();
         walk_response(event, |path, value, form| {
             let continues = text_of(self.api, path, form);
             if let Some(id) = continues.clone().filter(|id| self.open.iter().all(|text| text.id != *id)) {
                 let template = template(self.api, path);
-                self.open.push(OpenText { id, template, plain: S::default(), json: JsonText::default() });
+                let json = if id.is_json { JsonText::default() } else { JsonText::of_text::<F>() };
+                self.open.push(OpenText { id, template, json });
             }
             fields.push(Field { value, form, choice: choice_of(path), continues });
         });

@@ -7,13 +7,16 @@ use crate::wire::json_scan::borrowed_value::Node;
 use std::borrow::Cow;
 
 /// The top-level fields that hold the content of a request, in any client API.
-const REQUEST_FIELDS: [&str; 14] = [
+const REQUEST_FIELDS: [&str; 19] = [
     "content",
     "contents",
     "documents",
+    "embedContentConfig",
+    "embed_content_config",
     "input",
     "instructions",
     "messages",
+    "negative_prompt",
     "prediction",
     "prompt",
     "query",
@@ -22,9 +25,24 @@ const REQUEST_FIELDS: [&str; 14] = [
     "system",
     "systemInstruction",
     "system_instruction",
+    "texts",
+    "title",
 ];
-/// The same for a response or a stream event.
-const RESPONSE_FIELDS: [&str; 16] = [
+/// The top-level fields of a request that hold tool definitions or JSON schemas.
+const WITH_SCHEMAS: [&str; 8] = [
+    "functions",
+    "generationConfig",
+    "generation_config",
+    "output_config",
+    "output_format",
+    "response_format",
+    "text",
+    "tools",
+];
+/// The keywords of a schema whose values the model may repeat.
+const SCHEMA_VALUES: [&str; 4] = ["const", "default", "enum", "examples"];
+/// The top-level fields that hold the content of a response or a stream event. The `instructions` that it may repeat are the client's own.
+const RESPONSE_FIELDS: [&str; 15] = [
     "annotation",
     "arguments",
     "candidates",
@@ -34,7 +52,6 @@ const RESPONSE_FIELDS: [&str; 16] = [
     "content_block",
     "delta",
     "input",
-    "instructions",
     "item",
     "output",
     "output_text",
@@ -117,7 +134,7 @@ pub(super) fn walk_request<'a>(body: Node<'a>, visit: impl FnMut(&[Step<'a>], No
     for (name, value) in body.fields() {
         if REQUEST_FIELDS.contains(&&*name) {
             walker.field(Step { object: body, position: None, name }, value);
-        } else if name == "tools" || name == "functions" {
+        } else if WITH_SCHEMAS.contains(&&*name) {
             walker.descriptions(value, 0);
         }
     }
@@ -183,7 +200,8 @@ impl<'a, V: FnMut(&[Step<'a>], Node<'a>, Form)> Walker<'a, V> {
         }
     }
 
-    /// Visits the descriptions in tool definitions. The rest is schemas, and the credentials of MCP servers.
+    /// Visits the descriptions and values in tool definitions and schemas. The rest is structure, and the credentials
+    /// of MCP servers.
     fn descriptions(&mut self, value: Node<'a>, depth: usize) {
         if depth > DEPTH_MAX {
             return (self.visit)(&[], value, Form::Data);
@@ -194,6 +212,8 @@ impl<'a, V: FnMut(&[Step<'a>], Node<'a>, Form)> Walker<'a, V> {
         for (name, field) in value.fields() {
             if name == "description" && is_string(field) {
                 (self.visit)(&[], field, Form::Text);
+            } else if SCHEMA_VALUES.contains(&&*name) && (is_string(field) || field.is_list()) {
+                (self.visit)(&[], field, Form::Data);
             } else {
                 self.descriptions(field, depth + 1);
             }

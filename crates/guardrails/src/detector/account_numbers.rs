@@ -18,7 +18,7 @@ pub(super) fn card(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
     if is_fraction || !(is_grouped || end - at >= 12) {
         return Ok(None);
     }
-    let (separator, mut longest) = (input.byte(end)?, None);
+    let (mut separator, mut longest) = (None, None);
     // The longest valid number wins, so a security code after it is no obstacle.
     loop {
         let digits =
@@ -34,12 +34,11 @@ pub(super) fn card(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
         if !goes_on && !ends_id && is_issued(prefix, count) && passes_luhn(digits()) {
             longest = Some(end);
         }
-        if !is_grouped || next != separator || !matches!(next, b' ' | b'-') {
-            return Ok(longest);
-        }
-        let group_end = input.run(end + 1, 7, |byte| byte.is_ascii_digit())?;
+        let is_same = |(kind, _): &(u8, usize)| is_grouped && *separator.get_or_insert(*kind) == *kind;
+        let Some((_, start)) = input.separator(end)?.filter(is_same) else { return Ok(longest) };
+        let group_end = input.run(start, 7, |byte| byte.is_ascii_digit())?;
         let length_min = if count < 12 { 4 } else { 1 };
-        if !(length_min..=6).contains(&(group_end - end - 1)) {
+        if !(length_min..=6).contains(&(group_end - start)) {
             return Ok(longest);
         }
         end = group_end;
@@ -86,7 +85,7 @@ pub(super) fn iban(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
     };
     let mut end = at + 4;
     for _ in 4..(tens - b'0') * 10 + (ones - b'0') {
-        end += usize::from(matches!(input.byte(end)?, b' ' | b'-'));
+        end = input.separator(end)?.map_or(end, |(_, next)| next);
         if !input.byte(end)?.is_ascii_alphanumeric() {
             return Ok(None);
         }

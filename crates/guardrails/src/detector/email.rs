@@ -36,7 +36,8 @@ impl Finder for Email {
             return Ok(None);
         }
         let sign = letters(input, at, LOCAL_BYTES_MAX, is_local_punctuation)?;
-        if input.byte(sign)? != b'@' {
+        // `git@github.com` is the start of a repository's address.
+        if input.byte(sign)? != b'@' || &input.text[at..sign] == "git" {
             return Ok(None);
         }
         let end = letters(input, sign + 1, DOMAIN_BYTES_MAX, |byte| matches!(byte, b'.' | b'-'))?;

@@ -20,18 +20,27 @@ pub(super) struct Patterns {
 }
 
 impl Patterns {
-    pub(super) fn new(patterns: &[String]) -> Result<Self, String> {
+    /// Returns one scanner for the patterns of bounded length, and one for each of the others. Together, a pattern
+    /// such as `.*x` would read the rest of the line again after each match of another.
+    pub(super) fn scanners(patterns: &[String]) -> Result<Vec<Box<dyn Scan>>, String> {
         let at = |index: usize| move |problem| format!("patterns[{index}]: {problem}");
         let parsed = patterns.iter().enumerate().map(|(index, pattern)| parse(pattern).map_err(at(index)));
         let trees: Vec<_> = parsed.collect::<Result<_, _>>()?;
-        Self::compile(&trees).ok_or_else(|| {
+        let too_large = || {
             let culprit = trees.iter().position(|tree| Self::compile(std::slice::from_ref(tree)).is_none());
             let problem = format!(
                 "too large when compiled (over {COMPILED_BYTES_MAX} bytes): lower the repetition counts, or write \
                  [A-Za-z0-9_] for \\w"
             );
-            culprit.map_or_else(|| format!("patterns: together {problem}"), |index| at(index)(problem.clone()))
-        })
+            culprit
+                .map_or_else(|| format!("patterns: together {problem}"), |index| at(index)(problem.clone()))
+        };
+        // The limit is for all of them together.
+        Self::compile(&trees).ok_or_else(too_large)?;
+        let (bounded, unbounded): (Vec<_>, Vec<_>) =
+            trees.iter().cloned().partition(|tree| tree.properties().maximum_len().is_some());
+        let groups = unbounded.chunks(1).chain((!bounded.is_empty()).then_some(&bounded[..]));
+        groups.map(|group| Ok(Box::new(Self::compile(group).ok_or_else(too_large)?) as _)).collect()
     }
 
     fn compile(trees: &[Hir]) -> Option<Self> {
@@ -138,5 +147,10 @@ impl Scan for Patterns {
             }
         }
         undecided
+    }
+
+    /// `^` means the start of the value.
+    fn reads_field_names(&self) -> bool {
+        false
     }
 }

@@ -36,12 +36,10 @@ pub(super) fn phone(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
             longest = end_of_number(input, end)?.or(longest);
         }
         position = end + usize::from(is_bracketed);
-        match input.byte(position)? {
-            separator @ (b' ' | b'-' | b'.') => {
-                shape.n_dots += usize::from(separator == b'.');
-                position += 1;
-            }
-            separator if separator == b'(' || is_bracketed => {}
+        match (input.byte(position)?, input.separator(position)?) {
+            (_, Some((_, next))) => position = next,
+            (b'.', None) => (shape.n_dots, position) = (shape.n_dots + 1, position + 1),
+            (next, None) if next == b'(' || is_bracketed => {}
             _ => break,
         }
     }

@@ -29,6 +29,11 @@ pub(crate) struct Match {
 pub(crate) trait Scan: Send + Sync {
     /// Reports the matches from `from` on that no further text can change, and returns the position at which to resume.
     fn scan(&self, input: Input<'_>, from: usize, report: &mut dyn FnMut(Match)) -> usize;
+
+    /// Returns whether the text of a JSON value may begin with its field's name.
+    fn reads_field_names(&self) -> bool {
+        true
+    }
 }
 
 /// A scanner that tests single positions.
@@ -107,6 +112,19 @@ impl Input<'_> {
             end += 1;
         }
         Ok(end)
+    }
+
+    /// Reads a hyphen, or one or two spaces, also in the forms that text from web pages and word processors has.
+    /// Returns the ASCII form and the end.
+    pub(super) fn separator(self, at: usize) -> Decided<Option<(u8, usize)>> {
+        let is_space = |it: char| matches!(it, ' ' | '\u{a0}' | '\u{2007}' | '\u{2009}' | '\u{202f}');
+        let first = self.char(at)?;
+        let end = at + first.len_utf8();
+        if !is_space(first) {
+            return Ok(matches!(first, '-' | '\u{2010}'..='\u{2013}').then_some((b'-', end)));
+        }
+        let second = self.char(end)?;
+        Ok(Some((b' ', if is_space(second) { end + second.len_utf8() } else { end })))
     }
 
     pub(super) fn starts_with(self, at: usize, prefix: &str) -> Decided<bool> {

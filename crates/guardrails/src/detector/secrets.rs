@@ -130,10 +130,14 @@ impl Body {
                 if input.byte(colon)? != b':' {
                     return Ok(None);
                 }
-                let end = input.run(colon + 1, 256, is_part)?;
+                // A password may itself have an `@`. A comma begins the next address of a list.
+                let first_sign = input.run(colon + 1, 256, is_part)?;
+                let rest =
+                    input.run(first_sign, 256, |byte| byte == b'@' || (is_part(byte) && byte != b','))?;
+                let end = first_sign + input.text[first_sign..rest].rfind('@').unwrap_or(0);
                 // `${PASSWORD}` and `{password}` only refer to one.
                 let is_value = end > colon + 1 && !matches!(input.byte(colon + 1)?, b'$' | b'{');
-                (is_value && input.byte(end)? == b'@').then_some(colon + 1..end)
+                (is_value && input.byte(first_sign)? == b'@').then_some(colon + 1..end)
             }
         })
     }

@@ -6,8 +6,11 @@ use std::ops::Range;
 
 /// Up to this many bytes of words, a DFA is worth its memory.
 const DFA_BYTES_MAX: usize = 32 << 10;
+/// A space in a phrase stands for up to this many spaces and line breaks.
+const GAP_MAX: usize = 16;
 
 pub(super) struct Words {
+    /// Finds the first word of each phrase.
     searcher: AhoCorasick,
     /// Sorted, and in ASCII lower case.
     spellings: Vec<String>,
@@ -15,8 +18,11 @@ pub(super) struct Words {
 
 impl Words {
     pub(super) fn new(words: &[String]) -> Result<Self, String> {
-        let words = words.iter().map(|word| word.trim_start_matches('\u{feff}').trim());
-        let mut spellings: Vec<_> = words.filter(|word| !word.is_empty()).flat_map(spellings).collect();
+        let words = words
+            .iter()
+            .map(|word| word.trim_start_matches('\u{feff}').split_whitespace().collect::<Vec<_>>().join(" "));
+        let mut spellings: Vec<_> =
+            words.filter(|word| !word.is_empty()).flat_map(|word| spellings(&word)).collect();
         spellings.sort_unstable();
         spellings.dedup();
         let is_small = spellings.iter().map(String::len).sum::<usize>() <= DFA_BYTES_MAX;
@@ -24,7 +30,7 @@ impl Words {
             .match_kind(MatchKind::LeftmostFirst)
             .ascii_case_insensitive(true)
             .kind(is_small.then_some(AhoCorasickKind::DFA))
-            .build(&spellings);
+            .build(spellings.iter().filter_map(|phrase| phrase.split(' ').next()));
         Ok(Self { searcher: searcher.map_err(|error| format!("words: {error}"))?, spellings })
     }
 }
@@ -54,24 +60,35 @@ impl Finder for Words {
         if is_spaced_letter(input.char(at)?) && is_spaced_letter(input.char_before(at)) {
             return Ok(None);
         }
-        let (mut left, mut longest) = (&self.spellings[..], None);
-        // All that are left start with the text's first `length` bytes, and the shortest comes first.
+        let (mut left, mut longest, mut end) = (&self.spellings[..], None, at);
+        // All that are left start with the `length` bytes that the text has up to `end`, and the shortest comes first.
         for length in 0.. {
             if let Some(word) = left.first().filter(|word| word.len() == length) {
-                let is_cut = word.ends_with(is_spaced_letter) && is_spaced_letter(input.char(at + length)?);
-                longest = (!is_cut).then_some(at..at + length).or(longest);
+                let is_cut = word.ends_with(is_spaced_letter) && is_spaced_letter(input.char(end)?);
+                longest = (!is_cut).then_some(at..end).or(longest);
                 left = &left[1..];
             }
-            if left.is_empty() {
+            if left.is_empty() || (input.is_end && end == input.text.len()) {
                 break;
             }
-            let byte = input.byte(at + length)?.to_ascii_lowercase();
-            if at + length == input.text.len() {
-                break;
-            }
+            let byte;
+            (byte, end) = next_byte(input, end)?;
             left = &left[left.partition_point(|word| word.as_bytes()[length] < byte)..];
             left = &left[..left.partition_point(|word| word.as_bytes()[length] == byte)];
         }
         Ok(longest.map(|range| Match { range, label: None }))
     }
+}
+
+/// Returns a byte in lower case, or one space for a gap between words, and the position after it.
+fn next_byte(input: Input<'_>, at: usize) -> Decided<(u8, usize)> {
+    let mut end = at;
+    for _ in 0..GAP_MAX {
+        let character = input.char(end)?;
+        if !character.is_whitespace() {
+            break;
+        }
+        end += character.len_utf8();
+    }
+    Ok(if end > at { (b' ', end) } else { (input.byte(at)?.to_ascii_lowercase(), at + 1) })
 }

@@ -25,6 +25,8 @@ fn personal_data_is_masked_as_people_write_it() {
         json!({"kind": "pii"}),
         &[
             "<CARD 4111111111111111>, <CARD 4111 1111 1111 1111> 12/29, <CARD 3782-822463-10005>.",
+            "<CARD 4111\u{a0}1111\u{202f}1111  1111>, <IBAN DE89\u{a0}3704\u{a0}0044\u{a0}0532\u{a0}0130\u{a0}00>",
+            "<PHONE +33\u{a0}6\u{a0}12\u{a0}34\u{a0}56\u{a0}78>, <PHONE 415\u{2011}555\u{2011}2671>",
             "<CARD 5555 5555 5555 4444> 737 and card_<CARD 4222222222222>",
             "<IBAN DE89 3704 0044 0532 0130 00> is not <IBAN gb82west12345698765432>.",
             "Ask <EMAIL a.o'brien+x@mail.example.co.uk>. Or <EMAIL josé@bücher.example>, '<EMAIL b@c.de>'",
@@ -43,7 +45,7 @@ fn numbers_and_code_that_only_look_similar_are_left_alone() {
         &[
             "4111111111111112 0.4111111111111111 4111111111111111.5 1735689600000 41111111111111110000",
             "DE89370400440532013001 123e4567-e89b-12d3-a456-675984103431 2019 2020 2021 2022",
-            "icon@2x.png lodash@4.17.21 @decorator user@localhost",
+            "icon@2x.png lodash@4.17.21 @decorator user@localhost git@github.com:a/b",
             "127.0.0.1 0.0.0.0 1.2.3.4.5 v1.2.3.4 300.1.1.1 x[1::2] Face::add 12:30:45",
             "2024-01-15 10:30, 01.02.2024 10:30, +2024-01-15, 3.14159265, +1.23456789, 1 000 000, 054-28-6917",
             "f(12345678) call_12345678 id 1234567890",
@@ -68,6 +70,7 @@ fn secrets_are_masked() {
         format!("Bearer <JWT eyJ{0}.eyJ{0}.{0}>.", random(20)),
         format!("<PRIVATE_KEY {}\n 2→{}\n{}> done", pem("BEGIN"), random(64), pem("END")),
         format!("<PRIVATE_KEY {}\n{}>… (cut)", pem("BEGIN"), random(64)),
+        "postgres://u:<PASSWORD p@ss>@db/x".to_owned(),
         "postgres://app:<PASSWORD s3:cret>@db/x, https://host:8080/a@b, redis://:${PASSWORD}@host".to_owned(),
         format!("sk-learn-is-a-library-for-python, task-{}, if line == '{}':", random(30), pem("BEGIN")),
     ];
@@ -144,5 +147,63 @@ fn word_boundaries_of_a_pattern_know_all_letters_after_any_number_of_near_matche
         let near = "écat Ärgernis ".repeat(n_near_matches);
         let masked = filtered(&mut screen(&rules), &format!("{near}Ärger, cat"));
         assert_eq!(masked, format!("{near}[REDACTED], [REDACTED]"));
+    }
+}
+
+#[test]
+fn a_field_name_says_what_its_value_is() {
+    let rules = [
+        json!({ "kind": "pii" }),
+        json!({ "kind": "secrets" }),
+        json!({ "kind": "patterns", "patterns": [r"^\d{4}$"] }),
+    ];
+    let body = |secret: &str, phone: Value, pin: &str| {
+        let input = json!({ "SecretAccessKey": secret, "order": "5551234567", "phone": phone, "pin": pin });
+        json!({ "messages": [{ "content": [{ "type": "tool_use", "input": input }] }] }).to_string()
+    };
+    for phone in [json!("5551234567"), json!(5_551_234_567_u64)] {
+        let sent = body("wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY", phone, "1234");
+        let masked =
+            quorate_dialect::content::rewrite_request(&sent.into(), &mut screen(&rules.clone().map(rule)));
+        assert_eq!(masked, body("[AWS_KEY]", json!("[PHONE]"), "[REDACTED]"));
+    }
+}
+
+#[test]
+fn the_texts_of_schemas_and_of_rerank_embedding_and_image_requests_are_screened() {
+    let body = |it: &str| json!({ "texts": [it], "title": it, "embedContentConfig": { "title": it }, "negative_prompt": it, "tools": [{ "parameters": { "enum": [it], "default": it } }], "response_format": { "description": it } });
+    let mut screen = screen(&[rule(json!({ "kind": "pii" }))]);
+    let masked =
+        quorate_dialect::content::rewrite_request(&body("a@example.com").to_string().into(), &mut screen);
+    assert_eq!(masked, body("[EMAIL]").to_string());
+}
+
+#[test]
+fn a_phrase_is_found_across_any_space_and_line_break() {
+    let case = "<REDACTED project\r\n  falcon>, <REDACTED Project\u{a0}Falcon>; project, falcon; project ";
+    check(json!({ "kind": "words", "words": ["Project  Falcon"] }), &[case]);
+}
+
+#[test]
+fn a_text_that_is_json_is_screened_decoded_and_stays_json() {
+    let masked = |text: &str| {
+        let body = json!({ "messages": [{ "role": "tool", "content": text }] }).to_string();
+        let mut screen = screen(&[rule(json!({ "kind": "pii" }))]);
+        let body = quorate_dialect::content::rewrite_request(&body.into(), &mut screen);
+        serde_json::from_slice::<Value>(&body).unwrap()["messages"][0]["content"].take()
+    };
+    for (text, expected) in [
+        (r#"["\u53f74111111111111111", "jos\u00e9@example.com"]"#, r#"["号[CARD]", "[EMAIL]"]"#),
+        (
+            r#"{"from": "\u003ca@b.de\u003e", "n": 4111111111111111} or a@b.de"#,
+            r#"{"from": "<[EMAIL]>", "n": "[CARD]"} or [EMAIL]"#,
+        ),
+        ("{\"a\": 1}\n{\"b\": \"\\u0061@b.de\"}", "{\"a\": 1}\n{\"b\": \"[EMAIL]\"}"),
+        (r#"{"a": "caf\u00e9"}"#, r#"{"a": "caf\u00e9"}"#),
+        ("{\"a\": user, // 2001:db8::1 \"x\n}", "{\"a\": user, // [IP] \"x\n}"),
+        ("[\"cut\nhere a@b.de", "[\"cut\nhere [EMAIL]"),
+        ("[a@b.de](x) {", "[[EMAIL]](x) {"),
+    ] {
+        assert_eq!(masked(text), expected);
     }
 }

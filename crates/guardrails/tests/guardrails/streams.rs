@@ -16,7 +16,7 @@ const APIS: [ClientApi; 5] = [
     ClientApi::Gemini,
 ];
 /// Matches, near matches, and what decides between them.
-const PIECES: [&str; 44] = [
+const PIECES: [&str; 45] = [
     "4111 1111 1111 1111",
     "4111111111111111",
     "4111",
@@ -56,12 +56,16 @@ const PIECES: [&str; 44] = [
     "-",
     "x",
     "\n",
+    "\u{a0}",
     "\\n",
     "\"",
     "😀",
     ", and a few more words, so that the start is dropped from the tail ",
     "\0",
 ];
+
+const JSON_PIECES: [&str; 8] =
+    ["\"", "\"", "\", \"a\": \"", "5551234567", ", \"b\": [", "}\n{\"c\": \"", r"\u00e9", "\"}"];
 
 static RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| {
     let patterns = [r"\bEMP-\d{2,4}\b", "(?s)<a>.*?</a>", r"^x+", r"fox\.?$", r"(?i)ä\w+|3-|3-x"];
@@ -203,6 +207,17 @@ proptest! {
         let rewritten = rewrite(api, &mut screen(&RULES), &stream(api, &texts, &sizes), read_size);
         let expected = texts.map(|text| filtered(&mut screen(&RULES), &text));
         prop_assert_eq!(assemble(api, &rewritten), visible(api, expected));
+    }
+
+    #[test]
+    fn every_chunking_of_a_reply_that_begins_like_json_masks_the_same(
+        parts in prop::collection::vec((prop::sample::select(&JSON_PIECES[..]), prop::option::of(text())), 1..6),
+        sizes in sizes(), api in prop::sample::select(&APIS[..]),
+    ) {
+        let parts = parts.into_iter().map(|(piece, text)| piece.to_owned() + &text.unwrap_or_default());
+        let texts = ["a".to_owned(), r#"{"phone": "#.to_owned() + &parts.collect::<String>(), "a".to_owned()];
+        let masked = |sizes| assemble(api, &rewrite(api, &mut screen(&RULES), &stream(api, &texts, sizes), 512));
+        prop_assert_eq!(masked(&sizes), masked(&[usize::from(u16::MAX)]));
     }
 
     #[test]
