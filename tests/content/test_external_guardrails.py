@@ -6,6 +6,7 @@ import pytest
 import real_servers
 from content_clients import APIS, CARD, Model, ask, chat, content, create, error_of, record_of, route_to
 
+from support.command import done
 from support.scripted import ScriptedProvider
 
 BEDROCK = {"kind": "bedrock", "bedrock_id": "gr1", "bedrock_version": "DRAFT"}
@@ -116,3 +117,14 @@ def test_presidio_finds_names_behind_emoji(cluster, model, pytestconfig, tmp_pat
         route, key = guarded(cluster, model, url, action="mask", applies_to="output", **fields)
         reply = ask("chat", cluster.nodes[0], key, route, text, stream=True)
         assert reply.text.endswith("my name is [PERSON] and my card is [CREDIT_CARD].")
+
+
+def test_a_response_that_passed_by_failing_open_is_not_cached(cluster, model, service):
+    service.script = FAILURES["an error"]
+    fields = {"kind": "webhook", "action": "mask", "applies_to": "output", "fail_open": True}
+    route, key = guarded(cluster, model, service.url, **fields)
+    cluster.admin.made_known(done(cluster, "route", "set", route, "--cache-ttl", "1h"))
+    assert content(chat(cluster.nodes[0], key, route)) == "Hello"
+    service.script = lambda _: (200, {"action": "GUARDRAIL_INTERVENED", "texts": ["***"]})
+    assert [content(chat(cluster.nodes[0], key, route)) for _ in range(2)] == ["***", "***"]
+    assert len(model.received) == 2

@@ -188,3 +188,23 @@ def test_a_word_list_is_read_as_editors_save_it(cluster, tmp_path, encoding):
     (file := tmp_path / "words.txt").write_bytes("Projekt Müller \r\n\r\nfalcon".encode(encoding))
     flags = ["--kind", "words", "--action", "block", "--words-file", file]
     assert shown(cluster, "guardrail", "create", unique("words"), *flags)["words"] == ["Projekt Müller", "falcon"]
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_instructions_that_a_response_repeats_are_not_its_output(cluster, model, stream):
+    route, key = guarded(cluster, model, kind="words", words=["Acme"], action="block", applies_to="output")
+    body = {"instructions": "Never mention Acme."}
+    assert ask("responses", cluster.nodes[0], key, route, "Hi", stream, body).text == "Hi"
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_json_replies_stay_json_when_values_are_masked_or_restored(cluster, model, stream):
+    route, key = guarded(cluster, model, action="mask", applies_to="output")
+    model.reply = lambda _: json.dumps({"card": 4111111111111111, "to": "josé@example.com"})
+    assert json.loads(ask("chat", cluster.nodes[0], key, route, "Hi", stream).text) == {
+        "card": "[CARD]",
+        "to": "[EMAIL]",
+    }
+    route, key = guarded(cluster, model, kind="patterns", patterns=[r"CORP\\\w+"], action="pseudonymize")
+    model.reply = lambda text: json.dumps({"user": text})
+    assert json.loads(ask("chat", cluster.nodes[0], key, route, r"CORP\ann", stream).text) == {"user": r"CORP\ann"}

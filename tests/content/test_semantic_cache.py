@@ -24,6 +24,9 @@ NEAR_MISSES = [
     ("Who won the World Cup in 2018?", "Who won the World Cup in 2014?"),
     ("Book a table for two people", "Book a table for four people"),
     ("is the shop open in october", "is the shop open in november"),
+    ("Alice is my manager, write her a birthday card", "Maria is my manager, write her a birthday card"),
+    ("send the last invoice to ann@example.com", "send the last invoice to bob@example.com"),
+    ("how do I delete the file report.txt", "how do I delete the file notes.txt"),
     ("What is the capital of Austria?", "What is the capital of Australia?"),
 ]
 PARAPHRASES = [
@@ -146,3 +149,12 @@ def test_a_real_embedder_serves_paraphrases_and_no_near_miss(cluster, model, pyt
         assert [pair for pair in PARAPHRASES if second_of(pair) != "semantic-hit"] == []
         both_ways = NEAR_MISSES + [pair[::-1] for pair in NEAR_MISSES]
         assert [pair for pair in both_ways if second_of(pair) != "miss"] == []
+
+
+def test_a_budget_on_the_embedding_route_limits_the_caches_own_calls(cluster, model, embedder):
+    route, key = semantic_route(cluster, model, embedder.url, threshold=0.9), cluster.admin.key()
+    helper = cluster.admin.get(f"/routes/{route}")["cache"]["semantic"]["embedding_route"]
+    budget = {"subject": f"key:{key['id']}/model:{helper}", "unit": "tokens", "limit": 1}
+    cluster.admin.made_known(cluster.admin.call("POST", "/budgets", budget))
+    assert cache_status(chat(cluster.nodes[0], key, route)) == "miss"
+    assert embedder.received == []

@@ -33,7 +33,11 @@ providers = [
   { name = "checked", base_url = "URL", credential = ["one", "two"], health_check = {} },
   { name = "signed", base_url = "URL", credential = "ID:SECRET", auth = { aws = { region = "eu-west-1" } } },
 ]
-routes = [{ name = "r", targets = [{ model = "m" }] }]
+guardrails = [{ name = "g", kind = "words", action = "observe", words = ["hello"] }]
+routes = [
+  { name = "r", targets = [{ model = "m" }], guardrails = ["g"] },
+  { name = "cached", targets = [{ model = "m" }], cache = { ttl_ms = 1, semantic = { embedding_route = "r" } } },
+]
 keys = [
   { label = "a", secret = "${file:FOLDER/a}", bounds = { unknown_fields = "refuse" } },
   { label = "b", secret = "${file:FOLDER/b}", bounds = { parallel_requests = 1 } },
@@ -271,7 +275,9 @@ def test_defaults_equal_those_that_a_node_shows(node):
     # The node leaves some empty values out. Every other literal default of an object must have been compared.
     compared = {key for key, value in shown if value is not None}
     stated = {key for key, default in documented.items() if literal(default) not in (PROSE, None, False, [], {})}
-    assert {key for key in stated if key.split(".")[0] in node.written} - compared == set()
+    # A guardrail shows the options of its kind only if they are written.
+    of_kinds = {f"guardrails.{key}" for key in ("label", "timeout_ms", "language", "model")}
+    assert {key for key in stated if key.split(".")[0] in node.written} - compared == of_kinds
 
 
 def test_defaults_of_node_settings_equal_the_literals_in_the_source():

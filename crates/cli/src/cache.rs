@@ -22,7 +22,7 @@ pub(crate) struct PurgeTarget {
     #[arg(long)]
     route: Option<Name>,
     /// The responses that were stored for the key with this id.
-    #[arg(long)]
+    #[arg(long, value_name = "ID")]
     key: Option<u64>,
     /// The responses that were stored for this user's keys.
     #[arg(long)]
@@ -41,7 +41,7 @@ pub(crate) struct PurgeTarget {
 #[derive(Args)]
 #[command(next_help_heading = "Response cache")]
 pub(crate) struct CacheFlags {
-    /// Cache responses for this long, such as 10m; `-` turns the cache off.
+    /// Cache responses for this long, such as 10m; `-` turns the cache off. The other options need it.
     #[arg(long, value_parser = ttl, value_name = "DURATION")]
     cache_ttl: Option<Value>,
     /// The clients that share responses. Default: key.

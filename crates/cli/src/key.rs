@@ -115,7 +115,7 @@ pub(crate) struct KeyFields {
     /// Record the bodies of requests and responses. Has no effect with --zero-retention.
     #[arg(long)]
     record_bodies: Option<bool>,
-    /// A guardrail for all of the key's requests. Can be repeated; `-` clears the list.
+    /// A guardrail for all of the key's requests. Can be repeated. Replaces the list; `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
     /// When the key expires: a duration such as 90d, or a time such as 2030-01-31T12:00:00Z.

@@ -51,7 +51,7 @@ pub(crate) struct RouteFields {
     /// Record the bodies of requests and responses, except those that ask for zero retention.
     #[arg(long)]
     record_bodies: Option<bool>,
-    /// A guardrail for all requests to the route. Can be repeated; `-` clears the list.
+    /// A guardrail for all requests to the route. Can be repeated. Replaces the list; `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
     #[command(flatten)]

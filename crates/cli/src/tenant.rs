@@ -10,7 +10,7 @@ pub(crate) struct OrganisationFields {
     /// A free-text description.
     #[arg(long)]
     description: Option<String>,
-    /// A guardrail for the requests of all its keys. Can be repeated; `-` clears the list.
+    /// A guardrail for the requests of all its keys. Can be repeated. Replaces the list; `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
 }
@@ -24,7 +24,7 @@ pub(crate) struct TeamFields {
     /// A free-text description.
     #[arg(long)]
     description: Option<String>,
-    /// A guardrail for the requests of all its keys. Can be repeated; `-` clears the list.
+    /// A guardrail for the requests of all its keys. Can be repeated. Replaces the list; `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
 }

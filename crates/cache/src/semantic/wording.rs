@@ -69,6 +69,12 @@ const NUMBER_WORDS: [&str; 55] = [
     "november",
     "december",
 ];
+/// A capital at the start of a sentence marks a name if one of these follows, unless the word is one of `NO_NAMES`.
+const AFTER_SUBJECT: [&str; 10] =
+    ["and", "asked", "had", "has", "is", "needs", "said", "wants", "was", "will"];
+const NO_NAMES: [&str; 14] = [
+    "he", "here", "how", "it", "she", "that", "there", "this", "what", "when", "where", "which", "who", "why",
+];
 const NEGATING_PREFIXES: [&str; 7] = ["un", "de", "dis", "non", "in", "im", "il"];
 const OPPOSITES: [[&str; 2]; 16] = [
     ["on", "off"],
@@ -111,20 +117,29 @@ impl Wording {
     pub(super) fn of(text: &str) -> Option<Self> {
         let (mut words, mut names, mut opposites) = (Vec::new(), Vec::new(), Vec::new());
         let (mut facts, mut negations, mut starts_sentence) = (String::new(), 0, true);
-        for token in text.split_whitespace().take(WORDS_MAX + 1) {
+        let mut tokens = text.split_whitespace().take(WORDS_MAX + 1).peekable();
+        while let Some(token) = tokens.next() {
             let token = token.replace('’', "'");
             let bare = token.trim_matches(|it: char| !it.is_alphanumeric());
             let word = bare.to_lowercase();
             let is_symbol = |it: char| "+*/<>=%$€£^#".contains(it);
-            if word.contains(char::is_numeric) || token.contains(is_symbol) || token == "-" {
+            // Addresses, file names and identifiers count like numbers.
+            if word.contains(char::is_numeric)
+                || word.contains(['@', '.', '_', '\\'])
+                || token.contains(is_symbol)
+                || token == "-"
+            {
                 facts.extend([token.trim_end_matches(['.', ',', '?', '!']).to_lowercase().as_str(), " "]);
             } else if word.split('-').any(|part| NUMBER_WORDS.contains(&part)) {
                 facts.extend([word.as_str(), " "]);
             }
             negations += usize::from(word.ends_with("n't") || NEGATIONS.contains(&word.as_str()));
             let is_pronoun = word == "i" || word.starts_with("i'");
+            let is_subject =
+                word.ends_with("'s") || tokens.peek().is_some_and(|next| AFTER_SUBJECT.contains(next));
             let word = word.strip_suffix("'s").unwrap_or(&word);
-            if bare.starts_with(char::is_uppercase) && !starts_sentence && !is_pronoun {
+            let may_be_name = !starts_sentence || (is_subject && !NO_NAMES.contains(&word));
+            if bare.starts_with(char::is_uppercase) && may_be_name && !is_pronoun {
                 names.push(hash(word));
             }
             let stems = NEGATING_PREFIXES.iter().filter_map(|prefix| word.strip_prefix(prefix));

@@ -23,7 +23,7 @@ pub(crate) use routing_inputs::plan;
 pub(crate) use state::DispatchState;
 
 use super::provider_response::ProviderResponse;
-use super::response_headers::{X_MAX_TOKENS, rate_limit, serving_details};
+use super::response_headers::{X_MAX_TOKENS, X_MAX_TOOL_CALLS, rate_limit, serving_details};
 use super::screen::Screened;
 use super::services::Services;
 use crate::request::{Admitted, Client, Exchange, Outcome};
@@ -73,7 +73,8 @@ fn note_quality(exchange: &mut Exchange, (route, request): (&Route, &Admitted), 
     let model = exchange.attempts.last().and_then(|attempt| attempt.model.as_ref());
     let is_cheaper = model.is_some_and(|model| route.spec.fallbacks.budget.contains(&model.spec.name));
     let notes = exchange.notes();
-    notes.is_substitute = is_cheaper || request.route.spec.name != route.spec.name;
+    notes.is_substitute =
+        is_cheaper || request.route.spec.name != route.spec.name || headers.contains_key(X_MAX_TOOL_CALLS);
     notes.lowered_limit =
         headers.get(X_MAX_TOKENS).and_then(|it| it.to_str().ok()?.parse().ok()).map(Tokens::new);
 }

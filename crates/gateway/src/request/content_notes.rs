@@ -20,7 +20,7 @@ pub(crate) struct ContentNotes {
     pub(crate) saved_nano_usd: Option<u64>,
     /// Whether the semantic cache made this request, to embed a question or to judge a response.
     pub(crate) is_for_cache: bool,
-    /// Whether a cheaper model or another route responded, so that the response must not be cached.
+    /// Whether a cheaper model or another route responded, or a budget limited tool calls. That is not cached.
     pub(crate) is_substitute: bool,
     /// The output limit to which a budget lowered the client's.
     pub(crate) lowered_limit: Option<Tokens>,

@@ -12,8 +12,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 const SHUFFLES: u64 = 10;
-const ERROR_RATES: [f64; 4] = [0.005, 0.01, 0.02, 0.05];
-const THRESHOLDS: [f64; 7] = [0.8, 0.85, 0.88, 0.9, 0.91, 0.92, 0.95];
+const ERROR_RATES: [f64; 3] = [0.005, 0.01, 0.02];
+const THRESHOLDS: [f64; 4] = [0.8, 0.89, 0.9, 0.95];
 /// The default of `similarity_min`.
 const SIMILARITY_MIN: Fraction = Fraction::percent(75);
 

@@ -85,6 +85,17 @@ impl BatchBound {
         if bound.groups.is_empty() {
             return Err(invalid_file("a file with at least one request"));
         }
+        // A route may have got a guardrail since the file was uploaded.
+        let routes: Vec<_> = {
+            let catalog = request.services.node.catalog();
+            bound
+                .groups
+                .keys()
+                .flat_map(|key| &key.routes)
+                .filter_map(|name| catalog.route(name.as_str()))
+                .collect()
+        };
+        request.refuse_if_guarded(routes.iter().map(|route| &route.spec), "a batch")?;
         Ok(bound)
     }
 

@@ -66,6 +66,7 @@ impl ChildRequest<'_> {
             ..parent
         });
         request.payer.mark_counted();
+        request.payer.attribution.route = self.route.clone();
 
         let mut exchange = ExchangeGuard::new(&services.node, exchange.child(&services.node));
         (exchange.kind, exchange.api, exchange.is_stream) =

@@ -71,7 +71,7 @@ impl Fill {
         record: &mut Option<OpenRecord>,
     ) -> Result<Bytes, RequestError> {
         let Self { mut destination, flight, kind } = self;
-        let is_cacheable = record.as_ref().is_some_and(|record| record.is_cacheable);
+        let is_cacheable = record.as_ref().is_some_and(OpenRecord::is_cacheable);
         destination.head.cost_nano_usd = record.as_ref().map_or(0, |record| record.cost_nano_usd);
         let question = match kind {
             Kind::Vectors(vectors) => {

@@ -4,6 +4,7 @@ use super::build_record::FinishedRequest;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request::{ContentNotes, Exchange};
+use quorate_guardrails::Effect;
 use quorate_guardrails::service::Direction;
 use quorate_records::{GuardrailResult, RequestRecord, Text};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 pub(in crate::pipeline) struct OpenRecord {
     pub(in crate::pipeline) notes: Box<ContentNotes>,
     /// Whether the response is the whole one that any client of the route would have got.
-    pub(in crate::pipeline) is_cacheable: bool,
+    is_complete: bool,
     pub(in crate::pipeline) cost_nano_usd: u64,
     node: Arc<NodeContext>,
     request: Option<FinishedRequest>,
@@ -36,7 +37,7 @@ impl OpenRecord {
         let notes = exchange.content.take().filter(|_| !exchange.is_child).unwrap_or_default();
         let is_cut = |limit| exchange.usage.as_ref().is_none_or(|usage| usage.completion >= limit);
         Self {
-            is_cacheable: status == 200
+            is_complete: status == 200
                 && error.is_none()
                 && !notes.is_substitute
                 && !notes.lowered_limit.is_some_and(is_cut),
@@ -47,6 +48,12 @@ impl OpenRecord {
             replaced_by: None,
             _in_flight: node.drain.track(),
         }
+    }
+
+    /// A hit is not screened again, so a response that a guardrail let pass only by failing open is not stored.
+    pub(in crate::pipeline) fn is_cacheable(&self) -> bool {
+        self.is_complete
+            && self.notes.output_findings.0.iter().all(|finding| finding.effect != Effect::Failed)
     }
 
     /// Records that the client got this error in place of the response, or of the rest of its stream.

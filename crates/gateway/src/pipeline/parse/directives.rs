@@ -91,7 +91,10 @@ fn insert_prompt(
     let sticky =
         [X_SESSION, X_END_USER].into_iter().find_map(|name| Some(headers.get(name)?.as_bytes().to_vec()));
     let user = |field| serde_json::from_str::<String>(editor.get(field)?).ok().map(String::into_bytes);
-    let seed = sticky.or_else(|| ["safety_identifier", "user"].into_iter().find_map(user));
+    let seed = sticky.or_else(|| ["safety_identifier", "user"].into_iter().find_map(user)).or_else(|| {
+        let metadata: Value = serde_json::from_str(editor.get("metadata")?).ok()?;
+        Some(metadata["user_id"].as_str()?.into())
+    });
     let seed =
         seed.unwrap_or_else(|| [node.replica.boot().get(), exchange.number].map(u64::to_le_bytes).concat());
     let draw = Key::of([name.as_str().as_bytes(), &seed]).short();

@@ -27,6 +27,8 @@ use tokio::sync::oneshot;
 const HELD_BYTES_MAX: usize = 32 << 20;
 /// SDKs disconnect at the last event, a moment before the stream ends and can be stored.
 const END_TIMEOUT: Duration = Duration::from_millis(50);
+/// After a drain has cut a stream off, its client has this long to read the last event.
+const CUT_OFF_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The work on one response.
 pub(super) struct Output {
@@ -41,7 +43,7 @@ pub(super) struct Output {
 /// Why a stream does not reach its end.
 enum Stop {
     ClientGone,
-    /// The request's task has aborted it.
+    /// The request's task has aborted it, or a drain has cut it off and the client does not read.
     Aborted,
     Guardrail(RequestError),
 }
@@ -123,25 +125,32 @@ impl Output {
 
     async fn relay(mut self, headers: HeaderMap, body: Body, mut sender: StreamSender) {
         let mut rewriter = StreamRewriter::new(self.api);
-        let (whole, error) = match self.forward(body, &mut rewriter, &mut sender).await {
-            Ok(whole) => (whole, None),
-            Err(Stop::ClientGone) => (None, None),
+        let cut_off = self.services.node.drain.cut_off();
+        let forwarded = tokio::select! {
+            forwarded = self.forward(body, &mut rewriter, &mut sender) => forwarded,
+            () = async { cut_off.cancelled().await; tokio::time::sleep(CUT_OFF_TIMEOUT).await } => Err(Stop::Aborted),
+        };
+        let whole = match forwarded {
+            Ok(whole) => whole,
+            Err(Stop::ClientGone) => None,
             Err(Stop::Aborted) => {
                 self.fill = None;
                 sender.abort();
                 return drop(self.finished_record().await);
             }
             Err(Stop::Guardrail(error)) => {
-                sender.send(rewriter.fail(error.classify().0.as_u16(), &error.body())).await;
-                (None, Some(error))
+                self.fill = None;
+                sender.end_now(rewriter.fail(error.classify().0.as_u16(), &error.body()));
+                return self
+                    .finished_record()
+                    .await
+                    .iter_mut()
+                    .for_each(|record| record.replace_response(&error, true));
             }
         };
         // Requests that wait for this one go on at once. A complete stream ends only when it is stored.
         let to_store = self.fill.take().zip(whole).map(|(fill, whole)| (fill, whole, sender));
         let mut record = self.finished_record().await;
-        if let Some((record, error)) = record.as_mut().zip(error) {
-            record.replace_response(&error, true);
-        }
         if let Some((fill, whole, _sender)) = to_store {
             drop(fill.complete((&headers, whole), &mut record).await);
         }

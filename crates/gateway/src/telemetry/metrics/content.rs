@@ -25,6 +25,13 @@ pub(crate) struct ContentMetrics {
 impl ContentMetrics {
     #[rustfmt::skip]
     pub(super) fn register(&self, registry: &mut Registry) {
+        // Prometheus misses the first increase of a series that did not start at zero.
+        for result in ["hit", "semantic-hit", "miss", "bypass"] {
+            drop(self.cache_requests.get_or_create(&[("result", result)]));
+        }
+        for result in ["sample-right", "sample-wrong", "shadow-right", "shadow-wrong"] {
+            drop(self.cache_checks.get_or_create(&[("result", result)]));
+        }
         registry.register("cache_requests", "Requests to routes with a cache, by result", self.cache_requests.clone());
         registry.register("cache_checks", "Semantic hits that were compared with the real response, by result", self.cache_checks.clone());
         registry.register("cache_saved_nano_usd", "Billionths of a US dollar that cache hits would have cost", self.cache_saved.clone());
