@@ -72,7 +72,7 @@ pub struct Cluster {
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { bytes_max: 256 << 20, peer_timeout: Duration::from_millis(250) }
+        Self { bytes_max: 256 << 20, peer_timeout: Duration::from_millis(500) }
     }
 }
 

@@ -11,8 +11,8 @@ use std::sync::Arc;
 const COMPRESSED_FROM_BYTES: usize = 16 << 10;
 /// The largest body after compression. It travels in one message on the connection that Raft uses too.
 const STORED_BYTES_MAX: usize = 512 << 10;
-/// The memory of an entry besides its body: its head, its key and the cache's own nodes.
-const OVERHEAD_BYTES: usize = 1_024;
+/// The memory of an entry besides its body: its head, its key, the cache's own nodes and the allocator's rounding.
+const OVERHEAD_BYTES: usize = 1_408;
 
 /// The hash of everything that determines a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
