@@ -148,6 +148,33 @@ def test_changes_are_audited_and_requests_are_recorded(reader):
 
 
 @with_nodes
+@runs("docs/cache.md", 3)
+@runs("docs/guardrails.md", 2)
+@runs("docs/prompts.md", 3)
+def test_responses_are_cached_screened_and_prompted(reader):
+    start_readme_node(reader)
+    reader.sh("export QUORATE_TOKEN_FILE=quorate-data/admin-token")
+
+    reader.open("docs/cache.md")
+    assert re.findall(r"x-quorate-cache: (\w+)", reader.run("--cache-ttl 10m")) == ["miss", "hit"]
+    assert "purged the cached responses of route fast" in reader.run("cache purge")
+    reader.run("--semantic-shadow")
+    assert reader.admin().get("/routes/smart")["cache"]["semantic"]["max_error_rate"] == 0.01
+
+    reader.open("docs/guardrails.md")
+    assert "x-quorate-guardrails: privacy=pseudonymized" in reader.run("--kind pii")
+    assert b"Write to [EMAIL_1]" in reader.provider.last_request()
+    assert "PERSON" in reader.run("--kind presidio")
+
+    reader.open("docs/prompts.md")
+    assert "x-quorate-prompt-version: 1" in reader.run("prompt push")
+    assert b"You help Ann. Answer in English." in reader.provider.last_request()
+    reader.save("# support.toml", "support.toml")
+    assert "+assistant:" in reader.run("prompt diff")
+    assert reader.admin().get("/prompts/support")["labels"] == {"production": {"1": 90, "2": 10}}
+
+
+@with_nodes
 @runs("docs/alerts.md", 3)
 def test_both_receivers_get_a_test_alert_and_a_team_gets_a_soft_budget(reader):
     receiver = ScriptedProvider(lambda _: (200, {}))
