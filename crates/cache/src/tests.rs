@@ -126,7 +126,9 @@ async fn a_dead_owner_is_a_miss_after_the_timeout_and_its_keys_move() {
     network.dead.lock().insert(owner);
     join_all((0..100).map(|number| network.request((owner + 1 + number % 2) % 3, true))).await;
     assert_eq!(network.upstream_calls.load(Ordering::Relaxed), 2, "one for each living node");
-    assert!(network.start.elapsed() < Duration::from_secs(11));
+    // The lookup times out. So does the store, because the owner is tried again by the time the provider responds.
+    let timeouts = 2 * Settings::default().peer_timeout;
+    assert!(network.start.elapsed() < Duration::from_millis(10_100) + timeouts);
     assert_ne!(network.cache((owner + 1) % 3).cluster().owner(key(0)), owner);
 }
 
