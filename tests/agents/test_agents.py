@@ -57,6 +57,15 @@ def declare(admin, agent, provider):
         admin.route(model, model)
 
 
+@pytest.fixture
+def workspace(tmp_path):
+    workspace = tmp_path / "workspace"
+    workspace.mkdir()
+    (workspace / "note.txt").write_text("The word is heron.\n")
+    (workspace / "picture.png").write_bytes(png(256))
+    return workspace
+
+
 @pytest.mark.timeout(agent_programs.RUN_S + 60)
 @pytest.mark.parametrize(
     "agent",
@@ -66,11 +75,7 @@ def declare(admin, agent, provider):
         pytest.param(GEMINI_CLI, id="gemini-cli", marks=pytest.mark.campaign),
     ],
 )
-def test_an_agent_finishes_its_task_on_a_budget_and_is_charged_the_providers_bill(agent, cluster, tmp_path):
-    workspace = tmp_path / "workspace"
-    workspace.mkdir()
-    (workspace / "note.txt").write_text("The word is heron.\n")
-    (workspace / "picture.png").write_bytes(png(256))
+def test_an_agent_finishes_its_task_on_a_budget_and_is_charged_the_providers_bill(agent, cluster, workspace):
     urls = [node.client_url for node in cluster.nodes]
     # The ledger is read from the budget without a window, which midnight does not reset.
     key = cluster.admin.key(budgets=[{"unit": "usd", "limit": "5", "window": "day"}, {"unit": "usd", "limit": "1000"}])
@@ -92,3 +97,24 @@ def test_an_agent_finishes_its_task_on_a_budget_and_is_charged_the_providers_bil
         return True
 
     eventually(charged_the_bill, 60, "a ledger that equals the bill")
+
+
+@pytest.mark.campaign
+@pytest.mark.timeout(agent_programs.RUN_S + 60)
+@pytest.mark.parametrize("agent", [CLAUDE_CODE, CODEX, GEMINI_CLI], ids=["claude-code", "codex", "gemini-cli"])
+def test_guardrails_pass_an_agents_own_prompts_and_mask_its_reply(agent, own_cluster, workspace):
+    admin = own_cluster.admin
+    guardrails = [
+        {"name": "pii", "kind": "pii", "action": "block"},
+        {"name": "secrets", "kind": "secrets", "action": "block"},
+        {"name": "bird", "kind": "words", "words": ["heron"], "action": "mask", "applies_to": "output"},
+    ]
+    admin.call("POST", "/apply", {"guardrails": guardrails})
+    key = admin.key(guardrails=[guardrail["name"] for guardrail in guardrails])
+
+    with ScriptedProvider(workspace) as provider, Balancer([own_cluster.nodes[0].client_url]) as balancer:
+        declare(admin, agent, provider)
+        code, printed = agent_programs.run(agent.command, balancer.url, key, workspace)
+
+    assert (balancer.refused, code) == ([], 0), printed
+    assert "I saw the picture, and the note says [REDACTED]" in printed

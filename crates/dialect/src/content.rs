@@ -6,6 +6,7 @@
 mod canonical_hash;
 mod embedding_inputs;
 mod filter;
+mod json_string;
 mod json_text;
 mod question_and_answer;
 mod request_editor;
@@ -13,6 +14,7 @@ mod rewrite_body;
 mod rewrite_stream;
 mod stream_deltas;
 mod text_fields;
+mod value_names;
 
 pub use canonical_hash::canonical_hash;
 pub use embedding_inputs::{EmbeddingInputs, Embeddings};

@@ -1,6 +1,6 @@
 //! Hashes a request so that its spelling does not matter.
 
-use super::json_text::decode;
+use super::json_string::decode;
 use super::text_fields::is_string;
 use crate::wire::json_scan::borrowed_value::Node;
 use sha2::{Digest, Sha256};

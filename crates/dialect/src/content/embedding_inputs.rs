@@ -1,6 +1,6 @@
 //! Takes an embeddings request and its response apart by input, so that each vector can be cached by itself.
 
-use super::json_text::decode;
+use super::json_string::decode;
 use super::text_fields::{is_string, parse};
 use crate::wire::json_scan::borrowed_value::Node;
 use bytes::Bytes;

@@ -3,11 +3,15 @@
 //! The filter sees strings decoded, so no escape hides a match, and its output is escaped again.
 
 use super::filter::Filter;
+use super::json_string::{Reencoder, encode, unescape};
+use super::value_names::ValueNames;
 use std::borrow::Cow;
 use std::mem;
 
-/// A longer string is not taken for the name of a field.
-const NAME_BYTES_MAX: usize = 64;
+/// JSON within a JSON string is decoded up to this many levels.
+const NESTING_MAX: u8 = 2;
+/// Up to this length a bare token may have spaces, so that a card number without quotes stays whole.
+const SPACED_TOKEN_BYTES_MAX: usize = 128;
 /// A text must show within this many bytes that it is JSON.
 const START_BYTES_MAX: usize = 256;
 
@@ -20,13 +24,13 @@ pub(super) struct JsonText<S> {
     depth: usize,
     /// An incomplete escape, a number that may go on, or a start that is not decided.
     pending: String,
-    string: S,
-    /// The last string, or `None` if it is too long for a name.
-    name: Option<String>,
-    /// Whether a colon has followed it, so that the next string or token is its value.
-    is_value_next: bool,
-    /// Whether the filter has changed or held back anything.
-    pub(super) is_changed: bool,
+    /// The filter's state for text that is not JSON.
+    plain: S,
+    /// The content of the open string, which may be JSON itself.
+    string: Option<Box<(Self, Reencoder)>>,
+    /// The number of strings that enclose this text.
+    nesting: u8,
+    names: ValueNames,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -46,8 +50,8 @@ impl<S: Default> JsonText<S> {
     }
 
     /// Starts a text that may be anything.
-    pub(super) fn of_text<F: Filter>() -> Self {
-        let position = if F::DECODES_JSON_TEXTS { Position::Start } else { Position::NotJson };
+    pub(super) fn of_text(filter: &impl Filter) -> Self {
+        let position = if filter.decodes_json_texts() { Position::Start } else { Position::NotJson };
         Self { position, is_guessed: true, ..Self::default() }
     }
 
@@ -70,9 +74,7 @@ impl<S: Default> JsonText<S> {
                 Position::BetweenStrings => self.token(filter, text, is_end, out),
                 Position::InString => self.string(filter, text, is_end, out),
                 Position::NotJson => {
-                    let length = out.len();
-                    filter.push(&mut self.string, text, is_end, out);
-                    self.is_changed |= out[length..] != *text;
+                    filter.push(&mut self.plain, text, is_end, out);
                     None
                 }
             };
@@ -96,8 +98,7 @@ impl<S: Default> JsonText<S> {
             return None;
         }
         let is_json = first.is_some_and(|at| head[at] == b'"' && !head[..at].trim_ascii().is_empty());
-        (self.position, self.string) =
-            (if is_json { Position::BetweenStrings } else { Position::NotJson }, S::default());
+        self.position = if is_json { Position::BetweenStrings } else { Position::NotJson };
         Some(text)
     }
 
@@ -111,21 +112,22 @@ impl<S: Default> JsonText<S> {
     ) -> Option<&'a str> {
         let (space, text) = text.split_at(text.len() - text.trim_ascii_start().len());
         out.push_str(space);
-        let end = text.bytes().position(|byte| byte.is_ascii_whitespace() || b"{}[],:\"".contains(&byte));
+        let end = text.bytes().enumerate().position(|(at, byte)| {
+            b"{}[],:\"\n".contains(&byte) || (at >= SPACED_TOKEN_BYTES_MAX && byte.is_ascii_whitespace())
+        });
         if end.is_none() && !is_end {
             text.clone_into(&mut self.pending);
             return None;
         }
-        let (token, rest) = text.split_at(end.unwrap_or(text.len()));
+        let (token, rest) = text.split_at(text[..end.unwrap_or(text.len())].trim_ascii_end().len());
         if matches!(token, "" | "true" | "false" | "null") {
             out.push_str(token);
         } else if self.is_guessed && token.parse::<f64>().is_err() {
-            (self.position, self.string) = (Position::NotJson, S::default());
+            (self.position, self.plain) = (Position::NotJson, self.next_state(filter));
             return Some(text);
         } else {
             let (mut state, mut filtered) = (self.next_state(filter), String::new());
             filter.push(&mut state, token, true, &mut filtered);
-            self.is_changed |= filtered != token;
             // A number that is replaced becomes a string.
             out.push_str(&if filtered == token { filtered } else { encode(&filtered) });
         }
@@ -133,8 +135,13 @@ impl<S: Default> JsonText<S> {
         out.push_str(delimiter);
         match delimiter {
             "\"" => {
-                self.string = self.next_state(filter);
-                (self.position, self.name) = (Position::InString, Some(String::new()));
+                let (plain, names) = (self.next_state(filter), self.names.nested());
+                let mut content = Self { plain, names, nesting: self.nesting + 1, ..Self::of_text(filter) };
+                if content.nesting > NESTING_MAX {
+                    content.position = Position::NotJson;
+                }
+                **self.string.get_or_insert_default() = (content, Reencoder::default());
+                self.position = Position::InString;
             }
             "{" | "[" => self.depth += 1,
             // Prose may follow, or the next line of JSON.
@@ -144,15 +151,12 @@ impl<S: Default> JsonText<S> {
             "}" | "]" => self.depth = self.depth.saturating_sub(1),
             _ => {}
         }
-        self.is_value_next = delimiter == ":";
+        self.names.read_delimiter(delimiter);
         Some(rest)
     }
 
     fn next_state(&self, filter: &mut impl Filter<State = S>) -> S {
-        self.name
-            .as_deref()
-            .filter(|_| self.is_value_next)
-            .map_or_else(S::default, |name| filter.begin_value(name))
+        self.names.current().map_or_else(S::default, |name| filter.begin_value(name))
     }
 
     fn string<'a>(
@@ -164,77 +168,22 @@ impl<S: Default> JsonText<S> {
     ) -> Option<&'a str> {
         let ((decoded, rest), mut filtered) = (unescape(text, is_end, self.is_guessed), String::new());
         let is_over = rest.starts_with(['"', '\n']);
-        filter.push(&mut self.string, &decoded, is_end || is_over, &mut filtered);
-        self.is_changed |= filtered != decoded;
-        let name = self.name.take().filter(|name| name.len() + decoded.len() <= NAME_BYTES_MAX);
-        self.name = name.map(|name| name + &decoded);
-        let (encoded, after) = (encode(&filtered), rest.strip_prefix('"'));
-        out.push_str(&encoded[1..encoded.len() - usize::from(after.is_none())]);
+        let (content, reencoder) = &mut **self.string.as_mut().expect("a string is open");
+        content.push(filter, &decoded, is_end || is_over, &mut filtered);
+        reencoder.push((&text[..text.len() - rest.len()], &decoded), &filtered, out);
+        self.names.read_text(&decoded);
+        let after = rest.strip_prefix('"');
         match after {
-            Some(_) => self.position = Position::BetweenStrings,
+            Some(_) => {
+                out.push('"');
+                self.position = Position::BetweenStrings;
+            }
             // No JSON string has a line break.
-            None if is_over => (self.position, self.string) = (Position::NotJson, S::default()),
+            None if is_over => self.position = Position::NotJson,
             None => rest.clone_into(&mut self.pending),
         }
         is_over.then_some(after.unwrap_or(rest))
     }
-}
-
-/// Returns a JSON string with its quotes.
-pub(super) fn encode(text: &str) -> String {
-    serde_json::to_string(text).expect("a string always serialises")
-}
-
-/// Decodes a JSON string with its quotes. Unlike a strict parser, it replaces lone surrogates.
-pub(super) fn decode(string: &str) -> Cow<'_, str> {
-    unescape(string.strip_prefix('"').unwrap_or(string), true, false).0
-}
-
-/// Decodes the inside of a string. The rest begins at the closing quote, at the end of the line if that ends it, or at an
-/// escape that may be incomplete.
-fn unescape(mut text: &str, is_end: bool, ends_with_line: bool) -> (Cow<'_, str>, &str) {
-    let (mut decoded, stop) = (String::new(), if ends_with_line { b'\n' } else { b'"' });
-    loop {
-        let (plain, rest) =
-            text.split_at(memchr::memchr3(b'"', b'\\', stop, text.as_bytes()).unwrap_or(text.len()));
-        let escape = rest.starts_with('\\').then(|| read_escape(rest, is_end)).flatten();
-        if escape.is_none() && decoded.is_empty() {
-            return (plain.into(), rest);
-        }
-        decoded.push_str(plain);
-        let Some((character, length)) = escape else { return (decoded.into(), rest) };
-        decoded.push(character);
-        text = &rest[length..];
-    }
-}
-
-/// Returns the character of an escape and its length, or `None` if more input could complete it.
-fn read_escape(text: &str, is_end: bool) -> Option<(char, usize)> {
-    const LITERAL_BACKSLASH: (char, usize) = ('\\', 1);
-    let unit = |at: usize| {
-        let digits = text.get(at..at + 6)?.strip_prefix("\\u").filter(|digits| !digits.starts_with('+'))?;
-        u16::from_str_radix(digits, 16).ok()
-    };
-    let character = match text.as_bytes().get(1) {
-        None => return is_end.then_some(LITERAL_BACKSLASH),
-        Some(b'n') => '\n',
-        Some(b't') => '\t',
-        Some(b'r') => '\r',
-        Some(b'b') => '\u{8}',
-        Some(b'f') => '\u{c}',
-        Some(byte @ (b'"' | b'\\' | b'/')) => char::from(*byte),
-        Some(b'u') if text.len() < 6 && !is_end => return None,
-        Some(b'u') => {
-            let Some(first) = unit(0) else { return Some(LITERAL_BACKSLASH) };
-            if (0xD800..0xDC00).contains(&first) && text.len() < 12 && !is_end {
-                return None;
-            }
-            let decoded = char::decode_utf16([first].into_iter().chain(unit(6))).next()?;
-            return Some(decoded.map_or((char::REPLACEMENT_CHARACTER, 6), |it| (it, 6 * it.len_utf16())));
-        }
-        Some(_) => return Some(LITERAL_BACKSLASH),
-    };
-    Some((character, 2))
 }
 
 #[cfg(test)]
@@ -243,7 +192,8 @@ mod tests {
     use super::*;
 
     fn filtered(chunks: &[&str]) -> String {
-        let mut filter = WholeTexts(|text: &str, out: &mut String| out.push_str(&text.replace('7', "\"")));
+        let mut filter =
+            WholeTexts::new(|text: &str, out: &mut String| out.push_str(&text.replace('7', "\"")));
         let (mut state, mut out) = (JsonText::default(), String::new());
         chunks.iter().for_each(|chunk| state.push(&mut filter, chunk, false, &mut out));
         state.push(&mut filter, "", true, &mut out);
@@ -253,7 +203,7 @@ mod tests {
     #[test]
     fn values_are_filtered_decoded_wherever_the_text_is_cut() {
         let text = r#" {"a": "\u0037\n\ud83d\ude00\ud83d!", "b": [17, 18, null], "c": "\q"}"#;
-        let expected = " {\"a\": \"\\\"\\n😀\u{fffd}!\", \"b\": [\"1\\\"\", 18, null], \"c\": \"\\\\q\"}";
+        let expected = " {\"a\": \"\\\"\\n😀\u{fffd}!\", \"b\": [\"1\\\"\", 18, null], \"c\": \"\\q\"}";
         for cut in 0..text.len() {
             assert_eq!(filtered(&[&text[..cut], &text[cut..]]), expected, "cut at {cut}");
         }

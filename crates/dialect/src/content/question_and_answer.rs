@@ -1,6 +1,6 @@
 //! The last user message of a request and the visible text of a response, which the semantic cache compares.
 
-use super::json_text::decode;
+use super::json_string::decode;
 use super::stream_deltas::text_of;
 use super::text_fields::{Form, Step, is_string, parse, walk_response};
 use crate::api::client_api::ClientApi;

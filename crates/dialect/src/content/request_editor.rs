@@ -115,7 +115,7 @@ fn prepend(
     }
     match object.get(name).map(|own| Node::of_text(own.raw())) {
         Some(own) if is_string(own) => {
-            let text = super::json_text::decode(own.raw());
+            let text = super::json_string::decode(own.raw());
             items.extend((!text.is_empty()).then(|| from_text(&text).to_string()));
         }
         own => items.extend(own.into_iter().flat_map(Node::items).map(|item| item.raw().to_owned())),

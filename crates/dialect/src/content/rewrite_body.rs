@@ -1,7 +1,8 @@
 //! Applies a filter to every text of a request or of a buffered response.
 
 use super::filter::Filter;
-use super::json_text::{JsonText, decode, encode};
+use super::json_string::{decode, encode};
+use super::json_text::JsonText;
 use super::text_fields::{Form, parse, walk_request, walk_response};
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::splice::{Edit, Insert, apply_edits};
@@ -31,23 +32,22 @@ pub fn rewrite_response(body: &Bytes, filter: &mut impl Filter) -> Result<Bytes,
 }
 
 /// Filters one complete field of `body`. Returns `None` if that changes nothing.
-pub(super) fn edit<F: Filter>(
+pub(super) fn edit(
     body: &[u8],
     value: Node<'_>,
     form: Form,
-    filter: &mut F,
+    filter: &mut impl Filter,
 ) -> Option<Edit<'static>> {
     let text = if form == Form::Data { value.raw().into() } else { decode(value.raw()) };
     let mut out = String::with_capacity(text.len());
     let mut json = match form {
-        Form::Text => JsonText::of_text::<F>(),
+        Form::Text => JsonText::of_text(filter),
         Form::Arguments => JsonText::default(),
         Form::Data => JsonText::of_value(),
     };
     json.push(filter, &text, true, &mut out);
-    // A text without a finding keeps the spelling of its escapes.
-    let is_edited = if form == Form::Text { json.is_changed } else { out != text };
-    is_edited.then(|| (value.span(body), Insert::Owned(if form == Form::Data { out } else { encode(&out) })))
+    (out != text)
+        .then(|| (value.span(body), Insert::Owned(if form == Form::Data { out } else { encode(&out) })))
 }
 
 /// Returns whether a request gives its input as token ids, which only the model's tokenizer can read.
@@ -90,7 +90,7 @@ mod tests {
 
     /// Checks that exactly the strings `yes` are found, among them those inside arguments.
     fn check(body: &Value) {
-        let mut filter = WholeTexts(|text: &str, out: &mut String| {
+        let mut filter = WholeTexts::new(|text: &str, out: &mut String| {
             out.push_str(&text.replace("yes", "YES").replace("not", "NOT"));
         });
         let written = body.to_string();
@@ -125,7 +125,8 @@ mod tests {
 
     #[test]
     fn duplicate_fields_and_lone_surrogates_hide_nothing() {
-        let mut filter = WholeTexts(|text: &str, out: &mut String| out.push_str(&text.replace('x', "y")));
+        let mut filter =
+            WholeTexts::new(|text: &str, out: &mut String| out.push_str(&text.replace('x', "y")));
         let body = Bytes::from(r#"{"input":"x","\u0069nput":"\ud800x"}"#);
         assert_eq!(rewrite_request(&body, &mut filter), "{\"input\":\"y\",\"\\u0069nput\":\"\u{fffd}y\"}");
     }

@@ -3,7 +3,8 @@
 //! What the filter holds back goes out with a later delta, or in an added event before the one that ends the text.
 
 use super::filter::Filter;
-use super::json_text::{JsonText, decode, encode};
+use super::json_string::{decode, encode};
+use super::json_text::JsonText;
 use super::rewrite_body::edit;
 use super::stream_deltas::{TextId, choice_of, ended_by, template, text_of};
 use super::text_fields::{Form, parse, walk_response};
@@ -108,10 +109,10 @@ impl<S: Default> StreamRewriter<S> {
         out.into()
     }
 
-    fn rewrite_event<F: Filter<State = S>>(&mut self, filter: &mut F, block: &[u8], out: &mut Vec<u8>) {
+    fn rewrite_event(&mut self, filter: &mut impl Filter<State = S>, block: &[u8], out: &mut Vec<u8>) {
         let Some(data) = Event::read(block).data else { return out.extend_from_slice(block) };
         let Some(event) = parse(&data) else { return self.rewrite_other(filter, block, &data, out) };
-        let (fields, ended) = (self.fields_of::<F>(event), ended_by(self.api, event));
+        let (fields, ended) = (self.fields_of(filter, event), ended_by(self.api, event));
         let is_continued = |id: &TextId, fields: &[Field<'_>]| {
             fields.iter().any(|field| field.continues.as_ref() == Some(id) && field.value.raw() != r#""""#)
         };
@@ -167,13 +168,13 @@ impl<S: Default> StreamRewriter<S> {
     }
 
     /// Lists the text fields of an event, and opens the texts that they begin.
-    fn fields_of<'a, F: Filter>(&mut self, event: Node<'a>) -> Vec<Field<'a>> {
+    fn fields_of<'a>(&mut self, filter: &impl Filter, event: Node<'a>) -> Vec<Field<'a>> {
         let mut fields = Vec::new();
         walk_response(event, |path, value, form| {
             let continues = text_of(self.api, path, form);
             if let Some(id) = continues.clone().filter(|id| self.open.iter().all(|text| text.id != *id)) {
                 let template = template(self.api, path);
-                let json = if id.is_json { JsonText::default() } else { JsonText::of_text::<F>() };
+                let json = if id.is_json { JsonText::default() } else { JsonText::of_text(filter) };
                 self.open.push(OpenText { id, template, json });
             }
             fields.push(Field { value, form, choice: choice_of(path), continues });

@@ -1,6 +1,6 @@
 //! Which fields of a stream's events continue a text, and which events end one.
 
-use super::json_text::encode;
+use super::json_string::encode;
 use super::text_fields::{Form, Step};
 use crate::api::client_api::ClientApi;
 use crate::wire::json_scan::borrowed_value::Node;

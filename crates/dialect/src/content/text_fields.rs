@@ -40,7 +40,9 @@ const WITH_SCHEMAS: [&str; 8] = [
     "tools",
 ];
 /// The keywords of a schema whose values the model may repeat.
-const SCHEMA_VALUES: [&str; 4] = ["const", "default", "enum", "examples"];
+const SCHEMA_VALUES: [&str; 6] = ["const", "default", "enum", "example", "examples", "input_examples"];
+/// The keywords whose fields are schemas under names that the client chooses.
+const NAMED_SCHEMAS: [&str; 3] = ["$defs", "definitions", "properties"];
 /// The top-level fields that hold the content of a response or a stream event. The `instructions` that it may repeat are the client's own.
 const RESPONSE_FIELDS: [&str; 15] = [
     "annotation",
@@ -210,10 +212,12 @@ impl<'a, V: FnMut(&[Step<'a>], Node<'a>, Form)> Walker<'a, V> {
             value.items().for_each(|item| self.descriptions(item, depth + 1));
         }
         for (name, field) in value.fields() {
-            if name == "description" && is_string(field) {
+            if matches!(&*name, "description" | "title") && is_string(field) {
                 (self.visit)(&[], field, Form::Text);
-            } else if SCHEMA_VALUES.contains(&&*name) && (is_string(field) || field.is_list()) {
+            } else if SCHEMA_VALUES.contains(&&*name) && field.raw().starts_with(['"', '[', '{']) {
                 (self.visit)(&[], field, Form::Data);
+            } else if NAMED_SCHEMAS.contains(&&*name) && field.is_object() {
+                field.fields().for_each(|(_, schema)| self.descriptions(schema, depth + 2));
             } else {
                 self.descriptions(field, depth + 1);
             }

@@ -5,7 +5,7 @@ use crate::node_context::NodeContext;
 use crate::targets::Providers;
 use bytes::Bytes;
 use http::{HeaderMap, Method, StatusCode};
-use quorate_catalog::{Guardrail, GuardrailAction, GuardrailSpec};
+use quorate_catalog::{Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
 use quorate_dialect::content::{
     Filter, NotJson, StreamRewriter, WholeTexts, rewrite_request, rewrite_response,
 };
@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 /// A webhook may send all texts back.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
+const NAME_BYTES_MAX: usize = 64;
 const REASON_CHARACTERS_MAX: usize = 500;
 
 /// The kind of a complete body.
@@ -63,17 +64,28 @@ impl Document {
         }
     }
 
-    /// Returns each text that is not blank, once.
-    fn texts(self, body: &Bytes) -> Result<Vec<String>, NotJson> {
+    /// Returns each text that is not blank, once. A field name of decoded JSON is repeated, as the context of each value.
+    fn texts(self, body: &Bytes, decodes_json: bool) -> Result<Vec<String>, NotJson> {
         let (mut texts, mut seen) = (Vec::new(), HashSet::new());
-        let mut collect = WholeTexts(|text: &str, out: &mut String| {
-            if !text.trim().is_empty() && seen.insert(text.to_owned()) {
+        let collect = WholeTexts::new(|text: &str, out: &mut String| {
+            let may_be_name = decodes_json && text.len() <= NAME_BYTES_MAX;
+            if !text.trim().is_empty() && (may_be_name || seen.insert(text.to_owned())) {
                 texts.push(text.to_owned());
             }
             out.push_str(text);
         });
-        self.rewrite(body, &mut collect)?;
+        self.rewrite(body, &mut collect.decoding_json(decodes_json))?;
         Ok(texts)
+    }
+
+    /// Replaces each text that [`Self::texts`] has returned by the new one at its index.
+    fn replace(self, body: &Bytes, decodes_json: bool, old: &[String], new: &[String]) -> Bytes {
+        let changes: HashMap<_, _> =
+            old.iter().map(String::as_str).zip(new).filter(|(old, new)| old != new).collect();
+        let replace = WholeTexts::new(|text: &str, out: &mut String| {
+            out.push_str(changes.get(text).map_or(text, |new| new.as_str()));
+        });
+        self.rewrite(body, &mut replace.decoding_json(decodes_json)).expect("its texts were read")
     }
 }
 
@@ -103,20 +115,23 @@ impl External {
     pub(crate) async fn screen(
         &self,
         via: (&NodeContext, &Providers),
-        (document, body): (Document, Bytes),
+        (document, mut body): (Document, Bytes),
         screen: &mut Screen,
     ) -> Result<Bytes, RequestError> {
-        let original = document.texts(&body);
-        let mut texts = original.clone().unwrap_or_default();
         for spec in self.guardrails.iter().map(|guardrail| &guardrail.spec) {
-            let verdict = match &original {
-                Ok(texts) if texts.is_empty() => break,
-                Ok(_) => self.ask(via, spec, &texts).await,
-                Err(NotJson) => Err(ServiceError::Invalid),
+            // Presidio finds single values, which escapes would hide. The other services judge a text as a whole.
+            let decodes_json = spec.kind == GuardrailKind::Presidio;
+            let texts = match document.texts(&body, decodes_json) {
+                Ok(texts) if texts.is_empty() => continue,
+                Ok(texts) => texts,
+                Err(NotJson) => {
+                    self.fail(spec, &"the response to screen is not JSON", screen)?;
+                    continue;
+                }
             };
-            match verdict.map(|verdict| verdict.decide(spec, &texts, screen)) {
+            match self.ask(via, spec, &texts).await.map(|verdict| verdict.decide(spec, &texts, screen)) {
                 Ok(Decision::Pass) => {}
-                Ok(Decision::Replace(replaced)) => texts = replaced,
+                Ok(Decision::Replace(new)) => body = document.replace(&body, decodes_json, &texts, &new),
                 Ok(Decision::Block(reason)) => {
                     let finding = screen.findings.block().expect("a block is noted");
                     return Err(blocked(finding, self.direction, reason.as_deref()));
@@ -124,15 +139,7 @@ impl External {
                 Err(error) => self.fail(spec, &error, screen)?,
             }
         }
-        let changes: HashMap<_, _> =
-            original.iter().flatten().zip(&texts).filter(|(old, new)| old != new).collect();
-        if changes.is_empty() {
-            return Ok(body);
-        }
-        let mut replace = WholeTexts(|text: &str, out: &mut String| {
-            out.push_str(changes.get(&text.to_owned()).map_or(text, |new| new.as_str()));
-        });
-        Ok(document.rewrite(&body, &mut replace).expect("its texts were read"))
+        Ok(body)
     }
 
     /// Treats content that is too large to hold as a failure of every guardrail.

@@ -9,6 +9,10 @@ const LOCAL_BYTES_MAX: usize = 64;
 const DOMAIN_BYTES_MAX: usize = 255;
 /// These end the names of files such as `icon@2x.png`, and no domain.
 const FILE_ENDINGS: [&str; 9] = ["css", "gif", "jpeg", "jpg", "js", "json", "png", "svg", "webp"];
+/// At these, `git` is a login even without a path, as in `ssh -T git@github.com`.
+const GIT_HOSTS: [&str; 4] = ["bitbucket.", "codeberg.", "git", "ssh."];
+/// No person has these mailboxes. Claude Code names one in every request.
+const NO_REPLY: [&str; 2] = ["noreply", "no-reply"];
 
 pub(super) struct Email;
 
@@ -36,12 +40,21 @@ impl Finder for Email {
             return Ok(None);
         }
         let sign = letters(input, at, LOCAL_BYTES_MAX, is_local_punctuation)?;
-        // `git@github.com` is the start of a repository's address.
-        if input.byte(sign)? != b'@' || &input.text[at..sign] == "git" {
+        if input.byte(sign)? != b'@' {
             return Ok(None);
         }
         let end = letters(input, sign + 1, DOMAIN_BYTES_MAX, |byte| matches!(byte, b'.' | b'-'))?;
-        Ok(domain_length(&input.text[sign + 1..end]).map(|length| Match::new(at..sign + 1 + length, EMAIL)))
+        let (local, domain) = (&input.text[at..sign], &input.text[sign + 1..end]);
+        let is_repository = local == "git"
+            && (matches!(input.byte(end)?, b':' | b'/')
+                || GIT_HOSTS.iter().any(|host| domain.starts_with(host)));
+        let is_personal = !is_repository && !NO_REPLY.iter().any(|it| it.eq_ignore_ascii_case(local));
+        let found = |length| Match { range: at..sign + 1 + length, label: is_personal.then_some(EMAIL) };
+        Ok(domain_length(domain).map(found))
+    }
+
+    fn is_wanted(&self, found: &Match) -> bool {
+        found.label.is_some()
     }
 }
 

@@ -5,7 +5,8 @@ use super::scan::{Decided, Input, LOOK_BEHIND};
 /// The limit of E.164.
 const DIGITS_MAX: usize = 15;
 const GROUPS_MAX: usize = 7;
-const CONTEXT_WORDS: [&[u8]; 7] = [b"phone", b"mobile", b"call", b"tel:", b"tel.", b"fax", b"whatsapp"];
+/// These count at the start of a word only, unlike "phone".
+const CONTEXT_WORDS: [&[u8]; 6] = [b"mobile", b"call", b"tel:", b"tel.", b"fax", b"whatsapp"];
 
 /// The groups of digits that have been read.
 #[derive(Default)]
@@ -14,6 +15,8 @@ struct Shape {
     n_groups: usize,
     n_dots: usize,
     has_brackets: bool,
+    /// Whether two spaces separate groups, as they do the columns of a table.
+    has_wide_gap: bool,
 }
 
 pub(super) fn phone(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
@@ -37,7 +40,10 @@ pub(super) fn phone(input: Input<'_>, at: usize) -> Decided<Option<usize>> {
         }
         position = end + usize::from(is_bracketed);
         match (input.byte(position)?, input.separator(position)?) {
-            (_, Some((_, next))) => position = next,
+            (_, Some((_, next))) => {
+                shape.has_wide_gap |= input.text[position..next].chars().count() > 1;
+                position = next;
+            }
             (b'.', None) => (shape.n_dots, position) = (shape.n_dots + 1, position + 1),
             (next, None) if next == b'(' || is_bracketed => {}
             _ => break,
@@ -74,7 +80,10 @@ impl Shape {
         }
         let is_typical = match input.text.as_bytes()[at..] {
             [b'+', ..] => n_digits >= 8,
+            // The year and pages of a citation.
+            [b'(', b'1', b'9', ..] | [b'(', b'2', b'0', ..] if groups[0] == 4 => false,
             _ if self.has_brackets => n_digits >= 8 && groups.len() >= 3 && groups[0] <= 5,
+            _ if self.has_wide_gap => false,
             [b'0', b'0', b'1'..=b'9', ..] => n_digits >= 11 && groups.len() >= 3,
             [b'0', b'1'..=b'9', ..] => (9..=12).contains(&n_digits) && groups.len() >= 2,
             [b'1', ..] => groups == [1, 3, 3, 4],
@@ -86,8 +95,17 @@ impl Shape {
 
 fn has_context_word(input: Input<'_>, at: usize) -> bool {
     let before = &input.text.as_bytes()[at.saturating_sub(LOOK_BEHIND)..at];
-    // The word must not belong to an earlier number, or to an id such as `call_7`.
+    // The word must not belong to an earlier number.
     let before = before.rsplit(|byte| byte.is_ascii_digit() || *byte == b'{').next().unwrap_or_default();
-    let has = |word: &[u8]| before.windows(word.len()).any(|window| window.eq_ignore_ascii_case(word));
-    CONTEXT_WORDS.into_iter().any(has) && !has(b"call_")
+    (0..before.len()).map(|start| before.split_at(start)).any(|(head, rest)| {
+        let is = |word: &[u8]| rest.get(..word.len()).is_some_and(|it| it.eq_ignore_ascii_case(word));
+        let starts_word = match head {
+            [] | [.., b'\\', _] => true,
+            [.., last] => {
+                !last.is_ascii_alphabetic() || (last.is_ascii_lowercase() && rest[0].is_ascii_uppercase())
+            }
+        };
+        // `call_7` is an id, and `calls` a count.
+        is(b"phone") || (starts_word && CONTEXT_WORDS.into_iter().any(is) && !is(b"call_") && !is(b"calls"))
+    })
 }

@@ -145,7 +145,7 @@ impl Input<'_> {
     /// Returns the character before a position. The letter of an escape such as `\n` counts as a space, because
     /// tool results are often JSON.
     #[inline]
-    pub(super) fn char_before(self, at: usize) -> char {
+    pub(crate) fn char_before(self, at: usize) -> char {
         match self.before(at, 1) {
             b'n' | b'r' | b't' if self.before(at, 2) == b'\\' => ' ',
             byte if byte.is_ascii() => byte.into(),
@@ -162,7 +162,7 @@ impl Input<'_> {
 
 /// Returns whether a character is a letter or digit of a script that separates words by spaces.
 #[inline]
-pub(super) fn is_spaced_letter(character: char) -> bool {
+pub(crate) fn is_spaced_letter(character: char) -> bool {
     // Thai and the scripts from Chinese to Korean lie above these.
     character.is_alphanumeric() && (character < '\u{0e00}' || ('\u{1e00}'..'\u{2000}').contains(&character))
 }

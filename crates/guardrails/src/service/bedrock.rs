@@ -1,9 +1,14 @@
 //! Bedrock's `ApplyGuardrail`. The gateway masks the matches that Bedrock would anonymize.
 
 use super::verdict::{Call, Direction, Found, Verdict, label};
+use crate::detector::scan::{Input, is_spaced_letter};
 use quorate_catalog::GuardrailSpec;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::ops::Range;
+
+/// A value with more digits is not a part of a longer word by chance.
+const CHANCE_DIGITS_MAX: usize = 4;
 
 pub(super) fn request(spec: &GuardrailSpec, direction: Direction, texts: &[String]) -> Option<Call> {
     // An ARN is one segment of the path.
@@ -30,23 +35,38 @@ pub(super) fn verdict(texts: &[String], body: &[u8]) -> Option<Verdict> {
     let filters: Vec<_> = lists.flat_map(|list| list.as_array().cloned().unwrap_or_default()).collect();
     let name = |filter: &Value| label(filter["name"].as_str().or(filter["type"].as_str()).unwrap_or("WORD"));
     let (mut blocked, mut spans) = (BTreeSet::new(), vec![Vec::new(); texts.len()]);
-    for filter in
-        filters.iter().filter(|filter| filter["action"].as_str().is_some_and(|action| action != "NONE"))
-    {
-        let value = filter["match"].as_str().filter(|it| filter["action"] == "ANONYMIZED" && !it.is_empty());
-        let Some(value) = value.filter(|value| texts.iter().any(|text| text.contains(value))) else {
-            blocked.insert(name(filter));
-            continue;
-        };
-        for (text, spans) in texts.iter().zip(&mut spans) {
-            spans.extend(
-                text.match_indices(value).map(|(start, _)| (start..start + value.len(), name(filter))),
-            );
-        }
+    // Bedrock may report a value once for each time that it occurs.
+    let matches: BTreeSet<_> = filters
+        .iter()
+        .filter(|filter| filter["action"].as_str().is_some_and(|action| action != "NONE"))
+        .map(|filter| (filter["match"].as_str().filter(|_| filter["action"] == "ANONYMIZED"), name(filter)))
+        .collect();
+    for (value, label) in matches {
+        let found = value.filter(|it| !it.is_empty()).map(|it| occurrences(texts, it)).unwrap_or_default();
+        blocked.extend(found.is_empty().then(|| label.clone()));
+        found.into_iter().for_each(|(index, range)| spans[index].push((range, label.clone())));
     }
     if blocked.is_empty() && spans.iter().any(|spans| !spans.is_empty()) {
         return Some(Verdict(Found::Spans(spans)));
     }
     let reason = response["outputs"][0]["text"].as_str().map(str::to_owned);
     Some(Verdict(Found::Flagged { labels: blocked, reason }))
+}
+
+/// Finds a value, for which Bedrock gives no position: as a whole word, or else anywhere.
+fn occurrences(texts: &[String], value: &str) -> Vec<(usize, Range<usize>)> {
+    let all = texts.iter().enumerate().flat_map(|(index, text)| {
+        text.match_indices(value).map(move |(start, _)| (index, start..start + value.len()))
+    });
+    if value.bytes().filter(u8::is_ascii_digit).count() > CHANCE_DIGITS_MAX {
+        return all.collect();
+    }
+    let (words, parts): (Vec<_>, Vec<_>) = all.partition(|(index, range)| {
+        let text = &texts[*index];
+        let before = Input { text, is_end: true }.char_before(range.start);
+        let is_cut = (value.starts_with(is_spaced_letter) && is_spaced_letter(before))
+            || (value.ends_with(is_spaced_letter) && text[range.end..].starts_with(is_spaced_letter));
+        !is_cut
+    });
+    if words.is_empty() { parts } else { words }
 }

@@ -34,6 +34,7 @@ fn personal_data_is_masked_as_people_write_it() {
             "<IP 203.0.113.7>:443, <IP 2001:db8::8a2e:370:7334>. [<IP fe80::1>]",
             "<PHONE +44 20 7946 0958>, <PHONE (415) 555-0132>, <PHONE 415.555.0132x12>; <PHONE 030 1234567>",
             "<PHONE +46 (0)8 928 571 38> or call me on <PHONE 555 0132>, <PHONE 1-800-555-0199>",
+            "Telephone <PHONE 415  555  0132>, homeFax <PHONE 5550132>, Jane (<EMAIL git@jane.example>)",
         ],
     );
 }
@@ -49,6 +50,8 @@ fn numbers_and_code_that_only_look_similar_are_left_alone() {
             "127.0.0.1 0.0.0.0 1.2.3.4.5 v1.2.3.4 300.1.1.1 x[1::2] Face::add 12:30:45",
             "2024-01-15 10:30, 01.02.2024 10:30, +2024-01-15, 3.14159265, +1.23456789, 1 000 000, 054-28-6917",
             "f(12345678) call_12345678 id 1234567890",
+            " 222  991 8683 total; Nature (2019) 123–145; typically 1000–2000; api_calls: 1234567; hotel: 1234567",
+            "noreply@example.com No-Reply@example.com ssh://git@example.com/a ssh -T git@github.com",
         ],
     );
 }
@@ -171,7 +174,12 @@ fn a_field_name_says_what_its_value_is() {
 
 #[test]
 fn the_texts_of_schemas_and_of_rerank_embedding_and_image_requests_are_screened() {
-    let body = |it: &str| json!({ "texts": [it], "title": it, "embedContentConfig": { "title": it }, "negative_prompt": it, "tools": [{ "parameters": { "enum": [it], "default": it } }], "response_format": { "description": it } });
+    let body = |it: &str| {
+        json!({ "texts": [it], "title": it, "embedContentConfig": { "title": it }, "negative_prompt": it, "tools": [
+        { "parameters": { "enum": [it], "default": it, "title": it, "example": { "to": it } }, "input_examples": [{ "to": it }] },
+        { "parameters": { "properties": { "default": { "pattern": "b@example.com", "description": it } } } },
+    ], "response_format": { "description": it } })
+    };
     let mut screen = screen(&[rule(json!({ "kind": "pii" }))]);
     let masked =
         quorate_dialect::content::rewrite_request(&body("a@example.com").to_string().into(), &mut screen);
@@ -193,15 +201,37 @@ fn a_text_that_is_json_is_screened_decoded_and_stays_json() {
         serde_json::from_slice::<Value>(&body).unwrap()["messages"][0]["content"].take()
     };
     for (text, expected) in [
-        (r#"["\u53f74111111111111111", "jos\u00e9@example.com"]"#, r#"["号[CARD]", "[EMAIL]"]"#),
+        (r#"["\u53f74111111111111111", "jos\u00e9@example.com"]"#, r#"["\u53f7[CARD]", "[EMAIL]"]"#),
         (
             r#"{"from": "\u003ca@b.de\u003e", "n": 4111111111111111} or a@b.de"#,
-            r#"{"from": "<[EMAIL]>", "n": "[CARD]"} or [EMAIL]"#,
+            r#"{"from": "\u003c[EMAIL]>", "n": "[CARD]"} or [EMAIL]"#,
         ),
         ("{\"a\": 1}\n{\"b\": \"\\u0061@b.de\"}", "{\"a\": 1}\n{\"b\": \"[EMAIL]\"}"),
         (r#"{"a": "caf\u00e9"}"#, r#"{"a": "caf\u00e9"}"#),
         ("{\"a\": user, // 2001:db8::1 \"x\n}", "{\"a\": user, // [IP] \"x\n}"),
         ("[\"cut\nhere a@b.de", "[\"cut\nhere [EMAIL]"),
+        (
+            r#"{"phones": ["5551234567", 5551234568], "id": 5551234569}"#,
+            r#"{"phones": ["[PHONE]", "[PHONE]"], "id": 5551234569}"#,
+        ),
+        (r#"{"phone": {"number": "5551234567"}}"#, r#"{"phone": {"number": "[PHONE]"}}"#),
+        (r#"{"type": "mobile", "value": "5551234567"}"#, r#"{"type": "mobile", "value": "[PHONE]"}"#),
+        (r#"{"type": "order", "number": "5551234567" }"#, r#"{"type": "order", "number": "5551234567" }"#),
+        (r#"{"a": 1 , "card": 4111 1111 1111 1111}"#, r#"{"a": 1 , "card": [CARD]}"#),
+        (
+            r#"{"output": "[\"jos\\u00e9@b.de\", 4111111111111111]"}"#,
+            r#"{"output": "[\"[EMAIL]\", \"[CARD]\"]"}"#,
+        ),
+        (r#"["\d+", "C:\Users \/", "a@b.de"]"#, r#"["\d+", "C:\Users \/", "[EMAIL]"]"#),
+        (r#"{"phones": "[\"5551234567\"]"}"#, r#"{"phones": "[\"[PHONE]\"]"}"#),
+        (
+            r#"{"phones": [{}, {"type": "home", "number": 5551234567}]}"#,
+            r#"{"phones": [{}, {"type": "home", "number": "[PHONE]"}]}"#,
+        ),
+        (
+            r#"{"phone": {}, "item": "iPhone", "value": 12990000}"#,
+            r#"{"phone": {}, "item": "iPhone", "value": 12990000}"#,
+        ),
         ("[a@b.de](x) {", "[[EMAIL]](x) {"),
     ] {
         assert_eq!(masked(text), expected);

@@ -78,10 +78,18 @@ fn bedrocks_anonymized_matches_are_masked_and_anything_else_blocks() {
         {"sensitiveInformationPolicy": {"piiEntities": [{"action": "ANONYMIZED", "match": "Bo", "type": "NAME"}]}},
     ]});
     assert_eq!(decide(guardrail.clone(), &["Hi Bo"], &response), replaced(&["Hi [NAME]"]));
+    assert_eq!(decide(guardrail.clone(), &["Bo's", "Book"], &response), replaced(&["[NAME]'s", "Book"]));
+    assert_eq!(decide(guardrail.clone(), &["MrBo"], &response), replaced(&["Mr[NAME]"]));
+    response["assessments"][0]["sensitiveInformationPolicy"]["piiEntities"][0] =
+        json!({"action": "ANONYMIZED", "match": "5550132", "type": "PHONE"});
+    assert_eq!(
+        decide(guardrail.clone(), &["5550132, 5550132x1"], &response),
+        replaced(&["[PHONE], [PHONE]x1"])
+    );
     response["assessments"][0]["topicPolicy"] =
         json!({"topics": [{"action": "BLOCKED", "name": "law", "type": "DENY"}]});
     assert_eq!(
-        decide(guardrail.clone(), &["Hi Bo"], &response),
+        decide(guardrail.clone(), &["5550132"], &response),
         Some(Decision::Block(Some("Sorry".to_owned())))
     );
     assert_eq!(decide(guardrail, &["Hi Bo"], &json!({"message": "throttled"})), None);

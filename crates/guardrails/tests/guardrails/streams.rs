@@ -2,7 +2,7 @@
 
 use crate::{filtered, rule, screen};
 use proptest::prelude::*;
-use quorate_dialect::content::{Filter, StreamRewriter};
+use quorate_dialect::content::{Filter, StreamRewriter, rewrite_response};
 use quorate_dialect::{ClientApi, StreamEncoder};
 use quorate_guardrails::{Restorer, Rule};
 use serde_json::{Value, json};
@@ -64,8 +64,21 @@ const PIECES: [&str; 45] = [
     "\0",
 ];
 
-const JSON_PIECES: [&str; 8] =
-    ["\"", "\"", "\", \"a\": \"", "5551234567", ", \"b\": [", "}\n{\"c\": \"", r"\u00e9", "\"}"];
+const JSON_PIECES: [&str; 13] = [
+    "\"",
+    "\"",
+    "\", \"a\": \"",
+    "5551234567",
+    ", \"b\": [",
+    "}\n{\"c\": \"",
+    r"\u00e9",
+    "\"}",
+    r"\d",
+    r"\/",
+    r"\ud83d",
+    r#""{\"a\": \""#,
+    r#"\\u0040b.de\"}"#,
+];
 
 static RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| {
     let patterns = [r"\bEMP-\d{2,4}\b", "(?s)<a>.*?</a>", r"^x+", r"fox\.?$", r"(?i)ä\w+|3-|3-x"];
@@ -216,8 +229,11 @@ proptest! {
     ) {
         let parts = parts.into_iter().map(|(piece, text)| piece.to_owned() + &text.unwrap_or_default());
         let texts = ["a".to_owned(), r#"{"phone": "#.to_owned() + &parts.collect::<String>(), "a".to_owned()];
-        let masked = |sizes| assemble(api, &rewrite(api, &mut screen(&RULES), &stream(api, &texts, sizes), 512));
-        prop_assert_eq!(masked(&sizes), masked(&[usize::from(u16::MAX)]));
+        let streamed = |rules: &[Rule]| assemble(api, &rewrite(api, &mut screen(rules), &stream(api, &texts, &sizes), 512));
+        let buffered = rewrite_response(&json!({"content": texts[1]}).to_string().into(), &mut screen(&RULES)).unwrap();
+        prop_assert_eq!(json!({"content": streamed(&RULES)[1]}), serde_json::from_slice::<Value>(&buffered).unwrap());
+        let never_completed = rule(json!({"kind": "words", "words": ["é never", "red never"]}));
+        prop_assert_eq!(&streamed(&[never_completed])[1], &texts[1]);
     }
 
     #[test]

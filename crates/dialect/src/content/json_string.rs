@@ -1,0 +1,98 @@
+//! Decodes and encodes JSON strings that may be cut anywhere.
+
+use std::borrow::Cow;
+
+/// Encodes a filtered string. Up to the filter's first change, it keeps the input's own escapes.
+#[derive(Default)]
+pub(super) struct Reencoder {
+    /// The input, still encoded, that the filter holds back.
+    held: String,
+    is_changed: bool,
+}
+
+impl Reencoder {
+    /// Takes the next part of the input, and writes the output that the filter has returned for it.
+    pub(super) fn push(&mut self, (raw, decoded): (&str, &str), mut filtered: &str, out: &mut String) {
+        if !self.is_changed {
+            if self.held.is_empty() && filtered == decoded {
+                return out.push_str(raw);
+            }
+            self.held.push_str(raw);
+            let mut kept = 0;
+            while let Some((character, length)) = first_character(&self.held[kept..])
+                && let Some(rest) = filtered.strip_prefix(character)
+            {
+                (kept, filtered) = (kept + length, rest);
+            }
+            out.push_str(self.held.drain(..kept).as_str());
+            self.is_changed = !filtered.is_empty();
+        }
+        let encoded = encode(filtered);
+        out.push_str(&encoded[1..encoded.len() - 1]);
+    }
+}
+
+/// Returns the first character of an encoded text, and its length there.
+fn first_character(raw: &str) -> Option<(char, usize)> {
+    match raw.chars().next()? {
+        '\\' => read_escape(raw, true),
+        plain => Some((plain, plain.len_utf8())),
+    }
+}
+
+/// Returns a JSON string with its quotes.
+pub(super) fn encode(text: &str) -> String {
+    serde_json::to_string(text).expect("a string always serialises")
+}
+
+/// Decodes a JSON string with its quotes. Unlike a strict parser, it replaces lone surrogates.
+pub(super) fn decode(string: &str) -> Cow<'_, str> {
+    unescape(string.strip_prefix('"').unwrap_or(string), true, false).0
+}
+
+/// Decodes the inside of a string. The rest begins at the closing quote, at the end of the line if that ends it, or at an
+/// escape that may be incomplete.
+pub(super) fn unescape(mut text: &str, is_end: bool, ends_with_line: bool) -> (Cow<'_, str>, &str) {
+    let (mut decoded, stop) = (String::new(), if ends_with_line { b'\n' } else { b'"' });
+    loop {
+        let (plain, rest) =
+            text.split_at(memchr::memchr3(b'"', b'\\', stop, text.as_bytes()).unwrap_or(text.len()));
+        let escape = rest.starts_with('\\').then(|| read_escape(rest, is_end)).flatten();
+        if escape.is_none() && decoded.is_empty() {
+            return (plain.into(), rest);
+        }
+        decoded.push_str(plain);
+        let Some((character, length)) = escape else { return (decoded.into(), rest) };
+        decoded.push(character);
+        text = &rest[length..];
+    }
+}
+
+/// Returns the character of an escape and its length, or `None` if more input could complete it.
+fn read_escape(text: &str, is_end: bool) -> Option<(char, usize)> {
+    const LITERAL_BACKSLASH: (char, usize) = ('\\', 1);
+    let unit = |at: usize| {
+        let digits = text.get(at..at + 6)?.strip_prefix("\\u").filter(|digits| !digits.starts_with('+'))?;
+        u16::from_str_radix(digits, 16).ok()
+    };
+    let character = match text.as_bytes().get(1) {
+        None => return is_end.then_some(LITERAL_BACKSLASH),
+        Some(b'n') => '\n',
+        Some(b't') => '\t',
+        Some(b'r') => '\r',
+        Some(b'b') => '\u{8}',
+        Some(b'f') => '\u{c}',
+        Some(byte @ (b'"' | b'\\' | b'/')) => char::from(*byte),
+        Some(b'u') if text.len() < 6 && !is_end => return None,
+        Some(b'u') => {
+            let Some(first) = unit(0) else { return Some(LITERAL_BACKSLASH) };
+            if (0xD800..0xDC00).contains(&first) && text.len() < 12 && !is_end {
+                return None;
+            }
+            let decoded = char::decode_utf16([first].into_iter().chain(unit(6))).next()?;
+            return Some(decoded.map_or((char::REPLACEMENT_CHARACTER, 6), |it| (it, 6 * it.len_utf16())));
+        }
+        Some(_) => return Some(LITERAL_BACKSLASH),
+    };
+    Some((character, 2))
+}
