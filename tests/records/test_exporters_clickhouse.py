@@ -179,7 +179,8 @@ def test_intervals_are_in_utc_and_a_password_alone_is_the_default_users(pytestco
                 assert [item["start"] for item in items] == [f"2024-03-{first}:00:00Z", "2024-04-01T00:00:00Z"]
 
 
-def test_a_table_from_an_earlier_release_gets_the_new_columns(pytestconfig, tmp_path):
+@pytest.mark.parametrize("is_queried_first", [False, True])
+def test_a_table_from_an_earlier_release_gets_the_new_columns(pytestconfig, tmp_path, is_queried_first):
     with ClickHouse(pytestconfig, tmp_path / "server") as clickhouse:
         with ExportingNode(tmp_path / "node", warehouse=clickhouse.exporter) as node:
             node.chat()
@@ -188,6 +189,8 @@ def test_a_table_from_an_earlier_release_gets_the_new_columns(pytestconfig, tmp_
             clickhouse.execute("ALTER TABLE quorate_requests DROP COLUMN saved_nano_usd, DROP COLUMN guardrails")
             node.start_again()
 
+            if is_queried_first:
+                assert same_items(node, "/spend", group_by="model")
             node.chat()
 
             wait_for_rows(clickhouse, "quorate_requests", 2)

@@ -109,8 +109,11 @@ impl ClickHouse {
         http.send((Method::POST, url), self.headers.expose().clone(), body, RESULT_BYTES_MAX).await
     }
 
-    /// Without this, an insert would silently drop the fields that the table lacks.
+    /// Without this, an insert would silently drop the fields that the table lacks, and a query would fail.
     async fn add_missing_columns(&self, http: &HttpClient) -> Result<(), HttpError> {
+        if self.has_all_columns.get().is_some() {
+            return Ok(());
+        }
         let described = match self.execute(http, sql::describe(&self.table), None).await {
             Err(HttpError::Status(StatusCode::NOT_FOUND, _)) => return Ok(()),
             described => described?,
@@ -125,6 +128,7 @@ impl ClickHouse {
     }
 
     async fn select<T: DeserializeOwned>(&self, statement: Statement) -> Result<Vec<T>, String> {
+        self.add_missing_columns(&self.for_queries).await.map_err(describe)?;
         let body = self.execute(&self.for_queries, statement, None).await.map_err(describe)?;
         if body.len() >= RESULT_BYTES_MAX {
             return Err("the result is too large".to_owned());
@@ -160,9 +164,7 @@ impl Sink for ClickHouse {
         _: LogTime,
     ) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            if self.has_all_columns.get().is_none() {
-                self.add_missing_columns(http).await.map_err(describe)?;
-            }
+            self.add_missing_columns(http).await.map_err(describe)?;
             let insert = |data| self.execute(http, sql::insert(&self.table), Some(data));
             let inserted = match insert(payload.body.clone()).await {
                 // The table is created only now, so that a user without that right can use one made beforehand.
