@@ -3,9 +3,10 @@
 use crate::entry::{Entry, Freshness, Key, mix};
 use crate::protocol::{self, Reply, Request};
 use crate::shard::Shard;
+use futures_util::future::join_all;
 use parking_lot::RwLock;
 use quorate_catalog::CacheOrigin;
-use quorate_domain::{Clock, MonoTime, Revision, Span};
+use quorate_domain::{Clock, Revision};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,8 +14,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// After a failed call, the peer's keys go to their next owners for this long.
-const SKIP_FAILED_PEER: Span = Span::from_millis(2_000);
 /// Calls share a peer's connection with Raft, and must not take all its slots.
 const CALLS_MAX: usize = 128;
 
@@ -63,8 +62,8 @@ pub struct Cluster {
     pub(crate) peers: Arc<dyn Peers>,
     shard: Shard,
     peer_timeout: Duration,
-    /// Each serving node, with the time until which it is skipped.
-    owners: RwLock<BTreeMap<u64, Option<MonoTime>>>,
+    /// Each serving node, and whether it replies. The keys of one that does not go to their next owners.
+    owners: RwLock<BTreeMap<u64, bool>>,
     calls: Semaphore,
     failed_calls: AtomicU64,
     swept_purge: AtomicU64,
@@ -88,7 +87,7 @@ impl Cluster {
             clock,
             shard: Shard::new(settings.bytes_max),
             peer_timeout: settings.peer_timeout,
-            owners: RwLock::new(peers.serving().into_iter().map(|node| (node, None)).collect()),
+            owners: RwLock::new(peers.serving().into_iter().map(|node| (node, true)).collect()),
             calls: Semaphore::new(CALLS_MAX),
             failed_calls: AtomicU64::new(0),
             swept_purge: AtomicU64::new(peers.last_purge().get()),
@@ -114,8 +113,7 @@ impl Cluster {
     /// node that came or went.
     pub(crate) fn owner(&self, key: Key) -> u64 {
         let owners = self.owners.read();
-        let usable =
-            owners.iter().filter(|(_, skipped)| skipped.is_none_or(|until| until <= self.clock.mono()));
+        let usable = owners.iter().filter(|(_, replies)| **replies);
         let score = |node: &u64| mix(key.short() ^ mix(*node));
         usable.map(|(node, _)| *node).max_by_key(score).unwrap_or(self.node)
     }
@@ -151,14 +149,25 @@ impl Cluster {
 
     fn skip(&self, node: u64, reason: &str) {
         self.failed_calls.fetch_add(1, Ordering::Relaxed);
-        let until = self.clock.mono().plus(SKIP_FAILED_PEER);
-        if self.owners.write().get_mut(&node).is_some_and(|skipped| skipped.replace(until).is_none()) {
+        if self.owners.write().get_mut(&node).is_some_and(std::mem::take) {
             tracing::warn!(
                 peer = node,
                 reason,
                 "a node's cache entries count as misses until it replies again"
             );
         }
+    }
+
+    /// Calls the peers that are skipped, and gives their keys back to those that reply. No request waits for this.
+    pub(crate) async fn probe_skipped(self: &Arc<Self>) {
+        let skipped: Vec<_> =
+            self.owners.read().iter().filter(|(_, replies)| !**replies).map(|(node, _)| *node).collect();
+        let probe = async |node| {
+            if self.call(node, Request::Renew(Vec::new()), Vec::new()).await.is_some() {
+                self.owners.write().entry(node).and_modify(|replies| *replies = true);
+            }
+        };
+        join_all(skipped.into_iter().map(probe)).await;
     }
 
     async fn execute(
@@ -179,10 +188,7 @@ impl Cluster {
         let (now, serving) = (self.clock.mono(), self.peers.serving());
         {
             let mut owners = self.owners.write();
-            // A peer that has not failed for a minute is reported again when it does.
-            let is_recent = |until: &MonoTime| now.since(*until) < Duration::from_secs(60);
-            let skipped = |node| owners.get(&node).copied().flatten().filter(is_recent);
-            *owners = serving.into_iter().map(|node| (node, skipped(node))).collect();
+            *owners = serving.into_iter().map(|node| (node, owners.get(&node) != Some(&false))).collect();
         }
         let last_purge = self.peers.last_purge().get();
         if self.swept_purge.swap(last_purge, Ordering::Relaxed) != last_purge {

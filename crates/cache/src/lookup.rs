@@ -19,6 +19,8 @@ use tokio::sync::{Mutex as AsyncMutex, Notify, OwnedMutexGuard};
 
 /// How often claims are renewed, and members and purges looked at. Well below the time a claim lasts.
 const TICK: Duration = Duration::from_millis(500);
+/// How often a peer that has failed is tried again.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const FIRST_POLL: Duration = Duration::from_millis(4);
 const POLL_MAX: Duration = Duration::from_millis(64);
 /// After this many flights without an entry, waiting requests stop taking turns: the response is not cacheable.
@@ -206,7 +208,7 @@ impl Cache {
             .await;
     }
 
-    /// Renews and releases claims, and maintains the shard, until the future is dropped.
+    /// Renews and releases claims, maintains the shard and probes failed peers, until the future is dropped.
     pub async fn run(self: Arc<Self>) {
         let call = async |(owner, request)| drop(self.cluster.call(owner, request, Vec::new()).await);
         let renew = async {
@@ -232,7 +234,13 @@ impl Cache {
                 releases.for_each_concurrent(32, |(key, owner)| call((owner, Request::Release(key)))).await;
             }
         };
-        tokio::join!(renew, release);
+        let probe = async {
+            loop {
+                tokio::time::sleep(PROBE_INTERVAL).await;
+                self.cluster.probe_skipped().await;
+            }
+        };
+        tokio::join!(renew, release, probe);
     }
 }
 

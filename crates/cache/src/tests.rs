@@ -120,16 +120,17 @@ async fn identical_requests_on_all_nodes_make_one_call_until_the_entry_expires()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_owner_is_a_miss_after_the_timeout_and_its_keys_move() {
+async fn a_dead_owner_is_a_miss_after_one_timeout_and_its_keys_move_until_it_returns() {
     let network = Network::new(1 << 20);
     let owner = network.cache(0).cluster().owner(key(0));
     network.dead.lock().insert(owner);
     join_all((0..100).map(|number| network.request((owner + 1 + number % 2) % 3, true))).await;
     assert_eq!(network.upstream_calls.load(Ordering::Relaxed), 2, "one for each living node");
-    // The lookup times out. So does the store, because the owner is tried again by the time the provider responds.
-    let timeouts = 2 * Settings::default().peer_timeout;
-    assert!(network.start.elapsed() < Duration::from_millis(10_100) + timeouts);
-    assert_ne!(network.cache((owner + 1) % 3).cluster().owner(key(0)), owner);
+    assert!(network.request((owner + 1) % 3, true).await);
+    assert!(network.start.elapsed() < Duration::from_millis(10_100) + Settings::default().peer_timeout);
+    network.dead.lock().clear();
+    sleep(Duration::from_secs(3)).await;
+    assert_eq!(network.cache((owner + 1) % 3).cluster().owner(key(0)), owner);
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,7 +12,7 @@ const NEGATIONS: [&str; 24] = [
     "without", "wont",
 ];
 /// Words that stand for a number or a date.
-const NUMBER_WORDS: [&str; 55] = [
+const NUMBER_WORDS: [&str; 66] = [
     "zero",
     "one",
     "two",
@@ -49,6 +49,15 @@ const NUMBER_WORDS: [&str; 55] = [
     "first",
     "second",
     "third",
+    "fourth",
+    "fifth",
+    "sixth",
+    "seventh",
+    "eighth",
+    "ninth",
+    "tenth",
+    "eleventh",
+    "twelfth",
     "monday",
     "tuesday",
     "wednesday",
@@ -61,20 +70,26 @@ const NUMBER_WORDS: [&str; 55] = [
     "yesterday",
     "january",
     "february",
+    "march",
     "april",
     "june",
     "july",
+    "august",
     "september",
     "october",
     "november",
     "december",
 ];
-/// A capital at the start of a sentence marks a name if one of these follows, unless the word is one of `NO_NAMES`.
-const AFTER_SUBJECT: [&str; 10] =
-    ["and", "asked", "had", "has", "is", "needs", "said", "wants", "was", "will"];
-const NO_NAMES: [&str; 14] = [
-    "he", "here", "how", "it", "she", "that", "there", "this", "what", "when", "where", "which", "who", "why",
+/// A capital at the start of a sentence marks a name if one of these follows, or a word that ends like a verb, unless
+/// the word is one of `NO_NAMES`.
+const AFTER_SUBJECT: [&str; 9] = ["and", "can", "did", "gave", "had", "paid", "said", "sent", "will"];
+const VERB_ENDINGS: [&str; 2] = ["ed", "s"];
+const NO_NAMES: [&str; 25] = [
+    "a", "are", "can", "do", "does", "he", "here", "how", "is", "it", "my", "she", "that", "the", "there",
+    "this", "we", "what", "when", "where", "which", "who", "why", "will", "you",
 ];
+/// The full stop after these ends no sentence.
+const ABBREVIATIONS: [&str; 8] = ["dr", "mr", "mrs", "ms", "mt", "prof", "st", "vs"];
 const NEGATING_PREFIXES: [&str; 7] = ["un", "de", "dis", "non", "in", "im", "il"];
 const OPPOSITES: [[&str; 2]; 16] = [
     ["on", "off"],
@@ -135,8 +150,10 @@ impl Wording {
             }
             negations += usize::from(word.ends_with("n't") || NEGATIONS.contains(&word.as_str()));
             let is_pronoun = word == "i" || word.starts_with("i'");
-            let is_subject =
-                word.ends_with("'s") || tokens.peek().is_some_and(|next| AFTER_SUBJECT.contains(next));
+            let is_verb = |next: &&str| {
+                AFTER_SUBJECT.contains(next) || VERB_ENDINGS.iter().any(|it| next.ends_with(it))
+            };
+            let is_subject = word.ends_with("'s") || tokens.peek().is_some_and(is_verb);
             let word = word.strip_suffix("'s").unwrap_or(&word);
             let may_be_name = !starts_sentence || (is_subject && !NO_NAMES.contains(&word));
             if bare.starts_with(char::is_uppercase) && may_be_name && !is_pronoun {
@@ -149,7 +166,7 @@ impl Wording {
             let pairs = OPPOSITES.iter().flat_map(|[one, other]| [(one, other), (other, one)]);
             opposites.extend(pairs.filter(|(one, _)| **one == word).map(|(_, other)| hash(other)));
             words.push(hash(word));
-            starts_sentence = token.ends_with(['.', '?', '!']);
+            starts_sentence = token.ends_with(['.', '?', '!']) && !ABBREVIATIONS.contains(&word);
         }
         let facts = hash(&format!("{facts}{negations}"));
         (1..=WORDS_MAX).contains(&words.len()).then_some(Self { words, names, opposites, facts })
@@ -231,6 +248,10 @@ mod tests {
             ["Why was my card accepted?", "Why wasn’t my card accepted?"],
             ["a pizza with cheese", "a pizza without cheese"],
             ["How do I block my card?", "How do I unblock my card?"],
+            ["Book a visit with Dr. Smith", "Book a visit with Dr. Jones"],
+            ["Alice owes me money", "Maria owes me money"],
+            ["who was the fourth president", "who was the fifth president"],
+            ["is it open in march", "is it open in august"],
             ["Turn alerts on", "Turn alerts off"],
         ] {
             assert!(conflicts(pair), "{pair:?}");
