@@ -183,3 +183,18 @@ def test_a_purge_holds_on_every_node_when_it_returns(cluster, target):
 def test_a_misspelled_purge_fails(cluster):
     assert quorate(cluster, "cache", "purge", "--route", "no-such-route").returncode == 3
     assert cluster.admin.http.post("/cache/purge", json={}).status_code == 400
+
+
+@pytest.mark.parametrize(("share_of_limit", "status"), [(0.1, "hit"), (0.99, "miss")])
+def test_a_response_that_a_budget_may_have_shortened_is_not_stored(cluster, share_of_limit, status):
+    def reply(request):
+        limit = request.json().get("max_tokens") or request.json()["max_completion_tokens"]
+        usage = {"prompt_tokens": 1, "completion_tokens": int(limit * share_of_limit)}
+        return 200, {"choices": [{"index": 0, "message": {"role": "assistant", "content": "So"}}], "usage": usage}
+
+    admin, node, provider = cluster.admin, cluster.nodes[0], ScriptedProvider(reply)
+    route, owner = route_to(admin, provider.url, cache={**CACHE, "scope": "team"}), {"team": create(admin, "/teams")}
+    limited = admin.key(owner=owner, budgets=[{"unit": "tokens", "limit": 1_000}])
+    assert "x-quorate-max-tokens" in chat(node, limited, route, max_tokens=2_000).headers
+    assert cache_status(chat(node, admin.key(owner=owner), route, max_tokens=2_000)) == status
+    provider.stop()

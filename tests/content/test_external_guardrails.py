@@ -1,6 +1,9 @@
 """External guardrails: each service's contract against a mock, every way to fail, and the real Presidio."""
 
+import json
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import real_servers
@@ -8,6 +11,7 @@ from content_clients import APIS, CARD, Model, ask, chat, content, create, error
 
 from support.command import done
 from support.scripted import ScriptedProvider
+from support.wait import eventually
 
 BEDROCK = {"kind": "bedrock", "bedrock_id": "gr1", "bedrock_version": "DRAFT"}
 
@@ -106,7 +110,7 @@ def test_a_stream_is_withheld_when_its_service_fails(cluster, model, service):
 
 
 @pytest.mark.campaign
-def test_presidio_finds_names_behind_emoji(cluster, model, pytestconfig, tmp_path):
+def test_presidio_finds_names_behind_emoji_and_in_json(cluster, model, pytestconfig, tmp_path):
     real_servers.require(pytestconfig, real_servers.PYTHON, real_servers.SPACY_MODEL)
     text = f"😀😀 Größe: my name is John Smith and my card is {CARD}."
     fields = {"kind": "presidio", "entities": ["PERSON", "CREDIT_CARD"], "timeout_ms": 30_000}
@@ -114,6 +118,15 @@ def test_presidio_finds_names_behind_emoji(cluster, model, pytestconfig, tmp_pat
         route, key = guarded(cluster, model, url, action="pseudonymize", **fields)
         assert ask("messages", cluster.nodes[0], key, route, text, stream=True).text == text
         assert "is [PERSON_1] and my card is [CREDIT_CARD_1]." in str(model.sent()["messages"])
+        result = {"note": "My name is José García.", "card": 4111111111111111}
+        restored = json.loads(content(chat(cluster.nodes[0], key, route, json.dumps(result))))
+        sent = json.loads(model.sent()["messages"][0]["content"])
+        assert sent == {"note": "My name is [PERSON_1].", "card": "[CREDIT_CARD_1]"}
+        assert restored["note"] == result["note"]
+        # Presidio takes nine digits for a passport number only near that word.
+        route, key = guarded(cluster, model, url, action="mask", **{**fields, "entities": ["US_PASSPORT"]})
+        rows = json.dumps([{"passport": str(912803456 + row)} for row in range(20)])
+        assert json.loads(content(chat(cluster.nodes[0], key, route, rows))) == [{"passport": "[US_PASSPORT]"}] * 20
         route, key = guarded(cluster, model, url, action="mask", applies_to="output", **fields)
         reply = ask("chat", cluster.nodes[0], key, route, text, stream=True)
         assert reply.text.endswith("my name is [PERSON] and my card is [CREDIT_CARD].")
@@ -128,3 +141,17 @@ def test_a_response_that_passed_by_failing_open_is_not_cached(cluster, model, se
     service.script = lambda _: (200, {"action": "GUARDRAIL_INTERVENED", "texts": ["***"]})
     assert [content(chat(cluster.nodes[0], key, route)) for _ in range(2)] == ["***", "***"]
     assert len(model.received) == 2
+
+
+def test_a_revoked_key_does_not_get_a_stream_that_was_held_for_a_service(cluster, model, service):
+    revoked = threading.Event()
+    service.script = lambda _: revoked.wait(60) and (200, {"action": "NONE"})
+    fields = {"kind": "webhook", "action": "block", "applies_to": "output", "timeout_ms": 30_000}
+    route, _ = guarded(cluster, model, service.url, **fields)
+    key = cluster.admin.key(on_revocation="cut_streams")
+    with ThreadPoolExecutor() as pool:
+        response = pool.submit(chat, cluster.nodes[0], key, route, "zzzzzz", stream=True)
+        eventually(lambda: service.received)
+        cluster.admin.revoke(key)
+        revoked.set()
+    assert '"error"' in response.result().text and "zzz" not in response.result().text

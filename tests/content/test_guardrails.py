@@ -208,3 +208,25 @@ def test_json_replies_stay_json_when_values_are_masked_or_restored(cluster, mode
     route, key = guarded(cluster, model, kind="patterns", patterns=[r"CORP\\\w+"], action="pseudonymize")
     model.reply = lambda text: json.dumps({"user": text})
     assert json.loads(ask("chat", cluster.nodes[0], key, route, r"CORP\ann", stream).text) == {"user": r"CORP\ann"}
+
+
+def test_a_blocked_response_shows_its_cost(cluster, model):
+    route, key = guarded(cluster, model, action="block", applies_to="output")
+    passed, blocked = (chat(cluster.nodes[0], key, route, text) for text in ("Hello", CARD))
+    assert error_of(blocked) == (400, "guardrail_blocked")
+    assert blocked.headers["x-quorate-cost-usd"] == passed.headers["x-quorate-cost-usd"]
+
+
+def test_a_batch_is_refused_if_its_route_got_a_guardrail_after_the_upload(cluster):
+    admin, node, name = cluster.admin, cluster.nodes[0], unique("batch")
+    admin.provider(name, cluster.provider.url, vendor="openai", credential="test")
+    admin.model(name, name)
+    admin.route(name, name)
+    key, endpoint = admin.key(), "/v1/chat/completions"
+    body = {"model": name, "messages": [{"role": "user", "content": CARD}], "max_tokens": 10}
+    line = json.dumps({"custom_id": "a", "method": "POST", "url": endpoint, "body": body}).encode()
+    file = node.sdk(key).files.create(file=line, purpose="batch", extra_headers={"x-quorate-provider": name})
+    guardrail = create(admin, "/guardrails", kind="pii", action="mask")
+    admin.made_known(done(cluster, "route", "set", name, "--guardrail", guardrail))
+    batch = {"input_file_id": file.id, "endpoint": endpoint, "completion_window": "24h"}
+    assert error_of(post(node, key, "/v1/batches", batch)) == (403, "guardrail_unsupported")

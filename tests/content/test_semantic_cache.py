@@ -2,7 +2,7 @@
 
 import pytest
 import real_servers
-from content_clients import APIS, Model, ask, cache_status, chat, content, record_of, route_to
+from content_clients import APIS, Model, ask, cache_status, chat, content, record_of, route_to, unique
 
 from support.metrics import metric
 from support.scripted import ScriptedProvider
@@ -25,6 +25,9 @@ NEAR_MISSES = [
     ("Book a table for two people", "Book a table for four people"),
     ("is the shop open in october", "is the shop open in november"),
     ("Alice is my manager, write her a birthday card", "Maria is my manager, write her a birthday card"),
+    ("Book an appointment with Dr. Smith", "Book an appointment with Dr. Jones"),
+    ("Alice owes me money, write a reminder", "Maria owes me money, write a reminder"),
+    ("who was the fourth president", "who was the fifth president"),
     ("send the last invoice to ann@example.com", "send the last invoice to bob@example.com"),
     ("how do I delete the file report.txt", "how do I delete the file notes.txt"),
     ("What is the capital of Austria?", "What is the capital of Australia?"),
@@ -158,3 +161,25 @@ def test_a_budget_on_the_embedding_route_limits_the_caches_own_calls(cluster, mo
     cluster.admin.made_known(cluster.admin.call("POST", "/budgets", budget))
     assert cache_status(chat(cluster.nodes[0], key, route)) == "miss"
     assert embedder.received == []
+
+
+def test_request_limits_count_each_question_once_and_a_refused_one_is_not_embedded(cluster, model, embedder):
+    admin, route = cluster.admin, semantic_route(cluster, model, embedder.url, threshold=0.9)
+    key = admin.key(budgets=[{"unit": "requests", "limit": 3}])
+    embedding_route = admin.get(f"/routes/{route}")["cache"]["semantic"]["embedding_route"]
+    budget = {"subject": f"key:{key['id']}/model:{embedding_route}", "unit": "requests", "limit": 1}
+    admin.made_known(admin.call("POST", "/budgets", budget))
+    questions = ["reset my password", "reset the password", "cancel my order", "where is my order"]
+    *served, refused = [chat(cluster.nodes[0], key, route, question) for question in questions]
+    assert [cache_status(response) for response in served] == ["miss", "semantic-hit", "miss"]
+    assert (refused.status_code, len(embedder.received)) == (429, 3)
+
+
+def test_a_wildcard_embedding_model_is_sent_the_name_of_its_route(cluster, model, embedder):
+    admin, name = cluster.admin, unique("embedder")
+    admin.provider(name, embedder.url)
+    admin.model(name, name, upstream_model="*")
+    admin.route(name, name)
+    route = route_to(admin, model.url, cache={"ttl_ms": 600_000, "semantic": {"embedding_route": name}})
+    assert cache_status(chat(cluster.nodes[0], admin.key(), route)) == "miss"
+    assert [request.json()["model"] for request in embedder.received] == [name]

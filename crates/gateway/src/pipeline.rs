@@ -77,7 +77,7 @@ pub(crate) async fn serve_inference(
         Ok(Cached::Hit(response)) => (None, Some(response.into())),
         Err(error) => (None, Some(error.into())),
     };
-    responder.take_on(&services, &mut exchange, guardrails, fill);
+    responder.take_on(&services, (&mut exchange, &request.payer), guardrails, fill);
     if let Some(outcome) = early_outcome {
         return responder.respond(finish(exchange, outcome)).await;
     }

@@ -7,6 +7,7 @@ mod fill;
 mod hit;
 mod key;
 mod lookup_context;
+mod request_limits;
 mod semantic;
 
 pub(super) use fill::Fill;
@@ -40,7 +41,7 @@ pub(super) enum Cached {
 /// Looks a request up, if its route has a cache.
 ///
 /// # Errors
-/// A cache control is invalid, a request limit refuses the hit, or the key was revoked meanwhile.
+/// A cache control is invalid, a request limit is exhausted, or the key was revoked meanwhile.
 pub(super) async fn look_up(
     services: &Arc<Services>,
     endpoint: &Endpoint,
@@ -78,7 +79,7 @@ async fn look_up_with(
         Some(Some(inputs)) => {
             Box::pin(embedding_lookup::look_up(context, &inputs, exchange, request)).await?
         }
-        Some(None) | None => look_up_whole(context, exchange, request).await,
+        Some(None) | None => look_up_whole(context, exchange, request).await?,
     };
     match found {
         Found::Hit(hit) => hit.serve(services, exchange, request).await.map(Cached::Hit),
@@ -112,19 +113,23 @@ fn is_cacheable(endpoint: &Endpoint, request: &Screened) -> bool {
         && !is_left_out
 }
 
-async fn look_up_whole(context: Context<'_>, exchange: &mut Exchange, request: &Screened) -> Found {
+async fn look_up_whole(
+    context: Context<'_>,
+    exchange: &mut Exchange,
+    request: &mut Screened,
+) -> Result<Found, RequestError> {
     let key = context.key(request, None);
     let flight = match context.get_or_claim(key, exchange).await {
         Lookup::Hit(entry) => match Hit::of(&entry, CacheStatus::Hit, context.services.node.now()) {
-            Some(hit) => return Found::Hit(hit),
+            Some(hit) => return Ok(Found::Hit(hit)),
             None => context.cache.solo_flight(key),
         },
         Lookup::Miss(flight) => flight,
     };
-    let question = match Box::pin(semantic::look_up(&context, exchange, request)).await {
-        semantic::Similar::Hit(hit) => return Found::Hit(hit),
+    let question = match Box::pin(semantic::look_up(&context, exchange, request)).await? {
+        semantic::Similar::Hit(hit) => return Ok(Found::Hit(hit)),
         semantic::Similar::Miss(question) => question,
     };
     let fill = || Box::new(Fill::whole(context.destination(request), flight, question));
-    Found::Miss(context.controls.stores.then(fill))
+    Ok(Found::Miss(context.controls.stores.then(fill)))
 }

@@ -15,7 +15,7 @@ use super::finish::ExchangeGuard;
 use super::screen::OutputGuardrails;
 use super::services::Services;
 use crate::node_context::NodeContext;
-use crate::request::{Admitted, Exchange, RequestId, X_REQUEST_ID};
+use crate::request::{Admitted, Exchange, Payer, RequestId, X_REQUEST_ID};
 use crate::request_caps_and_timeouts::Limits;
 use axum::response::Response;
 use capture_bodies::Capture;
@@ -74,11 +74,11 @@ impl Responder {
     pub(super) fn take_on(
         &mut self,
         services: &Arc<Services>,
-        exchange: &mut ExchangeGuard,
+        (exchange, payer): (&mut ExchangeGuard, &Payer),
         guardrails: Option<Box<OutputGuardrails>>,
         fill: Option<Box<Fill>>,
     ) {
-        self.content = ContentWork::of(services, exchange, guardrails, fill);
+        self.content = ContentWork::of(services, exchange, payer, guardrails, fill);
     }
 
     /// Waits for the response of the request's task, and prepares it.

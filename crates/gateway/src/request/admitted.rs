@@ -77,7 +77,9 @@ impl Admitted {
 
     /// Returns the name that a wildcard model stands for: the client's, without the route's prefix.
     pub(crate) fn wildcard_name(&self) -> &str {
-        self.route.spec.rest_of(self.model()).unwrap_or_default()
+        // The cache's own requests are admitted under the client's model, but ask for another.
+        let model = if self.payer.is_for_cache { self.inference.model() } else { self.model() };
+        self.route.spec.rest_of(model).unwrap_or_default()
     }
 
     /// Continues on another route. The next attempt repeats admission, and pays from that route's budgets.

@@ -24,6 +24,8 @@ pub struct Payer {
     pub permits: Permits,
     /// Whether the request is a shadow, which none of the client's budgets pays for.
     pub is_shadow: bool,
+    /// Whether the semantic cache makes the request for the client, so that no request limit counts it.
+    pub(crate) is_for_cache: bool,
     /// The budgets that need nothing more: they have counted an earlier part of the request, or it is a cache hit.
     counted: Vec<BudgetId>,
 }
@@ -40,6 +42,7 @@ impl Payer {
             budgets,
             permits: Permits::default(),
             is_shadow: false,
+            is_for_cache: false,
             counted: Vec::new(),
         }
     }
@@ -51,13 +54,18 @@ impl Payer {
         if !self.counted.is_empty() {
             budgets.to_mut().retain(|charge| !self.counted.contains(&charge.budget));
         }
+        if self.is_for_cache {
+            budgets.to_mut().retain(|charge| charge.unit != Unit::Requests);
+        }
         budgets
     }
 
-    /// Exempts a cache hit from every budget that does not count requests.
-    pub(crate) fn pay_only_for_requests(&mut self) {
-        let others = self.budgets.iter().filter(|charge| charge.unit != Unit::Requests);
-        self.counted.extend(others.map(|charge| charge.budget));
+    /// Returns a copy that pays only the budgets that count requests, or `None` if none of them is left to pay.
+    pub(crate) fn for_request_limits(&self) -> Option<Self> {
+        let counts_requests = |charge: &Charge| charge.unit == Unit::Requests;
+        let mut copy = self.budgets_to_reserve().iter().any(counts_requests).then(|| self.clone())?;
+        copy.counted.extend(self.budgets.iter().filter(|it| !counts_requests(it)).map(|it| it.budget));
+        Some(copy)
     }
 
     /// Records that the current budgets of requests have counted the request, so that its further parts are free

@@ -65,7 +65,7 @@ impl ChildRequest<'_> {
             was_sent: true,
             ..parent
         });
-        request.payer.mark_counted();
+        request.payer.is_for_cache = true;
         request.payer.attribution.route = self.route.clone();
 
         let mut exchange = ExchangeGuard::new(&services.node, exchange.child(&services.node));

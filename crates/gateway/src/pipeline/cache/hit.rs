@@ -1,7 +1,7 @@
 //! Serves a cached response. It costs no tokens or money, counts against request limits, and needs a valid key.
 
+use super::request_limits;
 use crate::admission::Coverage;
-use crate::billing::{NotReserved, Queued};
 use crate::error::RequestError;
 use crate::pipeline::response_headers::{rate_limit, serving_details};
 use crate::pipeline::services::Services;
@@ -12,8 +12,7 @@ use bytes::Bytes;
 use http::header::AGE;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use quorate_cache::Entry;
-use quorate_domain::{MonoTime, Span};
-use quorate_wallet::{Cost, Need, Reservation};
+use quorate_domain::{MonoTime, Span, Unit};
 
 /// A response from the cache.
 pub(super) struct Hit {
@@ -52,18 +51,10 @@ impl Hit {
     ) -> Result<Response, RequestError> {
         let (node, keys) = (&services.node, &services.admission.keys);
         exchange.end_phase(Phase::Parse);
-        request.payer.pay_only_for_requests();
-        let coverage = Coverage::of(&request.payer.budgets_to_reserve());
-        if coverage == Coverage::Grants {
-            let need = Cost::NOTHING.into();
-            let mut reservation = match services.reserver.queue.try_reserve(&request.payer, &need) {
-                Some(reservation) => reservation,
-                None => Box::pin(queue(services, request, &need)).await?,
-            };
-            exchange.receipt.iter().for_each(|receipt| reservation.attach(receipt));
-            // It holds one request of each budget. Settling at no cost would give them back.
-            node.funds.charge_in_full(reservation).await;
-        }
+        request_limits::count(services, exchange, request).await?;
+        let limits: Vec<_> =
+            request.payer.budgets.iter().filter(|it| it.unit == Unit::Requests).copied().collect();
+        let coverage = Coverage::of(&limits);
         // Last, because everything before it may have waited.
         let key = keys.recheck(&request.payer.key, request.payer.headers.expose(), coverage)?;
         if key.revision != request.payer.key.revision {
@@ -81,24 +72,4 @@ impl Hit {
         }
         Ok(response_from(StatusCode::OK, self.headers, self.body.into()))
     }
-}
-
-/// A client that disconnects cancels the handler, and with it this wait.
-async fn queue(
-    services: &Services,
-    request: &mut Admitted,
-    need: &Need,
-) -> Result<Reservation, RequestError> {
-    let queue = &services.reserver.queue;
-    let deadline = services.node.now().plus(Span::of(request.options.budget_wait));
-    let reserved = match queue.wait(request.payer_and_model(), need, deadline, std::future::pending()).await {
-        Ok(Queued::Reserved(reservation)) => Ok(reservation),
-        Ok(Queued::MayOverspend) => queue.overspend(&request.payer, need).await,
-        Err(reason) => Err(reason),
-    };
-    reserved.map_err(|reason| match reason {
-        NotReserved::Refused(refusal) => queue.reject(&refusal),
-        NotReserved::Rejected(error) => error,
-        NotReserved::ClientGone => RequestError::NotReady,
-    })
 }

@@ -3,7 +3,9 @@
 use super::child_request::ChildRequest;
 use super::hit::Hit;
 use super::lookup_context::{Context, Destination};
+use super::request_limits;
 use crate::drain::detach;
+use crate::error::RequestError;
 use crate::pipeline::finish::OpenRecord;
 use crate::pipeline::screen::Screened;
 use crate::pipeline::services::Services;
@@ -64,7 +66,11 @@ enum Purpose {
     Shadow,
 }
 
-pub(super) async fn look_up(context: &Context<'_>, exchange: &Exchange, request: &Screened) -> Similar {
+pub(super) async fn look_up(
+    context: &Context<'_>,
+    exchange: &Exchange,
+    request: &mut Screened,
+) -> Result<Similar, RequestError> {
     // Preferences restrict providers in ways that the embedding request could not honour.
     let is_allowed =
         context.controls.allows_semantic && !context.controls.only_if_cached && request.preferences.is_none();
@@ -75,7 +81,11 @@ pub(super) async fn look_up(context: &Context<'_>, exchange: &Exchange, request:
         .filter(|_| is_allowed && context.endpoint.operation == Operation::Chat);
     let question =
         |_| Question::of(context.endpoint.api, &request.body).filter(|it| Probe::accepts(&it.text));
-    let Some((policy, question)) = policy.zip(policy.and_then(question)) else { return Similar::Miss(None) };
+    let Some((policy, question)) = policy.zip(policy.and_then(question)) else {
+        return Ok(Similar::Miss(None));
+    };
+    request_limits::count(context.services, exchange, request).await?;
+    let request = &*request;
     let embed = ChildRequest {
         route: &policy.embedding_route,
         operation: Operation::Embeddings,
@@ -87,7 +97,7 @@ pub(super) async fn look_up(context: &Context<'_>, exchange: &Exchange, request:
         Probe::new(&question.text, &vector.collect::<Option<Vec<_>>>()?)
     };
     let Some(probe) = embed.send(context.services, (exchange, request), read).await else {
-        return Similar::Miss(None);
+        return Ok(Similar::Miss(None));
     };
 
     let partition = partition(context, policy, context.key(request, Some(&question.span)));
@@ -102,11 +112,11 @@ pub(super) async fn look_up(context: &Context<'_>, exchange: &Exchange, request:
     let entry = context.cache.get_many(&keys, context.controls.freshness).await.pop().flatten();
     let hit = entry.and_then(|entry| Hit::of(&entry, CacheStatus::SemanticHit, context.services.node.now()));
     let check = match (found.zip(hit), purpose) {
-        (Some((_, hit)), None) => return Similar::Hit(hit),
+        (Some((_, hit)), None) => return Ok(Similar::Hit(hit)),
         (Some((candidate, hit)), Some(purpose)) => Some(Check { candidate, response: hit.body, purpose }),
         (None, _) => None,
     };
-    Similar::Miss(Some(Box::new(AskedQuestion {
+    Ok(Similar::Miss(Some(Box::new(AskedQuestion {
         partition,
         text: question.text,
         probe,
@@ -114,7 +124,7 @@ pub(super) async fn look_up(context: &Context<'_>, exchange: &Exchange, request:
         check,
         judge_route: policy.judge_route.clone(),
         parent: (exchange.clone(), request.derive(|copy| copy)),
-    })))
+    }))))
 }
 
 /// Vectors are comparable only while the embedding route and its models stay as they are.

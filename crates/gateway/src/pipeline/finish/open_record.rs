@@ -4,6 +4,7 @@ use super::build_record::FinishedRequest;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request::{ContentNotes, Exchange};
+use quorate_domain::Tokens;
 use quorate_guardrails::Effect;
 use quorate_guardrails::service::Direction;
 use quorate_records::{GuardrailResult, RequestRecord, Text};
@@ -35,7 +36,10 @@ impl OpenRecord {
         let request = is_recorded.then(|| FinishedRequest::take(node, exchange, status, error));
         // A child has a copy of its parent's notes.
         let notes = exchange.content.take().filter(|_| !exchange.is_child).unwrap_or_default();
-        let is_cut = |limit| exchange.usage.as_ref().is_none_or(|usage| usage.completion >= limit);
+        // A provider may stop short of the limit, or report only a part of the output.
+        let is_cut = |limit: Tokens| {
+            exchange.usage.as_ref().is_none_or(|usage| usage.completion.get() >= limit.get() / 2)
+        };
         Self {
             is_complete: status == 200
                 && error.is_none()

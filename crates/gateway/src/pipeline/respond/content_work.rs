@@ -4,11 +4,12 @@ use super::capture_bodies::Capture;
 use super::client_format;
 use super::restore_placeholders::restore;
 use super::screen_and_store::Output;
+use crate::admission::{Coverage, SendGuard};
 use crate::pipeline::cache::Fill;
 use crate::pipeline::finish::ExchangeGuard;
 use crate::pipeline::screen::OutputGuardrails;
 use crate::pipeline::services::Services;
-use crate::request::ContentNotes;
+use crate::request::{ContentNotes, Payer};
 use axum::response::Response;
 use http::{HeaderName, HeaderValue};
 use quorate_dialect::ClientApi;
@@ -32,6 +33,7 @@ impl ContentWork {
     pub(super) fn of(
         services: &Arc<Services>,
         exchange: &mut ExchangeGuard,
+        payer: &Payer,
         guardrails: Option<Box<OutputGuardrails>>,
         fill: Option<Box<Fill>>,
     ) -> Option<Box<Self>> {
@@ -42,7 +44,13 @@ impl ContentWork {
         let OutputGuardrails { built_in: screen, external, placeholders } = guardrails;
         let output = has_work.then(|| {
             let (services, api) = (Arc::clone(services), exchange.api);
-            Output { services, api, screen, external, fill, record: exchange.keep_record_open() }
+            let guard = SendGuard::with_coverage(
+                &services.admission.keys,
+                &payer.headers,
+                &payer.key,
+                Coverage::Grants,
+            );
+            Output { services, api, guard, screen, external, fill, record: exchange.keep_record_open() }
         });
         Some(Box::new(Self { headers, is_hit, output, placeholders }))
     }

@@ -1,6 +1,7 @@
 //! Runs a provider's response through its output guardrails, and then into the cache.
 
 use super::client_format;
+use crate::admission::SendGuard;
 use crate::drain::detach;
 use crate::error::{ContentError, RequestError};
 use crate::guardrails::{Document, External, blocked};
@@ -11,8 +12,8 @@ use crate::request::{Client, StreamSender, X_REQUEST_ID, is_event_stream};
 use axum::body::{Body, to_bytes};
 use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
-use http::HeaderMap;
 use http::header::{CONNECTION, CONTENT_LENGTH};
+use http::{HeaderMap, HeaderName};
 use http_body_util::BodyExt as _;
 use quorate_cache::Entry;
 use quorate_dialect::ClientApi;
@@ -27,13 +28,15 @@ use tokio::sync::oneshot;
 const HELD_BYTES_MAX: usize = 32 << 20;
 /// SDKs disconnect at the last event, a moment before the stream ends and can be stored.
 const END_TIMEOUT: Duration = Duration::from_millis(50);
-/// After a drain has cut a stream off, its client has this long to read the last event.
+/// After a drain or a guardrail has cut a stream off, its client has this long to read the last event.
 const CUT_OFF_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The work on one response.
 pub(super) struct Output {
     pub(super) services: Arc<Services>,
     pub(super) api: ClientApi,
+    /// Reports a revocation, after which the client must not get what is queued or held back here.
+    pub(super) guard: Arc<SendGuard>,
     pub(super) screen: Screen,
     pub(super) external: Option<External>,
     pub(super) fill: Option<Box<Fill>>,
@@ -46,6 +49,7 @@ enum Stop {
     /// The request's task has aborted it, or a drain has cut it off and the client does not read.
     Aborted,
     Guardrail(RequestError),
+    Revoked(RequestError),
 }
 
 impl Output {
@@ -68,10 +72,12 @@ impl Output {
             Ok(body) => Response::from_parts(head, body.into()),
             Err(error) => {
                 let mut failure = error.into_response();
-                let kept = [X_REQUEST_ID, CONNECTION]
-                    .into_iter()
-                    .filter_map(|it| Some((head.headers.remove(&it)?, it)));
-                failure.headers_mut().extend(kept.map(|(value, name)| (name, value)));
+                // The client pays for the response, so it still learns the cost.
+                let is_kept = |name: &HeaderName| {
+                    [X_REQUEST_ID, CONNECTION].contains(name) || name.as_str().starts_with("x-quorate-")
+                };
+                let kept = head.headers.iter().filter(|(name, _)| is_kept(name));
+                failure.headers_mut().extend(kept.map(|(name, value)| (name.clone(), value.clone())));
                 client_format::for_client(api, failure).await
             }
         }
@@ -125,11 +131,14 @@ impl Output {
 
     async fn relay(mut self, headers: HeaderMap, body: Body, mut sender: StreamSender) {
         let mut rewriter = StreamRewriter::new(self.api);
-        let cut_off = self.services.node.drain.cut_off();
+        let (cut_off, guard) = (self.services.node.drain.cut_off(), Arc::clone(&self.guard));
         let forwarded = tokio::select! {
+            biased;
+            reason = guard.revoked(), if guard.cuts_streams() => Err(Stop::Revoked(reason)),
             forwarded = self.forward(body, &mut rewriter, &mut sender) => forwarded,
             () = async { cut_off.cancelled().await; tokio::time::sleep(CUT_OFF_TIMEOUT).await } => Err(Stop::Aborted),
         };
+        let is_revoked = matches!(forwarded, Err(Stop::Revoked(_)));
         let whole = match forwarded {
             Ok(whole) => whole,
             Err(Stop::ClientGone) => None,
@@ -138,9 +147,17 @@ impl Output {
                 sender.abort();
                 return drop(self.finished_record().await);
             }
-            Err(Stop::Guardrail(error)) => {
+            Err(Stop::Guardrail(error) | Stop::Revoked(error)) => {
                 self.fill = None;
-                sender.end_now(rewriter.fail(error.classify().0.as_u16(), &error.body()));
+                let event = rewriter.fail(error.classify().0.as_u16(), &error.body());
+                // The events before a block have passed the guardrails, and SDKs expect the first of them.
+                if is_revoked
+                    || tokio::time::timeout(CUT_OFF_TIMEOUT, sender.send(event.clone())).await.is_err()
+                {
+                    sender.end_now(event);
+                } else {
+                    drop(sender);
+                }
                 return self
                     .finished_record()
                     .await
