@@ -160,3 +160,12 @@ def test_a_node_starts_with_all_three_features_from_its_file(tmp_path, model, li
         cluster.discard()
     file.write_text(text.replace('kind = "pii"', 'kind = "patterns"\npatterns = ["a("]'))
     assert "patterns[0]" in run("config", "validate", file).stderr
+
+
+def test_a_templates_bare_name_is_refused_and_any_other_string_goes_to_the_provider(cluster, model):
+    name, route, key = unique("prompt"), route_to(cluster.admin, model.url), cluster.admin.key()
+    push(cluster, name, "Be brief.")
+    refused = chat(cluster.nodes[0], key, route, prompt=name)
+    assert (refused.status_code, refused.json()["error"]["param"], model.received) == (400, "prompt", [])
+    assert chat(cluster.nodes[0], key, route, prompt="other").status_code == 200
+    assert model.sent()["prompt"] == "other"

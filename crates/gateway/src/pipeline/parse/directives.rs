@@ -75,7 +75,12 @@ fn insert_prompt(
     editor: &mut RequestEditor<'_>,
     bytes_max: usize,
 ) -> Result<(), RequestError> {
-    let Some(field) = editor.get("prompt").filter(|field| field.starts_with('{')) else { return Ok(()) };
+    // Other strings are the provider's. A template's bare name is refused below, or it would be skipped silently.
+    let names_template = |field: &str| node.catalog().prompts().contains_key(field.trim_matches('"'));
+    let Some(field) = editor.get("prompt").filter(|field| field.starts_with('{') || names_template(field))
+    else {
+        return Ok(());
+    };
     let reference = PromptReference::read(field)?;
     let found = node.catalog().prompts().get(reference.id.trim()).cloned();
     let Some(prompt) = found else {
