@@ -104,7 +104,9 @@ impl Drain {
 /// The future must own the request's token from [`Drain::track`]. A drain then waits for it and counts it
 /// once.
 #[expect(clippy::disallowed_methods, reason = "the drain waits for the token that the future owns")]
+#[inline(always)]
 pub(crate) fn detach(request: impl Future<Output = ()> + Send + 'static) {
-    // Tokio copies a task's future several times while spawning it, and these have many kilobytes.
+    // Tokio copies a task's future several times while spawning it, and these have many kilobytes. Inlining
+    // lets the compiler build it in the box.
     tokio::spawn(Box::pin(request));
 }

@@ -144,7 +144,9 @@ pub fn forwardable(client: &HeaderMap) -> HeaderMap {
     let is_of_connection = of_connection(client);
     let is_forwarded = |name: &HeaderName| {
         let text = name.as_str();
-        !is_of_connection(name)
+        // Every request has these. The lists below reject them too, but only after many comparisons.
+        ![header::AUTHORIZATION, header::CONTENT_TYPE, header::HOST].contains(name)
+            && !is_of_connection(name)
             && !FOR_THE_GATEWAY.contains(&text)
             && !FOR_THE_GATEWAY_ALL.iter().any(|prefix| text.starts_with(prefix))
             && !OF_SOMEBODY.iter().any(|word| text.contains(word))

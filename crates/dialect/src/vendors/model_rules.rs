@@ -106,8 +106,10 @@ impl<'a> ModelRules<'a> {
 ///
 /// Resellers put paths, regions and the maker before the name, and some write Claude's versions with a dot.
 fn family_name(model: &str) -> String {
-    let lower = model.rsplit('/').next().unwrap_or(model).to_ascii_lowercase() + "$";
-    if let Some(start) = lower.find("claude-") {
+    let mut lower = [model.rsplit('/').next().unwrap_or(model), "$"].concat();
+    lower.make_ascii_lowercase();
+    // `str::find` takes longer to prepare than this takes to search a short name.
+    if let Some(start) = lower.as_bytes().array_windows().position(|window| window == b"claude-") {
         return lower[start..].replace(['.', '@'], "-");
     }
     let is_qualifier = |word: &str| word.bytes().all(|byte| byte.is_ascii_alphabetic());
@@ -115,7 +117,9 @@ fn family_name(model: &str) -> String {
     while let Some((_, rest)) = name.split_once(['.', ':']).filter(|(word, _)| is_qualifier(word)) {
         name = rest;
     }
-    name.to_owned()
+    let n_dropped = lower.len() - name.len();
+    lower.drain(..n_dropped);
+    lower
 }
 
 #[cfg(test)]

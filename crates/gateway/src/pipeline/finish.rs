@@ -19,7 +19,8 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 ///
 /// Dropping it reports a request whose client disconnected, since that cancels the handler.
 pub(crate) struct ExchangeGuard {
-    exchange: Exchange,
+    /// Boxed, because the guard moves through several futures.
+    exchange: Box<Exchange>,
     node: Arc<NodeContext>,
     is_reported: bool,
     /// Takes the record, if the connection's task still has work to do on the response.
@@ -30,7 +31,7 @@ pub(crate) struct ExchangeGuard {
 impl ExchangeGuard {
     pub(super) fn new(node: &Arc<NodeContext>, exchange: Exchange) -> Self {
         Self {
-            exchange,
+            exchange: Box::new(exchange),
             node: Arc::clone(node),
             is_reported: false,
             record_to: None,

@@ -179,8 +179,11 @@ pub(crate) fn response_from(status: StatusCode, headers: HeaderMap, body: Body) 
 
 /// Returns whether the headers declare server-sent events.
 pub(crate) fn is_event_stream(headers: &HeaderMap) -> bool {
-    let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    content_type.is_some_and(|text| text.trim_start().to_ascii_lowercase().starts_with("text/event-stream"))
+    const MEDIA_TYPE: &[u8] = b"text/event-stream";
+    let start = headers
+        .get(CONTENT_TYPE)
+        .and_then(|value| value.as_bytes().trim_ascii_start().get(..MEDIA_TYPE.len()));
+    start.is_some_and(|start| start.eq_ignore_ascii_case(MEDIA_TYPE))
 }
 
 #[cfg(test)]

@@ -7,6 +7,8 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use quorate_catalog::ModelSpec;
 use quorate_domain::{Amount, NanoUsd, Unit};
 use quorate_wallet::Charge;
+use std::fmt::Display;
+use std::io::{Cursor, Write as _};
 
 const PROVIDER: HeaderName = HeaderName::from_static("x-quorate-provider");
 const MODEL: HeaderName = HeaderName::from_static("x-quorate-model");
@@ -30,26 +32,26 @@ pub(crate) fn add_target(headers: &mut HeaderMap, model: &ModelSpec) {
 /// Adds what this node can still spend of the tightest token and money budgets.
 pub(crate) fn add_remaining(headers: &mut HeaderMap, node: &NodeContext, budgets: &[Charge]) {
     if let Some(left) = remaining(node, budgets, Unit::Tokens) {
-        headers.insert(REMAINING_TOKENS, left.get().into());
+        headers.insert(REMAINING_TOKENS, number(left.get()));
     }
     if let Some(left) = remaining(node, budgets, Unit::NanoUsd) {
-        headers.insert(REMAINING_USD, dollars(NanoUsd::new(left.get())));
+        headers.insert(REMAINING_USD, number(NanoUsd::new(left.get())));
     }
 }
 
 /// Adds the number of attempts and the gateway's overhead so far.
 pub(crate) fn add_progress(headers: &mut HeaderMap, exchange: &Exchange) {
-    headers.insert(ATTEMPTS, exchange.attempts.len().into());
+    headers.insert(ATTEMPTS, number(exchange.attempts.len()));
     headers.insert(
         OVERHEAD_US,
-        u64::try_from(exchange.stopwatch.overhead().as_micros()).unwrap_or(u64::MAX).into(),
+        number(u64::try_from(exchange.stopwatch.overhead().as_micros()).unwrap_or(u64::MAX)),
     );
 }
 
 /// Adds the cost and the use of the provider's prompt cache. A stream's headers are sent before either is
 /// known.
 pub(crate) fn add_usage(headers: &mut HeaderMap, exchange: &Exchange) {
-    headers.insert(COST_USD, dollars(exchange.charged.total().money));
+    headers.insert(COST_USD, number(exchange.charged.total().money));
     let Some(usage) = &exchange.usage else { return };
     let status = match (usage.cached_total().get(), usage.written.get()) {
         (0, 0) => "miss",
@@ -67,6 +69,10 @@ fn remaining(node: &NodeContext, budgets: &[Charge], unit: Unit) -> Option<Amoun
     of_unit.filter_map(|charge| rate_limit::remaining(*charge, &ledger, &wallet)).min()
 }
 
-fn dollars(money: NanoUsd) -> HeaderValue {
-    HeaderValue::from_str(&money.to_string()).expect("digits and a point are legal in a header")
+/// Allocates once, where `HeaderValue::from` and `to_string` allocate twice or more.
+fn number(value: impl Display) -> HeaderValue {
+    let mut text = Cursor::new([0; 32]);
+    write!(text, "{value}").expect("a 64-bit number has at most 20 digits");
+    HeaderValue::from_bytes(&text.get_ref()[..text.position() as usize])
+        .expect("digits and a point are legal in a header")
 }
