@@ -2,6 +2,9 @@
 
 use std::borrow::Cow;
 
+/// How a backslash that begins no valid escape is read.
+const LITERAL_BACKSLASH: (char, usize) = ('\\', 1);
+
 /// Encodes a filtered string. Up to the filter's first change, it keeps the input's own escapes.
 #[derive(Default)]
 pub(super) struct Reencoder {
@@ -47,7 +50,18 @@ pub(super) fn encode(text: &str) -> String {
 
 /// Decodes a JSON string with its quotes. Unlike a strict parser, it replaces lone surrogates.
 pub(super) fn decode(string: &str) -> Cow<'_, str> {
-    unescape(string.strip_prefix('"').unwrap_or(string), true, false).0
+    let Some(text) = string.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) else {
+        return unescape(string, true, false).0;
+    };
+    let (mut decoded, mut rest) = (String::new(), text);
+    while let Some(at) = memchr::memchr(b'\\', rest.as_bytes()) {
+        let (character, length) = read_escape(&rest[at..], true).unwrap_or(LITERAL_BACKSLASH);
+        decoded.reserve(rest.len());
+        decoded.push_str(&rest[..at]);
+        decoded.push(character);
+        rest = &rest[at + length..];
+    }
+    if decoded.is_empty() { text.into() } else { (decoded + rest).into() }
 }
 
 /// Decodes the inside of a string. The rest begins at the closing quote, at the end of the line if that ends it, or at an
@@ -69,8 +83,8 @@ pub(super) fn unescape(mut text: &str, is_end: bool, ends_with_line: bool) -> (C
 }
 
 /// Returns the character of an escape and its length, or `None` if more input could complete it.
+#[inline]
 fn read_escape(text: &str, is_end: bool) -> Option<(char, usize)> {
-    const LITERAL_BACKSLASH: (char, usize) = ('\\', 1);
     let unit = |at: usize| {
         let digits = text.get(at..at + 6)?.strip_prefix("\\u").filter(|digits| !digits.starts_with('+'))?;
         u16::from_str_radix(digits, 16).ok()

@@ -34,15 +34,13 @@ fn depth_of(bytes: &[u8]) -> usize {
 
 /// Returns the offset of the quote that closes the string opened at `open`.
 fn end_of_string(bytes: &[u8], open: usize) -> usize {
-    let mut at = open + 1;
-    while let Some(found) = bytes.get(at..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
-        at += found;
-        if bytes[at] == b'"' {
-            return at;
-        }
-        at += 2;
-    }
-    bytes.len()
+    // Prompts have far more escapes than quotes. A quote is escaped if an odd number of backslashes precedes it.
+    let is_closing =
+        |&quote: &usize| bytes[..quote].iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 0;
+    memchr::memchr_iter(b'"', &bytes[open + 1..])
+        .map(|found| open + 1 + found)
+        .find(is_closing)
+        .unwrap_or(bytes.len())
 }
 
 /// The byte ranges of an object field: its name, including the quotes, and its value.
@@ -133,6 +131,14 @@ mod tests {
         let text = format!(r#"{{"a":"{}\"{}"}}"#, "[".repeat(200), "{".repeat(200));
         assert!(!nests_too_deep(&text));
         assert_eq!(depth_of(br#"[{"a":["\\"]},[]]"#), 3);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_string_ends_where_its_encoding_does(text in r#"[a"\\\n]{0,12}"#) {
+            let encoded = serde_json::to_string(&text).unwrap();
+            proptest::prop_assert_eq!(end_of_string(format!(r#"{encoded},"b""#).as_bytes(), 0), encoded.len() - 1);
+        }
     }
 
     #[test]
