@@ -113,6 +113,19 @@ tests/js/node_modules/ready: tests/js/package-lock.json
 	  (cd "$$tools"; npm ci --no-audit --no-fund --ignore-scripts --loglevel=error)); \
 	else echo "##### setup: no npm: NO CODING AGENT WILL BE TESTED #####"; fi
 
+# For tests/access: an identity provider with its Node.js, the console's linters, and two conformance testers.
+.npm-access/ready: tests/access/package-lock.json
+	@if command -v npm >/dev/null; then $(call cached_tools,mkdir "$$tools"; cp $< $(<D)/package.json "$$tools"; \
+	  (cd "$$tools"; npm ci --no-audit --no-fund --ignore-scripts --loglevel=error)); \
+	else echo "##### setup: no npm: THE CONSOLE AND SINGLE SIGN-ON WILL NOT BE TESTED #####"; fi
+
+.conda-access/ready: tests/access/conda.txt
+	@if command -v micromamba >/dev/null; then $(make_conda); \
+	else echo "##### setup: no micromamba: SINGLE SIGN-ON WILL NOT BE TESTED #####"; fi
+
+.venv-access/ready: tests/access/requirements.txt
+	@$(make_venv)
+
 # The model server of tests/llama, and its model.
 .conda-llama/ready: tests/llama/conda.txt
 	@if command -v micromamba >/dev/null; then $(make_conda); \
@@ -175,7 +188,8 @@ PYTEST = .venv/bin/python -m pytest tests -n $(WORKERS) --dist loadfile --durati
 
 # What the Python tests need installed. Tools that only campaign tests need belong to `campaign-tools`.
 .PHONY: test-tools
-test-tools: .venv/ready tests/js/node_modules/ready .npm-agents/ready
+test-tools: .venv/ready tests/js/node_modules/ready .npm-agents/ready .npm-access/ready .conda-access/ready .venv-access/ready
+	@$(call install_missing,chromium)
 
 .PHONY: test-end-to-end
 test-end-to-end: gate-binaries test-tools ## only the quick tests against real processes (PYTEST_ARGS="-k budget")
@@ -276,7 +290,7 @@ verify: checks test campaign ## the gate (`checks` and `test`), then the campaig
 
 # The quickest first.
 .PHONY: checks
-checks: fmt python-lint layers tidy clippy docs deny cluster-checks ## lint: formatting, Ruff, mypy, clippy, docs, licences, deployment files
+checks: fmt python-lint console-lint layers tidy clippy docs deny cluster-checks ## lint: formatting, Ruff, mypy, Biome, clippy, docs, licences, deployment files
 
 # ruff.toml lists the files that are exempt. Of the others, mypy reads those that are not tests.
 .PHONY: python-lint
@@ -285,6 +299,17 @@ python-lint: .venv-lint/ready ## Ruff and mypy
 	@files=$$(.venv-lint/bin/ruff check --no-cache --show-files | sed 's|^$(CURDIR)/||' \
 	  | awk '/\.py$$/ && !/(^|\/)tests\/|^cluster\/checks\//'); \
 	if [ -n "$$files" ]; then .venv-lint/bin/mypy --cache-dir $(CACHE)/mypy $$files; fi
+
+.PHONY: console-lint
+console-lint: .npm-access/ready ## Biome, and TypeScript's check of the console's JSDoc types
+	.npm-access/node_modules/.bin/biome ci --error-on-warnings
+	.npm-access/node_modules/.bin/tsc --project crates/console
+
+.PHONY: screenshots
+screenshots: gate-binaries test-tools ## every console page into target/screenshots, and the README's picture; needs root
+	@$(call install_missing,fonts-inter)
+	QUORATE_BIN=$(GATE_BIN)/quorate PYTHONPATH=tests .venv/bin/python tests/access/screenshots.py $(TARGET)/screenshots
+	cp $(TARGET)/screenshots/overview-light.png docs/console.png
 
 .PHONY: fmt
 fmt:

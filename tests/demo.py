@@ -251,6 +251,9 @@ def main():
 
     url = next(iter(demo.nodes.values()))
     fresh = demo.admin("/keys", {"label": "for you"})
+    traffic = Process([sys.executable, Path(__file__).with_name("demo_traffic.py"), FOLDER / "ready.json"], FOLDER / "traffic.log")
+    PID_FILE.write_text(json.dumps([process.pid, *demo.own_pids, traffic.pid]))
+    eventually(lambda: traffic.check_alive() or demo.admin("/requests?organisation=acme")["items"], START_S, "live traffic")
     step("the cluster keeps running; try it (stop it with `make demo-stop`)")
     say(f"""
     curl {url['client_url']}/v1/chat/completions \\
@@ -259,6 +262,8 @@ def main():
 
     curl {url['admin_url']}/admin/v1/cluster -H 'authorization: Bearer {demo.token}'
 """)
+    step("three teams send requests for the next 30 minutes; this link logs you in to the console, once")
+    say(f"\n    {url['admin_url']}/console/#/login?token={demo.admin('/login/link', {})['token']}\n")
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@ from manual_reader import (  # noqa: F401
     reader_fixture,
 )
 
+from support.certificates import issue
 from support.processes import is_alive
 from support.scripted import ScriptedProvider
 from support.wait import eventually
@@ -190,6 +191,43 @@ def test_both_receivers_get_a_test_alert_and_a_team_gets_a_soft_budget(reader):
     assert re.search(r"team:search +usd +month +400 ", reader.run("quorate soft-budget set"))
 
 
+@with_nodes
+@runs("docs/access.md", 3)
+@runs("docs/console.md", 1)
+def test_a_team_is_delegated_and_its_key_holder_sees_what_is_left(reader):
+    start_readme_node(reader)
+    reader.sh("export QUORATE_TOKEN_FILE=quorate-data/admin-token")
+    reader.open("docs/access.md")
+    listed = reader.run("team_admin")
+    assert "search-app" in listed and "default" not in listed, listed
+    (key,) = documents(reader.run("/v1/key"))
+    assert {Decimal(limit["remaining"]) for limit in key["limits"]} == {50, 500}
+    reader.run("key disable")
+    assert [account["active"] for account in reader.admin().items("/accounts")] == [False]
+    reader.open("docs/console.md")
+    assert httpx.get(reader.run("quorate console").strip()).headers["content-type"].startswith("text/html")
+
+
+def issue_certificates(reader):
+    authority = issue(reader.home / "ca")
+    for name in ("server", "operator"):
+        issue(reader.home / name, authority)
+
+
+@with_nodes
+@runs("docs/security.md", 5)
+def test_a_node_gets_tls_and_encrypts_its_credentials(reader):
+    issue_certificates(reader)
+    reader.save("[tls.client]", "node.toml")
+    reader.sh("quorate serve --config node.toml &\nexport QUORATE_TOKEN_FILE=quorate-data/admin-token")
+    connect = reader.take("QUORATE_CA_FILE")
+    reader.sh(f"{connect}\nquorate provider create openai --vendor openai --credential sk-canary")
+    reader.run("generate-key")
+    reader.save("[secrets]", "more.toml")
+    reader.sh(f"kill $!; wait $!; cat more.toml >>node.toml\nquorate serve --config node.toml &\n{connect}")
+    assert re.search(r"encryption is on, .* stored credentials: 1", reader.run("secrets encrypt"))
+
+
 def agent_programs():
     """Loads the settings with which tests/agents starts each agent. No agent has to be installed."""
     spec = importlib.util.spec_from_file_location("agent_settings", ROOT / "tests/agents/agent_programs.py")
@@ -319,11 +357,19 @@ def test_models_are_named_in_three_ways_and_prices_are_updated(reader):
 # The remaining examples name real vendors and cloud identities, so they are validated without a node.
 
 
-@runs("docs/configuration.md", 3)
+@runs("docs/configuration.md", 4)
 def test_the_complete_configuration_and_the_wide_area_profile_are_valid(reader):
     reader.sh(f"export DEFAULT_KEY=$({MINT})\n{EXPORTER_SECRETS}")
-    reader.validate(reader.take("[node]") + reader.take("[[providers]]"))
+    reader.sh("export SECRETS_KEY=$(quorate secrets generate-key) SSO_CLIENT_SECRET=a SSO_DEVICE_SECRET=b")
+    issue_certificates(reader)
+    reader.validate(reader.take("[node]") + reader.take("[tls]") + reader.take("[[providers]]"))
     reader.validate(reader.take("heartbeat_ms"))
+
+
+@runs("docs/sso.md", 1)
+def test_single_sign_on_is_valid(reader):
+    reader.sh("export SSO_CLIENT_SECRET=a")
+    reader.validate(reader.take("[sso]"))
 
 
 @runs("docs/exporters.md", 1)

@@ -149,15 +149,12 @@ def test_cli_page_lists_every_option_in_the_section_of_its_command(commands):
 
 
 def admin_paths(node):
-    """Every path under /admin/v1, with `1` for its parameters. A node cannot list them, so the router is read."""
-    router = sources('.nest("/admin/v1"')
-    paths = set(re.findall(r'\.route\(\s*"([^"]+)"', router))
-    for collection in re.findall(r'crud::routes::<\w+>\("([^"]+)"', router):
-        paths |= {collection, f"{collection}/1"}
+    """Every path under /admin/v1, with `1` for its parameters."""
+    paths = {path.removeprefix("/admin/v1") for path in node.admin.get("/openapi.json")["paths"]}
     message = node.admin.http.post("/nodes/1/unknown", json={}).json()["error"]["message"]
     verbs = quoted(message.partition("expected one of")[2])
     assert verbs, message
-    return {re.sub(r"\{\w+\}", "1", path.replace("{verb}", verb)) for path in paths for verb in verbs}
+    return {re.sub(r"\{\w+\}", "1", path.replace("{action}", verb)) for path in paths for verb in verbs}
 
 
 def test_admin_page_lists_every_route_with_its_methods(node):

@@ -1,7 +1,8 @@
 //! API keys: whose they are, what they open, and for how long.
 
-use crate::{BoundPolicy, Digest, ObjectId, Text, guardrail};
+use crate::{BoundPolicy, Digest, ObjectId, Role, Text, guardrail};
 use quorate_domain::{KeyId, LogTime, Name, Revision, Tags};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -11,7 +12,7 @@ use std::collections::BTreeSet;
 pub struct ApiKey {
     /// Its identity.
     pub id: KeyId,
-    /// What kind of door it opens.
+    /// What it is for.
     pub role: Role,
     /// What people wrote.
     pub spec: KeySpec,
@@ -66,10 +67,16 @@ pub struct KeySpec {
     /// The guardrails that screen the requests of the key.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub guardrails: BTreeSet<Name>,
+    /// Whether its role may also read the bodies of requests.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub read_bodies: bool,
+    /// The role that disabled it, or `scim` for the deactivation of its user. An update of the key keeps this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disabled_by: Option<Role>,
 }
 
 /// Whether requests must name the end user they are for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum EndUserPolicy {
     /// Those that name none are limited by no budget of end users.
@@ -81,7 +88,7 @@ pub enum EndUserPolicy {
 
 /// What becomes of a key's requests on a node whose lease has ended: one that has not heard from a majority for longer
 /// than the revocation bound.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WithoutQuorum {
     /// They are refused until the node knows.
@@ -96,7 +103,7 @@ pub enum WithoutQuorum {
 }
 
 /// What becomes of a key's open streams when it is revoked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OnRevocation {
     /// They go on to their end.
@@ -107,7 +114,7 @@ pub enum OnRevocation {
 }
 
 /// The tenants whose budgets a key spends, besides its own.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Owner {
     /// The organisation; else the one of the team or the user.
@@ -127,17 +134,6 @@ pub enum AllowedModels {
     All,
     /// These routes and no other.
     Only(BTreeSet<Name>),
-}
-
-/// What kind of door a key opens.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Role {
-    /// Sends requests to models.
-    #[default]
-    Client,
-    /// Changes the catalogue and the budgets.
-    Admin,
 }
 
 /// Where a key is in its life.
@@ -214,7 +210,10 @@ impl ApiKey {
 
     /// An admin key that nothing but a revocation ends.
     pub(crate) fn is_lasting_admin(&self) -> bool {
-        self.role == Role::Admin && !self.is_revoked() && self.spec.expires_at.is_none()
+        self.role == Role::Admin
+            && !self.is_revoked()
+            && self.spec.expires_at.is_none()
+            && self.spec.disabled_by.is_none()
     }
 
     /// Whether the digest is that of a text that opens the key. Takes as long for a wrong one as for a right one.
@@ -228,13 +227,14 @@ impl ApiKey {
     }
 
     pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
-        let routes = self.spec.allowed_models.listed().cloned().map(ObjectId::Route);
-        let providers = self.spec.passthrough.iter().cloned().map(ObjectId::Provider);
-        self.spec
-            .owner
-            .references()
-            .chain(routes)
-            .chain(providers)
-            .chain(guardrail::references(&self.spec.guardrails))
+        self.spec.references()
+    }
+}
+
+impl KeySpec {
+    pub(crate) fn references(&self) -> impl Iterator<Item = ObjectId> + '_ {
+        let routes = self.allowed_models.listed().cloned().map(ObjectId::Route);
+        let providers = self.passthrough.iter().cloned().map(ObjectId::Provider);
+        self.owner.references().chain(routes).chain(providers).chain(guardrail::references(&self.guardrails))
     }
 }

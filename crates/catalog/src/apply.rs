@@ -1,9 +1,11 @@
 //! Applying a command: every change in turn, then the references of all of them; on a refusal, everything back.
 
+mod access;
+
 use crate::table::{Before, Spec};
 use crate::{
-    ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec, KeyState,
-    NewKey, Object, ObjectId, Outcome, Pepper, PromptEdit, PromptSpec, Rejection, Role,
+    AccessChange, ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec,
+    KeyState, NewKey, Object, ObjectId, Outcome, Pepper, PromptEdit, PromptSpec, Rejection, Role,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Span};
 use std::sync::Arc;
@@ -63,7 +65,14 @@ impl Catalog {
             });
         }
         let revision = self.revision.next();
-        let mut attempt = Attempt { catalog: self, at, revision, touched: Vec::new(), purged: Vec::new() };
+        let mut attempt = Attempt {
+            catalog: self,
+            at,
+            revision,
+            touched: Vec::new(),
+            purged: Vec::new(),
+            access: Vec::new(),
+        };
         match attempt.run(changes) {
             Ok(()) => Ok(attempt.keep()),
             Err(rejection) => {
@@ -91,18 +100,22 @@ struct Attempt<'a> {
     touched: Vec<Before>,
     /// Purges take effect in `keep`, so there is nothing to undo.
     purged: Vec<Option<ObjectId>>,
+    /// So do the changes of the access tables.
+    access: Vec<AccessChange>,
 }
 
 impl Attempt<'_> {
     fn run(&mut self, changes: Vec<Change>) -> Result<(), Rejection> {
         changes.into_iter().try_for_each(|change| self.change(change))?;
+        self.check_encryption()?;
         self.touched.iter().try_for_each(|before| self.catalog.check_touched(before))
     }
 
     fn keep(self) -> Revision {
-        if !self.touched.is_empty() || !self.purged.is_empty() {
+        if !self.touched.is_empty() || !self.purged.is_empty() || !self.access.is_empty() {
             self.catalog.revision = self.revision;
         }
+        self.access.into_iter().for_each(|change| self.catalog.write_access(change, self.at));
         let content = &mut self.catalog.content;
         for target in self.purged {
             if target.is_none() {
@@ -145,6 +158,7 @@ impl Attempt<'_> {
             Change::EditPrompt { expected, name, edit } => self.edit_prompt(expected, name, edit),
             Change::DeletePrompt { expected, name } => self.delete::<PromptSpec>(expected, name),
             Change::PurgeCache { target } => self.purge(target),
+            Change::Access(change) => self.change_access(change),
         }
     }
 
@@ -205,17 +219,25 @@ impl Attempt<'_> {
         if born.has_expired_at(self.at) {
             return Err(Rejection::ExpiredAtBirth { key });
         }
+        self.check_key(key, born.role, &born.spec)?;
         self.write_key(born);
         Ok(())
     }
 
     fn update_key(&mut self, id: KeyId, expected: Expected, spec: KeySpec) -> Result<(), Rejection> {
         let before = self.living_key(id, expected)?;
+        let spec = KeySpec { disabled_by: before.spec.disabled_by, ..spec };
         if before.spec != spec {
+            self.check_key(id, before.role, &spec)?;
             let loosest = before.loosest.max(spec.without_quorum);
             self.write_key(ApiKey { spec, loosest, ..self.next_version(&before) });
         }
         Ok(())
+    }
+
+    fn check_key(&self, id: KeyId, role: Role, spec: &KeySpec) -> Result<(), Rejection> {
+        role.check(spec).map_err(|problem| Rejection::Invalid { object: ObjectId::Key(id), problem })?;
+        self.check_active(spec.owner.user.as_ref().filter(|_| spec.disabled_by.is_none()))
     }
 
     fn rotate_key(

@@ -3,12 +3,13 @@
 
 use crate::Text;
 use quorate_domain::Name;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
 /// Who vouches for us. Written as `"google"`, `{"aws": {"region": "eu-west-1"}}` or `{"entra": {}}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Auth {
     /// Requests are signed with keys of AWS. The credential is `ID:SECRET`; without one each node looks for its own.
@@ -20,7 +21,7 @@ pub enum Auth {
 }
 
 /// What signatures of AWS are good for, and in which role.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AwsAuth {
     /// Where the provider is.
@@ -34,7 +35,7 @@ pub struct AwsAuth {
 }
 
 /// A role of AWS.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AwsRole {
     /// Its ARN.
@@ -45,7 +46,7 @@ pub struct AwsRole {
 }
 
 /// Who we are in Microsoft Entra. What is missing is as the environment of each node says.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct EntraAuth {
     /// The directory.
@@ -57,7 +58,7 @@ pub struct EntraAuth {
 }
 
 /// A word by which AWS knows a region or a service: 1 to 64 lower-case letters, digits and hyphens.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct AwsWord(Arc<str>);
 

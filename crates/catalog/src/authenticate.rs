@@ -1,7 +1,7 @@
 //! From the text of an API key to the key: the first step of every request.
 
-use crate::{ApiKey, ApiKeyText, Catalog};
-use quorate_domain::LogTime;
+use crate::{ApiKey, ApiKeyText, Catalog, Digest, Login};
+use quorate_domain::{KeyId, LogTime};
 use std::sync::Arc;
 
 /// Why a text opens nothing. For metrics and the audit; the caller is told the same in every case.
@@ -22,6 +22,9 @@ pub enum AuthenticationFailure {
     /// The right text of a key whose time is over.
     #[error("expired key")]
     Expired,
+    /// The right text of a key that is disabled.
+    #[error("disabled key")]
+    Disabled,
 }
 
 impl AuthenticationFailure {
@@ -29,7 +32,7 @@ impl AuthenticationFailure {
     #[must_use]
     pub const fn may_have_changed(self) -> bool {
         match self {
-            Self::Unknown | Self::WrongSecret | Self::Expired => true,
+            Self::Unknown | Self::WrongSecret | Self::Expired | Self::Disabled => true,
             Self::Malformed | Self::Revoked => false,
         }
     }
@@ -44,17 +47,49 @@ impl Catalog {
         let id = ApiKeyText::id_in(text).map_err(|_| AuthenticationFailure::Malformed)?;
         // The digest comes before the look-up, so that the time taken does not tell which ids exist.
         let digest = self.digest(text).ok_or(AuthenticationFailure::Unknown)?;
+        self.key_with_digest(id, digest, now)
+    }
+
+    /// Returns a usable key whose secret has this digest.
+    ///
+    /// # Errors
+    /// As for [`Catalog::authenticate`].
+    pub fn key_with_digest(
+        &self,
+        id: KeyId,
+        digest: Digest,
+        now: LogTime,
+    ) -> Result<Arc<ApiKey>, AuthenticationFailure> {
         let key = self.keys.get(&id).ok_or(AuthenticationFailure::Unknown)?;
         if !key.is_opened_by(digest, now) {
             return Err(AuthenticationFailure::WrongSecret);
         }
-        if key.is_revoked() {
+        key.check_usable(now).map(|()| Arc::clone(key))
+    }
+
+    /// Returns the login whose token has this id and digest, unless it has ended. Its principal still needs checking.
+    #[must_use]
+    pub fn login(&self, id: KeyId, digest: Digest, now: LogTime) -> Option<&Arc<Login>> {
+        self.access
+            .logins
+            .get(&id)
+            .filter(|login| login.digest == digest && now < login.redeem_by.unwrap_or(login.expires_at))
+    }
+}
+
+impl ApiKey {
+    /// Checks the key's state.
+    ///
+    /// # Errors
+    /// It is revoked, expired or disabled.
+    pub fn check_usable(&self, now: LogTime) -> Result<(), AuthenticationFailure> {
+        if self.is_revoked() {
             return Err(AuthenticationFailure::Revoked);
         }
-        if key.has_expired_at(now) {
+        if self.has_expired_at(now) {
             return Err(AuthenticationFailure::Expired);
         }
-        Ok(Arc::clone(key))
+        if self.spec.disabled_by.is_some() { Err(AuthenticationFailure::Disabled) } else { Ok(()) }
     }
 }
 

@@ -1,11 +1,12 @@
 //! Where a provider is reached: an http or https URL without user, query or fragment.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
 /// A URL to which request paths are appended. Has no final slash.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct BaseUrl(Arc<str>);
 

@@ -1,11 +1,12 @@
 //! How a key's requests are bounded where the request alone does not show what it can cost.
 
 use quorate_domain::{NanoUsd, Tokens};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU32;
 
 /// A key's settings for bounds. They matter only for requests under a budget of tokens or money.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct BoundPolicy {
     /// What happens to a request with a top-level field that is not part of its API.
@@ -21,7 +22,7 @@ pub struct BoundPolicy {
 }
 
 /// What happens to a request with a field that the gateway does not know.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum UnknownFields {
     /// The field is assumed to cost no more than its bytes.
@@ -32,11 +33,12 @@ pub enum UnknownFields {
 }
 
 /// A fixed reservation that stands in for a bound. Usage beyond it is charged, and shown as overrun.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Allowance {
     /// Reserved on budgets of money. Written as US dollars: `"0.50"`.
     #[serde(with = "dollars")]
+    #[schemars(with = "String")]
     pub usd: NanoUsd,
     /// Reserved on budgets of tokens.
     pub tokens: Tokens,

@@ -2,13 +2,14 @@
 
 use crate::{ApiKey, Catalog, Fraction, ObjectId};
 use quorate_domain::{KeyId, Name, Revision, Span};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 const TTL_MAX: Span = Span::from_millis(365 * 86_400_000);
 const WAIT_MAX: Span = Span::from_millis(600_000);
 
 /// How the responses of a route are cached.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CachePolicy {
     /// How long a response is served from the cache.
@@ -26,7 +27,7 @@ pub struct CachePolicy {
 }
 
 /// The clients that share cached responses. A key without such an owner shares with no other key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CacheScope {
     /// The holders of one API key.
@@ -40,7 +41,7 @@ pub enum CacheScope {
 }
 
 /// The settings of a semantic cache.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SemanticPolicy {
     /// The route that embeds questions.

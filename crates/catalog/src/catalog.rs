@@ -2,8 +2,8 @@
 
 use crate::table::Table;
 use crate::{
-    ApiKey, ContentTables, Digest, Model, ModelSpec, Organisation, OrganisationSpec, Pepper, Provider,
-    ProviderSpec, Route, RouteSpec, Team, TeamSpec, User, UserSpec,
+    AccessTables, ApiKey, ContentTables, Digest, Model, ModelSpec, Organisation, OrganisationSpec, Pepper,
+    Provider, ProviderSpec, Route, RouteSpec, Team, TeamSpec, User, UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Secret};
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,8 @@ pub struct Catalog {
     pub(crate) keys: BTreeMap<KeyId, Arc<ApiKey>>,
     #[serde(skip)]
     pub(crate) content: ContentTables,
+    #[serde(skip)]
+    pub(crate) access: AccessTables,
 }
 
 /// What a cluster began with.

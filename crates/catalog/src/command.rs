@@ -2,8 +2,8 @@
 
 use crate::stored::LEVEL_JSON;
 use crate::{
-    ApiKeyText, Digest, GuardrailSpec, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Pepper, PromptEdit,
-    ProviderSpec, Rejection, Role, RouteSpec, TeamSpec, UserSpec,
+    AccessChange, ApiKeyText, Digest, GuardrailSpec, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Pepper,
+    PromptEdit, ProviderSpec, Rejection, Role, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, Name, NodeId, Revision, Secret, Span};
 use serde::{Deserialize, Serialize};
@@ -78,7 +78,7 @@ pub enum Expected {
 pub struct NewKey {
     /// Its id, drawn by the proposer ([`crate::ApiKeyText::draw_id`]).
     pub id: KeyId,
-    /// What kind of door it opens.
+    /// What it is for.
     pub role: Role,
     /// What people decide about it.
     pub spec: KeySpec,
@@ -240,6 +240,8 @@ pub enum Change {
         /// The route or owner whose requests produced them. `None` purges all.
         target: Option<ObjectId>,
     },
+    /// Changes accounts, groups, logins or encryption, or disables a key.
+    Access(#[serde(with = "crate::stored::json")] AccessChange),
 }
 
 impl Command {
@@ -259,6 +261,12 @@ impl From<crate::PromptDraft> for Change {
     }
 }
 
+impl From<AccessChange> for Change {
+    fn from(change: AccessChange) -> Self {
+        Self::Access(change)
+    }
+}
+
 impl Change {
     /// The lowest cluster level at which it may be written.
     #[must_use]
@@ -267,13 +275,15 @@ impl Change {
             Self::PutProvider { spec, .. } => spec.level(),
             Self::PutModel { spec, .. } => spec.level(),
             Self::PutRoute { spec, .. } => spec.level(),
-            Self::CreateKey(NewKey { spec, .. }) | Self::UpdateKey { spec, .. } => spec.level(),
+            Self::CreateKey(NewKey { spec, role, .. }) => spec.level().max(role.level()),
+            Self::UpdateKey { spec, .. } => spec.level(),
             Self::PutOrganisation { spec, .. } => spec.level(),
             Self::PutTeam { spec, .. } => spec.level(),
             Self::PutGuardrail { .. }
             | Self::DeleteGuardrail { .. }
             | Self::EditPrompt { .. }
             | Self::DeletePrompt { .. }
+            | Self::Access(_)
             | Self::PurgeCache { .. } => LEVEL_JSON,
             Self::DeleteProvider { .. }
             | Self::DeleteModel { .. }
@@ -314,6 +324,10 @@ impl fmt::Display for Change {
             Self::DeletePrompt { name, .. } => write!(f, "delete prompt {name}"),
             Self::PurgeCache { target: Some(target) } => write!(f, "purge the cache of {target}"),
             Self::PurgeCache { target: None } => write!(f, "purge the cache"),
+            Self::Access(change) => {
+                let (action, object) = change.describe();
+                write!(f, "{action} {object}")
+            }
         }
     }
 }

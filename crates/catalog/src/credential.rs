@@ -1,6 +1,6 @@
 //! A value that opens a provider: stored in the catalogue, or a reference that each node resolves for itself.
 
-use quorate_domain::Secret;
+use quorate_domain::{Name, Secret};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -22,6 +22,13 @@ pub enum Reference {
     Environment(String),
     /// In this file, without its final line break.
     File(String),
+    /// In this text, which the node's [`Keyring`](crate::Keyring) decrypts. Shown to people as `***`.
+    Encrypted {
+        /// The id of the key.
+        key: Name,
+        /// The nonce and the ciphertext.
+        data: String,
+    },
 }
 
 /// Why a text is no credential. Never repeats the text: it may be a secret.
@@ -48,7 +55,8 @@ impl Credential {
     /// When it is a reference of unknown form, or no text that a header can carry.
     pub fn parse(text: &str) -> Result<Self, CredentialError> {
         let printable = text.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ');
-        if text.is_empty() || text.len() > LENGTH_MAX || !printable || text.trim() != text {
+        let length_max = if text.starts_with("${encrypted:") { 2 * LENGTH_MAX } else { LENGTH_MAX };
+        if text.is_empty() || text.len() > length_max || !printable || text.trim() != text {
             return Err(CredentialError::Characters);
         }
         match text.strip_prefix("${") {
@@ -57,21 +65,27 @@ impl Credential {
         }
     }
 
+    /// Returns whether the catalogue holds the value, encrypted or not.
+    #[must_use]
+    pub const fn is_in_catalog(&self) -> bool {
+        matches!(self, Self::Stored(_) | Self::Reference(Reference::Encrypted { .. }))
+    }
+
+    /// Returns the id of the key that encrypted it.
+    #[must_use]
+    pub const fn encryption_key(&self) -> Option<&Name> {
+        if let Self::Reference(Reference::Encrypted { key, .. }) = self { Some(key) } else { None }
+    }
+
     /// What people may see: a reference as it is, a stored value as `***`.
     #[must_use]
     pub fn masked(&self) -> Self {
-        match self {
-            Self::Reference(_) => self.clone(),
-            Self::Stored(_) => Self::Stored(Secret::new(MASK.to_owned())),
-        }
+        self.masked_as("")
     }
 
     /// The same for one of several, which this number tells from the others.
-    pub(crate) fn masked_as(&self, number: usize) -> Self {
-        match self {
-            Self::Reference(_) => self.clone(),
-            Self::Stored(_) => Self::Stored(Secret::new(format!("{MASK}{number}"))),
-        }
+    pub(crate) fn masked_as(&self, number: impl fmt::Display) -> Self {
+        if self.is_in_catalog() { Self::Stored(Secret::new(format!("{MASK}{number}"))) } else { self.clone() }
     }
 
     /// Whether this is only what [`Credential::masked`] shows: "the value that is there already".
@@ -101,6 +115,13 @@ impl Reference {
         match kind {
             "env" if is_variable(value) => Ok(Self::Environment(value.to_owned())),
             "file" if value.starts_with('/') && !value.contains('}') => Ok(Self::File(value.to_owned())),
+            "encrypted" => {
+                let (key, data) = value.split_once(':').ok_or(CredentialError::Reference)?;
+                Ok(Self::Encrypted {
+                    key: key.parse().map_err(|_| CredentialError::Reference)?,
+                    data: data.to_owned(),
+                })
+            }
             _ => Err(CredentialError::Reference),
         }
     }
@@ -116,6 +137,7 @@ impl fmt::Display for Reference {
         match self {
             Self::Environment(name) => write!(f, "${{env:{name}}}"),
             Self::File(path) => write!(f, "${{file:{path}}}"),
+            Self::Encrypted { key, data } => write!(f, "${{encrypted:{key}:{data}}}"),
         }
     }
 }

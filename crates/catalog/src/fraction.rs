@@ -1,16 +1,18 @@
 //! A number from 0 to 1 that replicas store exactly.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 const ONE: u32 = 1_000_000;
 
 /// A share, a similarity or a score, in millionths. Written as `0.01`, `"0.01"` or `"1%"`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Written", into = "f64")]
 pub struct Fraction(u32);
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a number from 0 to 1, or a percentage such as \"1%\"")]
+#[schemars(inline)]
 enum Written {
     Number(f64),
     Text(String),

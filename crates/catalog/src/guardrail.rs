@@ -2,6 +2,7 @@
 
 use crate::{ApiKey, Catalog, Fraction, Object, ObjectId, Text};
 use quorate_domain::{Name, Span};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -19,7 +20,7 @@ const TIMEOUT_MAX: Span = Span::from_millis(60_000);
 pub type Guardrail = Object<GuardrailSpec>;
 
 /// A guardrail as operators write it. The fields after `applies_to` each belong to some kinds only.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GuardrailSpec {
     /// Its identity.
@@ -70,7 +71,7 @@ pub struct GuardrailSpec {
 }
 
 /// The detector or service behind a guardrail.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum GuardrailKind {
     /// Cards, IBANs, email addresses, phone numbers and IP addresses.
@@ -94,7 +95,7 @@ pub enum GuardrailKind {
 }
 
 /// What a guardrail does with a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum GuardrailAction {
     /// Records it.
@@ -109,7 +110,7 @@ pub enum GuardrailAction {
 }
 
 /// The content that a guardrail screens.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AppliesTo {
     /// Requests and responses.

@@ -1,12 +1,13 @@
 //! How nodes ask a provider whether it is there, without waiting for a client's request to fail.
 
 use quorate_domain::Span;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 const PATH_LENGTH_MAX: usize = 256;
 
 /// A `GET` that each node sends to a provider again and again. Times are written in milliseconds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct HealthCheck {
     /// What is asked for.
@@ -31,7 +32,7 @@ impl Default for HealthCheck {
 }
 
 /// A path below a provider's base URL or, after a slash, below its host. It cannot lead to another host, which would get the credential.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct CheckPath(String);
 

@@ -1,8 +1,9 @@
-//! The replicated configuration: providers, models, routes, tenants, API keys, guardrails and prompts.
+//! The replicated configuration: providers, models, routes, tenants, API keys, guardrails, prompts and accounts.
 //!
 //! Pure: commands in, outcomes out; no I/O, no clock, no randomness (a proposer brings drawn bytes along). A
 //! refusal is an outcome and leaves the catalogue untouched. Start with [`Catalog`], then [`Change`].
 
+mod access_tables;
 mod api_key;
 mod apply;
 mod auth;
@@ -24,6 +25,7 @@ mod guardrail;
 mod header_name;
 mod health_check;
 mod key_text;
+mod keyring;
 mod listing;
 mod model;
 mod needs;
@@ -35,6 +37,7 @@ mod price;
 mod prompt;
 mod provider;
 mod references;
+mod role;
 mod route;
 pub mod stored;
 mod table;
@@ -46,8 +49,9 @@ mod validate;
 #[cfg(test)]
 mod fixtures;
 
+pub use access_tables::{AccessChange, AccessTables, Account, Group, Login, Principal};
 pub use api_key::{
-    AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, OnRevocation, Owner, Role, WithoutQuorum,
+    AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, OnRevocation, Owner, WithoutQuorum,
 };
 pub use auth::{Auth, AwsAuth, AwsRole, AwsWord, AwsWordError, EntraAuth};
 pub use authenticate::AuthenticationFailure;
@@ -67,6 +71,7 @@ pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, Guardr
 pub use header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
 pub use health_check::{CheckPath, CheckPathError, HealthCheck};
 pub use key_text::{ApiKeyText, MalformedKey};
+pub use keyring::{EncryptionKey, Keyring, KeyringError};
 pub use listing::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
 pub use model::{MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer};
 pub use needs::{Ability, Lack, Needs};
@@ -84,6 +89,7 @@ pub use prompt::{
     Weights,
 };
 pub use provider::{Dialect, Provider, ProviderSpec, RetryRule, RetryRules, Timeouts, WhenClientLeaves};
+pub use role::Role;
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
 pub use template::{Segment, Template, TemplateError};
 pub use tenant::{Organisation, OrganisationSpec, Team, TeamSpec, User, UserSpec};

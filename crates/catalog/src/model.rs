@@ -2,6 +2,7 @@
 
 use crate::{Ability, Completion, Object, ObjectId, Prices, Rejection, Text};
 use quorate_domain::{Name, RequestRules, Tokens};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -12,8 +13,9 @@ pub type Model = Object<ModelSpec>;
 const ANY: &str = "*";
 
 /// A model as people write it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
+#[schemars(rename = "ModelSpec")]
 pub struct ModelSpec {
     /// Its identity, such as `openai/gpt-4o`. Clients use the names of routes instead.
     pub name: Name,
@@ -22,8 +24,10 @@ pub struct ModelSpec {
     /// What the provider calls it; `*`: as the client does, without the prefix of the route.
     pub upstream_model: Text,
     /// What its tokens cost, in US dollars per million.
+    #[schemars(with = "Option<crate::price::WrittenPrices>")]
     pub price: Prices,
     /// The most tokens that prompt and answer may have together.
+    #[schemars(with = "Option<Tokens>")]
     pub context_tokens: Tokens,
     /// The most tokens that an answer may have; none for a model that gives no text, as for embeddings.
     #[serde(default)]
@@ -54,12 +58,13 @@ pub struct ModelSpec {
     pub request_rules: Option<Box<RequestRules>>,
     /// What the operator left out, and the catalogue entries that supply it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
     pub completion: Option<Box<Completion>>,
 }
 
 /// The most tokens that one part of a prompt can cost which is no text; where nothing is said, such a prompt is refused on a hard
 /// budget.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MediaTokensMax {
     /// An image, in the highest resolution. Charged as text, as providers do.
@@ -71,7 +76,7 @@ pub struct MediaTokensMax {
 }
 
 /// The parameter that limits an answer. OpenAI's newer models refuse the old one; many compatible servers know no other.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OutputLimitParameter {
     /// `max_tokens`.
@@ -82,7 +87,7 @@ pub enum OutputLimitParameter {
 }
 
 /// An encoding of texts as tokens, under the name that `OpenAI` gave it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Tokenizer {
     /// Of GPT-4o and what came after it.
@@ -92,7 +97,7 @@ pub enum Tokenizer {
 }
 
 /// Tokens that a provider bills beyond the text of a prompt. Part of the bound of a request: too much is safe.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct PromptOverhead {
     /// Once for every request.

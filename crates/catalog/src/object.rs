@@ -39,6 +39,10 @@ pub enum ObjectId {
     Guardrail(Name),
     /// A prompt.
     Prompt(Name),
+    /// A SCIM group.
+    Group(Name),
+    /// A login.
+    Login(KeyId),
 }
 
 impl fmt::Display for ObjectId {
@@ -53,6 +57,8 @@ impl fmt::Display for ObjectId {
             Self::Key(id) => write!(f, "key {id}"),
             Self::Guardrail(name) => write!(f, "guardrail {name}"),
             Self::Prompt(name) => write!(f, "prompt {name}"),
+            Self::Group(id) => write!(f, "group {id}"),
+            Self::Login(id) => write!(f, "login {id}"),
         }
     }
 }

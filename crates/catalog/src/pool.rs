@@ -35,6 +35,10 @@ impl CredentialPool {
         self.0.iter()
     }
 
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Credential> {
+        self.0.iter_mut()
+    }
+
     /// What people may see. Of several, stored values are numbered: `***2` is the second.
     #[must_use]
     pub fn masked(&self) -> Self {

@@ -17,6 +17,7 @@ pub use fees::ToolFees;
 pub use missing::{MissingRate, MissingRates};
 pub use multiplier::{Multiplier, MultiplierError};
 pub use service::{RegionPrices, ServiceTierPrice, ServiceTierPrices};
+pub(crate) use written::WrittenPrices;
 
 use quorate_domain::{PicoUsdPerToken, UnitPrice};
 use serde::{Deserialize, Serialize};
@@ -90,7 +91,7 @@ impl TokenClass {
 ///
 /// The default is free of charge.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "written::WrittenPrices")]
+#[serde(try_from = "WrittenPrices")]
 pub struct Prices {
     /// Prompt tokens.
     #[serde(with = "usd_per_million")]

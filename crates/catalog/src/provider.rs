@@ -2,6 +2,7 @@
 
 use crate::{Auth, BaseUrl, Credential, CredentialPool, HeaderName, HealthCheck, Object, Rejection};
 use quorate_domain::{Name, Span};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +50,7 @@ pub struct ProviderSpec {
 }
 
 /// Statuses of one provider, by what follows on them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RetryRules {
     /// Another target is tried.
@@ -85,7 +86,7 @@ impl RetryRules {
 }
 
 /// What becomes of a stream whose client has hung up. Written as `"cancel"` or `{"read_on_ms": 10000}`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WhenClientLeaves {
     /// The provider is left at once, so that it stops.
@@ -103,7 +104,7 @@ impl Default for WhenClientLeaves {
 }
 
 /// The wire format of a provider.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Dialect {
     /// The `OpenAI` HTTP API, and what is compatible with it.
     #[default]
@@ -124,7 +125,7 @@ pub enum Dialect {
 }
 
 /// How long a request may wait in each phase. Written in milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Timeouts {
     /// For the connection, with its TLS handshake.

@@ -1,8 +1,8 @@
 //! The references between objects: that what is named exists, and that everybody is in one organisation.
 
 use crate::table::Before;
-use crate::{ApiKey, Catalog, Claim, ObjectId, Owner, Rejection};
-use quorate_domain::{Name, Subject};
+use crate::{ApiKey, Catalog, Claim, KeySpec, ObjectId, Owner, Rejection};
+use quorate_domain::{KeyId, Name, Subject};
 use std::num::NonZeroU8;
 
 impl Catalog {
@@ -52,6 +52,17 @@ impl Catalog {
             (1..=u8::MAX).filter_map(NonZeroU8::new).take(pool.map_or(0, |pool| pool.iter().count()));
         let credentials = numbers.map(|number| Subject::Credential(provider.clone(), number));
         models.chain(credentials).chain([Subject::Provider(provider.clone())]).collect()
+    }
+
+    /// Checks what a new key would name, except for its user, who may be created with it.
+    ///
+    /// # Errors
+    /// An object is missing, or the key would be in two organisations.
+    pub fn check_planned_key(&self, id: KeyId, key: &KeySpec) -> Result<(), Rejection> {
+        match key.references().find(|named| !matches!(named, ObjectId::User(_)) && !self.exists(named)) {
+            Some(object) => Err(Rejection::Missing { object }),
+            None => self.check_owner(&ObjectId::Key(id), &key.owner),
+        }
     }
 
     /// Checks an object that a command touched: what it names now, and those that name it.
@@ -132,12 +143,16 @@ impl Catalog {
             ObjectId::Key(id) => self.keys.contains_key(id),
             ObjectId::Guardrail(name) => self.guardrails().contains_key(name),
             ObjectId::Prompt(name) => self.prompts().contains_key(name),
+            ObjectId::Group(id) => self.access.groups.contains_key(id),
+            ObjectId::Login(id) => self.access.logins.contains_key(id),
         }
     }
 
     fn references_of(&self, id: &ObjectId) -> Vec<ObjectId> {
         match id {
-            ObjectId::Provider(_) | ObjectId::Prompt(_) => Vec::new(),
+            ObjectId::Provider(_) | ObjectId::Prompt(_) | ObjectId::Group(_) | ObjectId::Login(_) => {
+                Vec::new()
+            }
             ObjectId::Organisation(name) => {
                 self.organisations.get(name).map_or_else(Vec::new, |o| o.spec.references().collect())
             }
@@ -211,10 +226,15 @@ impl Catalog {
             | ObjectId::Organisation(_)
             | ObjectId::Guardrail(_)
             | ObjectId::Prompt(_)
+            | ObjectId::Group(_)
+            | ObjectId::Login(_)
             | ObjectId::Team(_) => None,
         };
-        let Some(place) = place else { return Ok(()) };
-        let mut organisations = self.organisations_of(&place);
+        place.map_or(Ok(()), |place| self.check_owner(id, &place))
+    }
+
+    fn check_owner(&self, id: &ObjectId, owner: &Owner) -> Result<(), Rejection> {
+        let mut organisations = self.organisations_of(owner);
         let Some(one) = organisations.next() else { return Ok(()) };
         match organisations.find(|other| *other != one) {
             Some(other) => Err(Rejection::TwoOrganisations {

@@ -4,6 +4,7 @@ use crate::{
     CachePolicy, Conditions, Described, FieldPath, Object, ObjectId, PublicHeader, Rejection, guardrail,
 };
 use quorate_domain::{Name, Span, Tags};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -11,8 +12,9 @@ use std::collections::BTreeSet;
 pub type Route = Object<RouteSpec>;
 
 /// A route as people write it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
+#[schemars(rename = "RouteSpec")]
 pub struct RouteSpec {
     /// The model name that clients ask for.
     pub name: Name,
@@ -48,7 +50,7 @@ pub struct RouteSpec {
 }
 
 /// A model that is sent copies of requests. Nobody hears its answers, and no client pays for them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Shadow {
     /// The model.
@@ -58,7 +60,7 @@ pub struct Shadow {
 }
 
 /// Models for requests that another model refused, by its reason. They are tried in this order, in place of the targets that are left.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Fallbacks {
     /// The request was longer than the model's context.
@@ -70,7 +72,7 @@ pub struct Fallbacks {
 }
 
 /// How the first target of a request is chosen, among those that are not cooling down.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Strategy {
     /// The first one, always.
@@ -90,7 +92,7 @@ pub enum Strategy {
 }
 
 /// A model behind a route.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Target {
     /// The model.
@@ -103,9 +105,11 @@ pub struct Target {
     pub tags: Tags,
     /// Only for requests with these headers, each of which says one of these values.
     #[serde(default)]
+    #[schemars(with = "std::collections::BTreeMap<String, Vec<String>>")]
     pub headers: Conditions<PublicHeader>,
     /// Only for requests with these fields in their bodies, each of which has one of these values.
     #[serde(default)]
+    #[schemars(with = "std::collections::BTreeMap<String, Vec<String>>")]
     pub fields: Conditions<FieldPath>,
     /// Up to which difficulty, of 0 to 100, prompts are for it. Harder ones come to it only when no other target answers.
     #[serde(default)]

@@ -1,11 +1,12 @@
 //! Text with `{{variables}}`. Values are substituted as text, and nothing is evaluated.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 const NAME_BYTES_MAX: usize = 64;
 
 /// A valid template. `\{{` stands for two literal braces.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct Template(String);
 

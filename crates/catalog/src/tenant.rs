@@ -2,6 +2,7 @@
 
 use crate::{Object, ObjectId, Owner, Text, guardrail};
 use quorate_domain::Name;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -13,8 +14,9 @@ pub type Team = Object<TeamSpec>;
 pub type User = Object<UserSpec>;
 
 /// An organisation as people write it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
+#[schemars(rename = "OrganisationSpec")]
 pub struct OrganisationSpec {
     /// Its identity.
     pub name: Name,
@@ -27,8 +29,9 @@ pub struct OrganisationSpec {
 }
 
 /// A team as people write it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
+#[schemars(rename = "TeamSpec")]
 pub struct TeamSpec {
     /// Its identity.
     pub name: Name,
@@ -44,7 +47,7 @@ pub struct TeamSpec {
 }
 
 /// A user as people write it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UserSpec {
     /// Their identity: often a mail address.

@@ -1,12 +1,13 @@
 //! A short text written by a person or chosen by a provider: a label, a description, an upstream model name.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 
 /// 1 to 256 bytes without control characters, so that it can be shown in a table and in a log as it is.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct Text(Arc<str>);
 

@@ -1,11 +1,13 @@
 //! The command line as a whole. Each command's own arguments are in its file.
 
+use crate::account::AccountVerb;
 use crate::alerts::{AlertsVerb, SoftBudgetVerb};
 use crate::audit::AuditVerb;
 use crate::authority::AuthorityVerb;
 use crate::autopilot::AutopilotVerb;
 use crate::budget::{BudgetVerb, Usage};
 use crate::cache::CacheVerb;
+use crate::client::TlsOptions;
 use crate::cluster::ClusterVerb;
 use crate::config::ConfigCommand;
 use crate::debug::Debug;
@@ -14,6 +16,7 @@ use crate::doctor::Doctor;
 use crate::document::ApplyDocument;
 use crate::guardrail::GuardrailFields;
 use crate::key::KeyVerb;
+use crate::login::LoginCommand;
 use crate::model::ModelFields;
 use crate::node::NodeVerb;
 use crate::object::Verb;
@@ -25,6 +28,7 @@ use crate::provider::ProviderFields;
 use crate::records::{RequestsVerb, Spend};
 use crate::recover::RecoverVerb;
 use crate::route::RouteFields;
+use crate::secrets::SecretsVerb;
 use crate::serve::Serve;
 use crate::snapshot::SnapshotVerb;
 use crate::tenant::{OrganisationFields, TeamFields, UserFields};
@@ -39,7 +43,7 @@ const EXIT_CODES: &str = "Exit codes:
    1  other error
    2  invalid command line
    3  not found
-   4  missing or wrong admin key
+   4  missing or wrong admin key, or no permission
    5  no node is reachable
    6  timeout: the change may have been made, and a drain continues
    7  rejected, also by a plan's checks
@@ -72,7 +76,7 @@ pub(crate) struct Arguments {
 }
 
 /// Which cluster, and as whom.
-#[derive(Args, Clone)]
+#[derive(Args, Clone, Default)]
 pub(crate) struct Connection {
     /// Admin address of any node. A comma-separated list is tried in order.
     #[arg(
@@ -102,6 +106,17 @@ pub(crate) struct Connection {
     /// Reason for the change, written to the audit log.
     #[arg(long, short = 'm', global = true, help_heading = "Connection and output")]
     pub(crate) reason: Option<String>,
+    /// Which of your roles to use, such as team_admin:search. Default: the most powerful.
+    #[arg(
+        long = "as",
+        global = true,
+        env = "QUORATE_AS",
+        value_name = "ROLE",
+        help_heading = "Connection and output"
+    )]
+    pub(crate) selected_role: Option<String>,
+    #[command(flatten)]
+    pub(crate) tls: TlsOptions,
 }
 
 #[derive(Subcommand)]
@@ -183,6 +198,14 @@ pub(crate) enum Question {
     /// Manage users.
     #[command(subcommand)]
     User(Verb<UserFields>),
+    /// List the accounts of single sign-on, or deactivate a user.
+    #[command(subcommand)]
+    Account(AccountVerb),
+    #[command(flatten)]
+    Login(LoginCommand),
+    /// Encrypt stored credentials, or rotate their key.
+    #[command(subcommand)]
+    Secrets(SecretsVerb),
     /// Manage virtual keys and admin keys.
     #[command(subcommand)]
     Key(KeyVerb),

@@ -1,9 +1,13 @@
 //! Asks the admin API. A change is sent to the first node that can be reached, and to no other; what changes nothing is asked of one after the
 //! other until somebody knows.
 
+pub(crate) mod saved_login;
 mod servers;
 #[cfg(test)]
 mod tests;
+mod tls;
+
+pub(crate) use tls::TlsOptions;
 
 use crate::arguments::Connection;
 use crate::error::CliError;
@@ -31,36 +35,77 @@ const GRACE: Duration = Duration::from_secs(1);
 /// A node asks its seeds for half a minute, and the last one may take seconds more to say nothing.
 const JOIN_LIMIT: Duration = Duration::from_secs(60);
 
+/// Parts of the messages of a failed handshake, and what helps.
+const TLS_HINTS: [(&str, &str); 4] = [
+    ("UnknownIssuer", "for a private authority, give --ca-file"),
+    ("received fatal alert", "the port may need a client certificate: give --client-cert-file"),
+    ("invalid HTTP version", "the port may use TLS: write https://"),
+    ("InvalidContentType", "the port may not use TLS: write http://"),
+];
+
 /// The admin API of a cluster.
+#[derive(Clone)]
 pub(crate) struct Client {
     http: reqwest::Client,
     servers: Servers,
     token: Option<Secret<String>>,
     reason: Option<String>,
+    role: Option<String>,
+    bootstrap_secret: Option<Secret<String>>,
 }
 
 impl Client {
     pub(crate) fn new(connection: Connection) -> Result<Self, CliError> {
         // Only the first call counts, and all of them install the same.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let built = reqwest::Client::builder()
+        let built = connection
+            .tls
+            .apply(reqwest::Client::builder())?
             .connect_timeout(CONNECT_LIMIT)
             .redirect(reqwest::redirect::Policy::none())
             .build();
-        let http = built.map_err(|error| CliError::Usage(error.to_string()))?;
+        let http = built.map_err(|error| CliError::Usage(innermost(&error)))?;
         let token = token(&connection)?;
-        Ok(Self { http, servers: Servers::new(connection.server), token, reason: connection.reason })
+        let servers = Servers::new(connection.server);
+        let token = token.or_else(|| saved_login::token(servers.urls()));
+        Ok(Self {
+            http,
+            servers,
+            token,
+            reason: connection.reason,
+            role: connection.selected_role,
+            bootstrap_secret: None,
+        })
+    }
+
+    /// Returns a client of these servers with the token of `quorate login`, whatever key was given.
+    pub(crate) fn with_saved_login(&self, servers: &[String]) -> Self {
+        Self { servers: Servers::new(servers.to_vec()), token: saved_login::token(servers), ..self.clone() }
+    }
+
+    /// Returns a client of one server that responds.
+    pub(crate) async fn only_responding(&self) -> Result<Self, CliError> {
+        self.get("/me").await?;
+        Ok(self.only(self.servers.in_turn().next().unwrap_or_default()))
+    }
+
+    pub(crate) fn with_bootstrap_secret(&self, bootstrap_secret: Option<Secret<String>>) -> Self {
+        Self { bootstrap_secret, ..self.clone() }
+    }
+
+    /// Returns whether a key was given, which takes precedence over a login.
+    pub(crate) fn has_key(&self) -> bool {
+        self.token != saved_login::token(self.servers())
     }
 
     /// A client of one node.
     pub(crate) fn of(server: String, token: Option<String>) -> Result<Self, CliError> {
-        Self::new(Connection { server: vec![server], token, token_file: None, reason: None })
+        Self::new(Connection { server: vec![server], token, ..Connection::default() })
     }
 
     /// The same client of one node alone.
     pub(crate) fn only(&self, server: &str) -> Self {
-        let (http, token, reason) = (self.http.clone(), self.token.clone(), self.reason.clone());
-        Self { http, servers: Servers::new([server.to_owned()]), token, reason }
+        Self { servers: Servers::new([server.to_owned()]), ..self.clone() }
     }
 
     /// The same client of the first node that was named: nobody else can say what is asked of itself.
@@ -221,7 +266,9 @@ impl Client {
                     let said = answer(server, response).await;
                     return if matches!(said, Err(CliError::CutOff { .. })) { Err(unsure) } else { said };
                 }
-                Err(error) if error.is_connect() || error.is_builder() => cause = innermost(&error),
+                Err(error) if error.is_connect() || error.is_builder() || is_tls_mismatch(&error) => {
+                    cause = innermost(&error);
+                }
                 Err(_) => return Err(unsure),
             }
         }
@@ -233,8 +280,13 @@ impl Client {
         if let Some(token) = &self.token {
             request = request.bearer_auth(token.expose());
         }
-        if let Some(reason) = &self.reason {
-            request = request.header("x-quorate-reason", reason.as_bytes());
+        let secret = self.bootstrap_secret.as_ref().map(Secret::expose);
+        for (name, value) in
+            [("reason", self.reason.as_ref()), ("role", self.role.as_ref()), ("bootstrap-secret", secret)]
+        {
+            if let Some(value) = value {
+                request = request.header(format!("x-quorate-{name}"), value.as_bytes());
+            }
         }
         match body {
             Some(body) => request.header("content-type", "application/json").body(body.to_string()),
@@ -304,11 +356,19 @@ pub(crate) fn escaped(text: &str) -> String {
     text.bytes().map(escape).collect()
 }
 
+fn is_tls_mismatch(error: &reqwest::Error) -> bool {
+    ["invalid HTTP version", "alert: Certificate", "alert: UnknownCA"]
+        .iter()
+        .any(|sign| innermost(error).contains(sign))
+}
+
 /// The outer causes only repeat the address.
 fn innermost(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {
         cause = inner;
     }
-    cause.to_string()
+    let cause = cause.to_string();
+    let hint = TLS_HINTS.iter().find(|(sign, _)| cause.contains(sign));
+    hint.map_or(cause.clone(), |(_, hint)| format!("{cause} ({hint})"))
 }

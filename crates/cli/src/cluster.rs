@@ -5,8 +5,9 @@ use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::plan::{Done, How};
 use crate::rolling::RollingRestart;
-use crate::status;
-use clap::Subcommand;
+use crate::{status, text_file};
+use clap::{Args, Subcommand};
+use quorate_domain::Secret;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -14,12 +15,14 @@ use std::path::PathBuf;
 #[derive(Subcommand)]
 pub(crate) enum ClusterVerb {
     /// Found a cluster on the node at --server, and print the first admin key once.
-    Init,
+    Init(BootstrapSecret),
     /// Make the waiting node at --server join a cluster.
     Join {
         /// The file that holds a join token of the cluster.
         #[arg(long, value_name = "FILE")]
         join_token_file: PathBuf,
+        #[command(flatten)]
+        secret: BootstrapSecret,
     },
     /// Show the cluster's health.
     ///
@@ -49,22 +52,36 @@ pub(crate) enum ClusterVerb {
     },
 }
 
+#[derive(Args)]
+pub(crate) struct BootstrapSecret {
+    /// A file with the node's bootstrap secret, if it has one.
+    #[arg(long, env = "QUORATE_BOOTSTRAP_SECRET_FILE", value_name = "FILE")]
+    bootstrap_secret_file: Option<PathBuf>,
+}
+
+impl BootstrapSecret {
+    fn added_to(&self, client: &Client) -> Result<Client, CliError> {
+        let text = self.bootstrap_secret_file.as_deref().map(text_file::read).transpose()?;
+        Ok(client.with_bootstrap_secret(text.map(|text| Secret::new(text.trim().to_owned()))))
+    }
+}
+
 const EVENTS: &[Column] =
     &[("NO", "/number"), ("AT", "/at"), ("BY", "/by"), ("EVENT", "/what"), ("REASON", "/reason")];
 
 impl ClusterVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
-            Self::Init => {
-                output.show(&client.post("/cluster/init", &json!({})).await?);
+            Self::Init(secret) => {
+                output.show(&secret.added_to(client)?.post("/cluster/init", &json!({})).await?);
                 tell("this is the only time the admin key is shown; store it, and set QUORATE_TOKEN");
                 tell("next: quorate token create to add nodes, or quorate provider create");
             }
-            Self::Join { join_token_file } => {
+            Self::Join { join_token_file, secret } => {
                 let what = || format!("read the join token file {}", join_token_file.display());
                 let text = std::fs::read_to_string(&join_token_file)
                     .map_err(|cause| CliError::Io { what: what(), cause })?;
-                output.show(&client.join(text.trim()).await?);
+                output.show(&secret.added_to(client)?.join(text.trim()).await?);
             }
             Self::Status { watch } => status::show(client, output, watch).await?,
             Self::Events => output.list(&client.get("/cluster/events").await?, EVENTS),

@@ -4,7 +4,7 @@ mod bounds;
 
 use crate::amount::Wish;
 use crate::calendar::CalendarFields;
-use crate::client::Client;
+use crate::client::{Client, escaped};
 use crate::error::CliError;
 use crate::object::{Parts, listed, overlay};
 use crate::output::{Column, Output, tell};
@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 pub(crate) enum KeyVerb {
     /// Create a virtual key or an admin key. Its secret is shown only once.
     Create {
-        /// The API that the key can access.
+        /// What the key is for. A role's scope is the key's --organisation, --team or --user.
         #[arg(long, value_enum, default_value_t = Role::Client)]
         role: Role,
         /// A limit for this key: a budget such as 5M/day (tokens), '$12.50/month' or '100 requests/day', a
@@ -31,8 +31,12 @@ pub(crate) enum KeyVerb {
         #[command(flatten)]
         fields: KeyFields,
     },
-    /// List all keys.
-    List,
+    /// List keys.
+    List {
+        /// Only keys with all these words in their id, label, role, state, owner or tags.
+        #[arg(long)]
+        search: Option<String>,
+    },
     /// Show one key.
     Show {
         /// The key's id.
@@ -61,6 +65,16 @@ pub(crate) enum KeyVerb {
     /// can be served without a quorum (grant-only, open). The command then names those nodes and exits with
     /// 9.
     Revoke {
+        /// The key's id.
+        id: u64,
+    },
+    /// Stop a key until it is enabled, and wait as `key revoke` does.
+    Disable {
+        /// The key's id.
+        id: u64,
+    },
+    /// Let a disabled key work again.
+    Enable {
         /// The key's id.
         id: u64,
     },
@@ -115,6 +129,9 @@ pub(crate) struct KeyFields {
     /// Record the bodies of requests and responses. Has no effect with --zero-retention.
     #[arg(long)]
     record_bodies: Option<bool>,
+    /// Let the key's role read recorded bodies. An admin always may.
+    #[arg(long)]
+    read_bodies: Option<bool>,
     /// A guardrail for all of the key's requests. Can be repeated. Replaces the list; `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
@@ -157,11 +174,26 @@ pub(crate) enum EndUserPolicy {
 
 /// What a key opens.
 #[derive(Clone, Copy, ValueEnum)]
+#[value(rename_all = "snake_case")]
 pub(crate) enum Role {
     /// Model requests.
     Client,
-    /// This command line and the admin API.
+    /// Everything in the admin API, whoever owns the key.
     Admin,
+    /// Read the cluster, and manage its nodes.
+    Operator,
+    /// Read the cluster, or one organisation or team.
+    Viewer,
+    /// Manage an organisation's teams, users, keys and budgets.
+    #[value(alias = "org-admin")]
+    OrgAdmin,
+    /// Manage a team's users, keys and budgets.
+    #[value(alias = "team-admin")]
+    TeamAdmin,
+    /// Manage a user's own keys.
+    Member,
+    /// Provision users and groups, for an identity provider.
+    Scim,
 }
 
 const COLUMNS: &[Column] = &[
@@ -175,7 +207,7 @@ const COLUMNS: &[Column] = &[
     ("REVISION", "/revision"),
 ];
 /// What of a key is written back when it is changed.
-const WRITTEN: [&str; 15] = [
+const WRITTEN: [&str; 16] = [
     "label",
     "owner",
     "allowed_models",
@@ -191,6 +223,7 @@ const WRITTEN: [&str; 15] = [
     "bounds",
     "record_bodies",
     "guardrails",
+    "read_bodies",
 ];
 const SHOWN_ONCE: &str = "this is the only time the secret is shown";
 
@@ -218,6 +251,7 @@ impl KeyFields {
             .with("region", self.region.clone())
             .with("zero_retention", self.zero_retention)
             .with("record_bodies", self.record_bodies)
+            .with("read_bodies", self.read_bodies)
             .with("guardrails", listed(&self.guardrail))
             .within("bounds", self.bounds.given());
         match self.expires.as_deref().map(|text| (text, span::millis(text))) {
@@ -236,12 +270,24 @@ impl KeyVerb {
                 calendar.put_into(&mut budgets)?;
                 let mut parts = fields.given().into_map();
                 parts.get_mut("bounds").into_iter().for_each(restore_defaults);
-                parts.insert("role".to_owned(), json!(role.word()));
+                parts.insert(
+                    "role".to_owned(),
+                    json!(role.to_possible_value().map(|it| it.get_name().to_owned())),
+                );
                 parts.insert("budgets".to_owned(), Value::Array(budgets));
-                output.show(&client.post("/keys", &Value::Object(parts)).await?);
+                let mut created = client.post("/keys", &Value::Object(parts)).await?;
+                let warning = created.as_object_mut().and_then(|fields| fields.remove("warning"));
+                output.show(&created);
+                warning
+                    .iter()
+                    .filter_map(Value::as_str)
+                    .for_each(|warning| tell(&format!("warning: {warning}")));
                 tell(SHOWN_ONCE);
             }
-            Self::List => output.list(&client.get("/keys").await?, COLUMNS),
+            Self::List { search } => {
+                let query = search.map(|words| format!("?search={}", escaped(&words))).unwrap_or_default();
+                output.list(&client.get(&format!("/keys{query}")).await?, COLUMNS);
+            }
             Self::Show { id } => output.show(&client.get(&format!("/keys/{id}")).await?),
             Self::Set { id, fields } => output.show(&set(client, id, fields.given().into_map()).await?),
             Self::Rotate { id, overlap } => {
@@ -251,11 +297,9 @@ impl KeyVerb {
                 tell(SHOWN_ONCE);
                 all_know(&rotated, format!("the old secret of key {id} is revoked"))?;
             }
-            Self::Revoke { id } => {
-                let revoked = client.post(&format!("/keys/{id}/revoke"), &json!({})).await?;
-                output.show(&revoked);
-                all_know(&revoked, format!("key {id} is revoked"))?;
-            }
+            Self::Revoke { id } => change_state(client, output, id, "revoke").await?,
+            Self::Disable { id } => change_state(client, output, id, "disable").await?,
+            Self::Enable { id } => change_state(client, output, id, "enable").await?,
             Self::Mint => mint(output)?,
         }
         Ok(())
@@ -290,13 +334,10 @@ impl OnRevocation {
     }
 }
 
-impl Role {
-    const fn word(self) -> &'static str {
-        match self {
-            Self::Client => "client",
-            Self::Admin => "admin",
-        }
-    }
+async fn change_state(client: &Client, output: &Output, id: u64, verb: &str) -> Result<(), CliError> {
+    let changed = client.post(&format!("/keys/{id}/{verb}"), &json!({})).await?;
+    output.show(&changed);
+    all_know(&changed, format!("key {id} is {verb}d"))
 }
 
 /// Reads the key, changes the parts, and writes it back if nobody else has changed it meanwhile.
@@ -316,7 +357,7 @@ async fn set(client: &Client, id: u64, given: Map<String, Value>) -> Result<Valu
 }
 
 /// Whether nobody admits any more what the answer says was withdrawn.
-fn all_know(answer: &Value, what: String) -> Result<(), CliError> {
+pub(crate) fn all_know(answer: &Value, what: String) -> Result<(), CliError> {
     let withdrawn = &answer["withdrawn"];
     if withdrawn["by"] != "may_go_on" {
         return Ok(());

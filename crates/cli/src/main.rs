@@ -1,6 +1,7 @@
 //! The `quorate` command: a node (`serve`), a cluster on one machine (`dev`), and everything an operator asks of
 //! a cluster. What was asked for goes to standard output, everything else to standard error.
 
+mod account;
 mod alerts;
 mod amount;
 mod arguments;
@@ -20,6 +21,7 @@ mod document;
 mod error;
 mod guardrail;
 mod key;
+mod login;
 mod model;
 mod node;
 mod object;
@@ -34,6 +36,7 @@ mod recover;
 mod resolve;
 mod rolling;
 mod route;
+mod secrets;
 mod serve;
 mod snapshot;
 mod span;
@@ -100,6 +103,9 @@ async fn ask(question: Question, client: &Client, output: &Output) -> Result<(),
         Question::Org(verb) => verb.run(client, output).await,
         Question::Team(verb) => verb.run(client, output).await,
         Question::User(verb) => verb.run(client, output).await,
+        Question::Account(verb) => verb.run(client, output).await,
+        Question::Secrets(verb) => verb.run(client, output).await,
+        Question::Login(command) => command.run(client, output).await,
         Question::Key(verb) => verb.run(client, output).await,
         Question::Budget(verb) => verb.run(client, output).await,
         Question::Usage(usage) => usage.run(client, output).await,

@@ -16,6 +16,10 @@ pub(crate) struct Serve {
     /// is already a member. Overrides `cluster.join_token_file`.
     #[arg(long, value_name = "FILE")]
     join_token_file: Option<PathBuf>,
+    /// File with the secret that `cluster init` and `cluster join` must show; the node creates it if it is missing.
+    /// Default: `cluster.bootstrap_secret_file`.
+    #[arg(long, env = "QUORATE_BOOTSTRAP_SECRET_FILE", value_name = "FILE")]
+    bootstrap_secret_file: Option<PathBuf>,
 }
 
 impl Serve {
@@ -24,6 +28,9 @@ impl Serve {
             Settings::load(&self.config).map_err(|error| CliError::Config(error.to_string()))?;
         if let Some(file) = self.join_token_file {
             settings.cluster.first_start = FirstStart::Join(file);
+        }
+        if let Some(file) = self.bootstrap_secret_file {
+            settings.security.bootstrap_secret_file = Some(file);
         }
         allow_all_files();
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();

@@ -1,6 +1,7 @@
 //! Money and prices as integers: every replica and every node computes the same bill.
 
 use crate::Amount;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -14,7 +15,9 @@ const PICOS_PER_USD: u64 = 1_000_000_000_000;
 const PICO_DIGITS: usize = 12;
 
 /// A count of provider tokens.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(transparent)]
 pub struct Tokens(u64);
 
@@ -175,7 +178,9 @@ impl PicoUsdPerToken {
 }
 
 /// The price of one call, image, second or other unit, in 10^-12 US dollars. Written as dollars: `"0.01"`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(try_from = "String", into = "String")]
 pub struct UnitPrice(u64);
 

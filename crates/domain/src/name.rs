@@ -1,5 +1,6 @@
 //! Names that people give to things: short, printable anywhere, safe in a URL and in a shell.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -9,8 +10,9 @@ use std::sync::Arc;
 ///
 /// 1 to 128 characters of `A–Z a–z 0–9 . _ : / @ + -`, beginning with a letter or a digit, so that public model
 /// names such as `openai/gpt-4o:free` and mail addresses can be used as they are.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
+#[schemars(extend("pattern" = "^[A-Za-z0-9][A-Za-z0-9._:/@+-]{0,127}$"))]
 pub struct Name(Arc<str>);
 
 /// Why a text is not a name.

@@ -1,12 +1,13 @@
 //! What a model accepts in a request. The built-in table and an operator's overrides share this format.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
 /// Declares [`RequestRules`] with every field optional, and omitted from JSON when it is unset.
 macro_rules! request_rules {
     ($($(#[$doc:meta])+ $field:ident: $kind:ty,)+) => {
         /// Facts about the requests that a model accepts. An unset field is taken from a more general rule.
-        #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+        #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(default, deny_unknown_fields)]
         pub struct RequestRules {
             $($(#[$doc])+
@@ -78,7 +79,7 @@ request_rules! {
 }
 
 /// The API through which a model of OpenAI's dialect is called.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OpenAiApi {
     /// Chat completions.
@@ -92,7 +93,7 @@ pub enum OpenAiApi {
 }
 
 /// A parameter that changes how tokens are sampled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SamplingParameter {
     /// `temperature`.
@@ -110,7 +111,7 @@ pub enum SamplingParameter {
 }
 
 /// A way to tell a model how much to think.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ThinkingControl {
     /// The model decides, guided by an effort.
@@ -122,7 +123,7 @@ pub enum ThinkingControl {
 }
 
 /// When a model thinks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Thinks {
     /// Only if the request asks for it.
@@ -134,7 +135,7 @@ pub enum Thinks {
 }
 
 /// A level of reasoning effort, from the lowest to the highest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Effort {
     /// `minimal`.
@@ -152,7 +153,7 @@ pub enum Effort {
 }
 
 /// What a model does with its earlier reasoning.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReasoningHistory {
     /// It rejects messages that have reasoning fields.
@@ -172,7 +173,7 @@ pub enum ReasoningHistory {
 }
 
 /// What a model requires of the objects in an enforced schema.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SchemaObjects {
     /// Nothing.
@@ -184,7 +185,7 @@ pub enum SchemaObjects {
 }
 
 /// A kind of content other than text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MediaKind {
     /// An image.
@@ -196,7 +197,7 @@ pub enum MediaKind {
 }
 
 /// The form of a name or an id: ASCII letters, digits and some punctuation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IdentifierPattern {
     /// The other characters that are allowed. If it is unset, all are.

@@ -1,11 +1,12 @@
 //! Tags: words that put a request under further budgets, whoever sends it.
 
 use crate::{Name, NameError};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// A few tags, each once. So few that a request's path stays short.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "BTreeSet<Name>", into = "BTreeSet<Name>")]
 pub struct Tags(BTreeSet<Name>);
 

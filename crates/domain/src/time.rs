@@ -1,5 +1,6 @@
 //! Two kinds of time that must never meet: the log's, the same on every node, and a node's own.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
@@ -42,7 +43,9 @@ impl fmt::Display for LogTime {
 }
 
 /// A length of time in milliseconds. The only kind of time that is sent from node to node.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(transparent)]
 pub struct Span(u64);
 

@@ -2,7 +2,8 @@
 
 use quorate_audit::Change as Described;
 use quorate_catalog::{
-    ApiKey, Catalog, Change, Expected, KeySpec, NewKey, Object, PromptEdit, PromptSpec, ProviderSpec,
+    AccessChange, ApiKey, Catalog, Change, Expected, KeySpec, NewKey, Object, PromptEdit, PromptSpec,
+    ProviderSpec,
 };
 use quorate_domain::{Name, Revision};
 use serde::Serialize;
@@ -124,11 +125,47 @@ pub(crate) fn catalog_change(catalog: &Catalog, change: &Change) -> Option<Descr
         Change::DeleteGuardrail { name, .. } => of("guardrail", catalog.guardrails(), name, None),
         Change::EditPrompt { name, edit, .. } => prompt(catalog, name, Some(edit)),
         Change::DeletePrompt { name, .. } => prompt(catalog, name, None),
+        Change::Access(change) => access(catalog, change),
         Change::PurgeCache { target } => {
             let object = target.as_ref().map_or_else(|| "cache".to_owned(), |it| format!("cache of {it}"));
             Some(action("purge", object, &Value::Null))
         }
     }
+}
+
+/// Leaves out digests, and the personal data of profiles.
+fn access(catalog: &Catalog, change: &AccessChange) -> Option<Described> {
+    let details = match change {
+        AccessChange::Enrol { login_name, user, .. }
+            if catalog.access().login_names.get(login_name) == Some(user) =>
+        {
+            return None;
+        }
+        AccessChange::Enrol { login_name, home, .. } => {
+            json!({ "login_name": login_name, "team": home.team, "organisation": home.organisation })
+        }
+        AccessChange::EditGroup { group, removed, .. } => {
+            json!({ "name": group.name, "added": group.members, "removed": removed })
+        }
+        AccessChange::CreateTokenKey(_, key) => json!({ "owner": key.spec.owner, "label": key.spec.label }),
+        AccessChange::PutProfile { .. }
+        | AccessChange::DeleteProfile(_)
+        | AccessChange::SetActive(..)
+        | AccessChange::DeleteGroup(_)
+        | AccessChange::LogIn(..)
+        | AccessChange::LogOut(_)
+        | AccessChange::SetDisabled { .. }
+        | AccessChange::RequireEncryption(_) => Value::Null,
+    };
+    let (verb, object) = change.describe();
+    Some(action(verb, object, &details))
+}
+
+/// Returns the audit log's note of changes that a node makes for an actor.
+#[must_use]
+pub fn audit_note(catalog: &Catalog, actor: String, changes: &[Change]) -> quorate_audit::Note {
+    let changes = changes.iter().filter_map(|change| catalog_change(catalog, change)).collect();
+    quorate_audit::Note { actor, reason: String::new(), changes }
 }
 
 /// Lists each version and label as a field. Versions never change, so their text is left to the catalogue.
@@ -150,6 +187,7 @@ fn prompt(catalog: &Catalog, name: &Name, edit: Option<&PromptEdit>) -> Option<D
 
 fn key_fields(spec: &KeySpec) -> Fields {
     let mut all = fields(spec)?;
+    all.remove("disabled_by");
     all.insert("expires_at".to_owned(), json!(spec.expires_at.map(crate::json_response::time)));
     Some(all)
 }
@@ -180,7 +218,8 @@ pub(crate) fn pin_to_current(catalog: &Catalog, change: &mut Change) -> bool {
         }
         Change::PutTeam { expected, spec } => (expected, revision(catalog.teams(), &spec.name)),
         Change::PutUser { expected, spec } => (expected, revision(catalog.users(), &spec.name)),
-        Change::UpdateKey { id, expected, .. } => {
+        Change::UpdateKey { id, expected, .. }
+        | Change::Access(AccessChange::SetDisabled { id, expected, .. }) => {
             (expected, catalog.key(*id).as_deref().map(|key: &ApiKey| key.revision))
         }
         Change::DeleteProvider { expected, name } => (expected, revision(catalog.providers(), name)),
@@ -197,6 +236,7 @@ pub(crate) fn pin_to_current(catalog: &Catalog, change: &mut Change) -> bool {
         Change::CreateKey(_)
         | Change::RotateKey { .. }
         | Change::RevokeKey { .. }
+        | Change::Access(_)
         | Change::PurgeCache { .. } => {
             return true;
         }

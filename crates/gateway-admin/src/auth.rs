@@ -1,4 +1,6 @@
-//! Authentication of admin requests.
+//! Authentication and authorisation of admin requests.
 
-mod admin_key;
+pub(crate) mod authenticate;
+pub(crate) mod caller;
+pub(crate) mod cookies;
 pub(crate) mod extractors;

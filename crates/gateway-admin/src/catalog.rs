@@ -2,11 +2,13 @@
 
 pub(crate) mod apply_document;
 pub(crate) mod crud;
+pub(crate) mod encryption;
 pub(crate) mod key_crud;
-mod key_request_bodies;
+mod key_json;
+pub(crate) mod key_request_bodies;
 pub(crate) mod price_updates;
 mod prompt_diff;
 pub(crate) mod prompts;
 pub(crate) mod purge_cache;
 pub(crate) mod resolve_provider_definition;
-mod revocation_barrier;
+pub(crate) mod revocation_barrier;

@@ -3,9 +3,11 @@
 use crate::node_traits::cluster_setup::SetupError;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
-use quorate_catalog::Rejection;
+use quorate_access::Denied;
+use quorate_catalog::{KeyringError, Rejection};
 use quorate_domain::{NodeId, SessionId};
 use quorate_gateway_replica::{MembershipError, TransferError, Unavailable};
+use quorate_identity::SsoError;
 use quorate_membership::{Rejection as Membership, Unsuitable};
 use serde_json::json;
 
@@ -122,6 +124,34 @@ pub enum AdminError {
     /// The database that was to answer a query did not.
     #[error("the query on ClickHouse failed: {0}")]
     ExternalStore(String),
+    /// The caller may not do this, or could not log in.
+    #[error(transparent)]
+    Access(#[from] AccessError),
+}
+
+/// An error of permissions, logins or encryption.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AccessError {
+    /// The caller's role or scope does not allow it.
+    #[error(transparent)]
+    Forbidden(Denied),
+    /// A browser's request may come from another site.
+    #[error(
+        "a change with a cookie needs the CSRF token, and a login needs the content type application/json"
+    )]
+    Csrf,
+    /// The client's address is rate-limited.
+    #[error("too many attempts to log in have failed from this address")]
+    TooManyLogins,
+    /// Single sign-on failed.
+    #[error(transparent)]
+    Sso(SsoError),
+    /// The node requires its bootstrap secret.
+    #[error("the bootstrap secret is missing or wrong")]
+    BootstrapSecret,
+    /// A node lacks an encryption key.
+    #[error("nothing was changed: {0}")]
+    EncryptionKey(String),
 }
 
 const FOUND_OR_JOIN: &str = "run `quorate cluster init` on one node, and start the others with a join token";
@@ -144,6 +174,8 @@ const UNAUTHENTICATED: ErrorInfo = (
      QUORATE_TOKEN_FILE; `quorate cluster init` prints the first key, and the founding \
      node writes it to admin-token in its data directory",
 );
+const NOT_ADMIN: ErrorInfo =
+    (StatusCode::FORBIDDEN, "not_admin", "use an admin key; client keys are for /v1 on the client address");
 const TRANSFER_FAILED: ErrorInfo = (
     StatusCode::CONFLICT,
     "not_handed_over",
@@ -185,11 +217,7 @@ impl AdminError {
         match self {
             Self::NotInitialised => (StatusCode::SERVICE_UNAVAILABLE, "not_initialised", FOUND_OR_JOIN),
             Self::Unauthenticated => UNAUTHENTICATED,
-            Self::NotAdmin => (
-                StatusCode::FORBIDDEN,
-                "not_admin",
-                "use an admin key; client keys are for /v1 on the client address",
-            ),
+            Self::NotAdmin => NOT_ADMIN,
             Self::UnknownPath => {
                 (StatusCode::NOT_FOUND, "unknown_path", "see docs/admin-api.md for the paths")
             }
@@ -248,7 +276,61 @@ impl AdminError {
             Self::RecordsOff => RECORDS_OFF,
             Self::Incomplete(_) => RECORDS_INCOMPLETE,
             Self::ExternalStore(_) => EXTERNAL_STORE_FAILED,
+            Self::Access(error) => access_info(error),
         }
+    }
+}
+
+const fn access_info(error: &AccessError) -> ErrorInfo {
+    match error {
+        AccessError::Forbidden(_) => {
+            (StatusCode::FORBIDDEN, "forbidden", "`quorate whoami` shows your rights; ask an admin for more")
+        }
+        AccessError::Csrf => (
+            StatusCode::FORBIDDEN,
+            "csrf_failed",
+            "reload the console; a script sends `Authorization` and no cookie",
+        ),
+        AccessError::TooManyLogins => {
+            (StatusCode::TOO_MANY_REQUESTS, "too_many_logins", "try again in a minute")
+        }
+        AccessError::Sso(SsoError::Refused(_) | SsoError::UnknownKey) => {
+            (StatusCode::UNAUTHORIZED, "login_refused", "log in again, or ask an admin for a role")
+        }
+        AccessError::Sso(SsoError::Unavailable(_)) => {
+            (StatusCode::BAD_GATEWAY, "identity_provider_unavailable", "try again later; keys still work")
+        }
+        AccessError::Sso(SsoError::Off(_)) => {
+            (StatusCode::CONFLICT, "sso_off", "use a key, or set up single sign-on: docs/sso.md")
+        }
+        AccessError::BootstrapSecret => (
+            StatusCode::UNAUTHORIZED,
+            "bootstrap_secret_required",
+            "give --bootstrap-secret-file; the node's log names its own file",
+        ),
+        AccessError::EncryptionKey(_) => (
+            StatusCode::CONFLICT,
+            "encryption_key_missing",
+            "add the key to secrets.keys on every node and restart them; see `quorate secrets status`",
+        ),
+    }
+}
+
+impl From<Denied> for AdminError {
+    fn from(denied: Denied) -> Self {
+        AccessError::Forbidden(denied).into()
+    }
+}
+
+impl From<SsoError> for AdminError {
+    fn from(error: SsoError) -> Self {
+        AccessError::Sso(error).into()
+    }
+}
+
+impl From<KeyringError> for AdminError {
+    fn from(error: KeyringError) -> Self {
+        AccessError::EncryptionKey(error.to_string()).into()
     }
 }
 
@@ -452,6 +534,9 @@ impl IntoResponse for AdminError {
         let mut response = (status, axum::Json(body)).into_response();
         if status == StatusCode::UNAUTHORIZED {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        if status == StatusCode::TOO_MANY_REQUESTS {
+            response.headers_mut().insert(header::RETRY_AFTER, crate::login_limit::WINDOW.as_secs().into());
         }
         response
     }

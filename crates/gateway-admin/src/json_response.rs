@@ -16,11 +16,6 @@ pub(crate) fn with_etag(status: StatusCode, revision: Revision, object: Value) -
     response
 }
 
-/// Builds the response for a list of objects.
-pub(crate) fn list(items: &[Value]) -> Json<Value> {
-    Json(json!({ "items": items }))
-}
-
 /// Serialises a value, or returns null if that fails.
 pub(crate) fn to_json<T: Serialize>(value: &T) -> Value {
     serde_json::to_value(value).unwrap_or(Value::Null)

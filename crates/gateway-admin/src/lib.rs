@@ -1,9 +1,8 @@
 //! The admin API (JSON under `/admin/v1`) and the health probes.
 //!
-//! Every admin request needs an admin key, except `init` and `join` on a node that is not in a cluster. Start
-//! with [`Admin`] and its [`router`](Admin::router).
+//! Start with `routes`, which lists every route with its permission, and with [`Admin`] and its [`router`](Admin::router).
 //!
-//! Imports run from `router` to the handlers (`catalog`, `budgets`, `cluster`, `records`, `alerts`, `log_filter`), then to
+//! Imports run from `routes` and `scim` to the handlers (`catalog`, `budgets`, `cluster`, `records`, `alerts`, `logins`), then to
 //! `raft_commit`, `auth`, `request` and `state`.
 
 mod alerts;
@@ -17,12 +16,20 @@ mod deprecated_rust_aliases;
 mod error;
 mod health;
 mod json_response;
+mod key_report;
 mod log_filter;
+mod login_limit;
+mod logins;
 mod node_traits;
+mod openapi;
 mod raft_commit;
+mod random;
 mod records;
 mod request;
+mod request_path;
 mod router;
+mod routes;
+mod scim;
 mod state;
 pub mod time_zones;
 
@@ -30,14 +37,18 @@ pub mod time_zones;
 mod tests;
 
 pub use alerts::list_and_test::alert_json;
+pub use audit_entries::audit_note;
 pub use budgets::parse_definition::{BudgetDefinition, BudgetInput};
 pub use catalog::apply_document::Document;
 pub use catalog::resolve_provider_definition::deserialize_providers;
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Wanted, providers};
-pub use error::AdminError;
+pub use error::{AccessError, AdminError};
 pub use health::probes::Probes;
+pub use key_report::KeyReports;
 pub use node_traits::cluster_setup::{Initialised, Setup, SetupError};
+pub use node_traits::encryption::{NodeKeys, PeerKeys};
 pub use node_traits::log_level::LogLevel;
-pub use node_traits::proxy_state::RequestPath;
-pub use state::Admin;
+pub use node_traits::proxy_state::{ModelHealth, RequestPath};
+pub use request::headers::Peer;
+pub use state::{Admin, Security};

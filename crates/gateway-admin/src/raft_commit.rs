@@ -3,14 +3,17 @@
 mod disk_check;
 
 use crate::audit_entries;
-use crate::auth::extractors::Administrator;
+use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use quorate_access::Denied;
 use quorate_audit::Note;
 use quorate_catalog::stored::LEVEL_JSON;
-use quorate_catalog::{Apply, Catalog, Change, Command, Outcome, Rejection};
-use quorate_domain::Revision;
+use quorate_catalog::{AccessChange, Apply, Catalog, Change, Command, Outcome, Rejection, Role};
+use quorate_domain::{NodeId, Revision};
 use quorate_gateway_replica::Unavailable;
+use quorate_lease::Standing;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How often an unconditional write is tried against the version that its audit entry describes. After that it
@@ -20,9 +23,9 @@ const PINNED_ATTEMPTS: usize = 32;
 const NOTE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Admin {
-    /// Commits catalogue changes and waits until this node has applied them.
+    /// Commits the catalogue changes that the caller may make, and waits until this node has applied them.
     ///
-    /// Key revocations are accepted even when the disk is almost full.
+    /// Changes that stop keys are accepted even when the disk is almost full.
     pub(crate) async fn commit_catalog(
         &self,
         caller: &Administrator,
@@ -30,21 +33,26 @@ impl Admin {
     ) -> Result<Revision, AdminError> {
         let replica = self.replica()?;
         self.require_level(changes.iter().map(Change::level).max().unwrap_or(1))?;
-        let is_revocation = |change: &Change| matches!(change, Change::RevokeKey { .. });
-        if !changes.iter().all(is_revocation) {
+        if !takes_access_away(&changes) {
             disk_check::ensure_space(&replica.status())?;
+        }
+        let is_limited = caller.rights.role != Role::Admin;
+        if is_limited {
+            self.catch_up().await?;
+            self.check_new_users(&changes)?;
         }
         let descriptions: Vec<String> = changes.iter().map(ToString::to_string).collect();
         let (mut rejected, mut turn) = (None, None);
         for attempt in 0.. {
-            let (mut pinned, note, is_current) = pin(&replica.catalog().read(), caller, &changes);
+            let (mut pinned, note, is_current) = pin(&replica.catalog().read(), caller, &changes)?;
             if attempt == 0 && !is_current {
                 replica.read_barrier(CONSENSUS_TIMEOUT).await?;
                 continue;
             }
             // If nothing has changed since a rejection, the pin was not its cause.
             let is_final = attempt >= PINNED_ATTEMPTS || rejected.as_ref() == Some(&pinned);
-            let note = if is_final {
+            // The rights of a limited caller were checked against the pinned versions alone.
+            let note = if is_final && !is_limited {
                 pinned.clone_from(&changes);
                 caller.note(changes.iter().map(audit_entries::unpinned_change))
             } else {
@@ -60,7 +68,7 @@ impl Admin {
                 }
                 Outcome::Rejected(
                     Rejection::Changed { .. } | Rejection::AlreadyExists { .. } | Rejection::Missing { .. },
-                ) if pinned != changes => rejected = Some(pinned),
+                ) if pinned != changes && !is_final => rejected = Some(pinned),
                 Outcome::Rejected(rejection) => return Err(AdminError::Catalog(rejection)),
             }
             // Writes that conflict take turns, so that each one soon succeeds.
@@ -70,6 +78,19 @@ impl Admin {
             replica.read_barrier(CONSENSUS_TIMEOUT).await?;
         }
         Err(Unavailable::TimedOut.into())
+    }
+
+    /// A team that created a user before their first single sign-on would get their requests into its scope.
+    fn check_new_users(&self, changes: &[Change]) -> Result<(), AdminError> {
+        let catalog = self.replica()?.catalog().read();
+        let is_new = |change: &Change| matches!(change, Change::PutUser { spec, .. } if !catalog.users().contains_key(&spec.name));
+        if self.security.issuer.is_some() && changes.iter().any(is_new) {
+            return Err(Denied(
+                "with single sign-on, only an admin or the identity provider creates users".to_owned(),
+            )
+            .into());
+        }
+        Ok(())
     }
 
     /// Adds to the audit log what is no command of the catalogue or the ledger.
@@ -155,6 +176,15 @@ impl Admin {
         }
     }
 
+    /// Waits until every node has applied what this one has, or has lost its lease. Returns those that lost it.
+    pub(crate) async fn wait_for_all_nodes(&self) -> Result<BTreeSet<NodeId>, AdminError> {
+        match self.replica()?.everywhere(self.clock.mono()).await {
+            Standing::Acknowledged => Ok(BTreeSet::new()),
+            Standing::WaitedOut(silent) => Ok(silent),
+            Standing::Open(_) => Err(Unavailable::TimedOut.into()),
+        }
+    }
+
     /// Waits until this node has applied a committed change.
     ///
     /// Every failure is reported as a timeout, because `unavailable` would promise that nothing was changed.
@@ -166,11 +196,28 @@ impl Admin {
     }
 }
 
-/// Ties changes to the versions that this node has, and describes them. Also returns whether all that name a
+/// Authorises changes, ties them to the versions that this node has, and describes them. Also returns whether all that name a
 /// version name those.
-fn pin(catalog: &Catalog, caller: &Administrator, changes: &[Change]) -> (Vec<Change>, Note, bool) {
+fn pin(
+    catalog: &Catalog,
+    caller: &Administrator,
+    changes: &[Change],
+) -> Result<(Vec<Change>, Note, bool), AdminError> {
+    changes.iter().try_for_each(|change| caller.rights.check_change(catalog, change))?;
     let (mut pinned, mut is_current) = (changes.to_vec(), true);
     pinned.iter_mut().for_each(|change| is_current &= audit_entries::pin_to_current(catalog, change));
     let note = caller.note(pinned.iter().filter_map(|change| audit_entries::catalog_change(catalog, change)));
-    (pinned, note, is_current)
+    Ok((pinned, note, is_current))
+}
+
+fn takes_access_away(changes: &[Change]) -> bool {
+    use AccessChange::{SetActive, SetDisabled};
+    changes.is_empty()
+        || changes.iter().any(|change| {
+            matches!(
+                change,
+                Change::RevokeKey { .. }
+                    | Change::Access(SetActive(_, false, _) | SetDisabled { by: Some(_), .. })
+            )
+        })
 }

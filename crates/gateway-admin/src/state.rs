@@ -1,12 +1,16 @@
 //! The [`Admin`] state that all handlers share.
 
 use crate::error::AdminError;
+use crate::login_limit::LoginLimit;
 use crate::node_traits::cluster_setup::Setup;
+use crate::node_traits::encryption::PeerKeys;
 use crate::node_traits::log_level::LogLevel;
 use crate::node_traits::proxy_state::RequestPath;
+use quorate_catalog::Keyring;
 use quorate_domain::Clock;
 use quorate_gateway_funds::Funds;
 use quorate_gateway_replica::Replica;
+use quorate_identity::{Issuer, SsoError};
 use quorate_records::ClusterRecords;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -25,6 +29,18 @@ pub struct Admin {
     pub(crate) request_path: OnceLock<Arc<dyn RequestPath>>,
     records: OnceLock<Arc<ClusterRecords>>,
     pub(crate) catalog_writer: tokio::sync::Mutex<()>,
+    pub(crate) security: Security,
+    pub(crate) peer_keys: OnceLock<Arc<dyn PeerKeys>>,
+    pub(crate) login_limit: LoginLimit,
+}
+
+/// A node's identity provider and encryption keys.
+#[derive(Clone, Default)]
+pub struct Security {
+    /// The provider of single sign-on.
+    pub issuer: Option<Arc<Issuer>>,
+    /// The keys of stored credentials.
+    pub keyring: Keyring,
 }
 
 impl Admin {
@@ -40,7 +56,21 @@ impl Admin {
             request_path: OnceLock::new(),
             records: OnceLock::new(),
             catalog_writer: tokio::sync::Mutex::default(),
+            security: Security::default(),
+            peer_keys: OnceLock::new(),
+            login_limit: LoginLimit::default(),
         }
+    }
+
+    /// Enables single sign-on and encryption at rest.
+    #[must_use]
+    pub fn with_security(self, security: Security) -> Self {
+        Self { security, ..self }
+    }
+
+    /// Lets it ask the other nodes for their encryption keys. Later calls have no effect.
+    pub fn attach_peer_keys(&self, peers: Arc<dyn PeerKeys>) {
+        self.peer_keys.get_or_init(|| peers);
     }
 
     /// Enables the rest of the API once the node is in a cluster. Later calls have no effect.
@@ -66,6 +96,20 @@ impl Admin {
     /// Returns the records. Fails if this node keeps none.
     pub(crate) fn records(&self) -> Result<&Arc<ClusterRecords>, AdminError> {
         self.records.get().ok_or(AdminError::RecordsOff)
+    }
+
+    pub(crate) fn issuer(&self) -> Result<&Issuer, AdminError> {
+        Ok(self.security.issuer.as_deref().ok_or(SsoError::Off("table [sso]"))?)
+    }
+
+    /// Returns the URL at which browsers reach the admin port, if it is configured.
+    pub(crate) fn public_url(&self) -> Option<&str> {
+        self.security.issuer.as_ref()?.settings().admin_url.as_deref()
+    }
+
+    /// Waits until this replica has every change that was acknowledged before.
+    pub(crate) async fn catch_up(&self) -> Result<(), AdminError> {
+        Ok(self.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?)
     }
 
     /// Returns the replica. Fails until the node is in a cluster.

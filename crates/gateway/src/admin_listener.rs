@@ -3,16 +3,19 @@
 use crate::proxy_lifecycle::Proxy;
 use crate::telemetry::Gauges;
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use futures_util::FutureExt;
 use http::{StatusCode, header};
+use hyper::service::Service;
+use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use quorate_domain::Clock;
 use quorate_domain::Name;
-use quorate_gateway_admin::{Admin, Probes, RequestPath};
-use quorate_gateway_replica::Replica;
+use quorate_gateway_admin::{Admin, ModelHealth, Probes, RequestPath};
+use quorate_gateway_replica::{BoxFuture, Replica};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -68,6 +71,14 @@ impl RequestPath for Proxy {
 
     fn provider_outages(&self, duration: Duration) -> Vec<(Name, u64)> {
         self.outages_longer_than(duration)
+    }
+
+    fn model_health(&self) -> Vec<ModelHealth> {
+        self.health_of_models()
+    }
+
+    fn serve(&self, request: Request) -> Option<BoxFuture<'static, Response>> {
+        Some(Box::pin(TowerToHyperService::new(self.routes()).call(request).map(IntoResponse::into_response)))
     }
 }
 

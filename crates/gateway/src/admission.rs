@@ -4,6 +4,7 @@
 //! first byte goes to a provider (G3).
 
 mod authenticate_key;
+mod authenticate_token;
 mod budget_lookup;
 mod key_recheck;
 mod provision_end_user;

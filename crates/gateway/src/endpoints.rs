@@ -6,6 +6,7 @@ mod direct_call;
 mod feedback;
 mod gemini;
 mod list_models;
+mod own_key;
 mod passthrough;
 mod realtime;
 mod stored_objects;
@@ -41,6 +42,7 @@ pub(crate) fn router() -> Router<Arc<Services>> {
         .route("/v1/models/{*model}", get(list_models::show).post(gemini::call))
         .route("/v1beta/models", get(list_models::list))
         .route("/v1beta/models/{*call}", get(list_models::show).post(gemini::call))
+        .route("/v1/key", get(own_key::show))
         .route("/v1/feedback", post(feedback::create))
         .route("/v1/realtime", get(realtime::open))
         .route("/passthrough/{provider}/{*path}", any(passthrough::forward))

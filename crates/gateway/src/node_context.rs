@@ -7,6 +7,7 @@ use quorate_catalog::Catalog;
 use quorate_domain::{Clock, MonoTime};
 use quorate_gateway_funds::Funds;
 use quorate_gateway_replica::Replica;
+use quorate_identity::ClientTokens;
 use quorate_ledger::Ledger;
 use quorate_records::Store;
 use serde::Serialize;
@@ -22,6 +23,8 @@ pub struct NodeContext {
     pub(crate) drain: Drain,
     /// Empty if records are turned off.
     pub(crate) recording: OnceLock<Recording>,
+    /// Empty unless clients may send JWTs.
+    pub(crate) client_tokens: OnceLock<ClientTokens>,
     next_request: AtomicU64,
 }
 
@@ -48,6 +51,7 @@ impl NodeContext {
             metrics,
             drain: Drain::default(),
             recording: OnceLock::new(),
+            client_tokens: OnceLock::new(),
             next_request: AtomicU64::new(0),
         })
     }

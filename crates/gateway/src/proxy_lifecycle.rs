@@ -9,9 +9,12 @@ use crate::{endpoints, receive_provider_hints};
 use axum::Router;
 use quorate_domain::Clock;
 use quorate_domain::Name;
+use quorate_gateway_admin::ModelHealth;
 use quorate_gateway_funds::Funds;
 use quorate_gateway_replica::Replica;
-use quorate_records::Store;
+use quorate_identity::ClientTokens;
+use quorate_records::{ClusterRecords, Store};
+use quorate_routing::Standing;
 use quorate_upstream::Upstream;
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,8 +64,22 @@ impl Proxy {
         self.services.cache.get_or_init(|| cache);
     }
 
+    /// Accepts JWTs in place of keys from now on. Only the first call has an effect.
+    pub fn accept_tokens(&self, tokens: ClientTokens) {
+        self.services.node.client_tokens.get_or_init(|| tokens);
+    }
+
+    /// Shows key holders their spend from now on. Only the first call has an effect.
+    pub fn report_spend_from(&self, records: Arc<ClusterRecords>) {
+        self.services.key_reports.attach_records(records);
+    }
+
     /// Returns the routes of the client port.
     pub fn router(self: &Arc<Self>) -> Router {
+        self.routes()
+    }
+
+    pub(crate) fn routes(&self) -> Router {
         endpoints::router().with_state(Arc::clone(&self.services))
     }
 
@@ -139,6 +156,30 @@ impl Proxy {
     pub(crate) fn outages_longer_than(&self, duration: Duration) -> Vec<(Name, u64)> {
         let checker = self.health_checker();
         checker.health.outages.longer_than(duration, checker.node.now())
+    }
+
+    pub(crate) fn health_of_models(&self) -> Vec<ModelHealth> {
+        let (Services { node, targets, .. }, outages) =
+            (&*self.services, self.outages_longer_than(Duration::ZERO));
+        let models: Vec<_> = node.catalog().models().values().cloned().collect();
+        let health = models.iter().map(|model| {
+            let provider = model.spec.provider.clone();
+            let state = match targets
+                .providers
+                .last_prepared(&provider)
+                .map(|it| targets.health.standing(model, it.credentials()))
+            {
+                Some(Standing::Down) => "down",
+                Some(Standing::CoolingDown) => "cooling_down",
+                Some(Standing::Healthy) | None if outages.iter().any(|(name, _)| *name == provider) => {
+                    "failing"
+                }
+                Some(Standing::Healthy) => "healthy",
+                None => "unused",
+            };
+            ModelHealth { model: model.spec.name.clone(), provider, state }
+        });
+        health.collect()
     }
 
     fn health_checker(&self) -> HealthChecker<'_> {

@@ -2,8 +2,10 @@
 
 mod cors;
 mod normalise_url;
+mod tls;
 
 pub use cors::{CorsOrigins, InvalidOrigin};
+pub use tls::{Tls, TlsFiles};
 
 use axum::Router;
 use axum::response::Response;
@@ -15,6 +17,7 @@ use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
+use quorate_gateway_admin::Peer;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
@@ -25,10 +28,11 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
+use tokio_util::either::Either::{Left as Plain, Right as Secure};
 use tokio_util::sync::CancellationToken;
 
-/// The timeout for the head of a connection's first request. hyper applies none until it has detected the
-/// HTTP version.
+/// The timeout for the TLS handshake and the head of the first request. hyper applies none until it has detected
+/// the HTTP version.
 const FIRST_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for the head of each later request, including idle time. It exceeds the minute for which load
 /// balancers keep idle connections, so that they never send a request on a connection that is closing.
@@ -37,6 +41,21 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 const CONNECTIONS_MAX: usize = 16_384;
 /// The delay after `accept` fails, for example for lack of file descriptors. It prevents a busy loop.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+
+/// A port, with or without TLS.
+#[derive(Debug)]
+pub struct Listener {
+    /// The socket.
+    pub tcp: TcpListener,
+    /// Its certificate.
+    pub tls: Option<Arc<Tls>>,
+}
+
+impl From<TcpListener> for Listener {
+    fn from(tcp: TcpListener) -> Self {
+        Self { tcp, tls: None }
+    }
+}
 
 /// Binds a listener, with an error that names the address.
 ///
@@ -58,21 +77,30 @@ pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 /// Serves connections until `stop` is cancelled, then gives requests in flight up to `grace` to finish.
 ///
 /// Returns the number of connections that were aborted.
-pub async fn serve(listener: TcpListener, router: Router, stop: CancellationToken, grace: Duration) -> usize {
+pub async fn serve(
+    listener: impl Into<Listener>,
+    router: Router,
+    stop: CancellationToken,
+    grace: Duration,
+) -> usize {
     let router = TowerToHyperService::new(router);
-    serve_with(listener, move |request| router.call(request), stop, grace).await
+    let handle = move |mut request: Request<Incoming>, peer| {
+        request.extensions_mut().insert(peer);
+        router.call(request)
+    };
+    serve_with(listener.into(), handle, stop, grace).await
 }
 
 /// Serves the client port like [`serve`]. Also handles CORS, paths without `/v1`, and keys in the query.
 pub async fn serve_clients(
-    listener: TcpListener,
+    listener: impl Into<Listener>,
     router: Router,
     origins: CorsOrigins,
     stop: CancellationToken,
     grace: Duration,
 ) -> usize {
     let router = TowerToHyperService::new(router);
-    let handle = move |mut request: Request<Incoming>| {
+    let handle = move |mut request: Request<Incoming>, _| {
         let allowed = match origins.check(&request) {
             Some(Cors::Preflight(response)) => return Either::Left(ready(Ok(response))),
             Some(Cors::Actual(allowed)) => Some(allowed),
@@ -86,12 +114,12 @@ pub async fn serve_clients(
             response
         }))
     };
-    serve_with(listener, handle, stop, grace).await
+    serve_with(listener.into(), handle, stop, grace).await
 }
 
 async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 'static>(
-    listener: TcpListener,
-    handle: impl Fn(Request<Incoming>) -> F + Clone + Send + 'static,
+    listener: Listener,
+    handle: impl Fn(Request<Incoming>, Peer) -> F + Clone + Send + 'static,
     stop: CancellationToken,
     grace: Duration,
 ) -> usize {
@@ -100,25 +128,31 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
-            accepted = accept(&listener, &permits) => accepted,
+            accepted = accept(&listener.tcp, &permits) => accepted,
             () = stop.cancelled() => break,
         };
-        let Ok((stream, permit)) = accepted else {
+        let Ok((stream, address, permit)) = accepted else {
             tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };
         let has_request = Arc::new(AtomicBool::new(false));
         let request_seen = Arc::clone(&has_request);
-        let handle = handle.clone();
+        let (handle, tls) = (handle.clone(), listener.tls.as_deref().map(Tls::acceptor));
+        let peer = Peer { address: address.ip(), is_tls: tls.is_some() };
         let service = service_fn(move |request| {
             request_seen.store(true, Ordering::Release);
-            handle(request)
+            handle(request, peer)
         });
-        let connection = builder().serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned();
         let shutdown = shutdown.clone();
         connections.spawn(async move {
-            let mut connection = pin!(connection);
             let served = async {
+                let stream = match tls {
+                    None => Plain(stream),
+                    Some(tls) => Secure(Box::new(Box::pin(tls.accept(stream)).await?)),
+                };
+                let mut connection = pin!(
+                    builder().serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned()
+                );
                 tokio::select! {
                     ended = connection.as_mut() => return ended,
                     () = shutdown.cancelled() => connection.as_mut().graceful_shutdown(),
@@ -126,7 +160,7 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
                 connection.await
             };
             // Connection errors need no handling: each request's own task settles it.
-            drop(with_first_head_timeout(served, &has_request).await);
+            drop(with_first_head_timeout(pin!(served), &has_request).await);
             drop(permit);
         });
         while connections.try_join_next().is_some() {}
@@ -151,13 +185,13 @@ async fn with_first_head_timeout<C: Future>(connection: C, has_request: &AtomicB
     if has_request.load(Ordering::Acquire) { Some(connection.await) } else { None }
 }
 
-type Accepted = (TcpStream, tokio::sync::OwnedSemaphorePermit);
+type Accepted = (TcpStream, SocketAddr, tokio::sync::OwnedSemaphorePermit);
 
 async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> io::Result<Accepted> {
     let permit = Arc::clone(permits).acquire_owned().await.map_err(io::Error::other)?;
-    let (stream, _peer) = listener.accept().await?;
+    let (stream, address) = listener.accept().await?;
     stream.set_nodelay(true)?;
-    Ok((stream, permit))
+    Ok((stream, address, permit))
 }
 
 fn builder() -> auto::Builder<TokioExecutor> {

@@ -150,6 +150,8 @@ fn key(place: &str, declared: &declared::Key, problems: &mut Problems) -> Option
         bounds: declared.bounds,
         record_bodies: declared.record_bodies,
         guardrails: declared.guardrails.iter().cloned().collect(),
+        read_bodies: false,
+        disabled_by: None,
     };
     Some((text, spec))
 }
@@ -221,6 +223,7 @@ fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
         | Change::DeleteUser { .. }
         | Change::DeleteGuardrail { .. }
         | Change::DeletePrompt { .. }
+        | Change::Access(_)
         | Change::PurgeCache { .. }
         | Change::UpdateKey { .. }
         | Change::RotateKey { .. }

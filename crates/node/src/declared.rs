@@ -3,6 +3,7 @@
 use crate::alerts::AlertsTable;
 use crate::cache::CacheTable;
 use crate::records::{ExporterTable, RecordsTable};
+use crate::security::settings::{SecretsTable, SsoTable, TlsTable};
 use quorate_catalog::{
     BoundPolicy, EndUserPolicy, GuardrailSpec, ModelSpec, OnRevocation, OrganisationSpec, PromptDraft,
     ProviderSpec, RouteSpec, TeamSpec, UserSpec, WithoutQuorum,
@@ -37,6 +38,12 @@ pub struct Config {
     pub alerts: AlertsTable,
     /// The size of its share of the response cache.
     pub cache: CacheTable,
+    /// The certificates of its client and admin ports.
+    pub tls: TlsTable,
+    /// The keys of stored credentials.
+    pub secrets: SecretsTable,
+    /// Single sign-on.
+    pub sso: Option<SsoTable>,
     /// Organisations to begin with.
     pub organisations: Vec<OrganisationSpec>,
     /// Teams to begin with.
@@ -130,6 +137,9 @@ pub struct Cluster {
     /// the node waits for `quorate cluster init` or `quorate cluster join`.
     #[serde(default)]
     pub join_token_file: Option<PathBuf>,
+    /// A file with the secret that `quorate cluster init` and `join` must show. The node creates it if it is missing.
+    #[serde(default)]
+    pub bootstrap_secret_file: Option<PathBuf>,
     /// On the first start, found a new cluster instead of waiting. On one node only.
     #[serde(default)]
     pub found: bool,

@@ -2,6 +2,7 @@
 
 use crate::founding::Founder;
 use crate::home::Home;
+use crate::security::bootstrap_secret;
 use crate::waiting_room::{Call, WaitingRoom};
 use crate::{FirstStart, Settings, next_step, refused};
 use anyhow::Result;
@@ -87,6 +88,10 @@ impl Entrance<'_> {
     async fn wait_to_be_told(&self, mut room: WaitingRoom) -> Result<Option<Member>> {
         tracing::info!(
             "this node belongs to no cluster; run `quorate cluster init`, or give it a join token"
+        );
+        bootstrap_secret::announce(
+            self.settings.security.bootstrap_secret_file.as_deref(),
+            self.settings.admin_listen,
         );
         loop {
             let call = tokio::select! {

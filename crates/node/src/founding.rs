@@ -2,8 +2,10 @@
 
 use crate::{Beginning, mint_key};
 use anyhow::{Context, anyhow, bail};
-use quorate_catalog::{Actor, ApiKeyText, Apply, Change, Command, Founding, Outcome, Pepper};
-use quorate_domain::{Clock, ClusterId, LogTime, Secret};
+use quorate_catalog::{
+    AccessChange, Actor, ApiKeyText, Apply, Change, Command, Founding, Keyring, Outcome, Pepper,
+};
+use quorate_domain::{Clock, ClusterId, LogTime, Revision, Secret};
 use quorate_gateway::admin::{Initialised, SetupError};
 use quorate_gateway::replica::{Replica, Unavailable};
 use quorate_gateway::time_zones;
@@ -45,6 +47,7 @@ pub(crate) struct Foundation {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) data_dir: PathBuf,
     pub(crate) beginning: Beginning,
+    pub(crate) keyring: Keyring,
 }
 
 impl Foundation {
@@ -87,7 +90,19 @@ impl Foundation {
             Founder::Alone => {}
             Founder::Caller(caller) => drop(caller.send(self.found_for_caller().await)),
         }
-        begin(&*self.replica, &self.beginning, self.clock.wall()).await
+        self.encrypt_from_the_start().await?;
+        begin(&*self.replica, &self.beginning, &self.keyring, self.clock.wall()).await
+    }
+
+    /// Turns encryption on if this node has a key, and nothing has happened since it founded the cluster.
+    async fn encrypt_from_the_start(&self) -> anyhow::Result<()> {
+        let (level, is_alone) = {
+            let members = self.replica.membership().read();
+            (members.level(), members.iter().count() == 1)
+        };
+        let is_untouched = is_alone && self.replica.catalog().read().revision() == Revision::default().next();
+        let Some(key) = self.keyring.ids().into_iter().next().filter(|_| is_untouched) else { return Ok(()) };
+        write(&*self.replica, vec![AccessChange::RequireEncryption(key).into()], level).await
     }
 
     async fn found_for_caller(&self) -> Result<Initialised, SetupError> {
@@ -96,6 +111,7 @@ impl Foundation {
         // The caller may have hung up; the key must not be lost with the connection.
         keep(&token, &self.data_dir).map_err(failed)?;
         self.found(&token).await.map_err(failed)?;
+        self.encrypt_from_the_start().await.map_err(failed)?;
         Ok(Initialised { cluster: self.cluster, node: self.replica.node(), admin_token: token })
     }
 
@@ -145,23 +161,34 @@ fn drawn<const N: usize>() -> anyhow::Result<[u8; N]> {
 
 /// Writes what the configuration file names and the cluster does not have. What it has stays as it is: since the
 /// file was written, an operator may have changed it.
-async fn begin(replica: &dyn Replica, beginning: &Beginning, now: LogTime) -> anyhow::Result<()> {
+async fn begin(
+    replica: &dyn Replica,
+    beginning: &Beginning,
+    keyring: &Keyring,
+    now: LogTime,
+) -> anyhow::Result<()> {
     let level = replica.membership().read().level();
-    let changes = beginning.missing_in(&replica.catalog().read(), level);
-    check_level(&changes, level)?;
-    if !changes.is_empty() {
-        let reason = Some("configuration file".to_owned());
-        let apply = Apply { actor: Actor::Node(replica.node()), reason, changes };
-        if let Outcome::Rejected(rejection) = replica.propose_catalog(Command::Apply(apply), LIMIT).await? {
-            return Err(FileRejected(rejection.to_string()).into());
-        }
-    }
+    let mut changes = beginning.missing_in(&replica.catalog().read(), level);
+    keyring.encrypt_changes(&replica.catalog().read(), &mut changes)?;
+    write(replica, changes, level).await?;
     for wanted in beginning.budgets.iter().cloned() {
         time_zones::tell(replica, &wanted.spec.kind, now, LIMIT).await?;
         let put = wanted.command(Expected::Absent);
         if let quorate_ledger::Outcome::Rejected(rejection) = replica.propose_ledger(put, LIMIT).await?
             && !matches!(rejection, Rejection::BudgetExists(_))
         {
+            return Err(FileRejected(rejection.to_string()).into());
+        }
+    }
+    Ok(())
+}
+
+async fn write(replica: &dyn Replica, changes: Vec<Change>, level: u32) -> anyhow::Result<()> {
+    check_level(&changes, level)?;
+    if !changes.is_empty() {
+        let reason = Some("configuration file".to_owned());
+        let apply = Apply { actor: Actor::Node(replica.node()), reason, changes };
+        if let Outcome::Rejected(rejection) = replica.propose_catalog(Command::Apply(apply), LIMIT).await? {
             return Err(FileRejected(rejection.to_string()).into());
         }
     }

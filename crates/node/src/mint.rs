@@ -17,6 +17,16 @@ pub fn mint_key() -> Result<Secret<String>> {
     Ok(Secret::new(text.expose().to_owned()))
 }
 
+/// Returns 32 random bytes in hex, for an encryption key or a bootstrap secret.
+///
+/// # Errors
+/// The operating system supplies no random bytes.
+pub fn random_secret() -> std::io::Result<Secret<String>> {
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes).map_err(|error| std::io::Error::other(error.to_string()))?;
+    Ok(Secret::new(bytes.iter().map(|byte| format!("{byte:02x}")).collect()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,8 +4,11 @@
 use crate::ExitCode;
 use crate::entrance::TokenFileError;
 use crate::founding::FileRejected;
+use crate::security::bootstrap_secret::BootstrapFileError;
+use quorate_catalog::KeyringError;
 use quorate_consensus::{Refusal, RunError, StartError, StoreError};
 use quorate_gateway::JournalFailure;
+use quorate_identity::SsoError;
 use quorate_membership::{Mismatch, Rejection};
 use std::io::{self, ErrorKind};
 
@@ -27,7 +30,7 @@ const OF_SYSTEM: &[(ErrorKind, &str)] = &[
 /// The exit code for an error of [`serve`](crate::serve), as docs/errors/README.md lists them.
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> ExitCode {
-    if error.is::<FileRejected>() || error.is::<TokenFileError>() {
+    if error.is::<FileRejected>() || error.is::<TokenFileError>() || of_security(error).is_some() {
         return ExitCode::Configuration;
     }
     if let Some(error) = error.downcast_ref::<StartError>() {
@@ -112,6 +115,9 @@ const fn code_of_rejection(rejection: &Rejection) -> ExitCode {
 /// What to do about an error of [`serve`](crate::serve).
 #[must_use]
 pub fn next_step(error: &anyhow::Error) -> &'static str {
+    if let Some(step) = of_security(error) {
+        return step;
+    }
     if error.is::<FileRejected>() {
         return "the file conflicts with a later change in the cluster: correct one of them";
     }
@@ -131,6 +137,21 @@ pub fn next_step(error: &anyhow::Error) -> &'static str {
         return of_system(error.kind());
     }
     if error.downcast_ref::<JournalFailure>().is_some() { WRITE } else { AGAIN }
+}
+
+fn of_security(error: &anyhow::Error) -> Option<&'static str> {
+    let steps = [
+        (
+            error.is::<KeyringError>(),
+            "add the cluster's key to secrets.keys, then restart the node; its data is intact",
+        ),
+        (
+            error.is::<BootstrapFileError>(),
+            "correct the file, or delete it so that the node generates a secret",
+        ),
+        (error.is::<SsoError>(), "correct sso.ca_file, or install the system's certificate authorities"),
+    ];
+    steps.into_iter().find_map(|(applies, step)| applies.then_some(step))
 }
 
 fn of_system(kind: ErrorKind) -> &'static str {

@@ -1,14 +1,26 @@
-//! Passes the calls of other nodes to the cache or to the record store.
+//! Passes the calls of other nodes to the cache or to the record store, and tells them its encryption keys.
 
+use crate::security::encryption::{Encryption, QUESTION};
 use quorate_cache::{Cache, is_cache_message};
 use quorate_consensus::Replica;
 use quorate_records::ClusterRecords;
 use std::sync::Arc;
 
-pub(crate) fn serve(replica: &Replica, cache: &Cache, records: Option<&Arc<ClusterRecords>>) {
+pub(crate) fn serve(
+    replica: &Replica,
+    cache: &Cache,
+    records: Option<&Arc<ClusterRecords>>,
+    encryption: &Arc<Encryption>,
+) {
     // The replica must not keep itself alive through its handler.
     let (cache, records) = (Arc::downgrade(cache.cluster()), records.map(Arc::downgrade));
+    let encryption = Arc::downgrade(encryption);
     replica.serve_calls(move |peer, message| {
+        if message == QUESTION {
+            return Some(Box::pin(std::future::ready(
+                serde_json::to_vec(&encryption.upgrade()?.report()).ok()?,
+            )));
+        }
         if is_cache_message(&message) {
             let cache = cache.upgrade()?;
             return Some(Box::pin(async move { cache.serve(peer.get(), &message).await }));

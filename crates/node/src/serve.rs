@@ -5,7 +5,10 @@ use crate::entrance::{Entrance, Member};
 use crate::founding::Foundation;
 use crate::home::{self, Home};
 use crate::leaving::{Leaving, Left};
+use crate::ports::{self, ADMIN_LIMIT, spawn_server};
 use crate::records::RunningRecords;
+use crate::security::bootstrap_secret;
+use crate::security::encryption::Encryption;
 use crate::stop::StopSignal;
 use crate::tally_file::TallyFile;
 use crate::tasks::{Ended, OnEnd, Tasks};
@@ -17,15 +20,15 @@ use futures_util::future::OptionFuture;
 use prometheus_client::registry::Registry;
 use quorate_cache::Cache;
 use quorate_consensus::{Journal, JournalMetrics, Replica, Runner};
-use quorate_domain::Clock;
-use quorate_gateway::admin::Admin;
+use quorate_domain::{Clock, ClusterId};
+use quorate_gateway::admin::{Admin, Security};
 use quorate_gateway::{CUT_LIMIT, Funds, Limits, Metrics, Operations, Proxy, server, time_zones};
+use quorate_identity::{ClientTokens, Issuer};
 use quorate_upstream::{Credentials, PoolSettings, Upstream};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 /// For load balancers to see that the node is unready before it stops accepting, when it was not drained before it is told to stop. One
@@ -35,8 +38,6 @@ const UNREADY_BEFORE_CLOSING: Duration = Duration::from_millis(1_500);
 const RETURN_LIMIT: Duration = Duration::from_secs(5);
 /// Handing leadership over and closing files.
 const CLOSE_LIMIT: Duration = Duration::from_secs(5);
-/// Admin requests are short.
-const ADMIN_LIMIT: Duration = Duration::from_secs(1);
 
 /// Runs a node until SIGTERM or SIGINT, then drains it.
 ///
@@ -48,21 +49,25 @@ pub async fn serve(settings: Settings) -> Result<()> {
     make_private(&settings.data_dir)?;
     reserve::keep(&settings.data_dir, settings.reserve_bytes)?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
-    let client_listener = server::bind(settings.client_listen).await?;
-    let admin_listener = server::bind(settings.admin_listen).await?;
+    let secret_file = settings.security.bootstrap_secret_file.clone();
+    secret_file.as_deref().map(bootstrap_secret::read_or_create).transpose()?;
+    let issuer = settings.security.sso.clone().map(|sso| Issuer::new(sso, Arc::clone(&clock))).transpose()?;
+    let security = Security { issuer: issuer.clone(), keyring: settings.security.keyring.clone() };
+
     let mut registry = Registry::with_prefix("quorate");
     let consensus_metrics = quorate_consensus::Metrics::register(&mut registry, Arc::clone(&clock));
     let journal_metrics = JournalMetrics::register(&mut registry, Arc::clone(&clock));
     let metrics = Arc::new(Metrics::new(&mut registry));
     let record_metrics = quorate_records::Metrics::register(&mut registry);
 
-    let (door, room) = WaitingRoom::new();
-    let admin = Arc::new(Admin::new(Arc::clone(&clock), Arc::new(door), Arc::new(filter)));
+    let (door, room) = WaitingRoom::new(secret_file);
+    let admin =
+        Arc::new(Admin::new(Arc::clone(&clock), Arc::new(door), Arc::new(filter)).with_security(security));
     let operations = Arc::new(Operations::new(registry, Arc::clone(&clock)));
-    let mut operators = Tasks::new(CancellationToken::new());
-    let router = operations.router(&admin);
-    let admin_server = server::serve(admin_listener, router, operators.stop(), ADMIN_LIMIT);
-    spawn_server(&mut operators, "admin server", admin_server);
+    let (client_listener, mut operators) = ports::open(&settings, &operations, &admin, &clock).await?;
+    if let Some(issuer) = &issuer {
+        operators.spawn_until_stop("identity provider", Arc::clone(issuer).keep_fresh());
+    }
 
     let entrance = Entrance { settings: &settings, clock: &clock, metrics: consensus_metrics };
     let member = tokio::select! {
@@ -82,8 +87,11 @@ pub async fn serve(settings: Settings) -> Result<()> {
         admin.attach_records(Arc::clone(&records.insert(started?).cluster));
     }
     let cache = cache::create(settings.cache, &member.replica, &clock);
-    peer_calls::serve(&member.replica, &cache, records.as_ref().map(|records| &records.cluster));
-    let node = Node { settings, clock, metrics, admin, operations, operators, records, cache };
+    let encryption = Encryption::new(&member.replica, &settings.security.keyring, &data_dir);
+    admin.attach_peer_keys(encryption.clone());
+    peer_calls::serve(&member.replica, &cache, records.as_ref().map(|records| &records.cluster), &encryption);
+    let node =
+        Node { settings, clock, metrics, admin, operations, operators, records, cache, issuer, encryption };
     let ended = node.live(member, journal, client_listener, stop).await;
     ended.inspect_err(|error| refused::note(&data_dir, error))
 }
@@ -93,16 +101,6 @@ fn make_private(data_dir: &Path) -> Result<()> {
     let failed = || format!("cannot create the data directory {}", data_dir.display());
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir).with_context(failed)?;
     std::fs::set_permissions(data_dir, std::fs::Permissions::from_mode(0o700)).with_context(failed)
-}
-
-fn spawn_server(tasks: &mut Tasks, name: &'static str, server: impl Future<Output = usize> + Send + 'static) {
-    tasks.spawn(name, OnEnd::StopNode, async move {
-        let cut_off = server.await;
-        if cut_off > 0 {
-            tracing::warn!(cut_off, "connections were cut off at the end of the drain");
-        }
-        Ok(())
-    });
 }
 
 /// Runs the replica. Where its directory is from now on is noted once the node takes part: until then it starts as a copy each time.
@@ -167,6 +165,8 @@ struct Node {
     operators: Tasks,
     records: Option<RunningRecords>,
     cache: Arc<Cache>,
+    issuer: Option<Arc<Issuer>>,
+    encryption: Arc<Encryption>,
 }
 
 impl Node {
@@ -174,7 +174,7 @@ impl Node {
         mut self,
         member: Member,
         journal: Journal,
-        client_listener: TcpListener,
+        client_listener: server::Listener,
         mut stop: StopSignal,
     ) -> Result<()> {
         let mut raft = raft_of(member.runner, member.new_home, member.replica.clone());
@@ -187,13 +187,7 @@ impl Node {
 
         let mut money = Tasks::new(CancellationToken::new());
         if let Some(founder) = member.founder {
-            let foundation = Foundation {
-                replica: Arc::clone(&replica),
-                cluster,
-                clock: Arc::clone(&self.clock),
-                data_dir: self.settings.data_dir.clone(),
-                beginning: self.settings.beginning.clone(),
-            };
+            let foundation = self.foundation(&replica, cluster);
             if member.is_new {
                 // Whoever sees this node ready must find in it what its file says.
                 tokio::select! {
@@ -211,6 +205,7 @@ impl Node {
                  the cluster"
             );
         }
+        self.follow_encryption(&replica, &mut money);
         let funds = self.fund(&replica, journal, &mut money);
         let proxy = self.proxy(Arc::clone(&replica), funds.clone());
         self.operations.attach(&proxy);
@@ -307,6 +302,28 @@ impl Node {
         }
     }
 
+    fn foundation(
+        &self,
+        replica: &Arc<dyn quorate_gateway::replica::Replica>,
+        cluster: ClusterId,
+    ) -> Foundation {
+        Foundation {
+            replica: Arc::clone(replica),
+            cluster,
+            clock: Arc::clone(&self.clock),
+            data_dir: self.settings.data_dir.clone(),
+            beginning: self.settings.beginning.clone(),
+            keyring: self.settings.security.keyring.clone(),
+        }
+    }
+
+    fn follow_encryption(&self, replica: &Arc<dyn quorate_gateway::replica::Replica>, tasks: &mut Tasks) {
+        let (encryption, replica, stop) = (Arc::clone(&self.encryption), Arc::clone(replica), tasks.stop());
+        tasks.spawn("decryption", OnEnd::Ignore, async move {
+            Ok(stop.run_until_cancelled(encryption.follow(&*replica)).await.unwrap_or(Ok(()))?)
+        });
+    }
+
     /// Watches over the disk for as long as the node lives.
     fn watch(&self, replica: &Replica, journal: &Journal) -> Result<Watchdog> {
         let log = Watched { what: "log", underway: replica.underway() };
@@ -352,7 +369,11 @@ impl Node {
     }
 
     fn proxy(&self, replica: Arc<dyn quorate_gateway::replica::Replica>, funds: Funds) -> Arc<Proxy> {
-        let credentials = Credentials::new(|name| environment(name).ok());
+        let keyring = self.settings.security.keyring.clone();
+        let credentials = Credentials::new(|name| environment(name).ok()).with_decryption(move |text| {
+            let (key, data) = text.split_once(':')?;
+            keyring.decrypt(&key.parse().ok()?, data).ok()
+        });
         let pool =
             PoolSettings { private_addresses: self.settings.private_providers, ..PoolSettings::default() };
         let proxy = Proxy::new(quorate_gateway::Parts {
@@ -376,6 +397,10 @@ impl Node {
         });
         if let (Some(records), Some(settings)) = (&self.records, &self.settings.records) {
             proxy.record_to(Arc::clone(records.cluster.store()), settings.sampled_share);
+            proxy.report_spend_from(Arc::clone(&records.cluster));
+        }
+        if let Some(tokens) = self.issuer.as_ref().and_then(ClientTokens::new) {
+            proxy.accept_tokens(tokens);
         }
         proxy.cache_in(Arc::clone(&self.cache));
         proxy

@@ -2,7 +2,7 @@
 
 use crate::declared::{self, Config, DEFAULT_ELECTION_MS};
 use crate::problems::Problems;
-use crate::{AlertSettings, Beginning, RecordSettings, environment, log, tally_file};
+use crate::{AlertSettings, Beginning, RecordSettings, SecuritySettings, environment, log, tally_file};
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
 use quorate_domain::{Name, Span, Tokens};
 use quorate_gateway::server::CorsOrigins;
@@ -93,6 +93,8 @@ pub struct Settings {
     pub alerts: Option<AlertSettings>,
     /// Its share of the response cache.
     pub cache: quorate_cache::Settings,
+    /// TLS, single sign-on, encryption at rest and the bootstrap secret.
+    pub security: SecuritySettings,
     /// What the catalogue and the ledger begin with.
     pub beginning: Beginning,
 }
@@ -208,6 +210,7 @@ impl Settings {
             records: RecordSettings::check(&config.records, &config.exporters, &machine, &mut problems),
             alerts: AlertSettings::check(&config.alerts, &mut problems),
             cache: config.cache.check(&mut problems),
+            security: SecuritySettings::check(&config, &mut problems),
             machine,
             reserve_bytes: config.disk.reserve_bytes,
             log_level: config.log.level.clone(),
@@ -474,7 +477,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let secret = dir.path().join("secret");
         std::fs::write(&secret, ApiKeyText::mint(ApiKeyText::draw_id(1), &[7; 32]).expose()).unwrap();
-        let [node, objects, far_apart] = examples(&secret).try_into().unwrap();
+        // The second example needs certificates, so tests/manual validates it.
+        let [node, _security, objects, far_apart] = examples(&secret).try_into().unwrap();
         for text in [node.clone(), objects.clone(), format!("{node}\n{objects}"), far_apart] {
             let config = toml::from_str(&text).unwrap();
             assert_eq!(Settings::check(config).map(|_| ()), Ok(()), "{text}");
@@ -500,8 +504,13 @@ mod tests {
     fn accepted(path: &str, place: &dyn Fn(Value) -> Value, found: &mut BTreeSet<String>) {
         for field in fields_at(place) {
             let path = format!("{path}.{field}");
-            accepted(&path, &|inner| place(table(&field, inner)), found);
-            accepted(&path, &|inner| place(table(&field, Value::Array(vec![inner]))), found);
+            let as_table = |inner| place(table(&field, inner));
+            // Serde also reads a table from a list, whose first item is then its first field.
+            if fields_at(&as_table).is_empty() {
+                accepted(&path, &|inner| as_table(Value::Array(vec![inner])), found);
+            } else {
+                accepted(&path, &as_table, found);
+            }
             found.insert(path);
         }
     }

@@ -1,9 +1,11 @@
 //! The waiting room: where a node without a cluster is told, over the admin API, to found one or to join one.
 
-use quorate_domain::NodeId;
+use crate::security::bootstrap_secret;
+use quorate_domain::{NodeId, Secret};
 use quorate_gateway::admin::{Initialised, Setup, SetupError};
 use quorate_gateway::replica::Eventually;
 use quorate_membership::JoinToken;
+use std::path::PathBuf;
 use tokio::sync::{mpsc, oneshot};
 
 /// One call at a time: whoever comes second is told that the node is a member already.
@@ -20,6 +22,7 @@ pub(crate) enum Call {
 /// The door to the waiting room, for the admin API.
 pub(crate) struct Door {
     calls: mpsc::Sender<Call>,
+    secret_file: Option<PathBuf>,
 }
 
 /// The inside, for the node.
@@ -28,9 +31,9 @@ pub(crate) struct WaitingRoom {
 }
 
 impl WaitingRoom {
-    pub(crate) fn new() -> (Door, Self) {
+    pub(crate) fn new(secret_file: Option<PathBuf>) -> (Door, Self) {
         let (sender, receiver) = mpsc::channel(CALLS_MAX);
-        (Door { calls: sender }, Self { calls: receiver })
+        (Door { calls: sender, secret_file }, Self { calls: receiver })
     }
 
     /// The next call; `None` if the admin API has ended.
@@ -51,6 +54,15 @@ impl Door {
 }
 
 impl Setup for Door {
+    /// Reads the file each time, so that it can be replaced.
+    fn bootstrap_secret(&self) -> Result<Option<Secret<String>>, SetupError> {
+        self.secret_file
+            .as_deref()
+            .map(bootstrap_secret::read_or_create)
+            .transpose()
+            .map_err(|error| SetupError::Failed(error.to_string()))
+    }
+
     fn init(&self) -> Eventually<'_, Result<Initialised, SetupError>> {
         Box::pin(self.ask(Call::Init))
     }

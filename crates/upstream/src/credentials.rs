@@ -7,9 +7,13 @@ use std::io;
 /// What looks up an environment variable. Given at start: only the settings may read the environment.
 type Environment = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
+/// Decrypts what follows `${encrypted:`.
+type Decrypt = dyn Fn(&str) -> Option<Secret<String>> + Send + Sync;
+
 /// Resolves credentials written as `${env:NAME}`, `${file:/path}`, or as the value itself.
 pub struct Credentials {
     environment: Environment,
+    decrypt: Box<Decrypt>,
 }
 
 /// Why a credential has no value on this node. Never says the value.
@@ -33,12 +37,24 @@ pub enum CredentialError {
     /// A value that no header can carry.
     #[error("the credential is empty or holds characters that a header cannot carry")]
     NotAHeaderValue,
+    /// The node lacks the key, or the value is damaged.
+    #[error("the credential cannot be decrypted with this node's secrets.keys")]
+    Undecryptable,
 }
 
 impl Credentials {
     /// Credentials whose environment variables are looked up by `environment`.
     pub fn new(environment: impl Fn(&str) -> Option<String> + Send + Sync + 'static) -> Self {
-        Self { environment: Box::new(environment) }
+        Self { environment: Box::new(environment), decrypt: Box::new(|_| None) }
+    }
+
+    /// Also resolves `${encrypted:TEXT}`, by passing TEXT to `decrypt`.
+    #[must_use]
+    pub fn with_decryption(
+        self,
+        decrypt: impl Fn(&str) -> Option<Secret<String>> + Send + Sync + 'static,
+    ) -> Self {
+        Self { decrypt: Box::new(decrypt), ..self }
     }
 
     /// An environment variable of this node.
@@ -61,6 +77,7 @@ impl Credentials {
             Some(("file", path)) => std::fs::read_to_string(path)
                 .map(|text| Secret::new(text.trim_end_matches(['\r', '\n']).to_owned()))
                 .map_err(|source| CredentialError::Unreadable { path: path.to_owned(), source }),
+            Some(("encrypted", text)) => (self.decrypt)(text).ok_or(CredentialError::Undecryptable),
             Some(_) | None => Err(CredentialError::UnknownReference),
         }
     }

@@ -3,37 +3,45 @@
 use super::multiplier::scale;
 use super::{Prices, TokenClass, usd_per_million};
 use quorate_domain::{PicoUsdPerToken, Tokens};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Deref;
 
 /// The rates for prompts longer than `above`.
 ///
 /// A rate that is left out rises in the same proportion as `input`, or as `output` for output tokens.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ContextTier {
     /// The longest prompt that this tier does not apply to. Cached tokens count.
     pub above: Tokens,
     /// Prompt tokens.
     #[serde(with = "usd_per_million")]
+    #[schemars(with = "String")]
     pub input: PicoUsdPerToken,
     /// Output tokens.
     #[serde(with = "usd_per_million")]
+    #[schemars(with = "String")]
     pub output: PicoUsdPerToken,
     /// Prompt tokens read from the cache.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
     pub cached_input: Option<PicoUsdPerToken>,
     /// Prompt tokens written to the cache.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
     pub cache_write: Option<PicoUsdPerToken>,
     /// Prompt tokens written to the cache for an hour.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
     pub cache_write_1h: Option<PicoUsdPerToken>,
     /// Reasoning tokens.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
     pub reasoning: Option<PicoUsdPerToken>,
     /// Audio tokens of the prompt.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
     pub audio_input: Option<PicoUsdPerToken>,
 }
 
@@ -72,7 +80,7 @@ impl ContextTier {
 }
 
 /// A model's context tiers, in ascending order. Dereferences to a slice.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Vec<ContextTier>", into = "Vec<ContextTier>")]
 pub struct ContextTiers {
     len: u8,

@@ -1,13 +1,14 @@
 //! Fees of the tools that a provider runs.
 
 use quorate_domain::{HostedTool, UnitPrice};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A thousandth of a US dollar, in pico-USD.
 pub(super) const MILLI_USD: u64 = 1_000_000_000;
 
 /// The fee for one call of each hosted tool.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ToolFees {
     /// A web search. Assumed if left out: USD 0.01.

@@ -1,6 +1,7 @@
 //! Exact factors for prices.
 
 use quorate_domain::{PicoUsdPerToken, UnitPrice};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::fmt;
@@ -11,7 +12,7 @@ use std::str::FromStr;
 const DECIMAL_ONE: u64 = 1_000_000_000_000;
 
 /// A fraction in lowest terms. Written as a decimal (`"1.1"`), or as `"5/3"` where no decimal is exact.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct Multiplier {
     numerator: u32,

@@ -2,6 +2,7 @@
 
 use super::{Multiplier, TokenClass};
 use quorate_domain::{InferenceRegion, ServiceTier};
+use schemars::JsonSchema;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -40,6 +41,17 @@ impl ServiceTierPrice {
 impl From<Multiplier> for ServiceTierPrice {
     fn from(times: Multiplier) -> Self {
         Self { times, cached_times: None }
+    }
+}
+
+impl JsonSchema for ServiceTierPrice {
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "ServiceTierPrice".into()
+    }
+
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        let text = serde_json::json!({ "type": "string" });
+        schemars::json_schema!({ "type": ["string", "object"], "properties": { "times": text, "cached_times": text } })
     }
 }
 
@@ -88,7 +100,7 @@ impl<'de> Deserialize<'de> for ServiceTierPrice {
 }
 
 /// The prices of a model's service tiers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ServiceTierPrices {
     /// Batches. Assumed if left out: 1.
@@ -138,7 +150,7 @@ impl ServiceTierPrices {
 }
 
 /// The multipliers of a model's regions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegionPrices {
     /// A response that names the United States. Assumed if left out: 1.1.

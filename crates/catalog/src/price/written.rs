@@ -2,35 +2,48 @@
 
 use super::{ContextTiers, Prices, RegionPrices, ServiceTierPrices, ToolFees, usd_per_million};
 use quorate_domain::{PicoUsdPerToken, UnitPrice};
+use schemars::JsonSchema;
 use serde::Deserialize;
 
 /// The fields of [`Prices`], all optional.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields, rename = "Prices")]
-pub(super) struct WrittenPrices {
+pub(crate) struct WrittenPrices {
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     input: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     cached_input: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     cache_write: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     output: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     reasoning: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     audio_input: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     cached_audio_input: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     audio_output: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     cache_write_1h: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     image_input: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     cached_image_input: Option<PicoUsdPerToken>,
     #[serde(with = "usd_per_million::optional")]
+    #[schemars(with = "Option<String>")]
     image_output: Option<PicoUsdPerToken>,
     context_tiers: Option<ContextTiers>,
     service_tiers: ServiceTierPrices,

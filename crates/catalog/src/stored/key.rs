@@ -67,6 +67,8 @@ impl Layout for KeySpec {
             bounds: BoundPolicy::default(),
             record_bodies: false,
             guardrails: BTreeSet::new(),
+            read_bodies: false,
+            disabled_by: None,
         })
     }
 }

@@ -35,6 +35,9 @@ impl Layout for ProviderSpec {
     }
 
     fn to_v1(&self) -> Option<(String, ProviderSpecV1)> {
+        if self.credentials().any(|credential| credential.encryption_key().is_some()) {
+            return None;
+        }
         let rest = ProviderSpecV1 {
             vendor: self.vendor.clone(),
             dialect: DialectV1::of(self.dialect)?,

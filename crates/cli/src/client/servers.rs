@@ -8,6 +8,7 @@ use std::time::Duration;
 const TLS: &str = "https://";
 
 /// The addresses that were given.
+#[derive(Clone)]
 pub(super) struct Servers {
     urls: Vec<String>,
     /// The place of the one that answered last: whoever is silent is waited for once, not at each question.

@@ -43,7 +43,7 @@ impl Nodes {
 
     fn client(&self) -> Client {
         let server = self.1.iter().map(|address| format!("http://{address}")).collect();
-        Client::new(Connection { server, token: None, token_file: None, reason: None }).unwrap()
+        Client::new(Connection { server, token: None, ..Connection::default() }).unwrap()
     }
 }
 
@@ -127,6 +127,6 @@ fn a_key_goes_over_tls_to_all_nodes_if_it_does_to_one() {
 #[test]
 fn a_node_is_asked_of_itself_alone() {
     let server = ["http://a:1", "http://b:1"].map(str::to_owned).into();
-    let client = Client::new(Connection { server, token: None, token_file: None, reason: None }).unwrap();
+    let client = Client::new(Connection { server, token: None, ..Connection::default() }).unwrap();
     assert_eq!(client.only_first().servers(), ["http://a:1"]);
 }

@@ -1,7 +1,7 @@
 //! A node's configuration file without what could be secret: what is not known to hold none is counted.
 
 /// The tables that hold no secret.
-const OPEN: [&str; 6] = ["node", "cluster", "log", "limits", "disk", "records"];
+const OPEN: [&str; 7] = ["node", "cluster", "log", "limits", "disk", "records", "tls"];
 
 /// Its tables that hold no secret, and how many objects there are of each kind.
 pub(super) fn without_secrets(text: &str) -> String {

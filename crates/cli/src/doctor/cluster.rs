@@ -61,6 +61,20 @@ fn judge(first: &Value, answers: &Answers, silent: &[String], findings: &mut Fin
     certificates(first, findings);
     doubts(first, findings);
     snapshots(answers, findings);
+    encryption(&first["encryption"], findings);
+}
+
+fn encryption(summary: &Value, findings: &mut Findings) {
+    let found = match (summary["key"].as_str(), summary["stored_credentials"].as_u64()) {
+        // An older release does not report it.
+        (_, None) => return,
+        (Some(key), _) => (State::Ok, format!("stored credentials are encrypted with key {key}")),
+        (None, Some(0)) => (State::Ok, "encryption at rest is off, and no credential is stored".to_owned()),
+        (None, Some(count)) => {
+            (State::Warn, format!("encryption at rest is off; credentials stored in plain text: {count}"))
+        }
+    };
+    findings.add("secrets", found, "set secrets.keys on every node, then run `quorate secrets encrypt`");
 }
 
 fn quorum(first: &Value, answers: &Answers, findings: &mut Findings) {

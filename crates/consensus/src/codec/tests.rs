@@ -1,5 +1,6 @@
 //! The bytes are a promise: frozen samples must decode, and today's encoder must still write them.
 
+mod access;
 mod alerts;
 mod audit;
 mod catalogue;
@@ -80,6 +81,7 @@ fn commands(samples: &mut Samples) {
         audit::commands(),
         alerts::commands(),
         content::commands(),
+        access::commands(),
     ]
     .concat();
     for (name, command) in all {
@@ -113,6 +115,7 @@ fn what_any_version_stored_is_read_and_written_for_ever_and_every_variant_has_a_
     audit::check(&mut samples);
     alerts::check(&mut samples);
     content::check(&mut samples);
+    access::check(&mut samples);
     samples.check_that_none_is_missing();
 }
 

@@ -11,8 +11,8 @@ use openraft::EntryPayload;
 use parking_lot::{Mutex, RwLock};
 use quorate_alerts::Alerts;
 use quorate_audit::AuditLog;
-use quorate_catalog::Catalog;
 use quorate_catalog::stored::LEVEL_JSON;
+use quorate_catalog::{AccessTables, Catalog};
 use quorate_domain::LogTime;
 use quorate_idempotency::Records;
 use quorate_ledger::Ledger;
@@ -299,6 +299,9 @@ impl Frozen {
         if !catalog.content_tables().is_empty() {
             sections.put("content", catalog.content_tables());
         }
+        if *catalog.access() != AccessTables::default() {
+            sections.put("access", catalog.access());
+        }
         sections.encode()
     }
 
@@ -318,7 +321,8 @@ impl Frozen {
             dedup: sections.require("dedup")?,
             catalog: sections
                 .require::<Catalog>("catalog")?
-                .with_content_tables(sections.take("content")?.unwrap_or_default()),
+                .with_content_tables(sections.take("content")?.unwrap_or_default())
+                .with_access_tables(sections.take("access")?.unwrap_or_default()),
             ledger: sections
                 .require::<Ledger>("ledger")?
                 .with_increases(sections.take("increases")?.unwrap_or_default()),

@@ -153,6 +153,11 @@ impl Replica {
         super::calls::call(&self.0, node, message, timeout).await
     }
 
+    /// Takes a snapshot, and deletes the older one and the log from the disk. Returns whether that succeeded.
+    pub async fn truncate_log(&self) -> bool {
+        super::room::make_room(&self.0).await
+    }
+
     /// What other members tell from now on.
     #[must_use]
     pub fn news(&self) -> broadcast::Receiver<Vec<u8>> {

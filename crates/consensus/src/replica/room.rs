@@ -73,11 +73,11 @@ fn tell(fill: Fill, used_percent: u16) {
     }
 }
 
-/// Takes a snapshot and gives back what the log took until then.
-async fn make_room(core: &Core) {
+/// Takes a snapshot and gives back what the log took until then. Returns whether all of it is gone.
+pub(super) async fn make_room(core: &Core) -> bool {
     let applied = status::status(core).applied;
     if core.raft.trigger().snapshot().await.is_err() {
-        return;
+        return false;
     }
     let wait = core.raft.wait(Some(SNAPSHOT_PATIENCE));
     let taken = wait.metrics(
@@ -86,22 +86,27 @@ async fn make_room(core: &Core) {
     );
     if let Err(error) = taken.await {
         tracing::warn!(%error, "cannot take a snapshot to free space");
-        return;
+        return false;
     }
     if core.raft.trigger().purge_log(applied).await.is_err() {
-        return;
+        return false;
     }
     let purged = wait
         .metrics(|metrics| metrics.purged.is_some_and(|purged| purged.index >= applied), "log truncation");
-    if let Err(error) = purged.await {
+    let purged = purged.await;
+    if let Err(error) = &purged {
         tracing::info!(%error, "cannot truncate the log yet");
     }
     let log = core.log.clone();
     match run_blocking(&*core.disk, move || log.compact()).await {
-        Ok(Ok(())) => tracing::info!(applied, "truncated the log to free space"),
+        Ok(Ok(())) => {
+            tracing::info!(applied, "truncated the log to free space");
+            return purged.is_ok();
+        }
         Ok(Err(error)) => tracing::warn!(%error, "cannot reclaim the log's disk space"),
         Err(error) => tracing::warn!(%error, "cannot reclaim the log's disk space"),
     }
+    false
 }
 
 impl Room {

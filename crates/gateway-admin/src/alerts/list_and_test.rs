@@ -1,28 +1,18 @@
 //! `GET /alerts` and `POST /alerts/test`.
 
-use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::Listing;
 use crate::error::AdminError;
 use crate::json_response;
-use crate::request::query::{self, Consistency};
+use crate::request::page::Order;
 use crate::state::Admin;
 use axum::Json;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use quorate_alerts::{Alert, Command, Incident, Rules};
-use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 const LIMIT_DEFAULT: usize = 100;
-const LIMIT_MAX: usize = 1_000;
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct AlertQuery {
-    limit: Option<usize>,
-    /// Only alerts with a lower number are listed.
-    cursor: Option<u64>,
-    consistency: Option<Consistency>,
-}
 
 /// Renders an alert as the admin API and webhooks show it.
 #[must_use]
@@ -42,26 +32,18 @@ pub fn alert_json(Alert { number, at, finding }: &Alert) -> Value {
 /// Lists the alerts, newest first.
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    request: Request,
+    Listing { caller, page, .. }: Listing,
 ) -> Result<Json<Value>, AdminError> {
-    let (head, _) = request.into_parts();
-    admin.authenticate_local(&head.headers).await?;
-    let AlertQuery { limit, cursor, consistency } = query::read(&head)?;
-    let limit = limit.unwrap_or(LIMIT_DEFAULT);
-    if !(1..=LIMIT_MAX).contains(&limit) {
-        return Err(AdminError::Request(format!("limit: must be from 1 to {LIMIT_MAX}")));
-    }
-    ConsistentReader::catch_up(&admin, &head.headers, consistency).await?;
-    let mut page: Vec<_> = admin.read_alerts(|alerts| {
-        let older = alerts.fired().rev().filter(|alert| cursor.is_none_or(|cursor| alert.number < cursor));
-        older.take(limit + 1).cloned().collect()
+    let alerts: Vec<_> = admin.read_alerts(|alerts| alerts.fired().rev().cloned().collect())?;
+    let is_visible = |subject: &str| {
+        caller.rights.scope.is_cluster()
+            || subject.parse().is_ok_and(|it| caller.check_scope(&admin, &it).is_ok())
+    };
+    let visible = alerts.iter().filter(|it| is_visible(&it.finding.subject)).map(|it| (it.number, it));
+    let selected = page.or_limit(LIMIT_DEFAULT).select(Order::Descending, visible, |it| {
+        format!("{} {} {}", it.finding.kind, it.finding.subject, it.finding.message)
     })?;
-    let has_more = page.len() > limit;
-    page.truncate(limit);
-    let next_cursor = page.last().filter(|_| has_more).map(|last| last.number.to_string());
-    Ok(Json(
-        json!({ "items": page.iter().map(|it| alert_json(it)).collect::<Value>(), "next_cursor": next_cursor }),
-    ))
+    Ok(selected.respond(|alert| alert_json(alert)))
 }
 
 /// Fires an alert that every receiver gets.
@@ -69,7 +51,7 @@ pub(crate) async fn test(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
 ) -> Result<Json<Value>, AdminError> {
-    let message = format!("this is a test, sent with admin key {}", caller.key);
+    let message = format!("this is a test, sent with admin {}", caller.name());
     let incident = Incident { kind: "test", subject: "cluster".to_owned(), message };
     let mut finding = Rules::default().incident(incident, admin.clock.wall());
     finding.key += &format!("/{}/{}", admin.replica()?.node(), admin.clock.mono().micros());

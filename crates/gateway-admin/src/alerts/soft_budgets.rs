@@ -2,40 +2,49 @@
 
 use super::spend_totals::{selector, soft_budget_spend};
 use crate::audit_entries::{difference, fields};
-use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::Listing;
 use crate::budgets::enum_names;
 use crate::budgets::parse_definition::AmountInput;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
+use crate::request::page::Order;
 use crate::request::path_params::PathId;
-use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
 use quorate_alerts::{Alerts, Command, SoftBudget};
 use quorate_domain::{Period, Unit, Window};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct SoftBudgetInput {
+pub(crate) struct SoftBudgetInput {
     subject: String,
     #[serde(deserialize_with = "enum_names::parse_unit")]
+    #[schemars(with = "enum_names::UnitName")]
     unit: Unit,
     #[serde(default, deserialize_with = "enum_names::parse_window")]
+    #[schemars(with = "enum_names::WindowName", skip_serializing_if = "Option::is_none")]
     window: Option<Period>,
     limit: AmountInput,
 }
 
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    Listing { caller, page, .. }: Listing,
 ) -> Result<Json<Value>, AdminError> {
-    let (items, is_partial) = render(&admin, &admin.read_alerts(all)?).await?;
-    Ok(Json(json!({ "items": items, "partial": is_partial })))
+    let mut budgets = admin.read_alerts(all)?;
+    budgets.retain(|(_, budget)| caller.check_scope(&admin, &budget.subject).is_ok());
+    let (items, is_partial) = render(&admin, &budgets).await?;
+    let mut response = page.of_json::<u64>(Order::Ascending, "id", items)?;
+    response["partial"] = json!(is_partial);
+    Ok(response)
 }
 
 /// Creates a soft budget, or changes the limit of the one with the same subject, unit and window.
@@ -46,7 +55,8 @@ pub(crate) async fn set(
 ) -> Result<Json<Value>, AdminError> {
     let budget = body.read::<SoftBudgetInput>()?.validate().map_err(AdminError::Body)?;
     admin.records()?;
-    admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
+    admin.catch_up().await?;
+    caller.check_below(&admin, &budget.subject)?;
     if !admin.replica()?.catalog().read().has_subject(&budget.subject) {
         return Err(AdminError::NoSubject(budget.subject.to_string()));
     }
@@ -63,9 +73,10 @@ pub(crate) async fn remove(
     caller: Administrator,
     PathId(id): PathId,
 ) -> Result<StatusCode, AdminError> {
-    admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
+    admin.catch_up().await?;
     let old = admin.read_alerts(all)?.into_iter().find(|(known, _)| *known == id);
     let (_, old) = old.ok_or_else(|| AdminError::Missing(format!("soft budget {id}")))?;
+    caller.check_below(&admin, &old.subject)?;
     admin.commit_alerts(&caller, describe(&old, Some(&old), None), Command::RemoveSoftBudget(id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

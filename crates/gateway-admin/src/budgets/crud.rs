@@ -1,23 +1,24 @@
 //! Creates, lists, shows, updates and deletes budgets, and lists their usage.
 
 use crate::audit_entries;
-use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::budgets::parse_definition::{BudgetDefinition, BudgetInput, BudgetUpdate};
 use crate::budgets::report_json::{audit_name, budget_json, settings_json, usage_json, with_increase};
 use crate::budgets::{enum_names, window_settings};
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
+use crate::request::page::{Order, Selection};
 use crate::request::path_params::PathId;
 use crate::request::precondition::Precondition;
-use crate::request::query::{self, SubjectQuery};
+use crate::request::query::SubjectQuery;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use crate::time_zones;
 use axum::Json;
-use axum::extract::{FromRequestParts, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use http::request::Parts;
 use quorate_domain::{BudgetId, Subject, Unit};
 use quorate_ledger::{
     AutoResolve, BudgetReport, BudgetSpec, Command, Expected, Ledger, Outcome, Rejection, Reserve,
@@ -27,57 +28,37 @@ use std::sync::Arc;
 
 /// The number of times that an update is tried while concurrent updates conflict with it.
 const UPDATE_ATTEMPTS: usize = 16;
-/// An extractor that authenticates a read and holds its optional filter, such as `?subject=key:17`.
-pub(crate) struct SubjectFilter(Option<Subject>);
-
-impl FromRequestParts<Arc<Admin>> for SubjectFilter {
-    type Rejection = AdminError;
-
-    async fn from_request_parts(parts: &mut Parts, admin: &Arc<Admin>) -> Result<Self, AdminError> {
-        admin.authenticate_local(&parts.headers).await?;
-        let SubjectQuery { subject, consistency } = query::read(parts)?;
-        let subject = subject.map(|text| text.parse()).transpose();
-        let subject = subject
-            .map_err(|error: quorate_domain::ParseSubjectError| AdminError::Request(error.to_string()))?;
-        ConsistentReader::catch_up(admin, &parts.headers, consistency).await?;
-        Ok(Self(subject))
-    }
-}
-
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    filter: SubjectFilter,
+    listing: Listing<SubjectQuery>,
 ) -> Result<Json<Value>, AdminError> {
     let increases = admin.replica()?.ledger().read().increases().clone();
-    let render =
-        |report: &BudgetReport| with_increase(budget_json(report), report, increases.of(report.budget));
-    Ok(json_response::list(&reports(&admin, filter)?.iter().map(render).collect::<Vec<_>>()))
+    Ok(reports(&admin, &listing, |_| true)?
+        .respond(|report| with_increase(budget_json(&report), &report, increases.of(report.budget))))
 }
 
 pub(crate) async fn usage(
     State(admin): State<Arc<Admin>>,
-    filter: SubjectFilter,
+    listing: Listing<SubjectQuery>,
 ) -> Result<Json<Value>, AdminError> {
     let replica = admin.replica()?;
-    let is_unknown = |subject: &&Subject| {
+    let is_unknown = |subject: &Subject| {
         let exists = replica.catalog().read().has_subject(subject);
         !exists && replica.ledger().read().budgets_of(subject).is_empty()
     };
-    if let Some(subject) = filter.0.as_ref().filter(is_unknown) {
+    if let Some(subject) = subject_of(&admin, &listing)?.filter(is_unknown) {
         return Err(AdminError::Missing(subject.to_string()));
     }
     // Permits are held, never spent.
-    let is_spendable = |report: &&BudgetReport| report.spec.unit != Unit::Permits;
-    Ok(json_response::list(
-        &reports(&admin, filter)?.iter().filter(is_spendable).map(usage_json).collect::<Vec<_>>(),
-    ))
+    Ok(reports(&admin, &listing, |unit| unit != Unit::Permits)?.respond(|report| usage_json(&report)))
 }
 
 pub(crate) async fn show(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    ConsistentReader(caller): ConsistentReader,
     PathId(id): PathId,
 ) -> Result<Response, AdminError> {
+    caller.check_scope(&admin, &report(&admin, BudgetId::new(id))?.spec.subject)?;
     respond(&admin, StatusCode::OK, BudgetId::new(id))
 }
 
@@ -87,6 +68,8 @@ pub(crate) async fn create(
     body: JsonBody,
 ) -> Result<Response, AdminError> {
     let definition = body.read::<BudgetInput>()?.validate().map_err(AdminError::Body)?;
+    admin.catch_up().await?;
+    caller.check_below(&admin, &definition.spec.subject)?;
     if !admin.replica()?.catalog().read().has_subject(&definition.spec.subject) {
         return Err(AdminError::NoSubject(definition.spec.subject.to_string()));
     }
@@ -106,6 +89,7 @@ pub(crate) async fn set(
     let mut retries = 1..UPDATE_ATTEMPTS;
     loop {
         let current = report(&admin, BudgetId::new(id))?;
+        caller.check_below(&admin, &current.spec.subject)?;
         let (limit, increase) =
             (current.spec.limit, admin.replica()?.ledger().read().increases().of(current.budget));
         let definition = changes.apply_to(current.spec).map_err(AdminError::Body)?;
@@ -125,7 +109,7 @@ pub(crate) async fn set(
             Err(AdminError::Ledger(Rejection::RevisionMismatch { .. }))
                 if precondition == Precondition::None && retries.next().is_some() =>
             {
-                admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
+                admin.catch_up().await?;
             }
             stored => return respond(&admin, StatusCode::OK, stored?),
         }
@@ -138,6 +122,10 @@ pub(crate) async fn remove(
     PathId(id): PathId,
 ) -> Result<StatusCode, AdminError> {
     let budget = BudgetId::new(id);
+    if !caller.rights.scope.is_cluster() {
+        admin.catch_up().await?;
+        caller.check_below(&admin, &report(&admin, budget)?.spec.subject)?;
+    }
     delete(&admin, &caller, budget, precondition.into()).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -220,7 +208,7 @@ async fn delete(
 ) -> Result<(), AdminError> {
     let description = format!("delete budget {budget}");
     // The budget may have been created through another node a moment ago.
-    admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
+    admin.catch_up().await?;
     let old = report(admin, budget).ok();
     let change =
         old.and_then(|old| audit_entries::difference(audit_name(&old.spec), audit_fields(&old), None));
@@ -234,14 +222,38 @@ fn audit_fields(report: &BudgetReport) -> audit_entries::Fields {
     settings_json(&report.spec, report.end_users.map(|end_users| end_users.most))
 }
 
-fn reports(admin: &Admin, SubjectFilter(subject): SubjectFilter) -> Result<Vec<BudgetReport>, AdminError> {
-    let ledger = admin.replica()?.ledger().read();
-    let ids = match &subject {
-        Some(subject) => ledger.budgets_of(subject).to_vec(),
+/// Returns the subject of a filter such as `?subject=key:17`.
+fn subject_of(admin: &Admin, listing: &Listing<SubjectQuery>) -> Result<Option<Subject>, AdminError> {
+    let Some(text) = &listing.filter.subject else { return Ok(None) };
+    let subject = text.parse::<Subject>().map_err(|error| AdminError::Request(error.to_string()))?;
+    listing.caller.check_scope(admin, &subject).map(|()| Some(subject))
+}
+
+fn reports(
+    admin: &Admin,
+    listing: &Listing<SubjectQuery>,
+    has_unit: fn(Unit) -> bool,
+) -> Result<Selection<BudgetReport>, AdminError> {
+    let (replica, subject) = (admin.replica()?, subject_of(admin, listing)?);
+    let ledger = replica.ledger().read();
+    let found: Vec<_> = match &subject {
+        Some(subject) => {
+            ledger.budgets_of(subject).iter().filter_map(|id| Some((*id, ledger.budget(*id)?))).collect()
+        }
         // Omit budgets created from a template: there may be thousands, and they identify end users.
-        None => ledger.budgets().filter(|(_, budget)| budget.origin().is_none()).map(|(id, _)| id).collect(),
+        None => ledger.budgets().filter(|(_, budget)| budget.origin().is_none()).collect(),
     };
-    Ok(ids.into_iter().filter_map(|id| ledger.report(id)).collect())
+    let found = found.into_iter().filter(|(_, budget)| has_unit(budget.spec().unit));
+    let mut found: Vec<_> =
+        found.map(|(id, budget)| (id.get(), (id, budget.spec().subject.clone()))).collect();
+    drop(ledger);
+    found.sort_by_key(|(id, _)| *id);
+    let visible = found
+        .into_iter()
+        .filter(|(_, (_, of))| listing.caller.rights.scope.contains(&replica.catalog().read(), of));
+    let selected = listing.page.select(Order::Ascending, visible, |(_, subject)| subject.to_string())?;
+    let ledger = replica.ledger().read();
+    Ok(selected.filter_map(|(id, _)| ledger.report(id)))
 }
 
 pub(super) fn report(admin: &Admin, id: BudgetId) -> Result<BudgetReport, AdminError> {

@@ -2,6 +2,7 @@
 
 use quorate_domain::{Amount, NanoUsd, Period, Refill, Span, Unit, Weekday};
 use quorate_ledger::{AutoResolve, Kind, Reserve};
+use schemars::JsonSchema;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -28,9 +29,9 @@ const WEEKDAYS: [Weekday; 7] = [
 ];
 
 /// The JSON form of [`AutoResolve`].
-#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[derive(Clone, Copy, Debug, Deserialize, Serialize, JsonSchema)]
 #[serde(tag = "rule", rename_all = "snake_case", deny_unknown_fields)]
-pub(super) enum AutoResolveRule {
+pub(crate) enum AutoResolveRule {
     Never,
     AsSpent { after_ms: Span },
     AsReportedMayOverspend { after_ms: Span },
@@ -159,6 +160,23 @@ pub(super) fn parse_reserve<'de, D: Deserializer<'de>>(input: D) -> Result<Optio
 /// Deserialises a weekday from its name.
 pub(super) fn parse_weekday<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Weekday>, D::Error> {
     parse_one_of(WEEKDAYS, weekday_name, input).map(Some)
+}
+
+/// Declares the OpenAPI schemas of what the functions above accept.
+macro_rules! name_schemas {
+    ($($schema:ident = $names:expr;)*) => {$(
+        #[derive(JsonSchema)]
+        #[schemars(with = "String", extend("enum" = $names))]
+        pub(crate) enum $schema {}
+    )*};
+}
+
+name_schemas! {
+    UnitName = UNITS.map(unit_name);
+    WindowName = WINDOWS.map(|window| window.map_or("lifetime", period_name));
+    RefillName = REFILLS.map(refill_name);
+    ReserveName = RESERVES.map(reserve_name);
+    WeekdayName = WEEKDAYS.map(weekday_name);
 }
 
 fn parse_one_of<'de, D: Deserializer<'de>, T: Copy, const N: usize>(

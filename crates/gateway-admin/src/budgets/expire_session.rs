@@ -1,7 +1,7 @@
 //! `POST /sessions/ID/expire`: ends the ledger session of a node that will not return.
 
 use crate::audit_entries::action;
-use crate::auth::extractors::Administrator;
+use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::request::path_params::PathId;

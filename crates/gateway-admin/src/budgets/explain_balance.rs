@@ -33,9 +33,10 @@ struct Explanation {
 
 pub(crate) async fn explain(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    ConsistentReader(caller): ConsistentReader,
     PathId(id): PathId,
 ) -> Result<Response, AdminError> {
+    caller.check_scope(&admin, &super::crud::report(&admin, BudgetId::new(id))?.spec.subject)?;
     respond(&admin, BudgetId::new(id))
 }
 

@@ -5,27 +5,28 @@ use super::enum_names::describe_amount;
 use super::parse_definition::{AmountInput, LIMIT_MAX};
 use super::report_json::audit_name;
 use crate::audit_entries::action;
-use crate::auth::extractors::Administrator;
+use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::request::path_params::PathId;
-use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use crate::state::Admin;
 use axum::extract::State;
 use axum::response::Response;
 use http::StatusCode;
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_domain::{Amount, BudgetId, Span};
 use quorate_ledger::{BudgetReport, Command, Increase};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 const DURATION_MS_MAX: u64 = 366 * 86_400_000;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct IncreaseInput {
+pub(crate) struct IncreaseInput {
     amount: AmountInput,
     /// Without it, the increase ends with the current window.
     duration_ms: Option<u64>,
@@ -37,7 +38,8 @@ pub(crate) async fn set(
     PathId(id): PathId,
     body: JsonBody,
 ) -> Result<Response, AdminError> {
-    let (IncreaseInput { amount, duration_ms }, current) = (body.read()?, current(&admin, id).await?);
+    let (IncreaseInput { amount, duration_ms }, current) =
+        (body.read()?, current(&admin, &caller, id).await?);
     let invalid = |problem: &str| Err(AdminError::Body(problem.to_owned()));
     if current.end_users.is_some() || current.made_from.is_some() {
         return invalid(
@@ -75,7 +77,7 @@ pub(crate) async fn end(
     caller: Administrator,
     PathId(id): PathId,
 ) -> Result<Response, AdminError> {
-    let current = current(&admin, id).await?;
+    let current = current(&admin, &caller, id).await?;
     let increase = admin.replica()?.ledger().read().increases().of(current.budget);
     let increase = increase.ok_or_else(|| AdminError::Missing(format!("an increase of budget {id}")))?;
     let entry = (
@@ -88,8 +90,9 @@ pub(crate) async fn end(
     respond(&admin, StatusCode::OK, current.budget)
 }
 
-async fn current(admin: &Admin, id: u64) -> Result<BudgetReport, AdminError> {
-    admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
+async fn current(admin: &Admin, caller: &Administrator, id: u64) -> Result<BudgetReport, AdminError> {
+    admin.catch_up().await?;
     admin.require_level(LEVEL_JSON)?;
-    report(admin, BudgetId::new(id))
+    let current = report(admin, BudgetId::new(id))?;
+    caller.check_below(admin, &current.spec.subject).map(|()| current)
 }

@@ -5,6 +5,7 @@ use crate::budgets::window_settings::WindowInput;
 use crate::error::AdminError;
 use quorate_domain::{Amount, NanoUsd, Period, Refill, Subject, Unit, Weekday};
 use quorate_ledger::{AutoResolve, BudgetSpec, Command, Expected, Kind, PutBudget, PutTemplate, Reserve};
+use schemars::JsonSchema;
 use serde::Deserialize;
 
 /// The largest limit, in the budget's unit (nanodollars for money): half the range of a node's account.
@@ -14,45 +15,55 @@ pub(super) const LIMIT_MAX: Amount = Amount::new((1 << 62) - 1);
 const END_USERS_LIMIT: u32 = 1_000_000;
 
 /// A budget without a subject, as embedded in a new key.
-#[derive(Clone, Deserialize)]
+#[derive(Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewBudget {
     #[serde(deserialize_with = "enum_names::parse_unit")]
+    #[schemars(with = "enum_names::UnitName")]
     unit: Unit,
     #[serde(default, deserialize_with = "enum_names::parse_window")]
+    #[schemars(with = "enum_names::WindowName", skip_serializing_if = "Option::is_none")]
     window: Option<Period>,
     #[serde(default, deserialize_with = "enum_names::parse_refill")]
+    #[schemars(with = "enum_names::RefillName", skip_serializing_if = "Option::is_none")]
     bucket: Option<Refill>,
     #[serde(default)]
     time_zone: Option<String>,
     #[serde(default, deserialize_with = "enum_names::parse_weekday")]
+    #[schemars(with = "enum_names::WeekdayName", skip_serializing_if = "Option::is_none")]
     week_starts: Option<Weekday>,
     limit: AmountInput,
     #[serde(default)]
     auto_resolve: Option<enum_names::AutoResolveRule>,
     #[serde(default, deserialize_with = "enum_names::parse_reserve")]
+    #[schemars(with = "enum_names::ReserveName", skip_serializing_if = "Option::is_none")]
     reserve: Option<Reserve>,
 }
 
 /// A budget as written in a request or a configuration file.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BudgetInput {
     subject: String,
     #[serde(deserialize_with = "enum_names::parse_unit")]
+    #[schemars(with = "enum_names::UnitName")]
     unit: Unit,
     #[serde(default, deserialize_with = "enum_names::parse_window")]
+    #[schemars(with = "enum_names::WindowName", skip_serializing_if = "Option::is_none")]
     window: Option<Period>,
     #[serde(default, deserialize_with = "enum_names::parse_refill")]
+    #[schemars(with = "enum_names::RefillName", skip_serializing_if = "Option::is_none")]
     bucket: Option<Refill>,
     #[serde(default)]
     time_zone: Option<String>,
     #[serde(default, deserialize_with = "enum_names::parse_weekday")]
+    #[schemars(with = "enum_names::WeekdayName", skip_serializing_if = "Option::is_none")]
     week_starts: Option<Weekday>,
     limit: AmountInput,
     #[serde(default)]
     auto_resolve: Option<enum_names::AutoResolveRule>,
     #[serde(default, deserialize_with = "enum_names::parse_reserve")]
+    #[schemars(with = "enum_names::ReserveName", skip_serializing_if = "Option::is_none")]
     reserve: Option<Reserve>,
     #[serde(default)]
     end_users_max: Option<u32>,
@@ -100,18 +111,19 @@ impl From<BudgetSpec> for BudgetDefinition {
 }
 
 /// The body of a budget update. Omitted fields keep their values.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(super) struct BudgetUpdate {
+pub(crate) struct BudgetUpdate {
     limit: Option<AmountInput>,
     auto_resolve: Option<enum_names::AutoResolveRule>,
     #[serde(default, deserialize_with = "enum_names::parse_reserve")]
+    #[schemars(with = "enum_names::ReserveName", skip_serializing_if = "Option::is_none")]
     reserve: Option<Reserve>,
     end_users_max: Option<u32>,
 }
 
 /// An amount: an integer, or a string for dollars with decimals.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a whole number, or dollars as a string such as \"12.50\"")]
 pub(crate) enum AmountInput {
     Whole(u64),

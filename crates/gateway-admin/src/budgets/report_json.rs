@@ -4,7 +4,7 @@ use crate::audit_entries::{Fields, fields};
 use crate::budgets::enum_names;
 use crate::budgets::window_settings;
 use crate::json_response;
-use quorate_domain::Period;
+use quorate_domain::{Amount, Period, Unit};
 use quorate_ledger::{BudgetReport, BudgetSpec, Increase, Kind};
 use serde_json::{Value, json};
 
@@ -74,6 +74,22 @@ pub(super) fn usage_json(report: &BudgetReport) -> Value {
         "limit": json_response::amount(unit, report.spec.limit),
         "budget": report.budget,
     })
+}
+
+/// Renders a limit for the holder of a key, to whom the nodes' grants are simply what is left.
+pub(crate) fn holder_json(report: &BudgetReport) -> Value {
+    let gone = [report.overrun, report.overspend, report.in_doubt]
+        .into_iter()
+        .fold(report.used, Amount::saturating_add);
+    let left = report.free.saturating_add(report.outstanding).saturating_sub(report.in_doubt);
+    let remaining =
+        if report.spec.kind.refill().is_some() { left } else { report.spec.limit.saturating_sub(gone) };
+    let mut limit = usage_json(report);
+    limit["remaining"] = json!(
+        (report.spec.unit != Unit::Permits).then(|| json_response::amount(report.spec.unit, remaining))
+    );
+    limit["window_end"] = json!(report.window.end.map(json_response::time));
+    limit
 }
 
 fn window_start(report: &BudgetReport) -> Value {

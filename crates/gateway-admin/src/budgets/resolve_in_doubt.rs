@@ -1,31 +1,32 @@
 //! `POST /budgets/ID/resolve`: an operator states how much dead sessions spent.
 
-use crate::auth::extractors::Administrator;
+use crate::auth::caller::Administrator;
 use crate::budgets::enum_names;
 use crate::budgets::explain_balance;
 use crate::budgets::parse_definition::AmountInput;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::request::path_params::PathId;
-use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use crate::state::Admin;
 use axum::extract::State;
 use axum::response::Response;
 use quorate_domain::{Amount, BudgetId, SessionId, Unit, WindowId};
 use quorate_ledger::{BudgetSpec, Command, Doubt, Rejection, Resolve};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
 /// The request body: one session and its spending, or one rule for all sessions in doubt.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct ResolveRequest {
+pub(crate) struct ResolveRequest {
     session: Option<u64>,
     spent: Option<AmountInput>,
     all: Option<ResolveAll>,
 }
 
 /// The rule for resolving all sessions in doubt.
-#[derive(Clone, Copy, Deserialize)]
+#[derive(Clone, Copy, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 enum ResolveAll {
     AsSpent,
@@ -44,7 +45,7 @@ pub(crate) async fn resolve(
 ) -> Result<Response, AdminError> {
     let input: ResolveRequest = body.read()?;
     let reason = caller.required_reason()?.to_owned();
-    admin.replica()?.read_barrier(CONSENSUS_TIMEOUT).await?;
+    admin.catch_up().await?;
     let budget = BudgetId::new(id);
     let (spec, spendings) = requested_spending(&admin, budget, &input)?;
     for (session, window, spent) in spendings {
@@ -52,7 +53,7 @@ pub(crate) async fn resolve(
         let details =
             serde_json::json!({ "session": session, "spent": enum_names::describe_amount(spec.unit, spent) });
         let change = crate::audit_entries::action("resolve", super::report_json::audit_name(&spec), &details);
-        let (actor, reason) = (format!("key:{}", caller.key), reason.clone());
+        let (actor, reason) = (caller.principal.to_string(), reason.clone());
         let command = Command::Resolve(Resolve { session, budget, window, spent, actor, reason });
         admin
             .commit_ledger(&caller, (description, Some(change)), command)

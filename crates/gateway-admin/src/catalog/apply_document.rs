@@ -1,6 +1,6 @@
 //! `POST /apply`: writes many objects atomically, in any order.
 
-use crate::auth::extractors::Administrator;
+use crate::auth::caller::Administrator;
 use crate::catalog::price_updates::complete_and_commit;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
@@ -11,17 +11,19 @@ use quorate_catalog::{
     Change, Expected, GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec,
     TeamSpec, UserSpec,
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The objects of a configuration file or of `POST /admin/v1/apply`. Other objects are left unchanged.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Document {
     /// Providers.
     #[serde(deserialize_with = "crate::catalog::resolve_provider_definition::deserialize_providers")]
+    #[schemars(with = "Vec<super::resolve_provider_definition::ProviderInput>")]
     pub providers: Vec<ProviderSpec>,
     /// Models.
     #[serde(deserialize_with = "quorate_prices::read_models")]

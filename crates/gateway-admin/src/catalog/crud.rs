@@ -1,24 +1,24 @@
 //! The list, create, show, update and delete handlers shared by providers, models, routes, organisations,
 //! teams, users and guardrails.
 
-use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::catalog::price_updates::complete_and_commit;
 use crate::catalog::resolve_provider_definition::ResolvedProvider;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
+use crate::request::page::{Order, values_text};
 use crate::request::path_params::PathName;
 use crate::state::Admin;
-use axum::Router;
 use axum::extract::State;
 use axum::response::IntoResponse;
-use axum::routing::get;
 use http::StatusCode;
 use quorate_catalog::{
     Catalog, Change, Expected, GuardrailSpec, ModelSpec, Object, OrganisationSpec, ProviderSpec, RouteSpec,
     TeamSpec, UserSpec,
 };
-use quorate_domain::{LogTime, Name};
+use quorate_domain::{LogTime, Name, Subject};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -29,6 +29,9 @@ use std::sync::Arc;
 pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
     /// The kind's name in error messages.
     const KIND: &'static str;
+
+    /// For a tenant, its subject. Callers see only the tenants in their scope.
+    const SUBJECT: Option<fn(Name) -> Subject> = None;
 
     fn name(&self) -> &Name;
     fn table(catalog: &Catalog) -> &BTreeMap<Name, Arc<Object<Self>>>;
@@ -109,36 +112,59 @@ resource!(
         quorate_prices::read_route(body.read()?).map_err(AdminError::Body)
     }
 );
-resource!(OrganisationSpec, "organisation", organisations, PutOrganisation, DeleteOrganisation);
-resource!(TeamSpec, "team", teams, PutTeam, DeleteTeam);
-resource!(UserSpec, "user", users, PutUser, DeleteUser);
+resource!(
+    OrganisationSpec,
+    "organisation",
+    organisations,
+    PutOrganisation,
+    DeleteOrganisation,
+    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Organisation);
+);
+resource!(
+    TeamSpec,
+    "team",
+    teams,
+    PutTeam,
+    DeleteTeam,
+    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Team);
+);
+resource!(
+    UserSpec,
+    "user",
+    users,
+    PutUser,
+    DeleteUser,
+    const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::User);
+);
 resource!(GuardrailSpec, "guardrail", guardrails, PutGuardrail, DeleteGuardrail);
 
-/// Returns the routes of one kind of object.
-pub(crate) fn routes<R: Resource>(path: &str) -> Router<Arc<Admin>> {
-    Router::new()
-        .route(path, get(list::<R>).post(create::<R>))
-        .route(&format!("{path}/{{*name}}"), get(show::<R>).put(set::<R>).delete(remove::<R>))
-}
-
-async fn list<R: Resource>(
+pub(crate) async fn list<R: Resource>(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    Listing { caller, page, .. }: Listing,
 ) -> Result<impl IntoResponse, AdminError> {
-    let catalog = admin.replica()?.catalog().read();
-    let objects = R::table(&catalog).values().map(|object| object_json(object, &catalog, admin.clock.wall()));
-    Ok(json_response::list(&objects.collect::<Vec<_>>()))
+    let (lock, now) = (admin.replica()?.catalog(), admin.clock.wall());
+    let catalog = lock.read();
+    let is_visible =
+        |name: &Name| R::SUBJECT.is_none_or(|of| caller.rights.scope.contains(&catalog, &of(name.clone())));
+    let visible = R::table(&catalog).iter().filter(|(name, _)| is_visible(name));
+    let visible: Vec<_> = visible.map(|(name, object)| (name.clone(), Arc::clone(object))).collect();
+    drop(catalog);
+    // A search looks at the rendered object, which has no secrets.
+    let selected = page
+        .select(Order::Ascending, visible, |object| values_text(&object.spec.to_json(&lock.read(), now)))?;
+    Ok(selected.respond(|object| object_json(&object, &lock.read(), now)))
 }
 
-async fn show<R: Resource>(
+pub(crate) async fn show<R: Resource>(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    ConsistentReader(caller): ConsistentReader,
     PathName(name): PathName,
 ) -> Result<impl IntoResponse, AdminError> {
-    respond::<R>(&admin, StatusCode::OK, &name)
+    let response = respond::<R>(&admin, StatusCode::OK, &name)?;
+    R::SUBJECT.map_or(Ok(()), |of| caller.check_scope(&admin, &of(name))).map(|()| response)
 }
 
-async fn create<R: Resource>(
+pub(crate) async fn create<R: Resource>(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
     body: JsonBody,
@@ -149,7 +175,7 @@ async fn create<R: Resource>(
     respond::<R>(&admin, StatusCode::CREATED, &name)
 }
 
-async fn set<R: Resource>(
+pub(crate) async fn set<R: Resource>(
     State(admin): State<Arc<Admin>>,
     ConditionalWriter { caller, precondition }: ConditionalWriter,
     PathName(name): PathName,
@@ -160,7 +186,7 @@ async fn set<R: Resource>(
     respond::<R>(&admin, StatusCode::OK, &name)
 }
 
-async fn remove<R: Resource>(
+pub(crate) async fn remove<R: Resource>(
     State(admin): State<Arc<Admin>>,
     ConditionalWriter { caller, precondition }: ConditionalWriter,
     PathName(name): PathName,

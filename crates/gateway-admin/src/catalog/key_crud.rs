@@ -1,38 +1,49 @@
-//! Virtual keys: create, list, show, update, rotate and revoke. A secret appears in exactly one response.
+//! Virtual keys: create, list, show, update, rotate, disable and revoke. A secret appears in exactly one response.
 
-use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::budgets::crud::{remove_key_budgets, store_key_budgets};
+use crate::catalog::key_json::{inherited_fields, search_text, to_json};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::revocation_barrier::await_revocation;
 use crate::error::AdminError;
 use crate::json_response;
+use crate::random;
 use crate::request::body::JsonBody;
+use crate::request::page::Order;
 use crate::request::path_params::PathId;
 use crate::state::Admin;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use quorate_catalog::{
-    AllowedModels, ApiKey, ApiKeyText, Change, Digest, KeyState, NewKey, ObjectId, Rejection,
-};
-use quorate_domain::{KeyId, LogTime, Subject};
+use quorate_catalog::{AccessChange, ApiKeyText, Change, Digest, NewKey, ObjectId, Owner, Rejection, Role};
+use quorate_domain::{KeyId, Subject};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
+const OWNED_ADMIN: &str = "an admin key manages the whole cluster, whoever owns it; for one team use the role team_admin, \
+    and for one organisation org_admin";
+
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    Listing { caller, page, .. }: Listing,
 ) -> Result<impl IntoResponse, AdminError> {
-    let keys: Vec<Arc<ApiKey>> = admin.replica()?.catalog().read().keys().values().cloned().collect();
-    let now = admin.clock.wall();
-    Ok(json_response::list(&keys.iter().map(|key| to_json(key, now)).collect::<Vec<_>>()))
+    let (catalog, now) = (admin.replica()?.catalog().read(), admin.clock.wall());
+    let visible = catalog
+        .keys()
+        .iter()
+        .filter(|(_, key)| caller.rights.scope.contains_owner(&catalog, &key.spec.owner));
+    let visible: Vec<_> = visible.map(|(id, key)| (id.get(), Arc::clone(key))).collect();
+    drop(catalog);
+    Ok(page.select(Order::Ascending, visible, |key| search_text(key, now))?.respond(|key| to_json(&key, now)))
 }
 
 pub(crate) async fn show(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    ConsistentReader(caller): ConsistentReader,
     PathId(id): PathId,
 ) -> Result<Response, AdminError> {
+    caller.check_scope(&admin, &Subject::Key(KeyId::new(id)))?;
     respond(&admin, StatusCode::OK, KeyId::new(id), OneTimeFields::default())
 }
 
@@ -41,16 +52,29 @@ pub(crate) async fn create(
     caller: Administrator,
     body: JsonBody,
 ) -> Result<Response, AdminError> {
-    let (role, input, budgets) = body.read::<NewKeyInput>()?.split();
-    let spec = input.into_spec(admin.clock.wall())?;
+    let (role, input, budgets) =
+        body.with_defaults(inherited_fields(&caller.rights)).read::<NewKeyInput>()?.split();
+    let mut spec = input.into_spec(admin.clock.wall())?;
+    role.check(&spec).map_err(AdminError::Body)?;
+    if caller.rights.role != Role::Admin {
+        if role != Role::Client {
+            // Such a key ends with the caller's own access.
+            spec.expires_at = spec.expires_at.or(caller.rights.ceiling.expires_at);
+            spec.owner.user = spec.owner.user.or_else(|| caller.rights.ceiling.owner.user.clone());
+        }
+        admin.catch_up().await?;
+    }
     loop {
-        let (id, text, digest) = generate_key(&admin)?;
+        let (text, digest) = random::secret(&admin.replica()?.catalog().read())?;
+        let id = text.id();
+        let change = Change::CreateKey(NewKey { id, role, spec: spec.clone(), digest });
+        // Before the budgets are stored.
+        caller.rights.check_change(&admin.replica()?.catalog().read(), &change)?;
         let subject = Subject::Key(id);
         let budgets =
             budgets.iter().map(|budget| budget.spec_for(subject.clone())).collect::<Result<Vec<_>, _>>()?;
         store_key_budgets(&admin, &caller, budgets).await?;
-        let new = NewKey { id, role, spec: spec.clone(), digest };
-        match admin.commit_catalog(&caller, vec![Change::CreateKey(new)]).await {
+        match admin.commit_catalog(&caller, vec![change]).await {
             Ok(_) => {
                 return respond(
                     &admin,
@@ -92,7 +116,7 @@ pub(crate) async fn rotate(
 ) -> Result<Response, AdminError> {
     let id = KeyId::new(id);
     let RotateRequest { overlap_ms: overlap } = body.read()?;
-    let text = ApiKeyText::mint(id, &random()?);
+    let text = ApiKeyText::mint(id, &random::bytes()?);
     let digest = digest(&admin, &text)?;
     admin
         .commit_catalog(
@@ -118,26 +142,37 @@ pub(crate) async fn revoke(
     respond(&admin, StatusCode::OK, id, OneTimeFields { secret: None, withdrawn })
 }
 
-/// Generates an id that is unused on this replica, a secret and the secret's digest.
-fn generate_key(admin: &Admin) -> Result<(KeyId, ApiKeyText, Digest), AdminError> {
-    loop {
-        let id = ApiKeyText::draw_id(u64::from_le_bytes(random()?));
-        if admin.replica()?.catalog().read().key(id).is_none() {
-            let text = ApiKeyText::mint(id, &random()?);
-            let digest = digest(admin, &text)?;
-            return Ok((id, text, digest));
-        }
-    }
+pub(crate) async fn disable(
+    State(admin): State<Arc<Admin>>,
+    writer: ConditionalWriter,
+    PathId(id): PathId,
+) -> Result<Response, AdminError> {
+    set_disabled(&admin, KeyId::new(id), Some(writer.caller.rights.role), writer).await
+}
+
+pub(crate) async fn enable(
+    State(admin): State<Arc<Admin>>,
+    writer: ConditionalWriter,
+    PathId(id): PathId,
+) -> Result<Response, AdminError> {
+    set_disabled(&admin, KeyId::new(id), None, writer).await
+}
+
+/// Responds once the change holds on all nodes.
+async fn set_disabled(
+    admin: &Admin,
+    id: KeyId,
+    by: Option<Role>,
+    writer: ConditionalWriter,
+) -> Result<Response, AdminError> {
+    let change = AccessChange::SetDisabled { id, expected: writer.precondition.into(), by };
+    admin.commit_catalog(&writer.caller, vec![change.into()]).await?;
+    let withdrawn = await_revocation(admin, id).await?;
+    respond(admin, StatusCode::OK, id, OneTimeFields { secret: None, withdrawn: by.map(|_| withdrawn) })
 }
 
 fn digest(admin: &Admin, text: &ApiKeyText) -> Result<Digest, AdminError> {
     admin.replica()?.catalog().read().digest(text.expose()).ok_or(AdminError::NotInitialised)
-}
-
-fn random<const N: usize>() -> Result<[u8; N], AdminError> {
-    let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map_err(|_| AdminError::NoRandomness)?;
-    Ok(bytes)
 }
 
 /// The fields that appear only in the response to a creation, rotation or revocation.
@@ -165,42 +200,8 @@ fn respond(
         fields.extend(extra.secret.map(|text| ("secret".to_owned(), json!(text.expose()))));
         fields.extend(extra.withdrawn.map(|barrier| ("withdrawn".to_owned(), barrier)));
     }
+    if status == StatusCode::CREATED && key.role == Role::Admin && key.spec.owner != Owner::default() {
+        body["warning"] = json!(OWNED_ADMIN);
+    }
     Ok(json_response::with_etag(status, key.revision, body))
-}
-
-/// Renders a key without its secret or digest.
-fn to_json(key: &ApiKey, now: LogTime) -> Value {
-    let (state, until, revoked_at) = match key.state {
-        KeyState::Revoked { at } => ("revoked", None, Some(at)),
-        KeyState::Active | KeyState::Rotating { .. } if key.has_expired_at(now) => ("expired", None, None),
-        KeyState::Rotating { until, .. } if now < until => ("rotating", Some(until), None),
-        KeyState::Active | KeyState::Rotating { .. } => ("active", None, None),
-    };
-    let allowed = match &key.spec.allowed_models {
-        AllowedModels::All => json!("all"),
-        AllowedModels::Only(routes) => json!(routes),
-    };
-    let object = json!({
-        "id": key.id,
-        "label": key.spec.label,
-        "role": key.role,
-        "owner": key.spec.owner,
-        "allowed_models": allowed,
-        "state": state,
-        "expires_at": key.spec.expires_at.map(json_response::time),
-        "without_quorum": key.spec.without_quorum,
-        "on_revocation": key.spec.on_revocation,
-        "tags": key.spec.tags,
-        "request_tags": key.spec.request_tags,
-        "end_user": key.spec.end_user,
-        "passthrough": key.spec.passthrough,
-        "region": key.spec.region,
-        "zero_retention": key.spec.zero_retention,
-        "bounds": key.spec.bounds,
-        "record_bodies": key.spec.record_bodies,
-        "guardrails": key.spec.guardrails,
-        "old_secret_valid_until": until.map(json_response::time),
-        "revoked_at": revoked_at.map(json_response::time),
-    });
-    json_response::with_metadata(object, key.revision, key.created_at, key.updated_at)
 }

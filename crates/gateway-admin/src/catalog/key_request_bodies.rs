@@ -6,13 +6,14 @@ use quorate_catalog::{
     AllowedModels, BoundPolicy, EndUserPolicy, KeySpec, OnRevocation, Owner, Role, Text, WithoutQuorum,
 };
 use quorate_domain::{LogTime, Name, Span, Tags};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
 /// The body of a key update.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct KeyInput {
+pub(crate) struct KeyInput {
     label: Option<Text>,
     owner: Owner,
     allowed_models: AllowedModelsInput,
@@ -31,12 +32,13 @@ pub(super) struct KeyInput {
     bounds: BoundPolicy,
     record_bodies: bool,
     guardrails: BTreeSet<Name>,
+    read_bodies: bool,
 }
 
 /// The body of a key creation.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct NewKeyInput {
+pub(crate) struct NewKeyInput {
     role: Role,
     label: Option<Text>,
     owner: Owner,
@@ -54,27 +56,28 @@ pub(super) struct NewKeyInput {
     bounds: BoundPolicy,
     record_bodies: bool,
     guardrails: BTreeSet<Name>,
+    read_bodies: bool,
     /// The key's own budgets. They are stored first, so that the key is never usable without them.
     budgets: Vec<NewBudget>,
 }
 
 /// The value of `allowed_models`: `"all"` or a list of route names.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "allowed_models: expected \"all\" or a list of route names")]
 enum AllowedModelsInput {
     Keyword(AllKeyword),
     Only(BTreeSet<Name>),
 }
 
-#[derive(Clone, Copy, Deserialize)]
+#[derive(Clone, Copy, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 enum AllKeyword {
     All,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct RotateRequest {
+pub(crate) struct RotateRequest {
     pub(super) overlap_ms: Span,
 }
 
@@ -121,6 +124,8 @@ impl KeyInput {
             bounds: self.bounds,
             record_bodies: self.record_bodies,
             guardrails: self.guardrails,
+            read_bodies: self.read_bodies,
+            disabled_by: None,
         })
     }
 }
@@ -146,6 +151,7 @@ impl NewKeyInput {
             bounds: self.bounds,
             record_bodies: self.record_bodies,
             guardrails: self.guardrails,
+            read_bodies: self.read_bodies,
         };
         (role, input, budgets)
     }

@@ -1,38 +1,44 @@
 //! Model prices: fills in written models from the model catalogue, and serves `POST /prices/update`.
 
-use crate::auth::extractors::Administrator;
+use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{DefaultBodyLimit, State};
 use quorate_catalog::{Change, Date};
 use quorate_dialect::Vendor;
 use quorate_domain::{LogTime, Revision};
 use quorate_prices::PriceFile;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The largest body of an update. LiteLLM's price file has about 6 MB as a JSON string.
-pub(crate) const BODY_BYTES_MAX: usize = 32 << 20;
+pub(crate) const BODY_LIMIT: DefaultBodyLimit = DefaultBodyLimit::max(32 << 20);
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-struct UpdateRequest {
+pub(crate) struct PriceUpdateRequest {
     /// The text of a price file. Without it, the table in this node's binary is used.
     file: Option<String>,
     dry_run: bool,
 }
 
-/// Compiles the guardrails among the changes, completes the models, adds those that routes imply, and commits the result.
+/// Compiles the guardrails among the changes, encrypts credentials, completes the models, adds those that routes imply,
+/// and commits the result.
 pub(super) async fn complete_and_commit(
     admin: &Admin,
     caller: &Administrator,
     changes: Vec<Change>,
 ) -> Result<Revision, AdminError> {
-    let changes = validate_guardrails(changes).await?;
+    let mut changes = validate_guardrails(changes).await?;
+    if changes.iter().any(|change| matches!(change, Change::PutProvider { .. })) {
+        admin.catch_up().await?;
+        admin.security.keyring.encrypt_changes(&admin.replica()?.catalog().read(), &mut changes)?;
+    }
     if !changes.iter().any(|change| matches!(change, Change::PutModel { .. } | Change::PutRoute { .. })) {
         return admin.commit_catalog(caller, changes).await;
     }
@@ -65,7 +71,7 @@ pub(crate) async fn update(
     caller: Administrator,
     body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
-    let UpdateRequest { file, dry_run } = body.read()?;
+    let PriceUpdateRequest { file, dry_run } = body.read()?;
     let replica = admin.replica()?;
     replica.read_barrier(CONSENSUS_TIMEOUT).await?;
     let (catalog, now) = (replica.catalog().read().clone(), admin.clock.wall());

@@ -1,10 +1,12 @@
 //! Prompt templates: their versions and labels.
 
-use crate::auth::extractors::{Administrator, ConditionalWriter, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::{ConditionalWriter, ConsistentReader, Listing};
 use crate::catalog::prompt_diff;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
+use crate::request::page::Order;
 use crate::request::path_params::{PathName, PathNames};
 use crate::state::Admin;
 use axum::Json;
@@ -15,25 +17,26 @@ use quorate_catalog::{
     Change, Expected, Prompt, PromptDraft, PromptEdit, PromptSpec, PromptVersion, Weights,
 };
 use quorate_domain::Name;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The target of a label: one version, or several with their weights.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct LabelRequest {
+pub(crate) struct LabelRequest {
     version: Option<u32>,
     versions: Option<Weights>,
 }
 
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    Listing { page, .. }: Listing,
 ) -> Result<Json<Value>, AdminError> {
     let prompts: Vec<_> = admin.replica()?.catalog().read().prompts().values().cloned().collect();
-    Ok(json_response::list(&prompts.iter().map(|prompt| summary(prompt)).collect::<Vec<_>>()))
+    page.of_json::<String>(Order::Ascending, "name", prompts.iter().map(|prompt| summary(prompt)).collect())
 }
 
 pub(crate) async fn show(

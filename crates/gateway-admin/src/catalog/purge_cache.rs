@@ -1,6 +1,6 @@
 //! `POST /cache/purge`: invalidates the cached responses of a route, of an owner or of all.
 
-use crate::auth::extractors::Administrator;
+use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::state::Admin;
@@ -8,17 +8,16 @@ use axum::Json;
 use axum::extract::State;
 use quorate_catalog::{Change, ObjectId};
 use quorate_domain::{KeyId, Name};
-use quorate_gateway_replica::Unavailable;
-use quorate_lease::Standing;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-struct PurgeRequest {
+pub(crate) struct PurgeRequest {
     route: Option<Name>,
+    #[schemars(with = "Option<u64>")]
     key: Option<KeyId>,
     user: Option<Name>,
     team: Option<Name>,
@@ -52,10 +51,6 @@ pub(crate) async fn purge(
     let target = body.read::<PurgeRequest>()?.target()?;
     let purged = target.as_ref().map_or_else(|| "all".to_owned(), ToString::to_string);
     let revision = admin.commit_catalog(&caller, vec![Change::PurgeCache { target }]).await?;
-    let silent = match admin.replica()?.everywhere(admin.clock.mono()).await {
-        Standing::Acknowledged => BTreeSet::new(),
-        Standing::WaitedOut(silent) => silent,
-        Standing::Open(_) => return Err(AdminError::Replica(Unavailable::TimedOut)),
-    };
+    let silent = admin.wait_for_all_nodes().await?;
     Ok(Json(json!({ "purged": purged, "revision": revision, "silent_nodes": silent })))
 }

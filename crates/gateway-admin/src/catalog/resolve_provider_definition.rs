@@ -1,7 +1,7 @@
 //! Provider definitions, with omitted fields filled in from the vendor's preset, and `GET /vendors`.
 
-use crate::auth::extractors::ConsistentReader;
-use crate::json_response;
+use crate::auth::extractors::Listing;
+use crate::request::page::Order;
 use axum::response::IntoResponse;
 use quorate_catalog::{
     Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, ProviderSpec, RetryRules,
@@ -9,6 +9,7 @@ use quorate_catalog::{
 };
 use quorate_dialect::Vendor;
 use quorate_domain::Name;
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -19,9 +20,9 @@ use std::collections::BTreeMap;
 pub(crate) struct ResolvedProvider(pub(crate) ProviderSpec);
 
 /// A provider as written in a request or a configuration file.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct ProviderInput {
+pub(crate) struct ProviderInput {
     name: Name,
     #[serde(default)]
     vendor: Option<Name>,
@@ -30,10 +31,12 @@ struct ProviderInput {
     #[serde(default)]
     base_url: Option<BaseUrl>,
     #[serde(default)]
+    #[schemars(with = "Value", extend("type" = ["string", "array", "null"], "items" = { "type": "string" }))]
     credential: Option<CredentialPool>,
     #[serde(default)]
     auth: Option<Auth>,
     #[serde(default)]
+    #[schemars(with = "BTreeMap<String, String>")]
     headers: BTreeMap<HeaderName, Credential>,
     #[serde(default)]
     timeouts: Timeouts,
@@ -49,7 +52,7 @@ struct ProviderInput {
 
 /// An error in applying a vendor's defaults.
 #[derive(Debug, thiserror::Error)]
-enum ProviderError {
+pub(crate) enum ProviderError {
     #[error("missing field `base_url`: provider {0} needs a `base_url` or a `vendor`")]
     MissingUrl(Name),
     #[error(
@@ -136,8 +139,8 @@ fn base_url(provider: &Name, vendor: Option<&'static Vendor>) -> Result<BaseUrl,
 }
 
 /// Lists the vendors that a provider can name.
-pub(crate) async fn vendors(_: ConsistentReader) -> impl IntoResponse {
-    json_response::list(&Vendor::all().map(vendor_json).collect::<Vec<_>>())
+pub(crate) async fn vendors(Listing { page, .. }: Listing) -> impl IntoResponse {
+    page.of_json::<String>(Order::Ascending, "name", Vendor::all().map(vendor_json).collect())
 }
 
 fn vendor_json(vendor: &'static Vendor) -> Value {
@@ -153,6 +156,7 @@ fn vendor_json(vendor: &'static Vendor) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::json_response;
     use expect_test::{Expect, expect};
 
     fn resolved(input: Value) -> Result<Value, String> {

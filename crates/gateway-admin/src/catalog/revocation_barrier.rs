@@ -2,7 +2,7 @@
 
 use crate::error::AdminError;
 use crate::state::Admin;
-use quorate_domain::KeyId;
+use quorate_domain::{KeyId, LogTime, Name};
 use quorate_gateway_replica::Unavailable;
 use quorate_lease::Standing;
 use serde_json::{Value, json};
@@ -13,6 +13,22 @@ use std::collections::BTreeSet;
 /// If the key works without a quorum, the result lists the nodes that may still accept it. This node must
 /// already have applied the revocation or rotation.
 pub(super) async fn await_revocation(admin: &Admin, id: KeyId) -> Result<Value, AdminError> {
+    let key = admin.replica()?.catalog().read().key(id);
+    await_all_nodes(admin, key.filter(|key| key.may_go_on_without_quorum()).map(|key| key.created_at)).await
+}
+
+/// The same for all keys and logins of a user.
+pub(crate) async fn await_deactivation(admin: &Admin, user: &Name) -> Result<Value, AdminError> {
+    let oldest = {
+        let catalog = admin.replica()?.catalog().read();
+        let keys = catalog.keys().values().filter(|key| key.spec.owner.user.as_ref() == Some(user));
+        keys.filter(|key| key.may_go_on_without_quorum()).map(|key| key.created_at).min()
+    };
+    await_all_nodes(admin, oldest).await
+}
+
+/// `without_quorum_since` is when the first of the keys that work without a quorum was created.
+async fn await_all_nodes(admin: &Admin, without_quorum_since: Option<LogTime>) -> Result<Value, AdminError> {
     let since = admin.clock.mono();
     let replica = admin.replica()?;
     let standing = replica.everywhere(since).await;
@@ -24,10 +40,6 @@ pub(super) async fn await_revocation(admin: &Admin, id: KeyId) -> Result<Value, 
     };
     // Lease expiry does not stop a key that works without a quorum. Nodes that were removed while
     // unreachable never receive the change either.
-    let without_quorum_since = {
-        let catalog = replica.catalog().read();
-        catalog.key(id).filter(|key| key.may_go_on_without_quorum()).map(|key| key.created_at)
-    };
     if let Some(since) = without_quorum_since {
         silent.extend(replica.membership().read().left_unheard(since));
     }

@@ -9,14 +9,15 @@ use axum::Json;
 use axum::extract::State;
 use quorate_domain::Span;
 use quorate_membership::{Ask, AutopilotSettings, Mode, VOTERS_MAX};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The body of an update. Omitted fields keep their values.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct AutopilotUpdate {
+pub(crate) struct AutopilotUpdate {
     paused: Option<bool>,
     target: Option<u32>,
     stable_ms: Option<u64>,

@@ -1,7 +1,8 @@
 //! The cluster's certificate authority: `GET /authority` and `POST /authority/rotate`.
 
 use crate::audit_entries::action;
-use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::ConsistentReader;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
@@ -11,19 +12,21 @@ use axum::extract::State;
 use http::StatusCode;
 use quorate_domain::{LogTime, Secret};
 use quorate_membership::{Authority, BroughtRoot, Membership, Phase, Root};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The body of a rotation: the operator's own CA as PEM, or no fields to generate a new root.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct RotateRequest {
+pub(crate) struct AuthorityRequest {
     certificate: Option<String>,
+    #[schemars(with = "Option<String>")]
     key: Option<Secret<String>>,
 }
 
-impl RotateRequest {
+impl AuthorityRequest {
     fn supplied_root(self) -> Result<Option<BroughtRoot>, AdminError> {
         match (self.certificate, self.key) {
             (None, None) => Ok(None),
@@ -67,7 +70,7 @@ pub(crate) async fn rotate(
     caller: Administrator,
     body: JsonBody,
 ) -> Result<StatusCode, AdminError> {
-    let supplied_root = body.read::<RotateRequest>()?.supplied_root()?;
+    let supplied_root = body.read::<AuthorityRequest>()?.supplied_root()?;
     caller.required_reason()?;
     ensure_none_left_behind(&admin.replica()?.membership().read())?;
     admin.replica()?.rotate_root(supplied_root).await?;

@@ -1,20 +1,22 @@
 //! The cluster's format level: `GET /upgrade` and `POST /upgrade/finalize` (docs/adr/0025-levels.md).
 
 use crate::audit_entries::action;
-use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::ConsistentReader;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_membership::{Command, Membership, Rejection};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct FinalizeRequest {
+pub(crate) struct FinalizeRequest {
     /// The level that the client expects the cluster to have.
     from: u32,
 }
@@ -35,7 +37,7 @@ pub(crate) async fn finalize(
 ) -> Result<Json<Value>, AdminError> {
     let FinalizeRequest { from } = body.read()?;
     let (actor, reason, to) =
-        (format!("key {}", caller.key), Some(caller.required_reason()?.to_owned()), from.saturating_add(1));
+        (caller.name(), Some(caller.required_reason()?.to_owned()), from.saturating_add(1));
     let raise = Command::Raise { from, to, actor, reason };
     let change = action("finalize", "cluster", &json!({ "level": to }));
     match admin

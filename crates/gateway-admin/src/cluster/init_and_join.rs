@@ -1,24 +1,29 @@
 //! `POST /cluster/init` and `POST /cluster/join`: a new node founds or joins a cluster.
 
-use crate::error::AdminError;
+use crate::error::{AccessError, AdminError};
 use crate::node_traits::cluster_setup::SetupError;
 use crate::request::body::JsonBody;
+use crate::request::headers;
 use crate::request::query::NoQuery;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use axum::response::IntoResponse;
 use http::StatusCode;
+use http::request::Parts;
 use quorate_domain::Secret;
 use quorate_membership::JoinToken;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
+use subtle::ConstantTimeEq;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct JoinRequest {
+pub(crate) struct JoinRequest {
     /// A join token of the cluster.
+    #[schemars(with = "String")]
     token: Secret<String>,
 }
 
@@ -26,8 +31,10 @@ struct JoinRequest {
 pub(crate) async fn init(
     State(admin): State<Arc<Admin>>,
     _: NoQuery,
+    parts: Parts,
 ) -> Result<impl IntoResponse, AdminError> {
     ensure_not_a_member(&admin)?;
+    check_bootstrap_secret(&admin, &parts).await?;
     let initialised = admin.setup.init().await?;
     let body = json!({
         "cluster": initialised.cluster,
@@ -41,9 +48,11 @@ pub(crate) async fn init(
 pub(crate) async fn join(
     State(admin): State<Arc<Admin>>,
     _: NoQuery,
+    parts: Parts,
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
     ensure_not_a_member(&admin)?;
+    check_bootstrap_secret(&admin, &parts).await?;
     let JoinRequest { token } = body.read()?;
     let token =
         JoinToken::parse(token.expose()).map_err(|error| AdminError::Body(format!("token: {error}")))?;
@@ -56,4 +65,15 @@ fn ensure_not_a_member(admin: &Admin) -> Result<(), AdminError> {
         Some(_) => Err(AdminError::Setup(SetupError::AlreadyMember)),
         None => Ok(()),
     }
+}
+
+async fn check_bootstrap_secret(admin: &Admin, parts: &Parts) -> Result<(), AdminError> {
+    let Some(secret) = admin.setup.bootstrap_secret()? else { return Ok(()) };
+    let given = headers::text(parts, "x-quorate-bootstrap-secret").unwrap_or_default();
+    let is_right = given.as_bytes().ct_eq(secret.expose().as_bytes()).into();
+    admin
+        .rate_limited(parts, async {
+            if is_right { Ok(()) } else { Err(AccessError::BootstrapSecret.into()) }
+        })
+        .await
 }

@@ -1,10 +1,12 @@
 //! Join tokens: `GET` and `POST /tokens`, and `DELETE /tokens/ID`.
 
 use crate::audit_entries::action;
-use crate::auth::extractors::{Administrator, ConsistentReader};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::Listing;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
+use crate::request::page::Order;
 use crate::request::path_params::PathName;
 use crate::state::Admin;
 use axum::Json;
@@ -13,6 +15,7 @@ use axum::response::IntoResponse;
 use http::StatusCode;
 use quorate_domain::Span;
 use quorate_membership::{Command, Rejection, Token, TokenId};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -23,9 +26,9 @@ const TTL_DEFAULT: Span = Span::from_millis(30 * 60 * 1_000);
 const TTL_MAX: Span = Span::from_millis(30 * 24 * 60 * 60 * 1_000);
 const USES_MAX: u32 = 1_000;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct CreateRequest {
+pub(crate) struct JoinTokenRequest {
     /// The token's lifetime.
     #[serde(default)]
     ttl_ms: Option<u64>,
@@ -40,7 +43,7 @@ pub(crate) async fn create(
     caller: Administrator,
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
-    let CreateRequest { ttl_ms, uses } = body.read()?;
+    let JoinTokenRequest { ttl_ms, uses } = body.read()?;
     let (ttl, uses) = (ttl_ms.map_or(TTL_DEFAULT, Span::from_millis), uses.unwrap_or(1));
     if ttl.millis() == 0 || ttl > TTL_MAX {
         return Err(AdminError::Body(format!("ttl_ms: must be from 1 to {}", TTL_MAX.millis())));
@@ -49,7 +52,7 @@ pub(crate) async fn create(
         return Err(AdminError::Body(format!("uses: must be from 1 to {USES_MAX}")));
     }
     let replica = admin.replica()?;
-    let token = replica.create_token(ttl, uses, format!("key {}", caller.key)).await?;
+    let token = replica.create_token(ttl, uses, caller.name()).await?;
     let change =
         action("create", format!("join-token {}", token.id), &json!({ "ttl_ms": ttl, "uses": uses }));
     admin.report_change(&caller, &format!("create join token {}", token.id), change).await;
@@ -63,11 +66,11 @@ pub(crate) async fn create(
 /// Lists the tokens without their secrets.
 pub(crate) async fn list(
     State(admin): State<Arc<Admin>>,
-    _: ConsistentReader,
+    Listing { page, .. }: Listing,
 ) -> Result<Json<Value>, AdminError> {
     let members = admin.replica()?.membership().read();
     let tokens: Vec<Value> = members.tokens().iter().map(token_json).collect();
-    Ok(json_response::list(&tokens))
+    page.of_json::<String>(Order::Ascending, "id", tokens)
 }
 
 /// Withdraws a token. Nodes that have joined with it stay.

@@ -2,12 +2,14 @@
 //!
 //! Both work without a leader. The fields that only a leader knows are then null.
 
-use crate::auth::extractors::LocalAdmin;
+use crate::auth::extractors::{LocalAdmin, LocalListing};
 use crate::error::AdminError;
 use crate::json_response;
+use crate::request::page::Order;
+use crate::request::path_params::PathNames;
 use crate::state::Admin;
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use quorate_domain::NodeId;
 use quorate_gateway_replica::{ClusterStatus, Replica};
 use quorate_ledger::{Ledger, SessionState};
@@ -20,15 +22,18 @@ use std::time::Duration;
 /// The timeout for fetching the leader's view. Without a leader, a request waits this long.
 const LEADER_VIEW_TIMEOUT: Duration = Duration::from_millis(500);
 
-pub(crate) async fn list(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
+pub(crate) async fn list(
+    State(admin): State<Arc<Admin>>,
+    LocalListing(page): LocalListing,
+) -> Result<Json<Value>, AdminError> {
     let replica = admin.replica()?;
-    Ok(Json(json!({ "items": all_nodes_json(&**replica).await })))
+    page.of_json::<u64>(Order::Ascending, "id", all_nodes_json(&**replica).await)
 }
 
 pub(crate) async fn show(
     State(admin): State<Arc<Admin>>,
     _: LocalAdmin,
-    Path(name): Path<String>,
+    PathNames(name): PathNames<String>,
 ) -> Result<Json<Value>, AdminError> {
     let replica = admin.replica()?;
     let node = find(&**replica, &name)?;

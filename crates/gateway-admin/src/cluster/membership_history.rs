@@ -1,8 +1,9 @@
 //! `GET /cluster/events`: the history of membership changes.
 
-use crate::auth::extractors::LocalAdmin;
+use crate::auth::extractors::LocalListing;
 use crate::error::AdminError;
 use crate::json_response;
+use crate::request::page::Order;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -11,7 +12,10 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// Lists the retained events, newest first.
-pub(crate) async fn list(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
+pub(crate) async fn list(
+    State(admin): State<Arc<Admin>>,
+    LocalListing(page): LocalListing,
+) -> Result<Json<Value>, AdminError> {
     let members = admin.replica()?.membership().read();
     let items = members.events().iter().rev().map(|event| {
         json!({
@@ -23,7 +27,7 @@ pub(crate) async fn list(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
             "what": event.what.to_string(),
         })
     });
-    Ok(json_response::list(&items.collect::<Vec<_>>()))
+    page.of_json::<u64>(Order::Descending, "number", items.collect())
 }
 
 const fn kind(event: &What) -> &'static str {

@@ -4,7 +4,8 @@
 //! change is the planned one.
 
 use crate::audit_entries::action;
-use crate::auth::extractors::{Administrator, PlanRequest};
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::PlanRequest;
 use crate::error::AdminError;
 use crate::json_response;
 use crate::state::{Admin, CONSENSUS_TIMEOUT};
@@ -61,7 +62,7 @@ async fn apply(
     plan: &Plan,
     description: &str,
 ) -> Result<&'static str, AdminError> {
-    let author = By { actor: format!("key {}", caller.key), reason: caller.reason.clone() };
+    let author = By { actor: caller.name(), reason: caller.reason.clone() };
     let Some(order) = plan.order(author) else { return Ok("unchanged") };
     match admin.replica()?.propose_membership(Command::Change(order), CONSENSUS_TIMEOUT).await? {
         Outcome::Rejected(rejection) => Err(AdminError::Membership(rejection)),

@@ -12,12 +12,13 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use quorate_domain::{NodeId, Span};
 use quorate_membership::{Ask, Successor};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
 use std::sync::Arc;
 
 /// The last segment of the path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeAction {
     Drain,
@@ -30,9 +31,9 @@ pub(crate) enum NodeAction {
 }
 
 /// The request body. Each field belongs to one action.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
-struct ActionOptions {
+pub(crate) struct ActionOptions {
     /// Drain: the time that requests in flight get to finish.
     deadline_ms: Option<u64>,
     /// Promote: the voter to demote in exchange.

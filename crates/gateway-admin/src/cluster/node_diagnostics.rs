@@ -16,6 +16,7 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
     let replica = admin.replica()?;
     let status = replica.status();
     let removed_sessions = super::removed_sessions::to_json(&**replica);
+    let encryption = crate::catalog::encryption::summary(&replica.catalog().read());
     let members = replica.membership().read();
     let member_objects = status.members.iter().map(|member| {
         let mut object = json_response::to_json(member);
@@ -51,6 +52,7 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
         "sessions_in_doubt": in_doubt,
         "removed_sessions": removed_sessions,
         "authority_until_ms": authority.map(|root| root.until.millis()),
+        "encryption": encryption,
         "members": member_objects,
     })))
 }

@@ -9,13 +9,14 @@ use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_membership::Ask;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
 use std::sync::Arc;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct TransferRequest {
+pub(crate) struct TransferRequest {
     /// The next leader's name or id. Defaults to the best voter.
     to: Option<String>,
     /// The expected leader. The transfer is rejected if another node leads.

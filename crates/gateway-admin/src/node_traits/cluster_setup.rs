@@ -6,6 +6,14 @@ use quorate_membership::JoinToken;
 
 /// The bootstrap operations of a node. They are called only while it is not in a cluster.
 pub trait Setup: Send + Sync + 'static {
+    /// Returns the secret that `init` and `join` require, if there is one.
+    ///
+    /// # Errors
+    /// One is required, and cannot be read.
+    fn bootstrap_secret(&self) -> Result<Option<Secret<String>>, SetupError> {
+        Ok(None)
+    }
+
     /// Founds a cluster with this node as its only member.
     fn init(&self) -> BoxFuture<'_, Result<Initialised, SetupError>>;
 

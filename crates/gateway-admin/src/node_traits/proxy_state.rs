@@ -1,6 +1,11 @@
 //! The interface to the state of the node's request path.
 
+use axum::extract::Request;
+use axum::response::Response;
 use quorate_domain::Name;
+use quorate_gateway_replica::BoxFuture;
+use schemars::JsonSchema;
+use serde::Serialize;
 use std::time::Duration;
 
 /// The state of a node's request path, as the probes and the admin API report it.
@@ -18,4 +23,25 @@ pub trait RequestPath: Send + Sync + 'static {
     fn provider_outages(&self, _duration: Duration) -> Vec<(Name, u64)> {
         Vec::new()
     }
+
+    /// Returns how this node routes to each model.
+    fn model_health(&self) -> Vec<ModelHealth> {
+        Vec::new()
+    }
+
+    /// Serves a request as the client port does, or returns `None` if it cannot.
+    fn serve(&self, _request: Request) -> Option<BoxFuture<'static, Response>> {
+        None
+    }
+}
+
+/// A model's health, as one node sees it.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ModelHealth {
+    /// The model.
+    pub model: Name,
+    /// Its provider.
+    pub provider: Name,
+    /// `healthy`, `failing`, `cooling_down`, `down`, or `unused` before the provider's first call.
+    pub state: &'static str,
 }

@@ -1,12 +1,13 @@
 //! The extractor of the record endpoints: it authenticates, and reads the query parameters that they share.
 
 use super::time_input::{self, End};
-use crate::auth::extractors::{Administrator, parse_reason};
+use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::query;
 use crate::state::Admin;
 use axum::extract::FromRequestParts;
 use http::request::Parts;
+use quorate_catalog::Owner;
 use quorate_domain::{KeyId, LogTime, Name, Subject};
 use quorate_records::{
     ClusterRecords, ExternalStore, Field, Filter, MissingNode, RecordKind, Text, TimeRange,
@@ -41,11 +42,11 @@ impl FromRequestParts<Arc<Admin>> for Parameters {
     async fn from_request_parts(parts: &mut Parts, admin: &Arc<Admin>) -> Result<Self, AdminError> {
         let mut pairs: Vec<(String, String)> = query::read(parts)?;
         let is_local = pairs.iter().any(|(name, value)| name == "consistency" && value == "local");
-        let key = match is_local {
-            true => admin.authenticate_local(&parts.headers).await?,
-            false => admin.authenticate_fresh(&parts.headers).await?,
+        let caller = if is_local {
+            admin.authenticate_local(parts).await?
+        } else {
+            admin.authenticate_fresh(parts).await?
         };
-        let caller = Administrator { key, reason: parse_reason(parts)? };
         // A form sends its empty fields too.
         pairs.retain(|(_, value)| !value.trim().is_empty());
         let (records, admin) = (Arc::clone(admin.records()?), Arc::clone(admin));
@@ -155,7 +156,23 @@ impl Parameters {
                 return Err(invalid(&name, format!("a query takes at most {FILTER_VALUES_MAX} values")));
             }
         }
-        Ok(filter)
+        Ok(self.scoped(filter))
+    }
+
+    /// Adds the conditions that keep a query within the caller's scope. All conditions of a filter must hold.
+    pub(super) fn scoped(&self, mut filter: Filter) -> Filter {
+        let Owner { organisation, team, user } = self.caller.rights.scope.tenants();
+        // A team keeps its history when it joins an organisation.
+        let tenants = [
+            (Field::User, user),
+            if team.is_some() { (Field::Team, team) } else { (Field::Organisation, organisation) },
+        ];
+        filter.0.extend(
+            tenants
+                .into_iter()
+                .filter_map(|(field, name)| Some((field, vec![Text::copy(name.as_ref()?.as_str())]))),
+        );
+        filter
     }
 
     /// Fails if a parameter was not taken.

@@ -23,6 +23,7 @@ pub(crate) async fn reconcile(parameters: Parameters, PathId(id): PathId) -> Res
         (ledger.report(budget), ledger.earlier_reports(budget))
     };
     let current = current.ok_or_else(|| AdminError::Missing(format!("budget {id}")))?;
+    parameters.caller.check_scope(&parameters.admin, &current.spec.subject)?;
     if current.spec.unit == Unit::Permits || current.spec.kind.refill().is_some() {
         let reason = format!("budget {id} is a rate or concurrency limit, which keeps no total to reconcile");
         return Err(AdminError::Request(reason));

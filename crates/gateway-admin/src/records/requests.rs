@@ -2,7 +2,7 @@
 
 use super::parameters::{Parameters, incomplete, invalid, with_missing};
 use crate::audit_entries::action;
-use crate::auth::extractors::Administrator;
+use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::body::JsonBody;
 use crate::state::CONSENSUS_TIMEOUT;
@@ -10,6 +10,7 @@ use axum::Json;
 use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use http::StatusCode;
+use quorate_access::Permission;
 use quorate_records::{
     ClusterResult, Field, Filter, InvalidFeedback, MissingNode, Position, RecordKind, RecordQuery,
     RequestRecord, Text, TimeRange,
@@ -26,7 +27,9 @@ pub(crate) async fn list(mut parameters: Parameters) -> Result<Json<Value>, Admi
     let before = parameters.one("cursor")?.map(|text| text.parse::<Position>()).transpose();
     let before = before.map_err(|()| invalid("cursor", "is not the next_cursor of a page"))?;
     let range = parameters.range(|_| TimeRange::ALL)?;
-    let mut filter = parameters.filter("from, to, limit, cursor, source or timeout_ms")?;
+    let wanted_id = parameters.one("search")?;
+    let mut filter = parameters.filter("from, to, limit, cursor, search, source or timeout_ms")?;
+    filter.0.extend(wanted_id.map(|id| (Field::RequestId, vec![Text::copy(id.trim())])));
     if !filter.fields().any(|field| *field == Field::Kind) {
         REQUEST_KINDS.iter().for_each(|kind| filter.allow(Field::Kind, kind.name().into()));
     }
@@ -49,6 +52,9 @@ pub(crate) async fn show(
 ) -> Result<Json<Value>, AdminError> {
     let Path(id) = id.map_err(|error| AdminError::Request(error.body_text()))?;
     let wants_bodies = parameters.flag("bodies")?;
+    if wants_bodies {
+        parameters.caller.rights.require(Permission::ReadBodies)?;
+    }
     if wants_bodies && parameters.is_local {
         return Err(invalid(
             "bodies",
@@ -99,8 +105,9 @@ async fn find(
     parameters: &Parameters,
     id: &str,
 ) -> Result<(RequestRecord, Vec<RequestRecord>, Vec<MissingNode>), AdminError> {
+    let query = by_id(id, &REQUEST_KINDS);
     let ClusterResult { value: mut records, missing } =
-        search(parameters, &by_id(id, &REQUEST_KINDS)).await?;
+        search(parameters, &RecordQuery { filter: parameters.scoped(query.filter), ..query }).await?;
     match records.iter().position(|record| record.kind == RecordKind::Request) {
         Some(index) => Ok((records.remove(index), records, missing)),
         None if missing.is_empty() => Err(AdminError::Missing(format!("a record of request {id}"))),

@@ -3,6 +3,7 @@
 use super::parameters::{Parameters, field_names, incomplete, invalid, with_missing};
 use super::{csv_text, focus};
 use crate::error::AdminError;
+use crate::request::page::Search;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_TYPE;
@@ -35,6 +36,7 @@ pub(crate) async fn report(mut parameters: Parameters) -> Result<Response, Admin
     if format != Format::Json && limit.or(offset).is_some() {
         return Err(invalid("format", "a file has all rows, and takes neither limit nor cursor"));
     }
+    let search = Search::parse(parameters.one("search")?.as_deref())?;
     let query = read_query(&mut parameters, format)?;
     let ClusterResult { value: report, missing } = match parameters.external() {
         Some(store) => ClusterResult {
@@ -64,7 +66,7 @@ pub(crate) async fn report(mut parameters: Parameters) -> Result<Response, Admin
     };
     let (offset, limit) = (offset.unwrap_or(0) as usize, limit.unwrap_or(JSON_ROWS_DEFAULT) as usize);
     let render = move |_: &_| {
-        let (total, rows) = (report.total, report.into_rows());
+        let (total, rows) = (report.total, matching_rows(report, &search));
         let file = |bytes| ([(CONTENT_TYPE, "text/csv; charset=utf-8")], bytes).into_response();
         match format {
             Format::Csv => file(to_csv(&query, &rows)),
@@ -88,6 +90,11 @@ pub(crate) async fn report(mut parameters: Parameters) -> Result<Response, Admin
     };
     // A large report takes too long to sort and render for a thread that also serves requests.
     Ok(parameters.records.store().blocking(render).await)
+}
+
+fn matching_rows(report: SpendReport, search: &Search) -> Vec<ReportRow> {
+    let text = |row: &ReportRow| row.values.iter().flatten().flat_map(|value| [value, " "]).collect();
+    report.into_rows().into_iter().filter(|row| search.matches(|| text(row))).collect()
 }
 
 fn read_query(parameters: &mut Parameters, format: Format) -> Result<SpendQuery, AdminError> {
@@ -120,8 +127,9 @@ fn read_query(parameters: &mut Parameters, format: Format) -> Result<SpendQuery,
         let to = to.unwrap_or(Interval::Hour.end(now));
         TimeRange { from: LogTime::from_millis(to.millis().saturating_sub(RANGE_DEFAULT.millis())), to }
     })?;
-    let filter = parameters
-        .filter("group_by, interval, from, to, format, partial, limit, cursor, source or timeout_ms")?;
+    let filter = parameters.filter(
+        "group_by, interval, from, to, format, partial, limit, cursor, search, source or timeout_ms",
+    )?;
     let mut query = SpendQuery { filter, range, group_by, interval };
     if query.uses_totals() && parameters.external().is_none() {
         let expired =
@@ -141,7 +149,7 @@ fn fields(query: &SpendQuery, row: &ReportRow) -> impl Iterator<Item = (String, 
     start.into_iter().chain(groups).chain(amount_fields(&row.amounts))
 }
 
-fn amount_fields(amounts: &Amounts) -> impl Iterator<Item = (String, Value)> + use<> {
+pub(crate) fn amount_fields(amounts: &Amounts) -> impl Iterator<Item = (String, Value)> + use<> {
     let counts = [("requests", json!(amounts.requests)), ("errors", json!(amounts.errors))];
     let saved = NanoUsd::new(amounts.saved_nano_usd).to_string();
     let cache = [("cache_hits", json!(amounts.cache_hits)), ("saved_usd", json!(saved))];

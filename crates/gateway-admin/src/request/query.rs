@@ -1,8 +1,10 @@
 //! Query parameters. Unknown ones are rejected by name: otherwise a mistyped `expected_revision` would make a
 //! conditional change unconditional.
 
+use super::page::Page;
 use crate::error::AdminError;
 use axum::extract::{FromRequestParts, Query};
+use http::Uri;
 use http::request::Parts;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -19,12 +21,11 @@ pub(crate) struct ReadQuery {
     pub(crate) consistency: Option<Consistency>,
 }
 
-/// The query of a read that can be filtered by subject.
+/// The filter of a list of budgets.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SubjectQuery {
     pub(crate) subject: Option<String>,
-    pub(crate) consistency: Option<Consistency>,
 }
 
 /// The query of a conditional change.
@@ -55,7 +56,27 @@ pub(crate) enum Consistency {
 
 /// Deserialises the query as the endpoint's parameter type.
 pub(crate) fn read<T: DeserializeOwned>(parts: &Parts) -> Result<T, AdminError> {
-    let parsed = Query::try_from_uri(&parts.uri);
+    read_uri(&parts.uri)
+}
+
+/// Deserialises the query of a list. The parameters that are not common to all lists make up `F`.
+pub(crate) fn read_listing<F: DeserializeOwned>(parts: &Parts) -> Result<(ReadQuery, Page, F), AdminError> {
+    let only = |is_wanted: fn(&str) -> bool| {
+        let pairs = parts.uri.query().unwrap_or_default().split('&');
+        let pairs: Vec<_> =
+            pairs.filter(|pair| is_wanted(pair.split('=').next().unwrap_or_default())).collect();
+        Uri::try_from(format!("/?{}", pairs.join("&")))
+            .map_err(|error| AdminError::Request(error.to_string()))
+    };
+    Ok((
+        read_uri(&only(|name| name == "consistency")?)?,
+        read_uri(&only(|name| Page::PARAMETERS.contains(&name))?)?,
+        read_uri(&only(|name| name != "consistency" && !Page::PARAMETERS.contains(&name))?)?,
+    ))
+}
+
+fn read_uri<T: DeserializeOwned>(uri: &Uri) -> Result<T, AdminError> {
+    let parsed = Query::try_from_uri(uri);
     parsed.map(|Query(query)| query).map_err(|error| AdminError::Request(error.body_text()))
 }
 

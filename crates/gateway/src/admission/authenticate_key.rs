@@ -4,6 +4,7 @@
 //! afterwards. Otherwise a process that paused between the two steps could trust an old key under a renewed
 //! lease.
 
+use super::authenticate_token;
 use crate::error::{RequestError, excerpt};
 use crate::node_context::NodeContext;
 use http::header::AUTHORIZATION;
@@ -11,6 +12,7 @@ use http::{HeaderMap, HeaderName};
 use quorate_catalog::{ApiKey, Role, Route, WithoutQuorum};
 use quorate_domain::Unit;
 use quorate_gateway_replica::log_time;
+use quorate_identity::is_jwt;
 use quorate_lease::Held;
 use quorate_wallet::Charge;
 use std::sync::Arc;
@@ -53,6 +55,10 @@ impl Keys {
         let (node, text) = (&self.node, key_text(headers)?);
         let lease = node.replica.lease().hold();
         let now = log_time(&*node.replica, &*node.clock);
+        if let Some(tokens) = node.client_tokens.get().filter(|_| is_jwt(text)) {
+            let key = authenticate_token::key(node, tokens, text, now)?;
+            return self.check_lease(lease, &key, Coverage::Grants).map(|()| key);
+        }
         let key = node.catalog().authenticate(text, now);
         match key {
             Ok(key) if key.role == Role::Client => {
@@ -70,8 +76,22 @@ impl Keys {
     }
 
     /// Authenticates a new request. A node without a ledger session admits none.
-    pub(crate) fn authenticate_new(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
-        if self.node.funds.is_open() { self.authenticate(headers) } else { Err(RequestError::NotReady) }
+    pub(crate) async fn authenticate_new(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+        if self.node.funds.is_open() {
+            self.authenticate_first(headers).await
+        } else {
+            Err(RequestError::NotReady)
+        }
+    }
+
+    /// Like [`Self::authenticate`], but waits for what a JWT needs at its first use.
+    pub(crate) async fn authenticate_first(&self, headers: &HeaderMap) -> Result<Arc<ApiKey>, RequestError> {
+        let tokens = match (self.authenticate(headers), self.node.client_tokens.get()) {
+            (Err(RequestError::TokenNotChecked(_)), Some(tokens)) => tokens,
+            (result, _) => return result,
+        };
+        Box::pin(authenticate_token::prepare(&self.node, tokens, key_text(headers)?)).await?;
+        self.authenticate(headers)
     }
 
     /// Rechecks a key that these headers authenticated. The secret is hashed only if the key may have changed.

@@ -63,9 +63,10 @@ async fn serve(
     body: impl FnOnce(&ApiKey, &Parts) -> Result<Value, RequestError>,
 ) -> Response {
     let api = client_api(request.uri(), request.headers());
+    let key = services.admission.keys.authenticate_first(request.headers()).await;
     let handle = |exchange: &mut Exchange, request: Request| {
         let (head, _) = request.into_parts();
-        let key = services.admission.keys.authenticate(&head.headers)?;
+        let key = key?;
         exchange.set_key(&key);
         Ok(Json(body(&key, &head)?).into_response())
     };

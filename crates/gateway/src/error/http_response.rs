@@ -25,7 +25,7 @@ impl RequestError {
         let unavailable = |code| (StatusCode::SERVICE_UNAVAILABLE, ServerError, code, Gateway, Safe);
         match self {
             Self::MissingKey => caller(StatusCode::UNAUTHORIZED, Code::MissingApiKey),
-            Self::InvalidKey => caller(StatusCode::UNAUTHORIZED, Code::InvalidApiKey),
+            Self::InvalidKey | Self::InvalidToken(_) => caller(StatusCode::UNAUTHORIZED, Code::InvalidApiKey),
             Self::ModelNotAllowed(_) => caller(StatusCode::FORBIDDEN, Code::ModelNotAllowed),
             Self::ModelNotFound(_) | Self::ModelNotPriced(_) => {
                 caller(StatusCode::NOT_FOUND, Code::ModelNotFound)
@@ -78,7 +78,7 @@ impl RequestError {
                 let retry = Retry::MayChargeTwice;
                 (StatusCode::BAD_GATEWAY, ServerError, Code::ProviderBadAnswer, Provider, retry)
             }
-            Self::NotReady => unavailable(Code::NotReady),
+            Self::NotReady | Self::TokenNotChecked(_) => unavailable(Code::NotReady),
             Self::CutOff => unavailable(Code::CutOff),
             Self::NotFresh => unavailable(Code::NotFresh),
             Self::NotExecuted(reason) => reason.classify(),
@@ -113,6 +113,7 @@ impl RequestError {
             }
             Self::MissingKey
             | Self::InvalidKey
+            | Self::InvalidToken(_)
             | Self::UnknownUrl
             | Self::MethodNotSupported
             | Self::TooLarge(_)
@@ -138,6 +139,7 @@ impl RequestError {
             | Self::CoolingDown(_)
             | Self::ProviderBadAnswer(_)
             | Self::NotReady
+            | Self::TokenNotChecked(_)
             | Self::CutOff
             | Self::NotFresh
             | Self::NotExecuted(_) => ErrorBody::new(kind, self.to_string()).with_code(code.as_str()),
@@ -155,11 +157,16 @@ impl RequestError {
                 Cause::Held => Some(1),
                 Cause::Spent | Cause::InDoubt => denial.resets_in.map(|span| span.millis().div_ceil(1_000)),
             },
-            Self::QuotaUnavailable | Self::NotReady | Self::CutOff | Self::NotFresh => Some(1),
+            Self::QuotaUnavailable
+            | Self::NotReady
+            | Self::TokenNotChecked(_)
+            | Self::CutOff
+            | Self::NotFresh => Some(1),
             Self::CoolingDown(left) => Some(Span::of(*left).millis().div_ceil(1_000).max(1)),
             Self::NotExecuted(reason) => reason.retry_after_s(),
             Self::MissingKey
             | Self::InvalidKey
+            | Self::InvalidToken(_)
             | Self::ModelNotAllowed(_)
             | Self::ModelNotFound(_)
             | Self::ModelNotPriced(_)

@@ -17,8 +17,14 @@ pub enum RequestError {
     #[error("no API key: send it as \"Authorization: Bearer qk_...\"")]
     MissingKey,
     /// The API key is not valid. The reason is withheld from the client.
-    #[error("incorrect API key: it is malformed, unknown, expired or revoked")]
+    #[error("incorrect API key: it is malformed, unknown, disabled, expired or revoked")]
     InvalidKey,
+    /// The JWT or its user is refused, for this reason.
+    #[error("incorrect token: {0}")]
+    InvalidToken(String),
+    /// The JWT needs the identity provider or the leader, which did not respond.
+    #[error("this node cannot check the token now: {0}")]
+    TokenNotChecked(String),
     /// The key may not use the model.
     #[error("this API key may not use the model {0:?}")]
     ModelNotAllowed(String),

@@ -43,7 +43,7 @@ pub(crate) async fn authenticate(
     request: Request,
 ) -> Result<Authenticated, RequestError> {
     let (head, body) = request.into_parts();
-    let key = match keys.authenticate_new(&head.headers) {
+    let key = match keys.authenticate_new(&head.headers).await {
         Ok(key) => key,
         Err(error) => {
             discard(body).await;

@@ -9,6 +9,7 @@ use crate::node_context::NodeContext;
 use crate::request_caps_and_timeouts::Limits;
 use crate::targets::Targets;
 use quorate_cache::Cache;
+use quorate_gateway_admin::KeyReports;
 use quorate_upstream::Upstream;
 use std::sync::{Arc, OnceLock};
 
@@ -27,6 +28,7 @@ pub(crate) struct Services {
     pub(super) detectors: Detectors,
     /// Until it is set, every request bypasses the cache.
     pub(crate) cache: OnceLock<Arc<Cache>>,
+    pub(crate) key_reports: KeyReports,
 }
 
 impl Services {
@@ -44,6 +46,7 @@ impl Services {
             deduplicator: Deduplicator::new(&node, &admission, limits.idempotency),
             detectors: Detectors::default(),
             cache: OnceLock::new(),
+            key_reports: KeyReports::default(),
             node,
             limits,
             shows_details,

@@ -216,8 +216,13 @@ impl Metrics {
             AuthenticationFailure::WrongSecret => KeyFault::WrongSecret,
             AuthenticationFailure::Revoked => KeyFault::Revoked,
             AuthenticationFailure::Expired => KeyFault::Expired,
+            AuthenticationFailure::Disabled => KeyFault::Disabled,
         };
         self.authentication_failures.at(reason as usize).inc();
+    }
+
+    pub(crate) fn token_refused(&self) {
+        self.authentication_failures.at(KeyFault::Token as usize).inc();
     }
 
     pub(crate) fn attempt_failed(&self, cause: AttemptCause) {
@@ -379,7 +384,7 @@ mod tests {
             "usage_missing",
             "idempotent_requests",
         ];
-        assert_eq!(names.map(series), [5, 5, 11, 3, 9]);
+        assert_eq!(names.map(series), [5, 7, 11, 3, 9]);
 
         metrics.authentication_failed(AuthenticationFailure::Expired);
         metrics.budget_refused(&Refusal::Unavailable);

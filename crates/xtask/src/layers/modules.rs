@@ -28,6 +28,8 @@ pub(super) const CHECKED: &[(&str, Option<&[&str]>)] = &[
     ("export", None),
     ("cache", Some(&["lookup", "cluster", "shard", "protocol", "semantic", "entry"])),
     ("guardrails", None),
+    ("access", None),
+    ("identity", None),
 ];
 
 /// The top-level modules of `gateway`, highest first.

@@ -266,6 +266,8 @@ fn deletions() -> Vec<(&'static str, Change)> {
 
 pub(super) fn key_spec() -> KeySpec {
     KeySpec {
+        read_bodies: false,
+        disabled_by: None,
         label: text("ci"),
         owner: Owner {
             organisation: Some(name("acme")),

@@ -10,17 +10,17 @@ use quorate_domain::{ClusterId, KeyId, LogTime, Name, NodeId, Secret};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-const NOW: LogTime = LogTime::from_millis(1_800_000_000_000);
+pub(super) const NOW: LogTime = LogTime::from_millis(1_800_000_000_000);
 
-fn read<T: DeserializeOwned>(value: Value) -> T {
+pub(super) fn read<T: DeserializeOwned>(value: Value) -> T {
     serde_json::from_value(value).unwrap()
 }
 
-fn name(text: &str) -> Name {
+pub(super) fn name(text: &str) -> Name {
     Name::parse(text).unwrap()
 }
 
-fn apply(changes: Vec<Change>) -> quorate_catalog::Command {
+pub(super) fn apply(changes: Vec<Change>) -> quorate_catalog::Command {
     quorate_catalog::Command::Apply(Apply { actor: Actor::Node(NodeId::new(1)), reason: None, changes })
 }
 
@@ -75,10 +75,15 @@ pub(super) fn commands() -> Vec<(&'static str, Command)> {
     ]
 }
 
-pub(super) fn check(samples: &mut Samples) {
+pub(super) fn founded() -> Catalog {
     let (mut catalog, founder) = (Catalog::default(), ApiKeyText::mint(KeyId::new(1), &[1; 32]));
     let founding = Founding::new(ClusterId::new(1), Secret::new([2; 32]), &founder);
     catalog.apply(NOW, quorate_catalog::Command::Found(founding));
+    catalog
+}
+
+pub(super) fn check(samples: &mut Samples) {
+    let mut catalog = founded();
     assert!(matches!(catalog.apply(NOW, apply(writes())), Outcome::Applied { .. }));
     samples.check("v1_content", Kind::State, catalog.content_tables());
     let rejections = [ObjectId::Guardrail(name("names")), ObjectId::Prompt(name("help"))]

@@ -74,11 +74,20 @@ pub(super) enum KeyFault {
     WrongSecret,
     Revoked,
     Expired,
+    Disabled,
+    Token,
 }
 
 impl KeyFault {
-    pub(super) const ALL: [Self; 5] =
-        [Self::Malformed, Self::Unknown, Self::WrongSecret, Self::Revoked, Self::Expired];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Malformed,
+        Self::Unknown,
+        Self::WrongSecret,
+        Self::Revoked,
+        Self::Expired,
+        Self::Disabled,
+        Self::Token,
+    ];
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]

@@ -1,0 +1,224 @@
+//! Decides which changes of the catalogue a caller may make. Nobody grants more than they hold.
+
+use crate::permission::Permission;
+use crate::rights::{Denied, Rights};
+use quorate_catalog::{
+    AccessChange, AllowedModels, ApiKey, Catalog, Change, KeySpec, Owner, Role, TeamSpec, UserSpec,
+};
+use quorate_domain::{KeyId, Name, Subject};
+use std::sync::Arc;
+
+impl Rights {
+    /// Checks one change against the catalogue that it will be applied to.
+    ///
+    /// # Errors
+    /// The change reaches outside the scope, grants more than the caller holds, or lifts a restriction.
+    pub fn check_change(&self, catalog: &Catalog, change: &Change) -> Result<(), Denied> {
+        match change {
+            Change::RotateKey { id, .. } if stands_for_tokens(catalog, *id) => {
+                self.ensure(false, "may not give a secret to a key that stands for a user's JWTs")
+            }
+            _ if self.role == Role::Admin => Ok(()),
+            Change::CreateKey(new) => self.check_new_key(catalog, new.role, &new.spec),
+            Change::UpdateKey { id, spec, .. } => {
+                let old = self.managed_key(catalog, *id)?;
+                self.ensure(spec.owner == old.spec.owner, "may not change a key's owner")?;
+                self.check_restricted(spec, &old.spec, true)
+            }
+            Change::RotateKey { id, .. } => {
+                // The caller learns the new secret.
+                let key = self.managed_key(catalog, *id)?;
+                self.check_new_key(catalog, key.role, &key.spec)
+            }
+            Change::RevokeKey { id, .. } => self.managed_key(catalog, *id).map(drop),
+            Change::PutTeam { spec, .. } => self.check_team(catalog, spec),
+            Change::DeleteTeam { name, .. } => self.check_tenant(catalog, &Subject::Team(name.clone())),
+            Change::PutUser { spec, .. } => self.check_user(catalog, spec),
+            Change::DeleteUser { name, .. } => {
+                self.check_tenant(catalog, &Subject::User(name.clone()))?;
+                self.ensure(
+                    catalog.access().account(name).is_none(),
+                    "may not delete a user of single sign-on",
+                )
+            }
+            Change::PurgeCache { .. } => self.require(Permission::Operate),
+            Change::Access(change) => self.check_access_change(catalog, change),
+            Change::PutProvider { .. }
+            | Change::DeleteProvider { .. }
+            | Change::PutModel { .. }
+            | Change::DeleteModel { .. }
+            | Change::PutRoute { .. }
+            | Change::DeleteRoute { .. }
+            | Change::PutOrganisation { .. }
+            | Change::DeleteOrganisation { .. }
+            | Change::PutGuardrail { .. }
+            | Change::DeleteGuardrail { .. }
+            | Change::EditPrompt { .. }
+            | Change::DeletePrompt { .. } => self.require(Permission::Configure),
+        }
+    }
+
+    fn check_access_change(&self, catalog: &Catalog, change: &AccessChange) -> Result<(), Denied> {
+        match change {
+            AccessChange::SetDisabled { id, .. } => {
+                let by = self.managed_key(catalog, *id)?.spec.disabled_by.unwrap_or(self.role);
+                self.ensure(
+                    rank(by) <= rank(self.role),
+                    format_args!("may not change a key that the role {by} disabled"),
+                )
+            }
+            AccessChange::Enrol { .. }
+            | AccessChange::PutProfile { .. }
+            | AccessChange::DeleteProfile(_)
+            | AccessChange::SetActive(..)
+            | AccessChange::EditGroup { .. }
+            | AccessChange::DeleteGroup(_) => self.require(Permission::Provision),
+            AccessChange::CreateTokenKey(..)
+            | AccessChange::LogIn(..)
+            | AccessChange::LogOut(_)
+            | AccessChange::RequireEncryption(_) => self.require(Permission::ManageSecrets),
+        }
+    }
+
+    /// Returns a key in the scope that has no right which the caller lacks.
+    fn managed_key(&self, catalog: &Catalog, id: KeyId) -> Result<Arc<ApiKey>, Denied> {
+        self.check_scope(catalog, &Subject::Key(id))?;
+        let key = catalog.key(id).ok_or_else(|| Denied(format!("there is no key {id}")))?;
+        self.check_covers(catalog, key.role, &key.spec).map(|()| key)
+    }
+
+    fn check_covers(&self, catalog: &Catalog, role: Role, spec: &KeySpec) -> Result<(), Denied> {
+        self.require(Permission::WriteKeys)?;
+        let other = Self::new(catalog, role, spec);
+        Permission::ALL.into_iter().filter(|it| other.has(*it)).try_for_each(|it| self.require(it))?;
+        let is_inside = self.scope.contains_owner(catalog, other.scope.tenants());
+        self.ensure(is_inside, format_args!("may not manage a key of {}", other.scope))
+    }
+
+    fn check_new_key(&self, catalog: &Catalog, role: Role, spec: &KeySpec) -> Result<(), Denied> {
+        self.check_covers(catalog, role, spec)?;
+        // The key spends the budgets of every tenant that it names.
+        let (own, new) = (self.scope.tenants(), catalog.complete_owner(&spec.owner));
+        let has_team = new.team == own.team
+            || new.team.is_some_and(|team| self.scope.contains(catalog, &Subject::Team(team)));
+        self.ensure(
+            has_team && new.organisation == own.organisation,
+            "may not name another team or organisation",
+        )?;
+        if let Some(user) = new.user.filter(|user| self.ceiling.owner.user.as_ref() != Some(user)) {
+            self.check_scope(catalog, &Subject::User(user))?;
+        }
+        // A key for the admin API must end when the caller's own access does.
+        let (is_client, user) = (role == Role::Client, &self.ceiling.owner.user);
+        let is_tied = is_client || role == Role::Member || user.is_none() || *user == spec.owner.user;
+        self.ensure(
+            is_tied,
+            format_args!("may create a key with the role {role} only for the caller's own user"),
+        )?;
+        self.check_restricted(spec, &self.ceiling, !is_client)
+    }
+
+    /// Checks that `spec` is at least as restricted as `ceiling`.
+    fn check_restricted(&self, spec: &KeySpec, ceiling: &KeySpec, must_expire: bool) -> Result<(), Denied> {
+        // Without `..`, so that a new field does not compile until it has a rule here.
+        let KeySpec {
+            label: _,
+            owner: _,
+            disabled_by: _,
+            allowed_models,
+            expires_at,
+            without_quorum,
+            on_revocation,
+            tags,
+            request_tags,
+            end_user,
+            passthrough,
+            region,
+            zero_retention,
+            bounds,
+            record_bodies,
+            guardrails,
+            read_bodies,
+        } = spec;
+        let has_models = match allowed_models {
+            AllowedModels::All => ceiling.allowed_models == AllowedModels::All,
+            AllowedModels::Only(routes) => {
+                routes.iter().all(|route| ceiling.allowed_models.contains(route.as_str()))
+            }
+        };
+        let has_tag = |tag: &Name| ceiling.tags.contains(tag) || ceiling.request_tags.contains(tag);
+        let reads_bodies = self.has(Permission::ReadBodies);
+        let rules = [
+            ("allowed_models", has_models),
+            (
+                "expires_at",
+                !must_expire || ceiling.expires_at.is_none_or(|end| expires_at.is_some_and(|at| at <= end)),
+            ),
+            ("without_quorum", *without_quorum <= ceiling.without_quorum),
+            ("on_revocation", *on_revocation >= ceiling.on_revocation),
+            ("tags", tags.iter().all(has_tag) && ceiling.tags.iter().all(|tag| tags.contains(tag))),
+            ("request_tags", request_tags.iter().all(has_tag)),
+            ("end_user", *end_user >= ceiling.end_user),
+            ("passthrough", passthrough.is_subset(&ceiling.passthrough)),
+            ("region", ceiling.region.is_none() || *region == ceiling.region),
+            (
+                "zero_retention",
+                *zero_retention == ceiling.zero_retention || (*zero_retention && !ceiling.record_bodies),
+            ),
+            ("bounds", *bounds == ceiling.bounds),
+            ("record_bodies", *record_bodies == ceiling.record_bodies || (*record_bodies && reads_bodies)),
+            ("guardrails", guardrails.is_superset(&ceiling.guardrails)),
+            ("read_bodies", !read_bodies || reads_bodies),
+        ];
+        rules.into_iter().try_for_each(|(field, holds)| {
+            self.ensure(holds, format_args!("may not loosen or replace a key's {field}"))
+        })
+    }
+
+    fn check_tenant(&self, catalog: &Catalog, tenant: &Subject) -> Result<(), Denied> {
+        self.require(Permission::WriteTenants)?;
+        if catalog.has_subject(tenant) { self.check_below(catalog, tenant) } else { Ok(()) }
+    }
+
+    fn check_team(&self, catalog: &Catalog, team: &TeamSpec) -> Result<(), Denied> {
+        self.check_tenant(catalog, &Subject::Team(team.name.clone()))?;
+        let place = Owner { organisation: team.organisation.clone(), ..Owner::default() };
+        self.ensure(self.scope.contains_owner(catalog, &place), "may not put a team outside that scope")?;
+        let old = catalog.teams().get(&team.name);
+        self.ensure(
+            old.is_none_or(|old| team.guardrails.is_superset(&old.spec.guardrails)),
+            "may not remove a guardrail",
+        )
+    }
+
+    fn check_user(&self, catalog: &Catalog, user: &UserSpec) -> Result<(), Denied> {
+        self.check_tenant(catalog, &Subject::User(user.name.clone()))?;
+        let place = Owner { organisation: user.organisation.clone(), team: user.team.clone(), user: None };
+        // A team without an organisation would otherwise accept any, and a foreign one the caller's.
+        let has_organisation =
+            catalog.complete_owner(&place).organisation == self.scope.tenants().organisation;
+        let has_team =
+            user.team.clone().is_none_or(|team| self.scope.contains(catalog, &Subject::Team(team)));
+        let is_inside = has_organisation && has_team && self.scope.contains_owner(catalog, &place);
+        self.ensure(is_inside, "may not put a user outside that scope")
+    }
+}
+
+fn stands_for_tokens(catalog: &Catalog, id: KeyId) -> bool {
+    let user = catalog.key(id).and_then(|key| key.spec.owner.user.clone());
+    let account = user.as_ref().and_then(|user| catalog.access().account(user));
+    account.is_some_and(|account| account.token_keys.iter().any(|(_, key)| *key == id))
+}
+
+/// A role cannot enable a key that one of a higher rank disabled.
+pub(crate) const fn rank(role: Role) -> u8 {
+    match role {
+        Role::Client | Role::Scim => 0,
+        Role::Member => 1,
+        Role::Viewer => 2,
+        Role::TeamAdmin => 3,
+        Role::OrgAdmin => 4,
+        Role::Operator => 5,
+        Role::Admin => 6,
+    }
+}

@@ -1,0 +1,15 @@
+//! Who may do what in the admin API (docs/access.md). Pure.
+//!
+//! A role has fixed [`Permission`]s. [`Rights`] add the [`Scope`] in which they hold, and decide about single changes.
+//! A [`RoleMapping`] gives a role to a group of the identity provider.
+
+mod delegation;
+mod mapping;
+mod permission;
+mod rights;
+mod scope;
+
+pub use mapping::{RoleMapping, mappings_of};
+pub use permission::Permission;
+pub use rights::{Denied, Rights};
+pub use scope::Scope;

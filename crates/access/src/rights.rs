@@ -1,0 +1,95 @@
+//! A role in its scope.
+
+use crate::permission::Permission;
+use crate::scope::Scope;
+use quorate_catalog::{Catalog, KeySpec, Role};
+use quorate_domain::Subject;
+use std::fmt;
+
+/// What a caller of the admin API may do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rights {
+    /// The role.
+    pub role: Role,
+    /// Where the role holds.
+    pub scope: Scope,
+    /// The settings of the caller's own key. No key that the caller hands out may be less restricted.
+    pub ceiling: KeySpec,
+}
+
+/// The reason why a caller may not do something.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Denied(pub String);
+
+impl Rights {
+    /// Returns the rights of a key.
+    #[must_use]
+    pub fn new(catalog: &Catalog, role: Role, spec: &KeySpec) -> Self {
+        Self { role, scope: Scope::of(catalog, role, &spec.owner), ceiling: spec.clone() }
+    }
+
+    /// Returns whether the caller has a permission.
+    #[must_use]
+    pub fn has(&self, permission: Permission) -> bool {
+        let is_added = permission == Permission::ReadBodies && self.ceiling.read_bodies;
+        is_added
+            || (permission.belongs_to(self.role)
+                && (permission != Permission::ReadCluster || self.scope.is_cluster()))
+    }
+
+    /// Checks a permission.
+    ///
+    /// # Errors
+    /// The caller lacks it.
+    pub fn require(&self, permission: Permission) -> Result<(), Denied> {
+        self.ensure(self.has(permission), format_args!("lacks the permission {}", permission.name()))
+    }
+
+    /// Checks that a subject is within the scope.
+    ///
+    /// # Errors
+    /// It is outside. The message does not name it, because the caller may know only a budget's id.
+    pub fn check_scope(&self, catalog: &Catalog, subject: &Subject) -> Result<(), Denied> {
+        self.ensure(self.scope.contains(catalog, subject), "may not access what is outside that scope")
+    }
+
+    /// Checks that the caller may change a subject and its limits.
+    ///
+    /// # Errors
+    /// The subject is outside the scope, or is the caller's own organisation, team or user, or a key of that user.
+    pub fn check_below(&self, catalog: &Catalog, subject: &Subject) -> Result<(), Denied> {
+        let Some(own) = self.scope.subject() else { return Ok(()) };
+        self.check_scope(catalog, subject)?;
+        let is_personal = self
+            .ceiling
+            .owner
+            .user
+            .as_ref()
+            .is_some_and(|user| Scope::of_user(user).contains(catalog, subject));
+        let is_own = own == *subject || is_personal;
+        self.ensure(
+            !is_own,
+            format_args!("may not change {subject} or its limits, which apply to the caller"),
+        )
+    }
+
+    pub(crate) fn ensure(&self, is_allowed: bool, otherwise: impl fmt::Display) -> Result<(), Denied> {
+        if is_allowed {
+            Ok(())
+        } else {
+            Err(Denied(format!("the role {} of {} {otherwise}", self.role, self.scope)))
+        }
+    }
+}
+
+/// The name by which a user with several roles selects one, such as `viewer` or `team_admin:search`.
+impl fmt::Display for Rights {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let tenants = self.scope.tenants();
+        match tenants.team.as_ref().or(tenants.organisation.as_ref()) {
+            Some(tenant) => write!(f, "{}:{tenant}", self.role),
+            None => self.role.fmt(f),
+        }
+    }
+}

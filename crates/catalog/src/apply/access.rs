@@ -1,0 +1,204 @@
+//! Applies changes of accounts, groups and logins.
+//!
+//! A change first writes the keys and users that it affects, which can be undone. The access tables are written only
+//! once the whole command is accepted, so its checks see them as they were before the command.
+
+use super::Attempt;
+use crate::{
+    AccessChange, AccessTables, Account, ApiKey, Catalog, Expected, Group, KeySpec, Login, Object, ObjectId,
+    Owner, Principal, Rejection, Role, UserSpec,
+};
+use quorate_domain::{KeyId, LogTime, Name, Revision};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A further login of the same principal ends the one that expires first.
+const LOGINS_PER_PRINCIPAL_MAX: usize = 32;
+
+impl Attempt<'_> {
+    pub(super) fn change_access(&mut self, change: AccessChange) -> Result<(), Rejection> {
+        let tables = &self.catalog.access;
+        match &change {
+            AccessChange::Enrol { user, home, .. } => self.enrol(user, home)?,
+            AccessChange::PutProfile { user, expected, .. } => {
+                expected
+                    .check(ObjectId::User(user.clone()), tables.accounts.get(user).map(|it| it.revision))?;
+            }
+            AccessChange::DeleteProfile(user) => {
+                self.keys_of(user).iter().try_for_each(|key| self.revoke_key(key.id, Expected::Any))?;
+            }
+            AccessChange::SetActive(user, is_active, by) => {
+                if *by != Role::Admin
+                    && tables.account(user).is_some_and(|it| it.deactivated_by == Some(Role::Admin))
+                {
+                    return Ok(());
+                }
+                let (from, to) = if *is_active { (Some(Role::Scim), None) } else { (None, Some(Role::Scim)) };
+                for key in self.keys_of(user).iter().filter(|key| key.spec.disabled_by == from) {
+                    self.write_disabled(key, to);
+                }
+            }
+            AccessChange::CreateTokenKey(user, key) => {
+                if let Some(id) = tables.account(user).and_then(|account| account.token_key(&key.spec)) {
+                    return Err(Rejection::AlreadyExists { object: ObjectId::Key(id) });
+                }
+                self.create_key((**key).clone())?;
+            }
+            AccessChange::EditGroup { id, expected, .. } => {
+                expected.check(ObjectId::Group(id.clone()), tables.groups.get(id).map(|it| it.revision))?;
+            }
+            AccessChange::LogIn(_, Login { principal: Principal::User(user, _), .. }) => {
+                self.check_active(Some(user))?;
+            }
+            AccessChange::LogOut(id) if !tables.logins.contains_key(id) => {
+                return Err(Rejection::Missing { object: ObjectId::Login(*id) });
+            }
+            AccessChange::SetDisabled { id, expected, by } => {
+                let key = self.living_key(*id, *expected)?;
+                self.check_active(key.spec.owner.user.as_ref().filter(|_| by.is_none()))?;
+                self.write_disabled(&key, *by);
+                return Ok(());
+            }
+            AccessChange::DeleteGroup(_)
+            | AccessChange::LogIn(..)
+            | AccessChange::LogOut(_)
+            | AccessChange::RequireEncryption(_) => {}
+        }
+        self.access.push(change);
+        Ok(())
+    }
+
+    pub(super) fn check_active(&self, user: Option<&Name>) -> Result<(), Rejection> {
+        let Some(user) = user.filter(|user| self.catalog.access.is_deactivated(user)) else { return Ok(()) };
+        Err(Rejection::Invalid {
+            object: ObjectId::User(user.clone()),
+            problem: "the account is deactivated".to_owned(),
+        })
+    }
+
+    /// Checks that every stored credential is encrypted with the required key, if there is one.
+    pub(super) fn check_encryption(&self) -> Result<(), Rejection> {
+        let new = self.access.iter().rev().find_map(|change| {
+            if let AccessChange::RequireEncryption(key) = change { Some(key) } else { None }
+        });
+        let Some(key) = new.or(self.catalog.access.encryption_key.as_ref()) else { return Ok(()) };
+        let mut providers = self.catalog.providers.values().map(|provider| &provider.spec);
+        providers.find(|spec| !spec.is_encrypted_with(key)).map_or(Ok(()), |spec| {
+            let problem = format!("its credentials must be encrypted with key {key}; try again");
+            Err(Rejection::Invalid { object: ObjectId::Provider(spec.name.clone()), problem })
+        })
+    }
+
+    fn enrol(&mut self, name: &Name, home: &Owner) -> Result<(), Rejection> {
+        let old = self.catalog.users.get(name).map(|user| &user.spec);
+        // A move could put existing keys under other budgets, which is for an admin to decide.
+        let has_keys = || self.catalog.keys.values().any(|key| key.spec.owner.user.as_ref() == Some(name));
+        if old.is_some_and(|user| *home == Owner::default() || user.place() != Owner::default() || has_keys())
+        {
+            return Ok(());
+        }
+        let (Owner { organisation, team, .. }, description) =
+            (home.clone(), old.and_then(|it| it.description.clone()));
+        self.put(Expected::Any, UserSpec { name: name.clone(), organisation, team, description })
+    }
+
+    fn keys_of(&self, user: &Name) -> Vec<Arc<ApiKey>> {
+        let is_theirs = |key: &&Arc<ApiKey>| key.spec.owner.user.as_ref() == Some(user) && !key.is_revoked();
+        self.catalog.keys.values().filter(is_theirs).cloned().collect()
+    }
+
+    fn write_disabled(&mut self, key: &ApiKey, disabled_by: Option<Role>) {
+        if key.spec.disabled_by != disabled_by {
+            self.write_key(ApiKey {
+                spec: KeySpec { disabled_by, ..key.spec.clone() },
+                ..self.next_version(key)
+            });
+        }
+    }
+}
+
+impl Catalog {
+    /// Writes an accepted change to the access tables.
+    pub(super) fn write_access(&mut self, change: AccessChange, at: LogTime) {
+        let (tables, version) = (&mut self.access, (self.revision, at));
+        match change {
+            AccessChange::Enrol { login_name, user, .. } => {
+                tables.account_mut(&user, version);
+                tables.login_names.insert(login_name, user);
+            }
+            AccessChange::PutProfile { user, profile, .. } => {
+                tables.account_mut(&user, version).profile = Some(profile);
+            }
+            AccessChange::DeleteProfile(user) => {
+                tables.deactivate(&user, version).profile = None;
+                for group in tables.groups.values_mut().filter(|group| group.spec.members.contains(&user)) {
+                    next_version(group, version).members.remove(&user);
+                }
+            }
+            AccessChange::SetActive(user, false, by) => {
+                tables.deactivate(&user, version).deactivated_by = Some(by);
+            }
+            AccessChange::SetActive(user, true, _) => {
+                let account = tables.account_mut(&user, version);
+                account.deactivated_by = None;
+                account.token_keys.retain(|(_, id)| self.keys.get(id).is_some_and(|key| !key.is_revoked()));
+            }
+            AccessChange::CreateTokenKey(user, key) => {
+                tables.account_mut(&user, version).token_keys.push((key.spec, key.id));
+            }
+            AccessChange::EditGroup { id, group, removed, .. } => {
+                tables.group_names.extend(group.names().map(|name| name.as_str().to_ascii_lowercase()));
+                let stored = entry(&mut tables.groups, &id, group.clone(), version);
+                let members = stored.members.difference(&removed).cloned().chain(group.members).collect();
+                *stored = Group { members, ..group };
+            }
+            AccessChange::DeleteGroup(id) => _ = tables.groups.remove(&id),
+            AccessChange::LogIn(id, login) => tables.log_in(id, login, at),
+            AccessChange::LogOut(id) => _ = tables.logins.remove(&id),
+            AccessChange::RequireEncryption(key) => tables.encryption_key = Some(key),
+            AccessChange::SetDisabled { .. } => {}
+        }
+    }
+}
+
+type Version = (Revision, LogTime);
+
+impl AccessTables {
+    fn account_mut(&mut self, user: &Name, version: Version) -> &mut Account {
+        entry(&mut self.accounts, user, Account::default(), version)
+    }
+
+    fn deactivate(&mut self, user: &Name, version: Version) -> &mut Account {
+        self.logins.retain(|_, login| !matches!(&login.principal, Principal::User(name, _) if name == user));
+        let account = self.account_mut(user, version);
+        account.deactivated_by.get_or_insert(Role::Scim);
+        account
+    }
+
+    fn log_in(&mut self, id: KeyId, login: Login, at: LogTime) {
+        self.logins.retain(|_, other| other.expires_at > at);
+        let own = self.logins.iter().filter(|(_, other)| other.principal == login.principal);
+        let own: Vec<_> = own.map(|(id, other)| (other.expires_at, *id)).collect();
+        if let Some((_, oldest)) = own.iter().min().filter(|_| own.len() >= LOGINS_PER_PRINCIPAL_MAX) {
+            self.logins.remove(oldest);
+        }
+        self.logins.insert(id, Arc::new(login));
+    }
+}
+
+/// Returns the next version of an object, which starts as `spec` if it is missing.
+fn entry<'a, S: Clone>(
+    table: &'a mut BTreeMap<Name, Arc<Object<S>>>,
+    name: &Name,
+    spec: S,
+    version: Version,
+) -> &'a mut S {
+    let new = || Arc::new(Object { spec, revision: version.0, created_at: version.1, updated_at: version.1 });
+    next_version(table.entry(name.clone()).or_insert_with(new), version)
+}
+
+fn next_version<S: Clone>(object: &mut Arc<Object<S>>, version: Version) -> &mut S {
+    let object = Arc::make_mut(object);
+    (object.revision, object.updated_at) = version;
+    &mut object.spec
+}

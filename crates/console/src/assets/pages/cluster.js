@@ -1,0 +1,169 @@
+// Who leads, how far the others lag, and how many may fail. Every change shows its plan first.
+
+import { call, get, items, path } from "../api.js";
+import { action, inform } from "../change.js";
+import { h } from "../dom.js";
+import { cli, count, duration, fullTime, percent, words } from "../format.js";
+import { queryString } from "../location.js";
+import { badge, card, copyable, facts, heading, live, stat, table } from "../widgets.js";
+
+/** @import { Json } from "../api.js" */
+/** @import { Child } from "../dom.js" */
+
+/** @type {import("../location.js").Page} */
+export async function cluster() {
+  const addNode = action(
+    "Add a node",
+    "manage_secrets",
+    () => ({
+      title: "Create a join token",
+      verb: "Create",
+      intro: h("p", "One node can join with it within 30 minutes."),
+      request: () => ["POST", "/tokens", {}],
+      command: () => cli(["token", "create"]),
+      done: ({ token }) =>
+        inform("Join token", [
+          h("p", "It is shown only once. Save it as join-token on the new machine, and start the node."),
+          copyable(token),
+          copyable("quorate serve --config node.toml --join-token-file join-token"),
+        ]),
+    }),
+    "primary",
+  );
+  return [
+    heading("Cluster", "Every node serves requests. The voters agree on keys, routes and budgets.", addNode),
+    await live(1000, state),
+  ];
+}
+
+/** @returns {Promise<Child>} */
+async function state() {
+  const [status, nodes, events] = await Promise.all([
+    get("/cluster"),
+    items("/nodes"),
+    items("/cluster/events", { limit: 10 }),
+  ]);
+  const voters = nodes.filter((node) => node.role !== "learner");
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const zones = [...new Set(nodes.map((node) => node.zone))];
+  const critical = zones.filter(
+    (zone) => voters.filter((node) => node.zone !== zone && node.is_reachable).length < quorum,
+  );
+  const zoneNote = critical.length
+    ? `No quorum without ${critical.map((zone) => zone ?? "the nodes with no zone").join(" or ")}`
+    : "Survives the loss of any zone";
+  return [
+    status.verdict !== "healthy" && h("p.notice.warn", status.sentence),
+    h(
+      "div.stats",
+      stat(
+        "Health",
+        h(status.verdict === "healthy" ? "span.good" : "span.warn", words(status.verdict)),
+        `As node ${status.node} sees it`,
+      ),
+      stat(
+        "Leader",
+        nodes.find((node) => node.id === status.leader)?.name ?? "None",
+        `Term ${status.term}, log entry ${count(status.applied)}`,
+      ),
+      stat("Failure tolerance", Math.max(status.tolerance, 0), `A quorum is ${quorum} of ${voters.length} voters`),
+      zones.some(Boolean)
+        ? stat("Zones", zones.filter(Boolean).length, zoneNote)
+        : stat("Zones", "Not set", "Set node.zone to spread the voters"),
+    ),
+    h(
+      "div.nodes",
+      nodes.map((node) => nodeCard(node, status)),
+    ),
+    card(
+      "Membership events",
+      table(
+        [
+          ["Time", (event) => fullTime(event.at)],
+          ["Event", (event) => event.what, "wrap"],
+          ["By", (event) => event.by],
+          ["Reason", (event) => event.reason, "wrap"],
+        ],
+        events,
+        "None yet.",
+      ),
+    ),
+  ];
+}
+
+/** @type {(node: Json, status: Json) => HTMLElement} */
+function nodeCard(node, status) {
+  const member = status.members.find((/** @type {Json} */ member) => member.node === node.id) ?? {};
+  const isOwn = node.id === status.node;
+  const disk = isOwn ? status.disk : member.disk;
+  // Without a leader, only this node's own contacts tell.
+  const isReachable = node.is_reachable ?? (isOwn || (member.silent_ms ?? Infinity) < status.revocation_bound_ms);
+  const isServing = node.standing.state === "serving";
+  const change = (/** @type {string} */ verb) =>
+    planned(words(verb), node, [path`/nodes/${node.name}/${verb}`, {}], ["node", verb, node.name]);
+  return h(
+    `section.card.${node.role}`,
+    { "aria-label": node.name },
+    h(
+      "div.spread",
+      h("h2", node.name),
+      h("div.row", badge(node.role), badge(isReachable ? node.standing.state : "unreachable")),
+    ),
+    facts({
+      Drain: node.standing.sentence,
+      Replacement: node.is_to_be_replaced && "Waits for a new node with this name",
+      Zone: node.zone,
+      Lag: node.lag === null ? "Unknown" : `${count(node.lag)} entries`,
+      "Last contact": isOwn ? "This node" : member.silent_ms == null ? "None" : `${duration(member.silent_ms)} ago`,
+      "Requests in flight": member.requests,
+      "Budgets with grants": node.budgets_held,
+      "Disk used": disk && percent(disk.used_permille, 1000),
+      "Peer address": node.peer_address,
+      Release: node.release,
+    }),
+    h(
+      "div.row",
+      change(isServing ? "drain" : "undrain"),
+      change("replace"),
+      !(isServing && isReachable)
+        ? change("remove")
+        : node.role === "voter" &&
+            planned(
+              "Make leader",
+              node,
+              ["/cluster/transfer-leader", { to: node.name }],
+              ["cluster", "transfer-leader", "--to", node.name],
+            ),
+    ),
+  );
+}
+
+/**
+ * Returns a button that fetches a plan, and applies exactly that plan.
+ * @type {(verb: string, node: Json, request: [string, Json], command: string[]) => Child}
+ */
+function planned(verb, node, [target, body], command) {
+  return action(verb, "operate", async () => {
+    const { plan } = await call("POST", `${target}?dry_run=true`, body);
+    const { before, during, after } = plan.tolerance;
+    const summary = facts({
+      Voters: `${plan.voters_before.join(", ")} → ${plan.voters_after.join(", ")}`,
+      Quorum: `${plan.quorum_before} → ${plan.quorum_after}`,
+      "Failure tolerance": `${before} now, ${during} during the change, ${after} after it`,
+      "Requests to finish": plan.in_flight?.requests,
+    });
+    const checks = plan.checks.map((/** @type {Json} */ check) => h("li", badge(check.verdict), " ", check.text));
+    return {
+      title: `${verb}: ${node.name}`,
+      verb: "Apply this plan",
+      intro: [summary, h("ul.field", checks)],
+      isRefused: plan.is_refused,
+      request: () => [
+        "POST",
+        target + queryString({ expected_revision: plan.revision, expected_voters: plan.voters_after.join() }),
+        body,
+      ],
+      command: () => cli(command),
+    };
+  });
+}

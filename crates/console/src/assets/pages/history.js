@@ -1,0 +1,67 @@
+// The alerts that have fired, and the audit log.
+
+import { action } from "../change.js";
+import { h } from "../dom.js";
+import { cli, fullTime } from "../format.js";
+import { badge, heading, listing } from "../widgets.js";
+
+/** @type {import("../location.js").Page} */
+export async function alerts() {
+  const test = action("Send a test alert", "operate", () => ({
+    title: "Send a test alert",
+    verb: "Send",
+    intro: h("p", "Every configured receiver gets it."),
+    request: () => ["POST", "/alerts/test"],
+    command: () => cli(["alerts", "test"]),
+  }));
+  return [
+    heading("Alerts", "Budgets that run low, unusual spend, and failing providers or nodes.", test),
+    await listing(
+      "/alerts",
+      [
+        ["Time", (row) => fullTime(row.at)],
+        ["Kind", (row) => badge(row.kind, "warn")],
+        ["Subject", (row) => row.subject],
+        ["Message", (row) => row.message, "wrap"],
+      ],
+      "No alert has fired.",
+    ),
+  ];
+}
+
+/** @type {import("../location.js").Page} */
+export async function audit() {
+  return [
+    heading("Audit log", ["Every change, in a hash chain that ", h("code", "quorate audit verify"), " checks."]),
+    await listing(
+      "/audit",
+      [
+        ["Time", (row) => fullTime(row.at)],
+        ["Actor", (row) => row.actor],
+        [
+          "Action",
+          (row) => badge(row.action, ["delete", "revoke", "deactivate"].includes(row.action) ? "bad" : "accent"),
+        ],
+        ["Object", (row) => row.object],
+        ["Details", details, "wrap"],
+      ],
+      "Nothing has been changed yet.",
+      25,
+    ),
+  ];
+}
+
+/** @type {(entry: import("../api.js").Json) => import("../dom.js").Child} */
+function details({ before, after, reason }) {
+  const names = Object.keys({ ...before, ...after });
+  const change = (/** @type {string} */ name) =>
+    `${name}: ${[before, after]
+      .filter(Boolean)
+      .map((side) => JSON.stringify(side[name]))
+      .join(" → ")}`;
+  const summary = names.length > 3 ? `${names.length} fields` : names.join(", ");
+  return [
+    reason && h("p", reason),
+    names.length > 0 && h("details", h("summary", summary), h("pre", names.map(change).join("\n"))),
+  ];
+}

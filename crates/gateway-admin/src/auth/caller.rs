@@ -1,0 +1,81 @@
+//! The authenticated caller of a request.
+
+use crate::error::AdminError;
+use crate::state::Admin;
+use http::request::Parts;
+use quorate_access::Rights;
+use quorate_catalog::{Actor, Login, Principal};
+use quorate_domain::{KeyId, Subject};
+use std::sync::Arc;
+
+/// The header that gives the reason for a change. The reason is logged with the change.
+const REASON_HEADER: &str = "x-quorate-reason";
+const REASON_LENGTH_MAX: usize = 512;
+
+/// A caller who has the route's permission. As an extractor, it accepts no query parameters.
+///
+/// A node whose lease has expired first checks with the cluster that the key was not revoked.
+pub(crate) struct Administrator {
+    /// The id of the key, or for a user that of the login.
+    pub(crate) key: KeyId,
+    pub(crate) principal: Principal,
+    /// The login and its id, unless the request carries a key.
+    pub(crate) login: Option<(KeyId, Arc<Login>)>,
+    pub(crate) rights: Rights,
+    /// The names of all roles that the caller can select.
+    pub(crate) roles: Vec<String>,
+    pub(crate) reason: Option<String>,
+}
+
+impl Administrator {
+    pub(crate) const fn actor(&self) -> Actor {
+        Actor::Key(self.key)
+    }
+
+    /// Returns the caller's name in membership events, such as `key 17`.
+    pub(crate) fn name(&self) -> String {
+        self.principal.to_string().replacen(':', " ", 1)
+    }
+
+    /// Fails unless the subject is within the caller's scope.
+    pub(crate) fn check_scope(&self, admin: &Admin, subject: &Subject) -> Result<(), AdminError> {
+        Ok(self.rights.check_scope(&admin.replica()?.catalog().read(), subject)?)
+    }
+
+    /// Fails unless the caller may change the subject's limits.
+    pub(crate) fn check_below(&self, admin: &Admin, subject: &Subject) -> Result<(), AdminError> {
+        Ok(self.rights.check_below(&admin.replica()?.catalog().read(), subject)?)
+    }
+
+    /// Returns the reason for a change that requires one. Fails if it is missing or blank.
+    pub(crate) fn required_reason(&self) -> Result<&str, AdminError> {
+        let missing = || {
+            AdminError::Request(format!(
+                "{REASON_HEADER} is missing: this change needs a reason (-m on the command line)"
+            ))
+        };
+        self.reason.as_deref().filter(|reason| !reason.trim().is_empty()).ok_or_else(missing)
+    }
+
+    /// Returns the audit log's note of changes by this caller.
+    pub(crate) fn note(
+        &self,
+        changes: impl IntoIterator<Item = quorate_audit::Change>,
+    ) -> quorate_audit::Note {
+        let (actor, reason) = (self.principal.to_string(), self.reason.clone().unwrap_or_default());
+        quorate_audit::Note { actor, reason, changes: changes.into_iter().collect() }
+    }
+
+    /// Logs an accepted change with the caller's key id and reason.
+    pub(crate) fn log_change(&self, change: &str) {
+        tracing::info!(admin_key = self.key.get(), reason = self.reason, change, "change accepted");
+    }
+}
+
+pub(super) fn parse_reason(parts: &Parts) -> Result<Option<String>, AdminError> {
+    let Some(value) = parts.headers.get(REASON_HEADER) else { return Ok(None) };
+    let text = std::str::from_utf8(value.as_bytes()).ok().filter(|text| text.len() <= REASON_LENGTH_MAX);
+    let invalid =
+        || AdminError::Request(format!("{REASON_HEADER} must be at most {REASON_LENGTH_MAX} bytes of UTF-8"));
+    text.map(|text| Some(text.to_owned())).ok_or_else(invalid)
+}

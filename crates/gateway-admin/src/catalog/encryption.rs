@@ -1,0 +1,95 @@
+//! `GET /secrets` and `POST /secrets/encrypt`: turns encryption at rest on, and rotates its key.
+
+use crate::auth::caller::Administrator;
+use crate::auth::extractors::LocalAdmin;
+use crate::error::{AccessError, AdminError};
+use crate::node_traits::encryption::NodeKeys;
+use crate::request::body::JsonBody;
+use crate::state::Admin;
+use axum::Json;
+use axum::extract::State;
+use futures_util::future::join_all;
+use quorate_catalog::stored::LEVEL_JSON;
+use quorate_catalog::{AccessChange, Catalog, Change, Expected};
+use quorate_domain::NodeId;
+use quorate_gateway_replica::Replica;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct EncryptRequest {
+    /// Proceeds although some nodes do not say which keys they have.
+    ignore_unreachable: bool,
+}
+
+pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
+    status(&admin).await
+}
+
+/// Encrypts all stored credentials with this node's first key, in one command.
+pub(crate) async fn encrypt(
+    State(admin): State<Arc<Admin>>,
+    caller: Administrator,
+    body: JsonBody,
+) -> Result<Json<Value>, AdminError> {
+    let (EncryptRequest { ignore_unreachable }, replica) = (body.read()?, admin.replica()?);
+    let refuse = |problem: String| Err(AccessError::EncryptionKey(problem).into());
+    let Some(key) = admin.security.keyring.ids().into_iter().next() else {
+        return refuse("this node's configuration has no secrets.keys".to_owned());
+    };
+    admin.catch_up().await?;
+    admin.require_level(LEVEL_JSON)?;
+    for (node, answer) in ask_all(&admin, &**replica).await {
+        match answer {
+            Ok(NodeKeys { keys, .. }) if !keys.contains(&key) => {
+                return refuse(format!("node {node} lacks key {key}, and would stop"));
+            }
+            Err(cause) if !ignore_unreachable => {
+                return refuse(format!("node {node} may lack key {key}: {cause}"));
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
+    let providers: Vec<_> = replica.catalog().read().providers().values().cloned().collect();
+    let mut changes = vec![AccessChange::RequireEncryption(key.clone()).into()];
+    for provider in providers {
+        let mut spec = provider.spec.clone();
+        admin.security.keyring.encrypt(&mut spec, &key)?;
+        if spec != provider.spec {
+            changes.push(Change::PutProvider { expected: Expected::Revision(provider.revision), spec });
+        }
+    }
+    admin.commit_catalog(&caller, changes).await?;
+    status(&admin).await
+}
+
+/// Returns the id of the key in use, and the number of credentials that the catalogue holds.
+pub(crate) fn summary(catalog: &Catalog) -> Value {
+    let credentials = catalog.providers().values().flat_map(|provider| provider.spec.credentials());
+    json!({ "key": catalog.access().encryption_key, "stored_credentials": credentials.filter(|it| it.is_in_catalog()).count() })
+}
+
+async fn status(admin: &Admin) -> Result<Json<Value>, AdminError> {
+    let replica = admin.replica()?;
+    let nodes = ask_all(admin, &**replica).await.into_iter().map(|(node, answer)| {
+        let (keys, scrubbed) = answer.as_ref().ok().map(|it| (&it.keys, &it.scrubbed_for)).unzip();
+        json!({ "node": node, "keys": keys, "scrubbed_for": scrubbed, "error": answer.as_ref().err() })
+    });
+    let mut status = summary(&replica.catalog().read());
+    status["nodes"] = nodes.collect();
+    Ok(Json(status))
+}
+
+async fn ask_all(admin: &Admin, replica: &dyn Replica) -> Vec<(NodeId, Result<NodeKeys, String>)> {
+    let nodes: Vec<_> = replica.membership().read().iter().map(|(node, _)| node).collect();
+    let ask = |node| async move {
+        let Some(peers) = admin.peer_keys.get() else {
+            return (node, Err("this node is starting".to_owned()));
+        };
+        (node, peers.keys_of(node).await)
+    };
+    join_all(nodes.into_iter().map(ask)).await
+}

@@ -1,0 +1,85 @@
+//! Renders keys, without their secrets or digests.
+
+use crate::json_response;
+use quorate_access::Rights;
+use quorate_catalog::{AllowedModels, ApiKey, KeySpec, KeyState, Owner, Role};
+use quorate_domain::{LogTime, Name};
+use serde_json::{Map, Value, json};
+
+/// The restrictions that a new key takes from its creator's, unless the request gives them.
+const INHERITED: [&str; 10] = [
+    "owner",
+    "allowed_models",
+    "on_revocation",
+    "tags",
+    "end_user",
+    "region",
+    "zero_retention",
+    "bounds",
+    "record_bodies",
+    "guardrails",
+];
+
+pub(super) fn to_json(key: &ApiKey, now: LogTime) -> Value {
+    let ((state, until, revoked_at), mut object) = (state(key, now), settings(&key.spec));
+    (object["id"], object["role"], object["state"]) = (json!(key.id), json!(key.role), json!(state));
+    object["old_secret_valid_until"] = json!(until.map(json_response::time));
+    object["revoked_at"] = json!(revoked_at.map(json_response::time));
+    json_response::with_metadata(object, key.revision, key.created_at, key.updated_at)
+}
+
+/// Returns what a search for keys looks at.
+pub(super) fn search_text(key: &ApiKey, now: LogTime) -> String {
+    let Owner { organisation, team, user } = &key.spec.owner;
+    let mut text = format!(
+        "{} {} {} {}",
+        key.id,
+        key.role,
+        state(key, now).0,
+        key.spec.label.as_ref().map_or("", |it| it.as_str())
+    );
+    let mut add = |kind: &str, name: Option<&Name>| {
+        text.extend(name.into_iter().flat_map(|name| [kind, name.as_str()]));
+    };
+    [(" org:", organisation), (" team:", team), (" user:", user)]
+        .into_iter()
+        .for_each(|(kind, name)| add(kind, name.as_ref()));
+    key.spec.tags.iter().for_each(|tag| add(" tag:", Some(tag)));
+    text
+}
+
+/// Returns the defaults of the keys that a caller creates.
+pub(super) fn inherited_fields(rights: &Rights) -> Map<String, Value> {
+    let mut own = settings(&rights.ceiling);
+    own["owner"]["user"] = json!(rights.scope.tenants().user);
+    INHERITED
+        .into_iter()
+        .filter(|_| rights.role != Role::Admin)
+        .map(|name| (name.to_owned(), own[name].take()))
+        .collect()
+}
+
+/// Returns the state's name, the end of the old secret, and the time of the revocation.
+fn state(key: &ApiKey, now: LogTime) -> (&'static str, Option<LogTime>, Option<LogTime>) {
+    match key.state {
+        KeyState::Revoked { at } => ("revoked", None, Some(at)),
+        KeyState::Active | KeyState::Rotating { .. } if key.has_expired_at(now) => ("expired", None, None),
+        KeyState::Active | KeyState::Rotating { .. } if key.spec.disabled_by.is_some() => {
+            ("disabled", None, None)
+        }
+        KeyState::Rotating { until, .. } if now < until => ("rotating", Some(until), None),
+        KeyState::Active | KeyState::Rotating { .. } => ("active", None, None),
+    }
+}
+
+fn settings(spec: &KeySpec) -> Value {
+    let mut object = json_response::to_json(spec);
+    if let AllowedModels::Only(routes) = &spec.allowed_models {
+        object["allowed_models"] = json!(routes);
+    }
+    object["expires_at"] = json!(spec.expires_at.map(json_response::time));
+    // The stored form leaves these out at their defaults.
+    (object["bounds"], object["record_bodies"], object["guardrails"]) =
+        (json!(spec.bounds), json!(spec.record_bodies), json!(spec.guardrails));
+    object
+}

@@ -1,0 +1,5 @@
+//! Logins to the console and the command line, and the accounts of single sign-on.
+
+pub(crate) mod accounts;
+pub(crate) mod sessions;
+pub(crate) mod single_sign_on;

@@ -1,0 +1,218 @@
+//! The schemas of responses.
+
+use crate::budgets::enum_names::AutoResolveRule;
+use crate::budgets::parse_definition::AmountInput as Amount;
+use crate::catalog::key_request_bodies::KeyInput;
+use crate::catalog::resolve_provider_definition::ProviderInput;
+use quorate_catalog::{
+    Dialect, GuardrailSpec, ModelSpec, OrganisationSpec, Owner, PromptMessage, Role, RouteSpec, TeamSpec,
+    UserSpec, Weights,
+};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde_json::{Map, Value, json};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::marker::PhantomData;
+
+/// Declares objects as `Name: Base + Base { fields; fields that may be absent }`.
+macro_rules! objects {
+    ($($name:ident $(: $base:ident $(+ $more:ident)*)? {
+        $($($field:ident)+: $type:ty),* $(; $($($optional:ident)+: $optional_type:ty),*)?
+    })*) => {$(
+        pub(crate) enum $name {}
+
+        impl JsonSchema for $name {
+            fn schema_name() -> Cow<'static, str> {
+                stringify!($name).into()
+            }
+
+            fn json_schema(schemas: &mut SchemaGenerator) -> Schema {
+                object(
+                    &[$($base::json_schema(schemas) $(, $more::json_schema(schemas))*)?],
+                    &[$((stringify!($($field)+), schemas.subschema_for::<$type>())),*],
+                    &[$($((stringify!($($optional)+), schemas.subschema_for::<$optional_type>())),*)?],
+                )
+            }
+        }
+    )*};
+}
+
+type Text = Option<String>;
+type Number = Option<u64>;
+type Texts = BTreeMap<String, String>;
+
+objects! {
+    ErrorResponse { error: ErrorDetails }
+    ErrorDetails { code message next: String }
+    Versioned { revision: u64, created_at updated_at: String }
+
+    Provider: ProviderInput + Versioned {}
+    Model: ModelSpec + Versioned { ; catalogue completed: Map<String, Value> }
+    Route: RouteSpec + Versioned {}
+    Guardrail: GuardrailSpec + Versioned {}
+    Organisation: OrganisationSpec + Versioned {}
+    Team: TeamSpec + Versioned {}
+    User: UserSpec + Versioned {}
+    Vendor { name base_url page: String, dialect: Dialect, remark: Text }
+    Applied { revision: u64 }
+    PriceUpdate { differences: Vec<PriceDifference>, incomplete: Vec<String>, models: u64, revision: Number }
+    PriceDifference { model upstream_model field: String, old new: Value }
+    Prompt: Versioned { name: String, description: Text, latest: Number, versions: Vec<u32>, labels: BTreeMap<String, Weights> }
+    PromptVersion { name: String, version: u32, model: Text, variables: Vec<String>, defaults: Texts, messages: Vec<PromptMessage> }
+    PromptDiff { name diff: String, from to: u32 }
+    Purged { purged: String, revision: u64, silent_nodes: Vec<u64> }
+    PlaygroundResult { status: u16, headers: Texts, body: Value }
+
+    Key: KeyInput + Versioned {
+        id: u64, role: Role, state: String, old_secret_valid_until revoked_at: Text;
+        secret warning: String, withdrawn: Withdrawn, disabled_by: Role
+    }
+    Withdrawn { by: String, waited_ms: u64, silent_nodes: Vec<u64> }
+    Account: Versioned { user: String, active scim: bool, token_keys: Vec<u64>; withdrawn: Withdrawn }
+    Caller {
+        actor scope: String, label expires_at csrf_token: Text, role: Role, owner: Owner, permissions roles: Vec<String>,
+        node: u64, has_quorum: bool
+    }
+    LoginMethods { sso_url: Text, initialised: bool }
+    LoginToken { token expires_at: String }
+    DeviceLogin { device_code user_code verification_uri: String, verification_uri_complete: Text, expires_in interval: u64 }
+    DeviceState { state: String; token expires_at: String }
+    EncryptionSummary { key: Text, stored_credentials: u64 }
+    Encryption: EncryptionSummary { nodes: Vec<NodeEncryption> }
+    NodeEncryption { node: u64, keys: Option<Vec<String>>, scrubbed_for error: Text }
+
+    Balance { subject unit: String, window bucket time_zone window_start: Text, limit used overspend: Amount }
+    Usage: Balance { budget: u64 }
+    Budget: Balance {
+        id revision: u64, week_starts window_end window_end_local: Text, granted free: Amount, reserve: String,
+        auto_resolve: AutoResolveRule, made_from end_users end_users_max: Number;
+        increase: Option<Increase>
+    }
+    Increase { amount: Amount, until: String }
+    Explanation: Budget {
+        mode: String, waiting: u64, in_doubt crash_charged overrun excess debt spent_at_most: Amount, holdings: Vec<Holding>;
+        explanation: String, earlier_windows: Vec<Explanation>, resolutions: Vec<Resolution>
+    }
+    Holding {
+        node session: u64, state since: String, granted used returned outstanding spent_at_most: Amount,
+        reserved: Option<Amount>, doubt_ends: Text
+    }
+    Resolution { at actor reason: String, session node: u64, spent released: Amount }
+    ReconciledWindow {
+        id: u64, subject unit: String, window_start window_end: Text,
+        recorded assumed crash_charged in_doubt overspend unrecorded unreported ledger: Amount
+    }
+    Reconciliation: ReconciledWindow + Completeness { earlier_windows: Vec<ReconciledWindow> }
+    SoftBudget { id: u64, subject unit window window_start window_end: String, limit used: Amount }
+    SoftBudgetList { items: Vec<SoftBudget>, partial: bool; next_cursor: Text }
+
+    Completeness { partial: bool, missing_nodes: Vec<MissingNode> }
+    MissingNode { node: u64, reason: String }
+    Consumption {
+        ; input_tokens cached_input_tokens cache_write_tokens audio_input_tokens image_input_tokens output_tokens
+        reasoning_tokens audio_output_tokens image_output_tokens total_tokens assumed_tokens: u64,
+        cost_usd assumed_cost_usd: String
+    }
+    Record: Consumption {
+        id kind request_id ended_at: String, node: u64, key: Number;
+        started_at operation api error user team organisation end_user session route provider model trace_id cache
+        cache_check saved_usd prompt name comment: Text, duration_ms first_token_ms score: Option<f64>, stream: bool,
+        status prompt_version: Number, tags: Vec<String>, properties: Texts, guardrails: Vec<GuardrailResult>,
+        budgets: Vec<u64>, attempts: Vec<Attempt>
+    }
+    GuardrailResult { name stage result: String; found: Vec<String> }
+    Attempt: Consumption { route provider model upstream_model error: Text, status price_revision: Number, start_ms duration_ms: f64 }
+    RecordList: Completeness { items: Vec<Record>, next_cursor: Text }
+    RecordDetails: Record + Completeness { related feedback: Vec<Record>; bodies: Option<RecordBodies> }
+    RecordBodies { request response: Text, truncated: bool }
+    Feedback { request_id: String, score: f64; name comment: Text }
+    Spend: Consumption { requests errors cache_hits: u64, saved_usd: String; start: Text }
+    SpendReport: Completeness { from to source: String, group_by: Vec<String>, total: Spend, items: Vec<Spend>, next_cursor: Text }
+    AuditEntry { number at_ms: u64, at actor action object previous_hash hash: String, reason: Text, before after: Value }
+    Alert { id at kind subject message: String, number: u64, details: Map<String, Value> }
+
+    NodeView {
+        cluster: String, node: u64, leader applied snapshot: Number, differs_from: Vec<u64>, unfit: Text, disk: Option<Disk>,
+        clock_skew_ms: Option<i64>, removed_sessions: Vec<RemovedSession>
+    }
+    Cluster: NodeView {
+        term lease_left_ms revocation_bound_ms: u64, last_log committed requests_under_way: Number, history: Option<History>,
+        takes_part: bool, verdict sentence: String, tolerance: i64, members: Vec<Member>
+    }
+    Machines: NodeView {
+        time_ms sessions_in_doubt: u64, authority_until_ms: Number, encryption: EncryptionSummary, members: Vec<Machine>
+    }
+    Member {
+        node: u64, peer_address: String, is_voter: bool, lag equal_at silent_ms requests: Number,
+        clock_ahead_ms: Option<i64>, unfit: Text, disk: Option<Disk>
+    }
+    Machine: Member { ; name standing release admin_address: String, zone: Text, certificate: Option<Validity> }
+    Validity { since until: u64 }
+    Disk { fill: String, used_permille: u64 }
+    History { applied: u64, sha256: String }
+    RemovedSession { session node budgets first_budget: u64, next: String }
+    Node {
+        id starts budgets_held: u64, name peer_address admin_address release since role: String, zone certificate_until: Text,
+        has_seat may_vote is_to_be_replaced: bool, is_reachable: Option<bool>, replaces lag silent_ms caught_up_ms: Number,
+        standing: Standing
+    }
+    Standing { state: String; since deadline by reason progress sentence: Text, requests cut_off: Number }
+    Event { number: u64, at by kind what: String, reason: Text }
+    PlanResult { result: String, plan: Plan; autopilot: Autopilot }
+    Plan {
+        revision quorum_before quorum_after: u64, voters_before voters_after: Vec<u64>, tolerance: Tolerance,
+        hand_over: Option<HandOver>, checks: Vec<PlanCheck>, sentence: String, changes_anything is_refused: bool;
+        in_flight: InFlight
+    }
+    Tolerance { before during after: i64 }
+    HandOver { from to: u64 }
+    PlanCheck { verdict text: String }
+    InFlight { requests: Number, budgets: u64 }
+    Autopilot { paused: bool, target stable_ms dead_voter_ms dead_learner_ms: u64 }
+    Founded { cluster node: u64, admin_token: String }
+    Joined { node: u64 }
+    JoinToken { id: String; uses_left: u64, created_at expires_at created_by token: String }
+    Authority { roots: Vec<Root>, rotation: Text, nodes: Vec<NodeCertificate> }
+    Root { id since until: String, signs: bool }
+    NodeCertificate { node: u64, name: String, certificate: Option<Certificate>, is_awaited: bool }
+    Certificate { root since until: String }
+    Upgrade { level: u32, state: String, nodes: Vec<NodeLevels> }
+    NodeLevels { node: u64, name release: String, levels: Levels, knows_next: bool }
+    Levels { min max: u32 }
+}
+
+/// Each entry of `required` and `optional` has the names of some fields, and their schema.
+fn object(bases: &[Schema], required: &[(&str, Schema)], optional: &[(&str, Schema)]) -> Schema {
+    let inherited = |keyword| bases.iter().map(move |base| &base.as_value()[keyword]);
+    let mut properties: Map<_, _> =
+        inherited("properties").filter_map(Value::as_object).flat_map(Map::clone).collect();
+    for (names, schema) in required.iter().chain(optional) {
+        properties.extend(names.split_whitespace().map(|name| (name.to_owned(), json!(schema))));
+    }
+    let own = required.iter().flat_map(|(names, _)| names.split_whitespace()).map(Value::from);
+    let required: Value =
+        inherited("required").filter_map(Value::as_array).flatten().cloned().chain(own).collect();
+    json_schema!({ "type": "object", "properties": properties, "required": required })
+}
+
+/// A page of a list.
+pub(crate) struct List<T>(PhantomData<T>);
+
+impl<T: JsonSchema> JsonSchema for List<T> {
+    fn schema_name() -> Cow<'static, str> {
+        T::schema_name() + "List"
+    }
+
+    fn json_schema(schemas: &mut SchemaGenerator) -> Schema {
+        object(
+            &[],
+            &[("items", schemas.subschema_for::<Vec<T>>())],
+            &[("next_cursor", schemas.subschema_for::<Text>())],
+        )
+    }
+}
+
+/// A body that is not JSON.
+#[derive(JsonSchema)]
+#[schemars(inline, with = "String", extend("contentMediaType" = "application/octet-stream"))]
+pub(crate) enum File {}

@@ -1,0 +1,19 @@
+//! Single sign-on with an OpenID Connect provider (docs/sso.md). Start with [`Issuer`].
+//!
+//! `jsonwebtoken` validates every token. Nothing here contacts the provider for a request that has an API key.
+
+mod claims;
+mod client_tokens;
+mod error;
+mod flows;
+mod issuer;
+mod settings;
+mod signatures;
+mod verify;
+
+pub use claims::{Identity, login_name, login_names};
+pub use client_tokens::{ClientTokens, TokenKey, is_jwt};
+pub use error::SsoError;
+pub use flows::{CodeFlow, DevicePoll, derived_token};
+pub use issuer::Issuer;
+pub use settings::Settings;

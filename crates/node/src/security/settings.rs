@@ -1,0 +1,168 @@
+//! The `[tls]`, `[secrets]` and `[sso]` tables of the configuration file.
+
+use crate::problems::Problems;
+use crate::reference;
+use quorate_access::RoleMapping;
+use quorate_catalog::{BaseUrl, EncryptionKey, Keyring, Role};
+use quorate_domain::{Name, Secret, Span};
+use quorate_gateway::server::{Tls, TlsFiles};
+use serde::Deserialize;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+const LOGIN_MS_MAX: u64 = 30 * 86_400_000;
+
+/// The certificates of the ports. A port without them speaks plain HTTP.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TlsTable {
+    client: Option<TlsFiles>,
+    admin: Option<TlsFiles>,
+}
+
+/// Encryption at rest.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct SecretsTable {
+    /// References to the keys, the newest first.
+    keys: Vec<Secret<String>>,
+}
+
+/// Single sign-on. [`quorate_identity::Settings`] describes the fields.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SsoTable {
+    issuer: BaseUrl,
+    ca_file: Option<PathBuf>,
+    client_id: Option<String>,
+    client_secret: Option<Secret<String>>,
+    device_client_id: Option<String>,
+    device_client_secret: Option<Secret<String>>,
+    admin_url: Option<BaseUrl>,
+    scopes: Option<Vec<String>>,
+    login_ms: Option<u64>,
+    audience: Option<String>,
+    user_claims: Option<Vec<String>>,
+    groups_claim: Option<String>,
+    #[serde(default)]
+    roles: Vec<RoleMapping>,
+}
+
+/// What protects a node's ports and stored credentials.
+#[derive(Clone, Debug, Default)]
+pub struct SecuritySettings {
+    /// TLS of the client port.
+    pub client_tls: Option<Arc<Tls>>,
+    /// TLS of the admin port.
+    pub admin_tls: Option<Arc<Tls>>,
+    /// The keys of stored credentials.
+    pub keyring: Keyring,
+    /// Single sign-on.
+    pub sso: Option<quorate_identity::Settings>,
+    /// The file with the secret that `cluster init` and `cluster join` need.
+    pub bootstrap_secret_file: Option<PathBuf>,
+}
+
+impl SecuritySettings {
+    pub(crate) fn check(config: &crate::Config, problems: &mut Problems) -> Self {
+        let mut tls = |place, files: &Option<TlsFiles>| problems.take(place, Tls::load(files.clone()?));
+        let (client_tls, admin_tls) =
+            (tls("tls.client", &config.tls.client), tls("tls.admin", &config.tls.admin));
+        let keys = config.secrets.keys.iter().enumerate().filter_map(|(number, written)| {
+            let place = format!("secrets.keys[{number}]");
+            let text = problems.take(&place, reference::resolve(written.expose()))?;
+            problems.take(&place, EncryptionKey::parse(text.expose()))
+        });
+        Self {
+            client_tls,
+            admin_tls,
+            keyring: Keyring(keys.collect()),
+            sso: config.sso.clone().map(|table| table.check(problems)),
+            bootstrap_secret_file: config.cluster.as_ref().and_then(|it| it.bootstrap_secret_file.clone()),
+        }
+    }
+}
+
+impl SsoTable {
+    fn check(self, problems: &mut Problems) -> quorate_identity::Settings {
+        self.check_rules(problems);
+        let url = |url: &BaseUrl, pasted_end| {
+            url.as_str().trim_end_matches('/').trim_end_matches(pasted_end).to_owned()
+        };
+        let [client_secret, device_client_secret] = [
+            ("sso.client_secret", self.client_secret),
+            ("sso.device_client_secret", self.device_client_secret),
+        ]
+        .map(|(place, written)| problems.take(place, reference::resolve(written?.expose())));
+        quorate_identity::Settings {
+            issuer: url(&self.issuer, "/.well-known/openid-configuration"),
+            authorities: self.ca_file.and_then(|path| problems.take("sso.ca_file", std::fs::read(path))),
+            client_id: self.client_id,
+            client_secret,
+            device_client_secret,
+            device_client_id: self.device_client_id,
+            admin_url: self.admin_url.map(|it| url(&it, "/console")),
+            scopes: self.scopes.map_or("openid email profile".to_owned(), |scopes| scopes.join(" ")),
+            login_duration: Span::from_millis(self.login_ms.unwrap_or(8 * 3_600_000)),
+            audience: self.audience,
+            user_claims: self.user_claims.unwrap_or_else(|| vec!["email".to_owned()]),
+            groups_claim: self.groups_claim.unwrap_or_else(|| "groups".to_owned()),
+            roles: self.roles,
+        }
+    }
+
+    fn check_rules(&self, problems: &mut Problems) {
+        let is_at = |start: &&str| {
+            self.issuer
+                .as_str()
+                .strip_prefix(start)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/']))
+        };
+        let is_protected =
+            ["https", "http://localhost", "http://127.0.0.1", "http://[::1]"].iter().any(is_at);
+        let has_openid = self
+            .scopes
+            .as_ref()
+            .is_none_or(|scopes| scopes.iter().flat_map(|it| it.split(' ')).any(|it| it == "openid"));
+        let rules = [
+            ("sso.issuer", is_protected, "must use https, unless it is on this machine"),
+            (
+                "sso",
+                self.client_id.is_some() || self.audience.is_some(),
+                "needs client_id for logins, or audience for JWTs",
+            ),
+            (
+                "sso.admin_url",
+                self.client_id.is_none() || self.admin_url.is_some(),
+                "is needed for the redirect URI",
+            ),
+            ("sso.scopes", has_openid, "must include openid"),
+            (
+                "sso.login_ms",
+                self.login_ms.is_none_or(|it| (1_000..=LOGIN_MS_MAX).contains(&it)),
+                "must be from 1 second to 30 days",
+            ),
+            (
+                "sso.user_claims",
+                self.user_claims.as_ref().is_none_or(|it| !it.is_empty()),
+                "must name a claim",
+            ),
+            ("sso.roles", !self.roles.is_empty(), "is empty, so nobody would have access"),
+        ];
+        rules
+            .into_iter()
+            .filter(|(_, holds, _)| !holds)
+            .for_each(|(place, _, problem)| problems.add(place, problem));
+        for (number, mapping) in self.roles.iter().enumerate() {
+            let has_tenant = mapping.team.is_some() || mapping.organisation.is_some();
+            let checked = if mapping.role == Role::Admin && has_tenant {
+                Err("the role admin covers the cluster: use team_admin or org_admin".to_owned())
+            } else if mapping.role == Role::Scim {
+                Err("the role scim is only for keys".to_owned())
+            } else {
+                mapping.role.check(&mapping.key_spec(&Name::parse("anyone").expect("it is a name")))
+            };
+            problems.take(&format!("sso.roles[{number}]"), checked);
+        }
+    }
+}

@@ -1,0 +1,124 @@
+"""The console in Chromium, used by keyboard alone."""
+
+import contextlib
+import shutil
+
+from access_site import ROOT
+from playwright.sync_api import expect, sync_playwright
+
+from support.wait import eventually
+
+LOOKS = {"light": ("light", 1440, 960), "dark": ("dark", 1440, 960), "phone": ("light", 390, 844)}
+TIMEOUT_MS = 45_000
+PAGES = "overview cluster requests spend alerts audit budgets keys teams routing content playground start".split()
+TABS = {
+    "teams": ["users", "organisations", "accounts"],
+    "routing": ["models", "providers"],
+    "content": ["guardrails", "prompts"],
+    "budgets": ["soft_budgets"],
+}
+expect.set_options(timeout=TIMEOUT_MS)
+
+
+@contextlib.contextmanager
+def chromium(home):
+    environment = {"HOME": str(home), "PATH": "/usr/bin:/bin"}
+    with sync_playwright() as playwright:
+        # Playwright itself turns off background networking, updates and metrics.
+        yield playwright.chromium.launch(
+            executable_path=shutil.which("chromium"), env=environment, args=["--disable-gpu"]
+        )
+
+
+def every_page(admin):
+    """Returns the place of each page, each tab, and one object of each kind that has a page."""
+    request = max(eventually(lambda: admin.items("/requests")), key=lambda record: len(record["attempts"]))
+    return {
+        **{name: name for name in PAGES},
+        **{tab: f"{name}?tab={tab}" for name, tabs in TABS.items() for tab in tabs},
+        "request": f"requests/{request['request_id']}",
+        "key": f"keys/{request['key']}",
+        "budget": f"budgets/{admin.items('/budgets?limit=10')[-1]['id']}",
+        "prompt": f"content/{admin.items('/prompts')[0]['name']}",
+    }
+
+
+class Console:
+    """One tab. Script errors, violations of the security policy and requests to elsewhere fail `close`."""
+
+    def __init__(self, browser, url, look="light"):
+        scheme, width, height = LOOKS[look]
+        self.url, self.faults = f"{url}/console/", []
+        self.page = browser.new_page(color_scheme=scheme, viewport={"width": width, "height": height})
+        self.page.set_default_timeout(TIMEOUT_MS)
+        self.page.on("pageerror", lambda error: self.faults.append(error.stack))
+        self.page.on(
+            "console", lambda it: ("Policy" in it.text or "Trusted" in it.text) and self.faults.append(it.text)
+        )
+
+        def note_outside(request):
+            if (
+                self.page.url.startswith(url)
+                and not request.url.startswith(url)
+                and not request.is_navigation_request()
+            ):
+                self.faults.append(request.url)
+
+        self.page.on("request", note_outside)
+        self.page.goto(f"{url}/console")
+        self.shows("Log in to Quorate")
+
+    def close(self):
+        self.page.close()
+        assert self.faults == []
+
+    def log_in(self, key):
+        self.type("Key", key)
+        self.page.keyboard.press("Enter")
+        self.page.wait_for_selector(".shell")
+
+    def open(self, place):
+        self.page.evaluate(
+            """place => {
+            document.querySelector("main").remove();
+            import("./location.js").then(({ go }) => go(place));
+        }""",
+            f"#/{place}",
+        )
+        self.page.wait_for_selector("main h1")
+
+    @property
+    def front(self):
+        """The open dialog, or else the page."""
+        return self.page.locator("body:not(:has(dialog)), dialog").last
+
+    def reach(self, target):
+        expect(target).to_be_enabled()
+        for _ in range(150):
+            if target.evaluate("element => element === document.activeElement"):
+                return
+            self.page.keyboard.press("Tab")
+        raise AssertionError(f"Tab does not reach {target}")
+
+    def press(self, name, role="button", within=None):
+        self.reach((within or self.front).get_by_role(role, name=name, exact=True).first)
+        self.page.keyboard.press("Enter")
+
+    def follow(self, name, title=None):
+        self.press(name, "link")
+        expect(self.page.locator("h1")).to_contain_text(title or name)
+
+    def type(self, label, text):
+        self.reach(self.front.get_by_label(label, exact=True))
+        self.page.keyboard.press("Control+A")
+        self.page.keyboard.insert_text(text)
+
+    def shows(self, text):
+        expect(self.front).to_contain_text(text)
+
+    def check_accessibility(self):
+        if not self.page.evaluate("'axe' in window"):
+            self.page.evaluate((ROOT / ".npm-access/node_modules/axe-core/axe.min.js").read_text())
+        found = self.page.evaluate("axe.run({ preload: false }).then(result => result.violations)")
+        assert [(rule["id"], rule["nodes"][0]["html"]) for rule in found] == [], self.page.url
+        assert self.page.evaluate("document.documentElement.scrollWidth <= innerWidth"), self.page.url

@@ -1,0 +1,27 @@
+"""Issues certificates for 127.0.0.1."""
+
+import datetime
+import ipaddress
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+PEM = serialization.Encoding.PEM
+
+
+def issue(path, issuer=None, serial=1, days=1):
+    """Writes PATH.pem and PATH.key. Without an issuer it is an authority."""
+    key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={path.name}")
+    signer, issuer_name = issuer or (key, name)
+    start, end = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(it) for it in (-9, days))
+    builder = x509.CertificateBuilder(issuer_name, name, key.public_key(), serial, start, end)
+    builder = builder.add_extension(x509.BasicConstraints(not issuer, None), True)
+    builder = builder.add_extension(
+        x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), False
+    )
+    path.with_suffix(".key").write_bytes(
+        key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    )
+    path.with_suffix(".pem").write_bytes(builder.sign(signer, hashes.SHA256()).public_bytes(PEM))
+    return key, name
