@@ -5,7 +5,7 @@
 #   found.sh ADMIN_KEY_FILE JOIN_TOKEN_FILE SERVER USES [TTL]
 #   found.sh admin-token join-token http://10.0.0.1:8081 2 30m
 #
-# QUORATE_BIN is the program (`quorate`).
+# QUORATE_BIN is the program (`quorate`). QUORATE_BOOTSTRAP_SECRET_FILE names the node's bootstrap secret, if it has one.
 set -eu
 umask 077
 # Whoever runs this may be used to another cluster.
@@ -43,6 +43,8 @@ until_done() {
 }
 
 if [ ! -s "$admin" ]; then
+  # The node may still have to generate its bootstrap secret.
+  until_done "$admin.answer" "5 7" probe livez
   until_done "$admin.answer" "5" cluster init --output json
   sed -n 's/.*"admin_token": *"\([^"]*\)".*/\1/p' "$admin.answer" >"$admin.new"
   mv "$admin.new" "$admin"

@@ -67,6 +67,12 @@ class Pods:
         template.parent.mkdir()
         # The names of pods are not written out before a pod writes its own.
         template.write_text(self.objects["ConfigMap"]["data"]["node.toml"])
+        secret = self.folder / "run/bootstrap/bootstrap-secret"
+        secret.parent.mkdir(parents=True)
+        secret.write_text(self.objects["Secret"]["data"]["bootstrap-secret"])
+
+    def environment(self, container, pod):
+        return {item["name"]: self.here(item["value"], pod) for item in container["env"]}
 
     def start(self, number):
         """One pod: its file, then its node."""
@@ -78,14 +84,14 @@ class Pods:
         file = pod / "node.toml"
         file.write_text(self.here(file.read_text(), pod).replace("0.0.0.0", self.address(number)))
         command = [binary("quorate", "QUORATE_BIN"), "serve", "--config", str(file)]
-        self.processes.append(Process(command, pod / "node.log"))
+        self.processes.append(Process(command, pod / "node.log", env=self.environment(spec["containers"][0], pod)))
 
     def found(self, revision):
         """The job: its script, then its Secrets as nodes and the next job see them."""
         pod = self.folder / f"job-{revision}"
         pod.joinpath("work").mkdir(parents=True)
         (found,) = self.objects["Job"]["spec"]["template"]["spec"]["initContainers"]
-        said = self.script(found, pod)
+        said = self.script(found, pod, **self.environment(found, pod))
         for secret in sorted(pod.joinpath("work").glob("*.json")):
             item = json.loads(secret.read_text())
             mount = self.folder / "run" / item["metadata"]["name"].removeprefix(f"{NAME}-")
@@ -98,7 +104,7 @@ class Pods:
         """What Kubernetes runs in a pod before it sends SIGTERM."""
         pod = self.folder / f"pod-{number}"
         (quorate,) = self.objects["StatefulSet"]["spec"]["template"]["spec"]["containers"]
-        env = {item["name"]: self.here(item["value"], pod) for item in quorate["env"]}
+        env = self.environment(quorate, pod)
         env |= {"PATH": self.path, "QUORATE_SERVER": f"http://{self.address(number)}:8081"}
         command = quorate["lifecycle"]["preStop"]["exec"]["command"]
         return subprocess.run(command, env=env, capture_output=True, text=True, timeout=60)
@@ -120,6 +126,8 @@ def pods(tmp_path):
 def test_the_pods_of_the_chart_become_a_cluster_and_the_job_founds_it_once(pods):
     for number in range(REPLICAS):
         pods.start(number)
+    stranger = httpx.Client(base_url=f"http://{pods.address(0)}:8081", transport=httpx.HTTPTransport(retries=7))
+    assert stranger.post("/admin/v1/cluster/init", json={}).status_code == 401
     assert "founded" in pods.found(revision=1)
     token = (pods.folder / "run/admin/admin-token").read_text()
     admin = Admin(f"http://{pods.address(0)}:8081", token)

@@ -4,6 +4,7 @@ After a change that is meant, `UPDATE_GOLDEN=1 make cluster-checks` writes the g
 """
 
 import os
+import re
 from pathlib import Path
 
 import kubernetes_validate
@@ -46,7 +47,7 @@ def test_helm_has_no_complaint():
 @pytest.mark.parametrize("which", VALUES)
 def test_the_chart_is_rendered_as_the_golden_file_says(which):
     golden = HERE / f"golden/{which}.yaml"
-    text = chart.rendered(VALUES[which])
+    text = re.sub(r"(bootstrap-secret: )\S{56}\n", r"\1RANDOMRANDOMRANDOMRANDOM\n", chart.rendered(VALUES[which]))
     if os.environ.get("UPDATE_GOLDEN"):
         golden.write_text(text)
     assert text == golden.read_text()
@@ -112,5 +113,5 @@ def test_the_job_may_touch_two_secrets_and_nothing_else():
     assert (named, free) == ({"get", "patch"}, {"create"})
     mounted = {volume["secret"]["secretName"] for pod in pods({}) for volume in pod["volumes"] if "secret" in volume}
     (names,) = (rule["resourceNames"] for rule in rules if "resourceNames" in rule)
-    assert mounted == set(names)
+    assert mounted - {only({}, "Secret")["metadata"]["name"]} == set(names)
     assert only({}, "StatefulSet")["spec"]["template"]["spec"]["automountServiceAccountToken"] is False

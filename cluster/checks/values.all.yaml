@@ -23,3 +23,5 @@ nodeSelector: {disk: ssd}
 tolerations: [{key: gateway, operator: Exists}]
 podAnnotations: {example.org/owner: platform}
 scaleDown: true
+bootstrapSecretName: our-bootstrap
+mountedSecrets: [llm.example.com-tls]

@@ -18,7 +18,7 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 quorate \
     && useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/quorate --shell /usr/sbin/nologin quorate \
-    && install --directory --owner=10001 --group=10001 --mode=0700 /var/lib/quorate /run/quorate/join /run/quorate/admin
+    && install --directory --owner=10001 --group=10001 --mode=0700 /var/lib/quorate /run/quorate/join /run/quorate/admin /run/quorate/bootstrap
 COPY --from=build /quorate /usr/bin/quorate
 COPY --chmod=0755 cluster/found.sh /usr/share/quorate/found.sh
 USER 10001:10001

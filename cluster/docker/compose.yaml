@@ -12,7 +12,7 @@ x-node: &node
     dockerfile: cluster/docker/Dockerfile
   # The same line for every node: those without a cluster wait until the token is there.
   command: [serve, --config, /etc/quorate/node.toml, --join-token-file, /run/quorate/join/join-token]
-  environment: [OPENAI_API_KEY]
+  environment: [OPENAI_API_KEY, QUORATE_BOOTSTRAP_SECRET_FILE=/run/quorate/bootstrap/secret]
   # Docker cannot tell exit codes apart: whatever ends ten times needs a person.
   restart: on-failure:10
   # Longer than node.drain_ms and 25 seconds.
@@ -30,6 +30,7 @@ services:
       - data-1:/var/lib/quorate
       - tallies:/dev/shm
       - join:/run/quorate/join:ro
+      - bootstrap:/run/quorate/bootstrap
   node-2:
     <<: *node
     ports: ["127.0.0.1:8180:8080"]
@@ -38,6 +39,7 @@ services:
       - data-2:/var/lib/quorate
       - tallies:/dev/shm
       - join:/run/quorate/join:ro
+      - bootstrap:/run/quorate/bootstrap
   node-3:
     <<: *node
     ports: ["127.0.0.1:8280:8080"]
@@ -46,18 +48,20 @@ services:
       - data-3:/var/lib/quorate
       - tallies:/dev/shm
       - join:/run/quorate/join:ro
+      - bootstrap:/run/quorate/bootstrap
 
   # Founds the cluster at node-1, once, and makes a join token for the others at each `up`.
   found:
     <<: *node
     entrypoint: [/usr/share/quorate/found.sh]
     command: [/run/quorate/admin/admin-token, /run/quorate/join/join-token, "http://node-1:8081", "2"]
-    environment: {}
+    environment: [QUORATE_BOOTSTRAP_SECRET_FILE=/run/quorate/bootstrap/secret]
     restart: "no"
     healthcheck: {disable: true}
     volumes:
       - join:/run/quorate/join
       - admin:/run/quorate/admin
+      - bootstrap:/run/quorate/bootstrap:ro
 
   # For operators: `docker compose run --rm quorate …`.
   quorate:
@@ -82,3 +86,5 @@ volumes:
   # The join token, which nodes read; the admin key, which they do not.
   join:
   admin:
+  # The secret that `cluster init` needs. The first node to start generates it.
+  bootstrap:

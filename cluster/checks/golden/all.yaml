@@ -318,11 +318,13 @@ spec:
           volumeMounts:
             - {name: template, mountPath: /template, readOnly: true}
             - {name: config, mountPath: /etc/quorate}
+            - {name: secret-0, mountPath: /run/quorate/secrets/llm.example.com-tls, readOnly: true}
       containers:
         - name: quorate
           image: registry.example/quorate:1.2.3
           imagePullPolicy: Always
           env:
+            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
             # For preStop, and for whoever works in the pod.
             - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
             - name: LOG_TAG
@@ -372,18 +374,26 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
             - {name: config, mountPath: /etc/quorate, readOnly: true}
+            - {name: secret-0, mountPath: /run/quorate/secrets/llm.example.com-tls, readOnly: true}
             - {name: join, mountPath: /run/quorate/join, readOnly: true}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+            - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
       volumes:
         - name: template
           configMap: {name: prod-quorate}
         - name: config
           emptyDir: {}
+        - name: secret-0
+          secret: {secretName: "llm.example.com-tls", defaultMode: 0440}
         # The job makes it when the first node is there. The others wait for it.
         - name: join
           secret:
             secretName: prod-quorate-join
             optional: true
+            defaultMode: 0440
+        - name: bootstrap
+          secret:
+            secretName: our-bootstrap
             defaultMode: 0440
         - name: admin
           secret:
@@ -466,6 +476,8 @@ spec:
               }
               secret prod-quorate-admin admin-token
               secret prod-quorate-join join-token
+          env:
+            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -473,6 +485,7 @@ spec:
           volumeMounts:
             - {name: work, mountPath: /work}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+            - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
       containers:
         - name: keep
           image: registry.example/kubectl:1
@@ -489,6 +502,10 @@ spec:
       volumes:
         - name: work
           emptyDir: {medium: Memory}
+        - name: bootstrap
+          secret:
+            secretName: our-bootstrap
+            defaultMode: 0440
         - name: admin
           secret:
             secretName: prod-quorate-admin

@@ -64,6 +64,22 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: quorate-0.1.0
 ---
+# Source: quorate/templates/bootstrap.yaml
+# Only the founding job has this secret, so no other pod can take over a node that waits for its cluster.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: prod-quorate-bootstrap
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.1.0
+data:
+  bootstrap-secret: RANDOMRANDOMRANDOMRANDOM
+
+---
 # Source: quorate/templates/configmap.yaml
 # The file of a node, in which its pod writes its own name and zone.
 apiVersion: v1
@@ -298,6 +314,7 @@ spec:
           image: quorate:0.1.0
           imagePullPolicy: IfNotPresent
           env:
+            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
             # For preStop, and for whoever works in the pod.
             - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
           ports:
@@ -344,6 +361,7 @@ spec:
             - {name: config, mountPath: /etc/quorate, readOnly: true}
             - {name: join, mountPath: /run/quorate/join, readOnly: true}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+            - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
       volumes:
         - name: template
           configMap: {name: prod-quorate}
@@ -354,6 +372,10 @@ spec:
           secret:
             secretName: prod-quorate-join
             optional: true
+            defaultMode: 0440
+        - name: bootstrap
+          secret:
+            secretName: prod-quorate-bootstrap
             defaultMode: 0440
         - name: admin
           secret:
@@ -428,6 +450,8 @@ spec:
               }
               secret prod-quorate-admin admin-token
               secret prod-quorate-join join-token
+          env:
+            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -435,6 +459,7 @@ spec:
           volumeMounts:
             - {name: work, mountPath: /work}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+            - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
       containers:
         - name: keep
           image: registry.k8s.io/kubectl:v1.34.1
@@ -451,6 +476,10 @@ spec:
       volumes:
         - name: work
           emptyDir: {medium: Memory}
+        - name: bootstrap
+          secret:
+            secretName: prod-quorate-bootstrap
+            defaultMode: 0440
         - name: admin
           secret:
             secretName: prod-quorate-admin

@@ -18,6 +18,10 @@ drainSeconds: 300
 # How long a join token is good. The job makes a new one at each `helm upgrade`.
 joinTokenTtl: 1h
 
+# An existing Secret with the key `bootstrap-secret`. Without one the chart generates it. Set this where the chart is
+# rendered without access to the cluster, as by Argo CD, or each rendering has a new value.
+bootstrapSecretName: ""
+
 # More of each node's file, as TOML: [limits], [log].
 config: |
   [log]
@@ -26,6 +30,10 @@ config: |
 # Providers' credentials, as catalogue entries name them: credential = "${env:OPENAI_API_KEY}".
 env: []
 envFrom: []
+
+# Secrets to mount at /run/quorate/secrets/NAME/, for the files that `config` names, such as those of [tls.client] and
+# [secrets]. The probes and the founding job need an admin port without TLS.
+mountedSecrets: []
 
 storage:
   size: 20Gi

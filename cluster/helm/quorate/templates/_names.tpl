@@ -17,6 +17,10 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 
+{{- define "quorate.bootstrapSecret" -}}
+{{ default (printf "%s-bootstrap" (include "quorate.name" .)) .Values.bootstrapSecretName }}
+{{- end }}
+
 {{- define "quorate.image" -}}
 {{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}
 {{- end }}

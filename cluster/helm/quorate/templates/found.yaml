@@ -47,10 +47,13 @@ spec:
               }
               secret {{ include "quorate.name" . }}-admin admin-token
               secret {{ include "quorate.name" . }}-join join-token
+          env:
+            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
           securityContext: {{- include "quorate.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - {name: work, mountPath: /work}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+            - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
       containers:
         - name: keep
           image: {{ .Values.kubectlImage }}
@@ -64,6 +67,10 @@ spec:
       volumes:
         - name: work
           emptyDir: {medium: Memory}
+        - name: bootstrap
+          secret:
+            secretName: {{ include "quorate.bootstrapSecret" . }}
+            defaultMode: 0440
         - name: admin
           secret:
             secretName: {{ include "quorate.name" . }}-admin

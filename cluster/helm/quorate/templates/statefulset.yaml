@@ -82,11 +82,15 @@ spec:
           volumeMounts:
             - {name: template, mountPath: /template, readOnly: true}
             - {name: config, mountPath: /etc/quorate}
+            {{- range $number, $name := .Values.mountedSecrets }}
+            - {name: secret-{{ $number }}, mountPath: /run/quorate/secrets/{{ $name }}, readOnly: true}
+            {{- end }}
       containers:
         - name: quorate
           image: {{ include "quorate.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
+            - {name: QUORATE_BOOTSTRAP_SECRET_FILE, value: /run/quorate/bootstrap/bootstrap-secret}
             # For preStop, and for whoever works in the pod.
             - {name: QUORATE_TOKEN_FILE, value: /run/quorate/admin/admin-token}
             {{- with .Values.env }}
@@ -129,18 +133,30 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
             - {name: config, mountPath: /etc/quorate, readOnly: true}
+            {{- range $number, $name := .Values.mountedSecrets }}
+            - {name: secret-{{ $number }}, mountPath: /run/quorate/secrets/{{ $name }}, readOnly: true}
+            {{- end }}
             - {name: join, mountPath: /run/quorate/join, readOnly: true}
             - {name: admin, mountPath: /run/quorate/admin, readOnly: true}
+            - {name: bootstrap, mountPath: /run/quorate/bootstrap, readOnly: true}
       volumes:
         - name: template
           configMap: {name: {{ include "quorate.name" . }}}
         - name: config
           emptyDir: {}
+        {{- range $number, $name := .Values.mountedSecrets }}
+        - name: secret-{{ $number }}
+          secret: {secretName: {{ quote $name }}, defaultMode: 0440}
+        {{- end }}
         # The job makes it when the first node is there. The others wait for it.
         - name: join
           secret:
             secretName: {{ include "quorate.name" . }}-join
             optional: true
+            defaultMode: 0440
+        - name: bootstrap
+          secret:
+            secretName: {{ include "quorate.bootstrapSecret" . }}
             defaultMode: 0440
         - name: admin
           secret:
