@@ -6,13 +6,16 @@ mod column;
 mod column_runs;
 mod frame;
 mod parquet_file;
+mod parquet_reader;
 mod spool_encoding;
 mod tables;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use column::{Cell, Row};
 pub use column::{ColumnKind, ColumnShape, Nesting};
 pub(crate) use frame::{append_frame, frames, own_payloads};
-pub(crate) use parquet_file::{ParquetFile, encode_parquet, may_have_request_id, spool_to_parquet};
+pub(crate) use parquet_file::{encode_parquet, encode_with_summary, spool_to_parquet};
+pub(crate) use parquet_reader::{ParquetFile, may_have_request_id};
 pub(crate) use spool_encoding::{decode_rows, encode_first_columns, encode_row_without};
 pub use tables::{record_schema, to_parquet};

@@ -11,6 +11,7 @@
 
 mod batch;
 mod bodies;
+mod candidate_rows;
 mod directory;
 mod export_cursors;
 mod file_names;
@@ -20,6 +21,7 @@ mod metrics;
 mod queue;
 mod retention;
 mod settings;
+mod spend_file;
 #[cfg(test)]
 mod tests;
 mod totals;

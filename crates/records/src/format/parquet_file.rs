@@ -1,26 +1,27 @@
-//! Writes and reads Parquet files of one row group, column by column.
+//! Writes Parquet files of one row group, column by column.
 
-use super::column::{Cell, Column, ColumnKind, ColumnShape, Nesting, Row};
+use super::column::{Column, ColumnKind, ColumnShape, Nesting, Row};
 use super::column_runs::{Run, split};
 use super::frame::{append_frame, own_payloads};
 use super::spool_encoding::{RawCell, encode_row, take_cell_of};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use parquet::basic::{Compression, Encoding, ZstdLevel};
-use parquet::column::reader::{ColumnReader, ColumnReaderImpl};
 use parquet::data_type::{BoolType, ByteArray, ByteArrayType, DataType, DoubleType, Int64Type};
 use parquet::errors::{ParquetError, Result};
-use parquet::file::properties::{EnabledStatistics, ReaderProperties, WriterProperties};
-use parquet::file::reader::{FileReader, SerializedFileReader};
-use parquet::file::serialized_reader::ReadOptionsBuilder;
+use parquet::file::metadata::KeyValue;
+use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::parser::parse_message_type;
 use parquet::schema::types::ColumnPath;
-use std::fs::File;
 use std::io;
 use std::sync::Arc;
 
 /// The column with a Bloom filter, so that a lookup reads only the file that has the request.
-const REQUEST_ID: &str = "request_id";
+pub(super) const REQUEST_ID: &str = "request_id";
+/// The key of the metadata that holds a summary: another Parquet file, in base64.
+pub(super) const SUMMARY: &str = "quorate.summary";
 const BLOOM_FALSE_POSITIVES: f64 = 0.001;
 /// Runs go to the encoder once they have this many cells, so that short ones are still in the CPU's cache.
 const BATCH_CELLS: usize = 1_024;
@@ -29,13 +30,22 @@ const COMPRESSED_ROWS_MIN: usize = 64;
 
 /// Encodes rows as one file.
 pub(crate) fn encode_parquet<R: Row>(rows: &[&R]) -> io::Result<Vec<u8>> {
+    encode_with_summary(rows, None)
+}
+
+/// Encodes rows as one file that carries a smaller one, which other readers ignore.
+pub(crate) fn encode_with_summary<R: Row>(rows: &[&R], summary: Option<Vec<u8>>) -> io::Result<Vec<u8>> {
     let mut spool = Vec::new();
     rows.iter().for_each(|row| append_frame(&mut spool, |out| encode_row(*row, out)));
-    spool_to_parquet::<R>(&own_payloads(&spool).collect::<Vec<_>>())
+    write_file::<R>(&own_payloads(&spool).collect::<Vec<_>>(), summary)
 }
 
 /// Encodes rows that this release has encoded for the spool.
 pub(crate) fn spool_to_parquet<R: Row>(rows: &[&[u8]]) -> io::Result<Vec<u8>> {
+    write_file::<R>(rows, None)
+}
+
+fn write_file<R: Row>(rows: &[&[u8]], summary: Option<Vec<u8>>) -> io::Result<Vec<u8>> {
     let shapes: Vec<_> = R::columns().iter().map(|column| column.shape).collect();
     let schema = Arc::new(parse_message_type(&schema_text(&shapes))?);
     let mut file = SerializedFileWriter::new(Vec::new(), schema, Arc::new(properties(&shapes, rows.len())))?;
@@ -46,6 +56,9 @@ pub(crate) fn spool_to_parquet<R: Row>(rows: &[&[u8]]) -> io::Result<Vec<u8>> {
         writer.close()?;
     }
     group.close()?;
+    if let Some(summary) = summary {
+        file.append_key_value_metadata(KeyValue::new(SUMMARY.to_owned(), BASE64_STANDARD.encode(summary)));
+    }
     Ok(file.into_inner()?)
 }
 
@@ -81,7 +94,7 @@ fn is_map_key(shape: &ColumnShape) -> bool {
     matches!(shape.nesting, Nesting::Map(_)) && shape.name == "key"
 }
 
-fn path(shape: &ColumnShape) -> ColumnPath {
+pub(super) fn path(shape: &ColumnShape) -> ColumnPath {
     let parts = match shape.nesting {
         Nesting::None => vec![shape.name],
         Nesting::List(list) => vec![list, "list", shape.name],
@@ -92,7 +105,7 @@ fn path(shape: &ColumnShape) -> ColumnPath {
 }
 
 /// Returns the definition level of a value. One less is a null, and zero is also an empty collection.
-fn defined_level(shape: &ColumnShape) -> i16 {
+pub(super) fn defined_level(shape: &ColumnShape) -> i16 {
     if shape.nesting == Nesting::None || is_map_key(shape) { 1 } else { 2 }
 }
 
@@ -192,104 +205,6 @@ fn repeat_tail<T: Clone>(items: &mut Vec<T>, start: usize, times: usize) {
     }
 }
 
-/// Checks a file's Bloom filter. `false` is certain.
-pub(crate) fn may_have_request_id(file: File, id: &str) -> io::Result<bool> {
-    let properties = ReaderProperties::builder().set_read_bloom_filter(true).build();
-    let options = ReadOptionsBuilder::new().with_reader_properties(properties).build();
-    let reader = SerializedFileReader::new_with_options(file, options)?;
-    let index = column_index(&reader, &REQUEST_ID.into());
-    let group = reader.get_row_group(0)?;
-    Ok(index.and_then(|index| group.get_column_bloom_filter(index)).is_none_or(|filter| filter.check(id)))
-}
-
-fn column_index(reader: &impl FileReader, path: &ColumnPath) -> Option<usize> {
-    reader.metadata().file_metadata().schema_descr().columns().iter().position(|it| it.path() == path)
-}
-
-/// A file in memory. The caller must have verified its checksum, because the decoder may panic on damage.
-pub(crate) struct ParquetFile {
-    reader: SerializedFileReader<Bytes>,
-    n_rows: usize,
-}
-
-impl ParquetFile {
-    pub(crate) fn open(bytes: Vec<u8>) -> io::Result<Self> {
-        let reader = SerializedFileReader::new(Bytes::from(bytes))?;
-        if reader.num_row_groups() != 1 {
-            return Err(unexpected("not one row group").into());
-        }
-        let n_rows = usize::try_from(reader.metadata().file_metadata().num_rows()).unwrap_or_default();
-        Ok(Self { reader, n_rows })
-    }
-
-    /// Reads the wanted fields of all rows. The other fields keep their defaults.
-    pub(crate) fn read_fields<R: Row>(&self, is_wanted: impl Fn(&str) -> bool) -> io::Result<Vec<R>> {
-        self.read(&(0..self.n_rows).collect::<Vec<_>>(), &is_wanted)
-    }
-
-    /// Reads whole rows, in the order of their distinct indices.
-    pub(crate) fn read_rows<R: Row>(&self, indices: &[usize]) -> io::Result<Vec<R>> {
-        self.read(indices, &|_| !indices.is_empty())
-    }
-
-    fn read<R: Row>(&self, indices: &[usize], is_wanted: &dyn Fn(&str) -> bool) -> io::Result<Vec<R>> {
-        let mut rows: Vec<R> = indices.iter().map(|_| R::default()).collect();
-        let mut slots: Vec<Option<&mut R>> = (0..self.n_rows).map(|_| None).collect();
-        indices.iter().zip(&mut rows).for_each(|(index, row)| slots[*index] = Some(row));
-        let group = self.reader.get_row_group(0)?;
-        for column in R::columns().iter().filter(|column| is_wanted(column.shape.field())) {
-            // A file of an earlier release lacks later columns.
-            let Some(index) = column_index(&self.reader, &path(&column.shape)) else { continue };
-            match group.get_column_reader(index)? {
-                ColumnReader::Int64ColumnReader(reader) => {
-                    fill(reader, column, &mut slots, |value| Cell::Integer(value.cast_unsigned()))
-                }
-                ColumnReader::BoolColumnReader(reader) => {
-                    fill(reader, column, &mut slots, |value| Cell::Integer((*value).into()))
-                }
-                ColumnReader::DoubleColumnReader(reader) => {
-                    fill(reader, column, &mut slots, |value| Cell::Float(*value))
-                }
-                ColumnReader::ByteArrayColumnReader(reader) => {
-                    fill(reader, column, &mut slots, |value| value.as_utf8().map_or(Cell::Null, Cell::Text))
-                }
-                ColumnReader::Int32ColumnReader(_)
-                | ColumnReader::Int96ColumnReader(_)
-                | ColumnReader::FloatColumnReader(_)
-                | ColumnReader::FixedLenByteArrayColumnReader(_) => {
-                    Err(unexpected("a column has another type"))
-                }
-            }?;
-        }
-        Ok(rows)
-    }
-}
-
-/// Sets one column in every row that has a slot.
-fn fill<R, T: DataType>(
-    mut reader: ColumnReaderImpl<T>,
-    column: &Column<R>,
-    slots: &mut [Option<&mut R>],
-    to_cell: impl Fn(&T::T) -> Cell<'_>,
-) -> Result<()> {
-    let (mut values, mut definitions, mut repetitions) = (Vec::new(), Vec::new(), Vec::new());
-    reader.read_records(slots.len(), Some(&mut definitions), Some(&mut repetitions), &mut values)?;
-    let (defined, mut values, mut slots) = (defined_level(&column.shape), values.iter(), slots.iter_mut());
-    let (mut slot, mut index) = (None, 0);
-    for (at, definition) in definitions.into_iter().enumerate() {
-        if repetitions.get(at).is_some_and(|level| *level > 0) {
-            index += 1;
-        } else {
-            (slot, index) = (slots.next().and_then(Option::as_mut), 0);
-        }
-        let value = if definition == defined { values.next() } else { None };
-        if let (Some(row), Some(value)) = (&mut slot, value) {
-            (column.set)(row, index, to_cell(value));
-        }
-    }
-    Ok(())
-}
-
-fn unexpected(what: &str) -> ParquetError {
+pub(super) fn unexpected(what: &str) -> ParquetError {
     ParquetError::General(what.to_owned())
 }

@@ -1,12 +1,14 @@
 //! Answers queries from the files of one node.
 
+use super::candidate_rows::candidate_rows;
 use super::directory::Directory;
 use super::file_names::{FileId, FileName, Segment};
 use super::handle::{Snapshot, Store};
+use super::spend_file;
 use crate::format::{ParquetFile, may_have_request_id};
 use crate::query::{RecordQuery, SpendQuery, SpendReport};
-use crate::record::{Bodies, RequestRecord, Usage};
-use crate::spend::{ChargeRow, DAY_MS, Period, SpendRow};
+use crate::record::{Bodies, RequestRecord};
+use crate::spend::{ChargeRow, DAY_MS, Period};
 use quorate_domain::{LogTime, MonoTime};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -87,14 +89,8 @@ impl Store {
             .filter(|file| nodes.contains(&file.node) && query.adds(file.period));
         let contents: Vec<_> = files.map(|file| writer.directory.read_totals(file)).collect();
         drop(writer);
-        let is_wanted = |field: &str| {
-            matches!(field, "start" | "requests" | "errors" | "cache_hits" | "saved_nano_usd")
-                || is_usage(field)
-                || query.reads(field)
-        };
         for bytes in contents {
-            let rows =
-                bytes.and_then(ParquetFile::open).and_then(|file| file.read_fields::<SpendRow>(is_wanted));
+            let rows = bytes.and_then(|bytes| spend_file::read(bytes, query));
             for row in report.check(rows).unwrap_or_default() {
                 report.value.add_totals(query, row.start, &row.key, &row.amounts);
             }
@@ -201,11 +197,7 @@ fn search_segment(
         return Ok(Vec::new());
     }
     let file = directory.open_parquet(file)?;
-    let candidates = file.read_fields::<RequestRecord>(|field| query.reads(field))?;
-    file.read_rows(&query.select(candidates.iter()))
-}
-
-fn is_usage(field: &str) -> bool {
-    Usage::default().tokens.named().iter().any(|(name, _)| *name == field)
-        || matches!(field, "total_tokens" | "assumed_tokens" | "cost_nano_usd" | "assumed_nano_usd")
+    let rows = candidate_rows::<RequestRecord>(&file, &query.filter)?;
+    let candidates = file.read::<RequestRecord>(&rows, &|field| query.reads(field))?;
+    file.read_rows(&query.select(candidates.iter()).into_iter().map(|at| rows[at]).collect::<Vec<_>>())
 }

@@ -228,3 +228,39 @@ fn label_sets_beyond_the_cap_share_one_series() {
         ]
     );
 }
+
+#[test]
+fn a_filter_finds_the_same_records_before_and_after_they_are_sealed() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, _) = with_registry(dir.path(), settings());
+    for number in 0..300 {
+        let name = |count: u64| (number % 7 > 0).then(|| crate::Text::copy(&(number % count).to_string()));
+        let (key, user, team, organisation) = (Some(number), name(150), name(3), name(2));
+        let (session, end_user, error) = (name(50), name(90), name(2));
+        store.record(RequestRecord {
+            key,
+            user,
+            team,
+            organisation,
+            session,
+            end_user,
+            error,
+            ..record(number)
+        });
+    }
+    let search_all = || {
+        let plain =
+            [Field::Key, Field::User, Field::Team, Field::Organisation, Field::Session, Field::EndUser];
+        let conditions = plain
+            .map(|field| (field, "1"))
+            .into_iter()
+            .chain([(Field::Failed, "true"), (Field::Failed, "false")]);
+        let filters = conditions.map(|(field, value)| crate::Filter(vec![(field, vec![value.into()])]));
+        filters.map(|filter| search(&store, &RecordQuery { filter, ..record_query(20) })).collect::<Vec<_>>()
+    };
+    let unsealed = search_all();
+    assert!(unsealed.iter().all(|found| !found.is_empty()));
+    store.flush();
+    assert!(only_file(&dir.path().join("requests")).exists());
+    assert_eq!(search_all(), unsealed);
+}

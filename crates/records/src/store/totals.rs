@@ -2,6 +2,7 @@
 
 use super::directory::Directory;
 use super::file_names::{FileId, FileName, SpendFile};
+use super::spend_file;
 use crate::format::{ParquetFile, encode_parquet};
 use crate::record::RequestRecord;
 use crate::spend::{ChargeRow, Period, SpendRow, Totals};
@@ -108,7 +109,5 @@ fn encode(period: Period, totals: Totals) -> io::Result<Vec<u8>> {
         let latest = by_budget.flat_map(|windows| &windows[windows.len().saturating_sub(WINDOWS_KEPT)..]);
         return encode_parquet(&latest.copied().collect::<Vec<_>>());
     }
-    let row = |(key, amounts)| SpendRow { start: period.start(), key, amounts };
-    let rows: Vec<_> = totals.spend.into_iter().map(row).collect();
-    encode_parquet(&rows.iter().collect::<Vec<_>>())
+    spend_file::encode(period.start(), totals)
 }

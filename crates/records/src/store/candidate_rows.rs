@@ -1,0 +1,27 @@
+//! Rules rows out by one column, before any row is built.
+
+use crate::format::{Cell, ParquetFile, Row};
+use crate::query::{Field, Filter};
+use std::io;
+
+/// Fields whose value is their column's cell, the most selective first.
+const PLAIN: [Field; 6] =
+    [Field::Session, Field::EndUser, Field::Key, Field::User, Field::Team, Field::Organisation];
+
+/// Returns the indices of at least the rows that match a filter.
+pub(super) fn candidate_rows<R: Row>(file: &ParquetFile, filter: &Filter) -> io::Result<Vec<usize>> {
+    let condition_on = |wanted: Field| filter.0.iter().find(|(field, _)| *field == wanted);
+    if let Some((field, allowed)) = PLAIN.into_iter().find_map(condition_on) {
+        let ids: Vec<u64> = allowed.iter().filter_map(|text| text.parse().ok()).collect();
+        file.find::<R>(field.column(), |cell| match cell {
+            Cell::Integer(id) => ids.contains(&id),
+            Cell::Text(name) => allowed.iter().any(|it| **it == *name),
+            Cell::Null | Cell::Float(_) => false,
+        })
+    } else if condition_on(Field::Failed).is_some_and(|(_, allowed)| allowed.iter().all(|it| &**it == "true"))
+    {
+        file.find::<R>(Field::Failed.column(), |_| true)
+    } else {
+        Ok(file.all_rows())
+    }
+}
