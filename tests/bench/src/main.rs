@@ -10,6 +10,7 @@
     reason = "a command-line tool talks on its standard streams"
 )]
 
+mod access;
 mod admission;
 mod agreement;
 mod arguments;

@@ -37,6 +37,7 @@ pub(crate) struct Cluster {
 /// A connection to a node's admin API.
 #[derive(Debug)]
 pub(crate) struct Administrator {
+    address: SocketAddr,
     connection: Connection,
     token: String,
 }
@@ -44,7 +45,12 @@ pub(crate) struct Administrator {
 impl Administrator {
     /// Connects.
     async fn open(address: SocketAddr, token: &str) -> Result<Self> {
-        Ok(Self { connection: Connection::open(address).await?, token: token.to_owned() })
+        Ok(Self { address, connection: Connection::open(address).await?, token: token.to_owned() })
+    }
+
+    /// Opens another connection to the same node.
+    pub(crate) async fn connect_again(&self) -> Result<Self> {
+        Self::open(self.address, &self.token).await
     }
 
     /// Reads one series of the node's metrics.
@@ -105,6 +111,13 @@ pub(crate) async fn start_alone(
     folder: &Path,
     upstream: SocketAddr,
 ) -> Result<Cluster> {
+    let mut cluster = serve(name, config, binary, folder).await?;
+    cluster.target.key = set_up(&mut cluster.leader, upstream).await?;
+    Ok(cluster)
+}
+
+/// Starts one node on the data in the folder, without a client key.
+pub(crate) async fn serve(name: &'static str, config: &str, binary: &Path, folder: &Path) -> Result<Cluster> {
     fs::create_dir_all(folder)?;
     let (client, admin) = (free_address()?, free_address()?);
     let (file, data, log) = (folder.join("node.toml"), folder.join("data"), folder.join("node.log"));
@@ -122,9 +135,8 @@ pub(crate) async fn start_alone(
     };
     poll("a ledger session", has_session).await?;
     let token = fs::read_to_string(data.join("admin-token"))?;
-    let mut leader = Administrator::open(admin, token.trim()).await?;
-    let key = set_up(&mut leader, upstream).await?;
-    Ok(Cluster { target: Target { name, addresses: vec![client], key, process }, leader })
+    let leader = Administrator::open(admin, token.trim()).await?;
+    Ok(Cluster { target: Target { name, addresses: vec![client], key: String::new(), process }, leader })
 }
 
 fn address(url: &str) -> Result<SocketAddr> {

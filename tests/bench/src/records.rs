@@ -1,7 +1,7 @@
 //! What request records cost: CPU per request, bytes on the disk, and the time of a report.
 
 mod per_request;
-mod reports;
+pub(crate) mod reports;
 
 use crate::arguments::Plan;
 use anyhow::Result;

@@ -3,7 +3,6 @@
 use crate::admission;
 use crate::agreement::{self, Scheduling};
 use crate::arguments::Plan;
-use crate::content;
 use crate::http::request;
 use crate::load::{self, Found};
 use crate::machine;
@@ -14,6 +13,7 @@ use crate::report::{self, BASELINE, ONE_NODE, Report};
 use crate::startup;
 use crate::target::{self, Target};
 use crate::writes;
+use crate::{access, content};
 use anyhow::Result;
 use serde_json::json;
 use std::fs;
@@ -64,6 +64,10 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
         println!("{}", content::measure(plan, binary, upstream).await?);
         return Ok(());
     }
+    if let Some(binary) = plan.quorate.as_deref().filter(|_| plan.only == "access") {
+        println!("{}", access::measure(plan, binary, upstream).await?);
+        return Ok(());
+    }
     let binaries = [(BASELINE, &plan.baseline), (ONE_NODE, &plan.quorate)];
     let binaries: Vec<_> =
         binaries.into_iter().filter_map(|(name, path)| Some((name, path.as_deref()?))).collect();
@@ -91,6 +95,7 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
     if let Some(binary) = plan.quorate.as_deref().filter(|_| plan.only.is_empty()) {
         text += &records::measure(plan, binary, upstream).await?;
         text += &content::measure(plan, binary, upstream).await?;
+        text += &access::measure(plan, binary, upstream).await?;
     }
     match &plan.report {
         Some(path) => fs::write(path, text)?,

@@ -18,9 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const SIZES: [u32; 2] = [1_000_000, 10_000_000];
-const RANGE_MS: u64 = 30 * 86_400_000;
+pub(crate) const RANGE_MS: u64 = 30 * 86_400_000;
 const KEYS: u64 = 1_000;
-const TEAMS: u64 = 50;
+pub(crate) const TEAMS: u64 = 50;
 const MODELS: u64 = 20;
 const MODELS_PER_KEY: u64 = 3;
 const REPORTS: usize = 9;
@@ -50,9 +50,10 @@ pub(super) async fn measure() -> Result<String> {
     let (group_by, interval) = (vec![Field::Model, Field::Team], Some(Interval::Day));
     let mut query = SpendQuery { filter: Filter::default(), range, group_by, interval };
     ensure!(query.round_range(now).is_ok(), "daily totals cover 30 days");
+    let keys: Vec<_> = (0..KEYS).collect();
     let mut stores = SIZES.map(|size| {
         let dir = folder.path().join(size.to_string());
-        (fill(&dir, size.into(), range.from, &system), dir, Vec::new())
+        (fill(&dir, size.into(), &keys, range.from, &system), dir, Vec::new())
     });
     for _ in 0..REPORTS {
         for ((records, _, millis), size) in stores.iter_mut().zip(SIZES) {
@@ -78,11 +79,18 @@ pub(super) async fn measure() -> Result<String> {
     Ok(table)
 }
 
-fn fill(dir: &Path, size: u64, from: LogTime, clock: &Arc<dyn Clock>) -> Arc<ClusterRecords> {
+/// Writes records of random keys. A key's team is its position, modulo [`TEAMS`].
+pub(crate) fn fill(
+    dir: &Path,
+    size: u64,
+    keys: &[u64],
+    from: LogTime,
+    clock: &Arc<dyn Clock>,
+) -> Arc<ClusterRecords> {
     let metrics = Metrics::register(&mut Registry::default());
     let store = Store::open(dir, NodeId::new(1), Settings::default(), Arc::clone(clock), metrics);
     for number in 0..size {
-        store.record(record(number, LogTime::from_millis(from.millis() + number * RANGE_MS / size)));
+        store.record(record(number, keys, LogTime::from_millis(from.millis() + number * RANGE_MS / size)));
         if number % BATCH == 0 {
             store.maintain();
         }
@@ -92,14 +100,14 @@ fn fill(dir: &Path, size: u64, from: LogTime, clock: &Arc<dyn Clock>) -> Arc<Clu
 }
 
 /// Returns a streamed request with a random id, key, end user, session and usage, charged to three budgets.
-fn record(number: u64, ended_at: LogTime) -> RequestRecord {
+fn record(number: u64, keys: &[u64], ended_at: LogTime) -> RequestRecord {
     let random = |field: u8, below: u64| {
         let mut hasher = DefaultHasher::new();
         (number, field).hash(&mut hasher);
         hasher.finish() % below
     };
     let named = |kind: &str, number: u64| Some(Text::copy(&format!("{kind}-{number}")));
-    let (key, duration_us) = (random(0, KEYS), random(1, 20_000_000));
+    let (key, duration_us) = (random(0, keys.len() as u64), random(1, 20_000_000));
     let (team, model) = (key % TEAMS, (key + random(2, MODELS_PER_KEY)) % MODELS);
     let tokens =
         TokenCounts { input_tokens: random(3, 50_000), output_tokens: random(4, 2_000), ..TokenCounts::ZERO };
@@ -129,7 +137,7 @@ fn record(number: u64, ended_at: LogTime) -> RequestRecord {
         status: 200,
         duration_us,
         first_token_us: Some(random(7, 2_000_000)),
-        key: Some(key),
+        key: usize::try_from(key).ok().map(|position| keys[position]),
         team: named("team", team),
         end_user: named("customer", random(8, 10_000)),
         session: named("session", number / 10),
