@@ -36,7 +36,15 @@ const GRACE: Duration = Duration::from_secs(1);
 const JOIN_LIMIT: Duration = Duration::from_secs(60);
 
 /// Parts of the messages of a failed handshake, and what helps.
-const TLS_HINTS: [(&str, &str); 4] = [
+const TLS_HINTS: [(&str, &str); 6] = [
+    (
+        "CaUsedAsEndEntity",
+        "the node's certificate is an authority's: issue it with basicConstraints=CA:FALSE",
+    ),
+    (
+        "UnsupportedCertVersion",
+        "the client or server certificate is X.509 v1: issue it with a subjectAltName",
+    ),
     ("UnknownIssuer", "for a private authority, give --ca-file"),
     ("received fatal alert", "the port may need a client certificate: give --client-cert-file"),
     ("invalid HTTP version", "the port may use TLS: write https://"),

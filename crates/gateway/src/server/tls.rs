@@ -121,7 +121,11 @@ impl Contents {
                     .with_single_cert(self.chain.clone(), self.key.clone_key())
             })
             .map_err(|error| {
-                format!("key_file does not fit the first certificate of certificate_file: {error}")
+                if matches!(error, rustls::Error::InvalidCertificate(_)) {
+                    format!("certificate_file needs an X.509 v3 certificate with a subjectAltName: {error}")
+                } else {
+                    format!("key_file does not fit the first certificate of certificate_file: {error}")
+                }
             })?;
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok(Arc::new(config))
