@@ -1,4 +1,4 @@
-//! Decides which changes of the catalogue a caller may make. Nobody grants more than they hold.
+//! Decides which changes of the catalogue a caller may make. A caller grants only rights that it has.
 
 use crate::permission::Permission;
 use crate::rights::{Denied, Rights};

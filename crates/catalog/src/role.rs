@@ -13,7 +13,7 @@ pub enum Role {
     /// Sends requests to models.
     #[default]
     Client,
-    /// Does everything, whoever owns the key.
+    /// Has every permission, even if the key has an owner.
     Admin,
     /// Reads everything but secrets and bodies, and manages nodes.
     Operator,

@@ -178,7 +178,7 @@ pub(crate) enum EndUserPolicy {
 pub(crate) enum Role {
     /// Model requests.
     Client,
-    /// Everything in the admin API, whoever owns the key.
+    /// Everything in the admin API, even if the key has an owner.
     Admin,
     /// Read the cluster, and manage its nodes.
     Operator,

@@ -16,7 +16,7 @@ pub(crate) struct Serve {
     /// is already a member. Overrides `cluster.join_token_file`.
     #[arg(long, value_name = "FILE")]
     join_token_file: Option<PathBuf>,
-    /// File with the secret that `cluster init` and `cluster join` must show; the node creates it if it is missing.
+    /// File with the secret that `cluster init` and `cluster join` require; the node creates it if it is missing.
     /// Default: `cluster.bootstrap_secret_file`.
     #[arg(long, env = "QUORATE_BOOTSTRAP_SECRET_FILE", value_name = "FILE")]
     bootstrap_secret_file: Option<PathBuf>,

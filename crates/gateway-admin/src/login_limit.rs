@@ -1,4 +1,4 @@
-//! Limits the failed attempts to log in, by the client's address. Requests with a valid key are never limited.
+//! Limits the failed attempts to log in, by the client's address. Other admin routes are not limited.
 
 use parking_lot::Mutex;
 use quorate_domain::MonoTime;
