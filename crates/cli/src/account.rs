@@ -1,11 +1,10 @@
 //! `quorate account`.
 
-use crate::client::Client;
+use crate::client::{Client, escaped};
 use crate::error::CliError;
 use crate::key::all_know;
-use crate::output::{Column, Output};
+use crate::output::{Column, Output, tell};
 use clap::Subcommand;
-use quorate_domain::Name;
 use serde_json::json;
 
 #[derive(Subcommand)]
@@ -14,13 +13,13 @@ pub(crate) enum AccountVerb {
     List,
     /// Disable all of a user's keys, logins and JWTs, and wait until no node accepts them.
     Deactivate {
-        /// The user's name.
-        user: Name,
+        /// The user's name, or their name at the identity provider.
+        user: String,
     },
     /// Enable what a deactivation disabled. The user must log in again.
     Activate {
-        /// The user's name.
-        user: Name,
+        /// The user's name, or their name at the identity provider.
+        user: String,
     },
 }
 
@@ -36,8 +35,14 @@ impl AccountVerb {
             Self::Deactivate { user } => (user, false),
             Self::Activate { user } => (user, true),
         };
-        let account = client.put(&format!("/accounts/{user}"), &json!({ "active": active })).await?;
+        let account =
+            client.put(&format!("/accounts/{}", escaped(&user)), &json!({ "active": active })).await?;
         output.show(&account);
+        if active && account["scim"] == true {
+            tell(
+                "warning: SCIM manages this account; check that the identity provider also has it as active",
+            );
+        }
         all_know(&account, format!("user {user} is deactivated"))
     }
 }

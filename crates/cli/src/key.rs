@@ -286,7 +286,12 @@ impl KeyVerb {
             }
             Self::List { search } => {
                 let query = search.map(|words| format!("?search={}", escaped(&words))).unwrap_or_default();
-                output.list(&client.get(&format!("/keys{query}")).await?, COLUMNS);
+                let keys = client.get(&format!("/keys{query}")).await?;
+                if output.is_table() && !query.is_empty() && keys["items"] == json!([]) {
+                    tell("no key matches");
+                } else {
+                    output.list(&keys, COLUMNS);
+                }
             }
             Self::Show { id } => output.show(&client.get(&format!("/keys/{id}")).await?),
             Self::Set { id, fields } => output.show(&set(client, id, fields.given().into_map()).await?),

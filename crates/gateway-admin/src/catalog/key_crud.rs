@@ -21,7 +21,7 @@ use quorate_domain::{KeyId, Subject};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-const OWNED_ADMIN: &str = "an admin key manages the whole cluster, whoever owns it; for one team use the role team_admin, \
+const OWNED_ADMIN: &str = "an admin key manages the whole cluster, even if it has an owner; for one team use the role team_admin, \
     and for one organisation org_admin";
 
 pub(crate) async fn list(

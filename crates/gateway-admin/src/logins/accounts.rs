@@ -7,11 +7,11 @@ use crate::error::AdminError;
 use crate::json_response;
 use crate::request::body::JsonBody;
 use crate::request::page::Order;
-use crate::request::path_params::PathName;
+use crate::request::path_params::PathNames;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use quorate_catalog::{AccessChange, Account, Object};
+use quorate_catalog::{AccessChange, Account, Catalog, Object};
 use quorate_domain::{Name, Subject};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -40,15 +40,16 @@ pub(crate) async fn list(
 pub(crate) async fn set(
     State(admin): State<Arc<Admin>>,
     caller: Administrator,
-    PathName(user): PathName,
+    PathNames(name): PathNames<String>,
     body: JsonBody,
 ) -> Result<Json<Value>, AdminError> {
     let (AccountUpdate { active }, catalog) = (body.read()?, admin.replica()?.catalog());
+    admin.catch_up().await?;
+    let user = user_named(&catalog.read(), &name)?;
     let (account, missing) = (
         || catalog.read().access().accounts.get(&user).cloned(),
         || AdminError::Missing(format!("user {user}")),
     );
-    admin.catch_up().await?;
     if account().is_none() && !catalog.read().users().contains_key(&user) {
         return Err(missing());
     }
@@ -64,6 +65,16 @@ pub(crate) async fn set(
         shown["withdrawn"] = withdrawn;
     }
     Ok(Json(shown))
+}
+
+/// Takes a user's name, or their name at the identity provider.
+fn user_named(catalog: &Catalog, text: &str) -> Result<Name, AdminError> {
+    let exists = |name: &Name| catalog.users().contains_key(name) || catalog.access().account(name).is_some();
+    if let Some(name) = Name::parse(text).ok().filter(exists) {
+        return Ok(name);
+    }
+    let name = quorate_identity::login_name(text).map_err(|error| AdminError::Request(error.to_string()))?;
+    Ok(catalog.user_for_login(&name).clone())
 }
 
 fn to_json(user: &Name, Object { spec, revision, created_at, updated_at }: &Object<Account>) -> Value {
