@@ -168,7 +168,7 @@ pub(crate) static ROUTES: &[Row] = routes! {
 
     // Records
     ReadUsage     get    "/requests", "List requests":
-        requests::list, [Paged, Records, ByRecord] () => 200 RecordList;
+        requests::list, [Paged, Records, ByRecord, Scan] () => 200 RecordList;
     ReadUsage     get    "/requests/{request_id}", "Show a request; its bodies need read_bodies":
         requests::show, [Read, Records, Bodies] () => 200 RecordDetails;
     WriteKeys     post   "/feedback", "Score a request":

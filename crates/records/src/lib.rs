@@ -25,7 +25,7 @@ mod text;
 pub use cluster::{BoxFuture, ClusterRecords, ClusterResult, ExternalStore, Member, MissingNode, Peers};
 pub use format::{ColumnKind, ColumnShape, Nesting, record_schema, to_parquet};
 pub use query::{
-    Field, Filter, Interval, Position, RecordQuery, ReportRow, SpendQuery, SpendReport, TimeRange,
+    Field, Filter, Interval, Position, RecordPage, RecordQuery, ReportRow, SpendQuery, SpendReport, TimeRange,
 };
 pub use record::{
     Attempt, Bodies, BudgetCharge, GuardrailResult, InvalidFeedback, Property, RecordKind, RequestRecord,

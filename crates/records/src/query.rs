@@ -5,6 +5,6 @@ mod page;
 mod report;
 
 pub use filter::{Field, Filter, TimeRange};
-pub use page::{Position, RecordQuery};
+pub use page::{Position, RecordPage, RecordQuery};
 pub(crate) use report::HOURS_KEPT_MS;
 pub use report::{Interval, ReportRow, SpendQuery, SpendReport};

@@ -16,6 +16,7 @@ pub(crate) enum Parameters {
     ByChange,
     Records,
     ByRecord,
+    Scan,
     Bodies,
     Report,
     Callback,
@@ -51,6 +52,7 @@ impl Parameters {
                 .map(|field| text(&field.to_string()))
                 .chain(["from", "to"].map(text))
                 .collect(),
+            Self::Scan => vec![number("scan_ms", 0, 10_000)],
             Self::Bodies => vec![flag("bodies")],
             Self::Report => vec![
                 text("group_by"),

@@ -122,7 +122,7 @@ objects! {
     }
     GuardrailResult { name stage result: String; found: Vec<String> }
     Attempt: Consumption { route provider model upstream_model error: Text, status price_revision: Number, start_ms duration_ms: f64 }
-    RecordList: Completeness { items: Vec<Record>, next_cursor: Text }
+    RecordList: Completeness { items: Vec<Record>, next_cursor: Text; searched_to: Text }
     RecordDetails: Record + Completeness { related feedback: Vec<Record>; bodies: Option<RecordBodies> }
     RecordBodies { request response: Text, truncated: bool }
     Feedback { request_id: String, score: f64; name comment: Text }

@@ -13,12 +13,13 @@ use http::StatusCode;
 use quorate_access::Permission;
 use quorate_records::{
     ClusterResult, Field, Filter, InvalidFeedback, MissingNode, Position, RecordKind, RecordQuery,
-    RequestRecord, Text, TimeRange,
+    RequestRecord, Text, TimeRange, format_time,
 };
 use serde_json::{Value, json};
 
 const LIMIT_DEFAULT: u64 = 100;
 const LIMIT_MAX: u64 = 1_000;
+const SCAN_MS_MAX: u64 = 10_000;
 const REQUEST_KINDS: [RecordKind; 3] = [RecordKind::Request, RecordKind::Hedge, RecordKind::Shadow];
 
 /// Lists records, newest first.
@@ -27,22 +28,34 @@ pub(crate) async fn list(mut parameters: Parameters) -> Result<Json<Value>, Admi
     let before = parameters.one("cursor")?.map(|text| text.parse::<Position>()).transpose();
     let before = before.map_err(|()| invalid("cursor", "is not the next_cursor of a page"))?;
     let range = parameters.range(|_| TimeRange::ALL)?;
+    let scan_ms = parameters.number("scan_ms", 0..=SCAN_MS_MAX)?;
     let wanted_id = parameters.one("search")?;
-    let mut filter = parameters.filter("from, to, limit, cursor, search, source or timeout_ms")?;
+    let mut filter = parameters.filter("from, to, limit, cursor, search, scan_ms, source or timeout_ms")?;
     filter.0.extend(wanted_id.map(|id| (Field::RequestId, vec![Text::copy(id.trim())])));
     if !filter.fields().any(|field| *field == Field::Kind) {
         REQUEST_KINDS.iter().for_each(|kind| filter.allow(Field::Kind, kind.name().into()));
     }
     // One more record shows whether there is a next page.
     let query = RecordQuery { filter, range, before, limit: limit + 1 };
-    let ClusterResult { value: mut page, missing } = search(&parameters, &query).await?;
-    if page.is_empty() && missing.is_empty() && before.is_none() {
+    let (mut page, paused_at, missing) = if parameters.external().is_some() {
+        (search(&parameters, &query).await?.value, None, Vec::new())
+    } else {
+        let ClusterResult { value, missing } =
+            parameters.records.scan(&query, scan_ms, parameters.timeout).await;
+        (value.records, value.paused_at, missing)
+    };
+    if page.is_empty() && missing.is_empty() && before.or(paused_at).is_none() {
         parameters.check_owners_exist(&query.filter)?;
     }
     let has_more = page.len() > limit;
     page.truncate(limit);
-    let next_cursor = page.last().filter(|_| has_more).map(|last| Position::of(last).to_string());
-    Ok(Json(with_missing(json!({ "items": to_json(&page), "next_cursor": next_cursor }), &missing)))
+    let next_cursor =
+        page.last().filter(|_| has_more).map(Position::of).or(paused_at).map(|at| at.to_string());
+    let mut response = json!({ "items": to_json(&page), "next_cursor": next_cursor });
+    if let Some(position) = paused_at {
+        response["searched_to"] = json!(format_time(position.ended_at));
+    }
+    Ok(Json(with_missing(response, &missing)))
 }
 
 /// Shows the newest request with an id, with its hedge, its shadow, its feedback and perhaps its bodies.

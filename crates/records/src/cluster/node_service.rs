@@ -5,7 +5,7 @@ use super::protocol::{self, OpenReplies, Request, encode_reply};
 use crate::spend::Period;
 use crate::store::Store;
 use bytes::Bytes;
-use quorate_domain::Span;
+use quorate_domain::{MonoTime, Span};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -90,8 +90,9 @@ impl ClusterRecords {
         let work = move |store: &Store| {
             let _permit = permit;
             match request {
-                Request::Search { query, removed, within_ms } => {
-                    encode_reply(&Ok(store.search(&query, &removed, deadline(within_ms))))
+                Request::Search { query, removed, scan_ms, within_ms } => {
+                    let pause = scan_ms.map_or(MonoTime::NEVER, deadline);
+                    encode_reply(&Ok(store.search(&query, &removed, pause, deadline(within_ms))))
                 }
                 Request::ReportFromRecords { query, removed, within_ms } => {
                     encode_reply(&Ok(store.report_from_records(&query, &removed, deadline(within_ms))))

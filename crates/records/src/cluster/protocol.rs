@@ -23,7 +23,7 @@ const COMPRESSION_LEVEL: i32 = 1;
 /// `removed` names the nodes for whose inherited records the receiver answers too.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Request {
-    Search { query: RecordQuery, removed: BTreeSet<u64>, within_ms: u64 },
+    Search { query: RecordQuery, removed: BTreeSet<u64>, scan_ms: Option<u64>, within_ms: u64 },
     ReportFromRecords { query: SpendQuery, removed: BTreeSet<u64>, within_ms: u64 },
     ReportFromTotals { query: SpendQuery, nodes: BTreeSet<u64> },
     Charges { budget: u64, from: LogTime, nodes: BTreeSet<u64>, within_ms: u64 },

@@ -2,7 +2,7 @@
 
 use super::node_service::ClusterRecords;
 use super::protocol::Request;
-use crate::query::{RecordQuery, SpendQuery, SpendReport};
+use crate::query::{RecordPage, RecordQuery, SpendQuery, SpendReport};
 use crate::record::{Bodies, RequestRecord};
 use crate::spend::{ChargeRow, Totals};
 use crate::store::Partial;
@@ -44,16 +44,21 @@ struct Replies<T> {
 impl ClusterRecords {
     /// Returns the newest matching records.
     pub async fn search(&self, query: &RecordQuery, timeout: Duration) -> ClusterResult<Vec<RequestRecord>> {
-        let request = Request::Search {
-            query: query.clone(),
-            removed: self.peers.removed(),
-            within_ms: read_ms(timeout),
-        };
-        let Replies { values, missing, .. } =
-            self.call_all::<Vec<RequestRecord>>(|_| request.clone(), timeout).await;
-        let mut page = Vec::new();
-        query.merge(&mut page, values.into_iter().flatten());
-        ClusterResult { value: page, missing }
+        let ClusterResult { value, missing } = self.scan(query, None, timeout).await;
+        ClusterResult { value: value.records, missing }
+    }
+
+    /// Searches until the page is full, or for about `scan_ms`.
+    pub async fn scan(
+        &self,
+        query: &RecordQuery,
+        scan_ms: Option<u64>,
+        timeout: Duration,
+    ) -> ClusterResult<RecordPage> {
+        let (removed, within_ms) = (self.peers.removed(), read_ms(timeout));
+        let request = Request::Search { query: query.clone(), removed, scan_ms, within_ms };
+        let Replies { values, missing, .. } = self.call_all(|_| request.clone(), timeout).await;
+        ClusterResult { value: query.join(values), missing }
     }
 
     /// Returns a spend report. The query's range must be rounded if it uses totals.

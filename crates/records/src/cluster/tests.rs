@@ -212,3 +212,26 @@ async fn replies_and_files_larger_than_a_piece_arrive_whole() {
     network.set(2, State::Removed);
     assert_eq!(network.node(1).search(&record_query(1), TIMEOUT).await.value[0].properties, properties);
 }
+
+#[tokio::test]
+async fn a_search_that_pauses_at_every_segment_finds_each_record_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let network = Network::start(&dir);
+    for number in 0..60 {
+        let (node, record) = (network.node(1 + number % 3), record(number));
+        let ended_at = quorate_domain::LogTime::from_millis(record.ended_at.millis() - number * 7 % 20);
+        node.store().record(RequestRecord { ended_at, ..record });
+        if number % 4 == 0 {
+            node.store().flush();
+        }
+    }
+    let (mut query, mut found, mut n_pages) = (record_query(99), Vec::new(), 0);
+    let expected = network.node(1).search(&query, TIMEOUT).await.value;
+    while n_pages == 0 || query.before.is_some() {
+        let page = network.node(1).scan(&query, Some(0), TIMEOUT).await.value;
+        found.extend(page.records);
+        (query.before, n_pages) = (page.paused_at, n_pages + 1);
+    }
+    assert!(n_pages > 3, "{n_pages}");
+    assert_eq!((found.len(), found), (63, expected));
+}

@@ -32,6 +32,15 @@ pub struct RecordQuery {
     pub limit: usize,
 }
 
+/// The matching records of the time that a search covered.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct RecordPage {
+    /// The records, newest first.
+    pub records: Vec<RequestRecord>,
+    /// Set if the search paused before it filled the page. It continues before this position.
+    pub paused_at: Option<Position>,
+}
+
 impl Position {
     /// Returns the position of a record.
     #[must_use]
@@ -83,6 +92,20 @@ impl RecordQuery {
         page.sort_by_key(|record| Reverse(Position::of(record)));
         page.dedup_by_key(|record| Position::of(record));
         page.truncate(self.limit);
+    }
+
+    /// Returns the position from which a search continues with records up to `unread`, if that is progress.
+    pub(crate) fn pause_before(&self, unread: LogTime) -> Option<Position> {
+        let position = Position { ended_at: LogTime::from_millis(unread.millis() + 1), node: 0, sequence: 0 };
+        self.before.is_none_or(|before| position < before).then_some(position)
+    }
+
+    /// Joins the pages of several nodes, as far back as all of them have searched.
+    pub(crate) fn join(&self, pages: Vec<RecordPage>) -> RecordPage {
+        let (paused_at, mut records) = (pages.iter().filter_map(|page| page.paused_at).max(), Vec::new());
+        let found = pages.into_iter().flat_map(|page| page.records);
+        self.merge(&mut records, found.filter(|record| paused_at <= Some(Position::of(record))));
+        RecordPage { paused_at: paused_at.filter(|_| records.len() < self.limit), records }
     }
 
     /// Returns the indices of the newest matching records.

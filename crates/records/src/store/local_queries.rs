@@ -6,7 +6,7 @@ use super::file_names::{FileId, FileName, Segment};
 use super::handle::{Snapshot, Store};
 use super::spend_file;
 use crate::format::{ParquetFile, may_have_request_id};
-use crate::query::{RecordQuery, SpendQuery, SpendReport};
+use crate::query::{RecordPage, RecordQuery, SpendQuery, SpendReport};
 use crate::record::{Bodies, RequestRecord};
 use crate::spend::{ChargeRow, DAY_MS, Period};
 use quorate_domain::{LogTime, MonoTime};
@@ -37,31 +37,38 @@ impl<T> Partial<T> {
 
 impl Store {
     /// Finds the newest matching records: this node's, and those that it inherited from `removed` nodes.
+    ///
+    /// After `pause`, it returns a position from which to continue. After `deadline`, the result is incomplete.
     pub(crate) fn search(
         &self,
         query: &RecordQuery,
         removed: &BTreeSet<u64>,
+        pause: MonoTime,
         deadline: MonoTime,
-    ) -> Partial<Vec<RequestRecord>> {
-        let (Snapshot { directory, unsealed }, mut page) = (self.snapshot(), Partial::<Vec<_>>::default());
+    ) -> Partial<RecordPage> {
+        let (Snapshot { directory, unsealed }, mut page) =
+            (self.snapshot(), Partial::<RecordPage>::default());
         for batch in unsealed.iter().rev() {
-            if query.needs(batch.oldest, batch.newest, &page.value) {
-                query.merge(
-                    &mut page.value,
-                    batch.decode().into_iter().filter(|record| query.matches(record)),
-                );
+            if query.needs(batch.oldest, batch.newest, &page.value.records) {
+                let found = batch.decode().into_iter().filter(|record| query.matches(record));
+                query.merge(&mut page.value.records, found);
             }
         }
         for (file, segment) in segments(&directory, removed) {
-            if !query.needs(segment.oldest, segment.newest, &page.value) {
+            if !query.needs(segment.oldest, segment.newest, &page.value.records) {
                 continue;
             }
-            if self.clock.mono() >= deadline {
+            let now = self.clock.mono();
+            page.value.paused_at = query.pause_before(segment.newest).filter(|_| now >= pause);
+            if page.value.paused_at.is_some() {
+                break;
+            }
+            if now >= deadline {
                 page.problem = Some(OUT_OF_TIME.to_owned());
                 break;
             }
             let found = page.check(search_segment(&directory, file, query));
-            query.merge(&mut page.value, found.unwrap_or_default());
+            query.merge(&mut page.value.records, found.unwrap_or_default());
         }
         page
     }

@@ -16,9 +16,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 fn search(store: &Store, query: &RecordQuery) -> Vec<RequestRecord> {
-    let page = store.search(query, &BTreeSet::new(), MonoTime::NEVER);
+    let page = store.search(query, &BTreeSet::new(), MonoTime::NEVER, MonoTime::NEVER);
     assert_eq!(page.problem, None);
-    page.value
+    page.value.records
 }
 
 fn costs(records: &[RequestRecord]) -> Vec<u64> {
@@ -134,7 +134,12 @@ fn filters_find_records_in_segments_and_in_the_spool() {
     let query = spend_query(&[Field::Team, Field::Model]);
     let from_records = store.report_from_records(&query, &BTreeSet::new(), MonoTime::NEVER).value;
     assert_eq!(from_records[&1], store.report_from_totals(&query, &[1].into()).value);
-    assert!(store.search(&record_query(9), &BTreeSet::new(), MonoTime::default()).problem.is_some());
+    assert!(
+        store
+            .search(&record_query(9), &BTreeSet::new(), MonoTime::NEVER, MonoTime::default())
+            .problem
+            .is_some()
+    );
 }
 
 #[test]
@@ -165,8 +170,8 @@ fn a_damaged_segment_is_named_and_the_others_are_still_read() {
     store.record(record(2));
     store.flush();
 
-    let page = store.search(&record_query(9), &BTreeSet::new(), MonoTime::NEVER);
-    assert_eq!(costs(&page.value), [2]);
+    let page = store.search(&record_query(9), &BTreeSet::new(), MonoTime::NEVER, MonoTime::NEVER);
+    assert_eq!(costs(&page.value.records), [2]);
     assert!(page.problem.unwrap().contains(damaged.file_name().unwrap().to_str().unwrap()));
     assert_eq!(costs(&store.read_after(0, 9).unwrap()), [2]);
     assert_eq!(totals(&store), (2, 3));

@@ -16,7 +16,7 @@ use std::sync::Arc;
 const KEYS_PER_TEAM: usize = 2_000;
 const RECORDS: u64 = 10_000_000;
 const REPEATS: usize = 5;
-const CALLS: [&str; 17] = [
+const CALLS: [&str; 19] = [
     "/cluster",
     "/keys?limit=100",
     "/keys?limit=100&search=app-1999",
@@ -27,7 +27,9 @@ const CALLS: [&str; 17] = [
     "/requests?limit=40",
     "/requests?limit=40&team=team-7",
     "/requests?limit=40&key=KEY",
-    "/requests?limit=40&failed=true",
+    "/requests?limit=40&key=KEY&scan_ms=200",
+    "/requests?limit=40&failed=true&scan_ms=200",
+    "/requests?limit=40&search=req_unknown",
     "/spend?from=24h&group_by=model&interval=hour",
     "/spend?from=24h&group_by=key&limit=25",
     "/spend?from=30d&group_by=team&limit=25",

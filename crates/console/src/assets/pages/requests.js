@@ -33,7 +33,7 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
   if (id) return detail(id);
   const { search, route, team, failed, cursor, ...others } = query;
   const list = async () => {
-    const page = await get("/requests", { ...query, limit: 40 });
+    const page = await get("/requests", { ...query, limit: 40, scan_ms: search ? undefined : 200 });
     const rows = table(
       [
         ["Time", (row) => link(logTime(row.ended_at), href("requests", row.request_id))],
@@ -56,9 +56,11 @@ export async function requests({ id, query: { live: isLive, ...query } }) {
         ["Duration", (row) => duration(row.duration_ms), "right"],
       ],
       page.items,
-      "No request matches.",
+      page.searched_to ? "No match so far." : "No request matches.",
     );
-    return [partial(page), card("", [rows, !isLive && pager(page)])];
+    const paused =
+      page.searched_to && h("p.notice", `Searched back to ${logTime(page.searched_to)}. Older requests may match too.`);
+    return [partial(page), paused, card("", [rows, !isLive && pager(page)])];
   };
   return [
     heading(
