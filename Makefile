@@ -183,6 +183,7 @@ test-rust: gate-binaries
 test-simulation: gate-binaries
 	$(GATE_BIN)/quorate-simulator --seeds 500 --any-coverage
 	$(GATE_BIN)/quorate-cluster-simulator --seeds 8 --any-coverage
+	$(GATE_BIN)/quorate-cluster-simulator --seeds 1 --start 982 --any-coverage # a restored disk erases overrun
 
 PYTEST = .venv/bin/python -m pytest tests -n $(WORKERS) --dist loadfile --durations 10
 

@@ -459,8 +459,10 @@ impl World {
         // A node whose removal nobody confirmed is a member, and does not come back either.
         let members = all.iter().map(|alive| alive.replica.node()).collect();
         // What a node that was taken for dead had not reported yet is in doubt with all it held.
-        let is_loss =
-            |fault: &Fault| matches!(fault.what, What::Expire(_) | What::RollBack(_) | What::Remove(_));
+        // Restoring an old journal, alone or with all files, erases overrun that was not yet reported.
+        let is_loss = |fault: &Fault| {
+            matches!(fault.what, What::Expire(_) | What::RollBack(_) | What::Copy(_) | What::Remove(_))
+        };
         let loses_nothing = !self.plan.faults.iter().any(is_loss);
         let all: Vec<_> = (0..self.seats.len()).map(node_id).collect();
         self.judge.lock().close(&ledger, (&all, &members), loses_nothing);
