@@ -49,7 +49,7 @@ pub(crate) async fn log_in(
     parts: Parts,
     body: JsonBody,
 ) -> Result<impl IntoResponse, AdminError> {
-    // A form on another site cannot send this type, and so cannot log the browser in as somebody else.
+    // A form on another site cannot send this type, and so cannot log the browser in as another user.
     if !headers::text(&parts, "content-type").is_some_and(|it| it.starts_with("application/json")) {
         return Err(AccessError::Csrf.into());
     }

@@ -1,4 +1,4 @@
-//! The secret without which nobody can make a new node found or join a cluster.
+//! The secret that a new node requires before it founds or joins a cluster.
 
 use crate::mint::random_secret;
 use quorate_domain::Secret;
