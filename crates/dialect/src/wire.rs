@@ -3,6 +3,7 @@
 
 pub(crate) mod attach_native_response;
 pub(crate) mod aws_event_stream;
+pub mod byte_masks;
 pub(crate) mod editable_json;
 mod field_lookup;
 pub(crate) mod google_field_names;

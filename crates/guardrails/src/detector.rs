@@ -11,6 +11,7 @@ mod patterns;
 mod phone_numbers;
 pub(crate) mod scan;
 mod secrets;
+mod word_filter;
 mod words;
 
 use quorate_catalog::{GuardrailKind, GuardrailSpec};

@@ -2,6 +2,7 @@
 
 pub(crate) mod borrowed_value;
 
+use super::byte_masks::{Block, positions};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
@@ -34,13 +35,23 @@ fn depth_of(bytes: &[u8]) -> usize {
 
 /// Returns the offset of the quote that closes the string opened at `open`.
 fn end_of_string(bytes: &[u8], open: usize) -> usize {
-    // Prompts have far more escapes than quotes. A quote is escaped if an odd number of backslashes precedes it.
-    let is_closing =
-        |&quote: &usize| bytes[..quote].iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 0;
-    memchr::memchr_iter(b'"', &bytes[open + 1..])
-        .map(|found| open + 1 + found)
-        .find(is_closing)
-        .unwrap_or(bytes.len())
+    match memchr::memchr(b'"', &bytes[open + 1..]).map(|found| open + 1 + found) {
+        Some(quote) if bytes[quote - 1] == b'\\' => unescaped_quote(bytes, quote),
+        quote => quote,
+    }
+    .unwrap_or(bytes.len())
+}
+
+/// Returns the first quote from `from` on that follows an even number of backslashes.
+fn unescaped_quote(bytes: &[u8], from: usize) -> Option<usize> {
+    let not_after_single_backslash = |block: Block| {
+        let backslashes = block.equal(b'\\');
+        // A backslash at the start of the block may follow another.
+        let single = backslashes & !(backslashes << 1 | 1);
+        block.equal(b'"') & !(single << 1)
+    };
+    positions(bytes, from, not_after_single_backslash)
+        .find(|&quote| bytes[..quote].iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 0)
 }
 
 /// The byte ranges of an object field: its name, including the quotes, and its value.
@@ -125,6 +136,15 @@ pub(crate) fn string_value(value: &RawValue) -> Option<Cow<'_, str>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_string_ends_at_its_closing_quote_wherever_a_block_ends() {
+        for (padding, backslashes) in (0..140).flat_map(|it| (0..4).map(move |count| (it, count))) {
+            let escapes = r"\\".repeat(backslashes);
+            let string = format!(r#""\"{}{escapes}\"{escapes}""#, "x".repeat(padding));
+            assert_eq!(end_of_string(format!(r#"{string},"""#).as_bytes(), 0), string.len() - 1, "{string}");
+        }
+    }
 
     #[test]
     fn brackets_inside_strings_do_not_nest() {

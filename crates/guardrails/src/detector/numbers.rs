@@ -2,7 +2,8 @@
 
 use super::scan::{Decided, Finder, Input, Match};
 use super::{account_numbers, ip_addresses, phone_numbers};
-use std::ops::Range;
+use quorate_dialect::wire::byte_masks::{Block, positions};
+use std::ops::{Range, RangeInclusive};
 
 pub(super) const CARD: &str = "CARD";
 pub(super) const IBAN: &str = "IBAN";
@@ -10,8 +11,7 @@ pub(super) const IP: &str = "IP";
 pub(super) const PHONE: &str = "PHONE";
 /// Each has a digit or a colon among its first five bytes.
 const LEAD: usize = 5;
-/// The bytes that are tested at once, which the compiler does with vector instructions.
-const BLOCK: usize = 16;
+const DIGITS_AND_COLON: RangeInclusive<u8> = b'0'..=b':';
 
 /// Returns the end of a match that starts at a position.
 type Recognizer = fn(Input<'_>, usize) -> Decided<Option<usize>>;
@@ -22,14 +22,11 @@ pub(super) struct Numbers {
 
 impl Finder for Numbers {
     fn candidates(&self, text: &[u8], from: usize) -> Option<Range<usize>> {
-        let is_telling = |byte: &u8| (b'0'..=b':').contains(byte);
-        let blocks = text[from..].as_chunks::<BLOCK>().0.iter();
-        let skipped =
-            blocks.take_while(|block| !block.iter().fold(false, |any, byte| any | is_telling(byte))).count();
-        let start = from + skipped * BLOCK;
-        let found = start + text[start..].iter().position(is_telling)?;
-        let digits = text[found..].iter().take_while(|byte| is_telling(byte)).take(BLOCK).count();
-        Some(found.saturating_sub(LEAD - 1)..found + digits)
+        let numbers_and_colons = |block: Block| {
+            let digits = block.within(&(b'0'..=b'9'));
+            digits & !(digits << 1) | block.equal(b':')
+        };
+        positions(text, from, numbers_and_colons).find_map(|at| Some(earliest_start(text, at)?..at + 1))
     }
 
     fn lead(&self) -> usize {
@@ -60,5 +57,23 @@ impl Finder for Numbers {
 
     fn is_wanted(&self, found: &Match) -> bool {
         found.label.is_some_and(|label| self.labels.contains(&label))
+    }
+}
+
+/// Returns where a match could start whose first digit or colon is at this position.
+fn earliest_start(text: &[u8], at: usize) -> Option<usize> {
+    let (before, rest) = text.split_at(at);
+    let start = at.saturating_sub(LEAD - 1);
+    if rest[0] == b':' {
+        return before[start..].iter().all(u8::is_ascii_hexdigit).then_some(start);
+    }
+    // What does not begin with a letter has at least three within two lanes, unless the text is cut before.
+    let is_long = || {
+        rest.len() < size_of::<Block<2>>() || Block::<2>::of(rest).within(&DIGITS_AND_COLON).count_ones() >= 3
+    };
+    match before.last() {
+        Some(b'a'..=b'z' | b'A'..=b'Z') => Some(start),
+        Some(b'+' | b'(') => is_long().then_some(start),
+        _ => is_long().then_some(at),
     }
 }

@@ -9,14 +9,24 @@ use regex_syntax::hir::{Capture, Hir, HirKind, Literal, Look, Repetition};
 const COMPILED_BYTES_MAX: usize = 8 << 20;
 /// Trying every candidate by itself could take quadratic time.
 const FALSE_CANDIDATES_MAX: usize = 256;
+/// Up to this many searches that skip ahead to a literal are faster than one that reads every byte.
+const SEPARATE_SEARCHES_MAX: usize = 6;
 
 pub(super) struct Patterns {
     complete: Regex,
-    /// The patterns without their Unicode word boundaries, if they have any. Those make a search about ten times
-    /// slower once it meets a character that is not ASCII.
-    candidates: Option<Regex>,
+    /// Faster searches that together find every start of a match. They lack Unicode word boundaries, which make a
+    /// search about ten times slower once it meets a character that is not ASCII.
+    candidates: Vec<Regex>,
     /// Matches from the first position at which an attempt to match reaches the end of the text.
     partial: Regex,
+}
+
+/// The state of the search for candidates in one text.
+#[derive(Default)]
+struct Candidates {
+    /// What each search found last, or the text's length.
+    starts: [Option<usize>; SEPARATE_SEARCHES_MAX],
+    n_false: usize,
 }
 
 impl Patterns {
@@ -51,25 +61,27 @@ impl Patterns {
         let complete = Hir::alternation(trees.to_vec());
         let partial = build(Hir::concat(vec![cut_anywhere(&complete), Hir::look(Look::End)]))?;
         let has_boundaries = complete.properties().look_set().contains_word_unicode();
-        let candidates = has_boundaries.then(|| build(without_word_boundaries(&complete))).flatten();
+        let accelerated = |tree| build(without_word_boundaries(tree)).filter(Regex::is_accelerated);
+        let separate = (2..=SEPARATE_SEARCHES_MAX)
+            .contains(&trees.len())
+            .then(|| trees.iter().map(accelerated).collect());
+        let joint = || has_boundaries.then(|| build(without_word_boundaries(&complete))).flatten();
+        let candidates = separate.flatten().unwrap_or_else(|| joint().into_iter().collect());
         Some(Self { complete: build(complete)?, candidates, partial })
     }
 
-    fn find(
-        &self,
-        text: &str,
-        mut from: usize,
-        false_candidates: &mut usize,
-    ) -> Option<regex_automata::Match> {
+    fn find(&self, text: &str, mut from: usize, seen: &mut Candidates) -> Option<regex_automata::Match> {
         let input = |from| regex_automata::Input::new(text).range(from..);
-        while let Some(candidates) =
-            self.candidates.as_ref().filter(|_| *false_candidates < FALSE_CANDIDATES_MAX)
-        {
-            let start = candidates.find(input(from))?.start();
+        while !self.candidates.is_empty() && seen.n_false < FALSE_CANDIDATES_MAX {
+            let starts = self.candidates.iter().zip(&mut seen.starts).map(|(regex, start)| {
+                start.take_if(|start| *start < from);
+                *start.get_or_insert_with(|| regex.find(input(from)).map_or(text.len(), |it| it.start()))
+            });
+            let start = starts.min().filter(|start| *start < text.len())?;
             if let Some(found) = self.complete.find(input(start).anchored(Anchored::Yes)) {
                 return Some(found);
             }
-            *false_candidates += 1;
+            seen.n_false += 1;
             from = start + text[start..].chars().next()?.len_utf8();
         }
         self.complete.find(input(from))
@@ -136,10 +148,8 @@ impl Scan for Patterns {
                 .flatten();
             partial.map_or(text.len(), |partial| partial.start())
         };
-        let (mut at, mut undecided, mut false_candidates) = (from, undecided_from(from), 0);
-        while let Some(found) =
-            self.find(text, at, &mut false_candidates).filter(|found| found.start() < undecided)
-        {
+        let (mut at, mut undecided, mut seen) = (from, undecided_from(from), Candidates::default());
+        while let Some(found) = self.find(text, at, &mut seen).filter(|found| found.start() < undecided) {
             report(Match { range: found.range(), label: None });
             at = found.end();
             if at > undecided {

@@ -1,6 +1,7 @@
 //! Finds whole words and phrases of a list, in any letter case.
 
 use super::scan::{Decided, Finder, Input, Match, is_spaced_letter};
+use super::word_filter::WordFilter;
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use std::ops::Range;
 
@@ -10,10 +11,17 @@ const DFA_BYTES_MAX: usize = 32 << 10;
 const GAP_MAX: usize = 16;
 
 pub(super) struct Words {
-    /// Finds the first word of each phrase.
-    searcher: AhoCorasick,
+    searcher: Searcher,
+    first_word_bytes_max: usize,
     /// Sorted, and in ASCII lower case.
     spellings: Vec<String>,
+}
+
+/// Finds the first word of each phrase.
+enum Searcher {
+    Ascii(WordFilter),
+    /// It reads every byte, which is slower.
+    AnyScript(AhoCorasick),
 }
 
 impl Words {
@@ -25,13 +33,19 @@ impl Words {
             words.filter(|word| !word.is_empty()).flat_map(|word| spellings(&word)).collect();
         spellings.sort_unstable();
         spellings.dedup();
+        let first_words = spellings.iter().filter_map(|phrase| phrase.split(' ').next());
+        let first_word_bytes_max = first_words.clone().map(str::len).max().unwrap_or_default();
+        if let Some(filter) = WordFilter::new(&spellings) {
+            return Ok(Self { searcher: Searcher::Ascii(filter), first_word_bytes_max, spellings });
+        }
         let is_small = spellings.iter().map(String::len).sum::<usize>() <= DFA_BYTES_MAX;
         let searcher = AhoCorasick::builder()
             .match_kind(MatchKind::LeftmostFirst)
             .ascii_case_insensitive(true)
             .kind(is_small.then_some(AhoCorasickKind::DFA))
-            .build(spellings.iter().filter_map(|phrase| phrase.split(' ').next()));
-        Ok(Self { searcher: searcher.map_err(|error| format!("words: {error}"))?, spellings })
+            .build(first_words)
+            .map_err(|error| format!("words: {error}"))?;
+        Ok(Self { searcher: Searcher::AnyScript(searcher), first_word_bytes_max, spellings })
     }
 }
 
@@ -49,11 +63,15 @@ fn spellings(word: &str) -> [String; 5] {
 
 impl Finder for Words {
     fn candidates(&self, text: &[u8], from: usize) -> Option<Range<usize>> {
-        self.searcher.find(&text[from..]).map(|found| from + found.start()..from + found.start() + 1)
+        let start = match &self.searcher {
+            Searcher::Ascii(filter) => filter.find(text, from)?,
+            Searcher::AnyScript(searcher) => from + searcher.find(&text[from..])?.start(),
+        };
+        Some(start..start + 1)
     }
 
     fn lead(&self) -> usize {
-        self.searcher.max_pattern_len()
+        self.first_word_bytes_max
     }
 
     fn match_at(&self, input: Input<'_>, at: usize) -> Decided<Option<Match>> {

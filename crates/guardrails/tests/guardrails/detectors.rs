@@ -20,6 +20,26 @@ fn check(guardrail: Value, cases: &[&str]) {
 }
 
 #[test]
+fn a_match_is_found_at_every_offset_of_a_long_text() {
+    let words = r"<REDACTED X> <REDACTED NightingALE> nightingales\n<REDACTED big  bird> ax <REDACTED c++>";
+    for (guardrail, case) in [
+        (json!({"kind": "pii"}), "<IP 1abc::>"),
+        (json!({"kind": "pii"}), "<IP fdab:abcd::1>"),
+        (json!({"kind": "pii"}), "<PHONE +(1)\u{202f}(4)\u{202f}555\u{202f}0132>"),
+        (json!({"kind": "pii"}), r"\n<IP 8.8.8.8> <IBAN MT84 MALT 0110 0001 2345 MTLC AST0 01S>"),
+        (json!({"kind": "words", "words": ["x", "nightingale", "big bird", "c++"]}), words),
+        (json!({"kind": "words", "words": ["x", "nightingale", "big bird", "c++", "é"]}), words),
+        (
+            json!({"kind": "patterns", "patterns": [r"\bEMP-\d{2}", "12-secret"]}),
+            "<REDACTED EMP-12>-secret TEMP-<REDACTED 12-secret> <REDACTED EMP-34>",
+        ),
+    ] {
+        let cases: Vec<_> = (0..70).map(|offset| format!("{0:offset$}{case}{0:40}", "")).collect();
+        check(guardrail, &cases.iter().map(String::as_str).collect::<Vec<_>>());
+    }
+}
+
+#[test]
 fn personal_data_is_masked_as_people_write_it() {
     check(
         json!({"kind": "pii"}),
