@@ -12,10 +12,11 @@ mod tables;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use column::{Cell, Row};
+pub(crate) use column::{Cell, Column, Row};
 pub use column::{ColumnKind, ColumnShape, Nesting};
 pub(crate) use frame::{append_frame, frames, own_payloads};
 pub(crate) use parquet_file::{encode_parquet, encode_with_summary, spool_to_parquet};
 pub(crate) use parquet_reader::{ParquetFile, may_have_request_id};
 pub(crate) use spool_encoding::{decode_rows, encode_first_columns, encode_row_without};
+pub(crate) use tables::amount_columns;
 pub use tables::{record_schema, to_parquet};

@@ -22,6 +22,7 @@ mod queue;
 mod retention;
 mod settings;
 mod spend_file;
+mod spend_sums;
 #[cfg(test)]
 mod tests;
 mod totals;

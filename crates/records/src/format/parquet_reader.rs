@@ -104,7 +104,7 @@ impl ParquetFile {
     }
 
     /// Passes on each cell that is not null, with its row within the range and its index within that row's collection.
-    fn visit<R>(
+    pub(crate) fn visit<R>(
         &self,
         column: &Column<R>,
         rows: Range<usize>,
@@ -141,9 +141,14 @@ fn decode<T: DataType>(
     mut take: impl FnMut(usize, usize, Cell<'_>),
     to_cell: impl Fn(&T::T) -> Cell<'_>,
 ) -> Result<()> {
-    let (mut values, mut definitions, mut repetitions) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut values, mut definitions, mut repetitions) =
+        (Vec::with_capacity(rows.len()), Vec::with_capacity(rows.len()), Vec::new());
     reader.skip_records(rows.start)?;
     reader.read_records(rows.len(), Some(&mut definitions), Some(&mut repetitions), &mut values)?;
+    if repetitions.is_empty() && values.len() == definitions.len() {
+        values.iter().enumerate().for_each(|(row, value)| take(row, 0, to_cell(value)));
+        return Ok(());
+    }
     let (mut values, mut row, mut index) = (values.iter(), 0, 0);
     for (at, definition) in definitions.into_iter().enumerate() {
         if repetitions.get(at).is_some_and(|level| *level > 0) {

@@ -6,6 +6,7 @@ use super::spool_encoding::{INDEX_MAX, put_cell};
 use crate::record::RequestRecord;
 use crate::spend::{ChargeRow, SpendRow};
 use std::io;
+use std::sync::LazyLock;
 
 macro_rules! column {
     ($tag:literal, $name:literal, $kind:ident, $($field:ident).+) => {
@@ -199,4 +200,18 @@ pub fn record_schema() -> Vec<(ColumnShape, bool)> {
 /// The encoder failed.
 pub fn to_parquet(records: &[RequestRecord]) -> io::Result<Vec<u8>> {
     encode_parquet(&records.iter().collect::<Vec<_>>())
+}
+
+/// Returns the columns of a spend file that hold sums.
+pub(crate) fn amount_columns() -> &'static [&'static Column<SpendRow>] {
+    static COLUMNS: LazyLock<Vec<&Column<SpendRow>>> = LazyLock::new(|| {
+        SpendRow::columns().iter().filter(|column| is_amount(column.shape.field())).collect()
+    });
+    &COLUMNS
+}
+
+fn is_amount(field: &str) -> bool {
+    SpendRow::default().amounts.usage.tokens.named().iter().any(|(name, _)| *name == field)
+        || matches!(field, "total_tokens" | "assumed_tokens" | "cost_nano_usd" | "assumed_nano_usd")
+        || matches!(field, "requests" | "errors" | "cache_hits" | "saved_nano_usd")
 }

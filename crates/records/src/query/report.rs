@@ -216,22 +216,35 @@ impl SpendReport {
     }
 }
 
-/// JSON has no maps with structured keys.
+/// JSON has no maps with structured keys. Amounts are lists in the order of their columns, which is faster than by name.
 mod as_pairs {
     use super::{Amounts, Group, HashMap};
+    use crate::format::{Cell, amount_columns};
+    use crate::spend::SpendRow;
     use serde::{Deserialize, Deserializer, Serializer};
 
     pub(super) fn serialize<S: Serializer>(
         groups: &HashMap<Group, Amounts>,
         out: S,
     ) -> Result<S::Ok, S::Error> {
-        out.collect_seq(groups)
+        out.collect_seq(groups.iter().map(|(group, amounts)| {
+            let row = SpendRow { amounts: *amounts, ..SpendRow::default() };
+            let sums = amount_columns()
+                .iter()
+                .map(|it| if let Cell::Integer(sum) = (it.get)(&row, 0) { sum } else { 0 });
+            (group, sums.collect::<Vec<_>>())
+        }))
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(
         input: D,
     ) -> Result<HashMap<Group, Amounts>, D::Error> {
-        Vec::<(Group, Amounts)>::deserialize(input).map(HashMap::from_iter)
+        let pairs = Vec::<(Group, Vec<u64>)>::deserialize(input)?.into_iter().map(|(group, sums)| {
+            let mut row = SpendRow::default();
+            amount_columns().iter().zip(sums).for_each(|(it, sum)| (it.set)(&mut row, 0, Cell::Integer(sum)));
+            (group, row.amounts)
+        });
+        Ok(pairs.collect())
     }
 }
 

@@ -5,6 +5,7 @@ use super::directory::Directory;
 use super::file_names::{FileId, FileName, Segment};
 use super::handle::{Snapshot, Store};
 use super::spend_file;
+use super::spend_sums::SpendSums;
 use crate::format::{ParquetFile, may_have_request_id};
 use crate::query::{RecordPage, RecordQuery, SpendQuery, SpendReport};
 use crate::record::{Bodies, RequestRecord};
@@ -94,14 +95,18 @@ impl Store {
             .directory
             .spend_files()
             .filter(|file| nodes.contains(&file.node) && query.adds(file.period));
-        let contents: Vec<_> = files.map(|file| writer.directory.read_totals(file)).collect();
+        let contents: Vec<_> =
+            files.map(|file| (file.period.start(), writer.directory.read_totals(file))).collect();
         drop(writer);
-        for bytes in contents {
-            let rows = bytes.and_then(|bytes| spend_file::read(bytes, query));
-            for row in report.check(rows).unwrap_or_default() {
-                report.value.add_totals(query, row.start, &row.key, &row.amounts);
+        let mut sums = SpendSums::default();
+        for (start, bytes) in contents {
+            report
+                .check(bytes.and_then(|bytes| sums.add_file(&spend_file::open(bytes, query)?, start, query)));
+            if sums.is_full() {
+                sums.flush(&mut report.value, query);
             }
         }
+        sums.flush(&mut report.value, query);
         report
     }
 

@@ -3,10 +3,8 @@
 //! The rows of each owner are adjacent, and a large file carries a summary without keys and users. Both are optional:
 //! a file without them gives the same report.
 
-use super::candidate_rows::candidate_rows;
 use crate::format::{ParquetFile, encode_parquet, encode_with_summary};
 use crate::query::{Field, SpendQuery};
-use crate::record::Usage;
 use crate::spend::{SpendKey, SpendRow, Totals};
 use quorate_domain::LogTime;
 use std::io;
@@ -35,19 +33,11 @@ fn by_owner(rows: &[SpendRow]) -> Vec<&SpendRow> {
     sorted
 }
 
-/// Returns the fields that a query reads, of at least the rows that it matches.
-pub(super) fn read(bytes: Vec<u8>, query: &SpendQuery) -> io::Result<Vec<SpendRow>> {
+/// Opens a file, or only its summary if that can answer the query.
+pub(super) fn open(bytes: Vec<u8>, query: &SpendQuery) -> io::Result<ParquetFile> {
     let file = ParquetFile::open(bytes)?;
     let needs_keys = [Field::Key, Field::User].iter().any(|field| query.reads(field.column()));
-    let file = if needs_keys { file } else { file.summary()?.unwrap_or(file) };
-    let is_wanted = |field: &str| field == "start" || is_amount(field) || query.reads(field);
-    file.read(&candidate_rows::<SpendRow>(&file, &query.filter)?, &is_wanted)
-}
-
-fn is_amount(field: &str) -> bool {
-    Usage::default().tokens.named().iter().any(|(name, _)| *name == field)
-        || matches!(field, "total_tokens" | "assumed_tokens" | "cost_nano_usd" | "assumed_nano_usd")
-        || matches!(field, "requests" | "errors" | "cache_hits" | "saved_nano_usd")
+    Ok(if needs_keys { file } else { file.summary()?.unwrap_or(file) })
 }
 
 #[cfg(test)]
@@ -85,9 +75,10 @@ mod tests {
             let query = SpendQuery { filter: Filter(conditions), ..spend_query(&[group_by, Field::Tag]) };
             let (mut report, mut expected) = <(SpendReport, SpendReport)>::default();
             totals.spend.iter().for_each(|(key, amounts)| expected.add_totals(&query, start, key, amounts));
-            let rows = read(bytes.clone(), &query).unwrap();
-            rows.iter().for_each(|row| report.add_totals(&query, row.start, &row.key, &row.amounts));
-            assert_eq!((rows.len(), report), (decoded, expected), "{query:?}");
+            let mut sums = crate::store::spend_sums::SpendSums::default();
+            let n_rows = sums.add_file(&open(bytes.clone(), &query).unwrap(), start, &query).unwrap();
+            sums.flush(&mut report, &query);
+            assert_eq!((n_rows, report), (decoded, expected), "{query:?}");
         }
     }
 }

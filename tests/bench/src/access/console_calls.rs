@@ -30,7 +30,7 @@ const CALLS: [&str; 19] = [
     "/requests?limit=40&key=KEY&scan_ms=200",
     "/requests?limit=40&failed=true&scan_ms=200",
     "/requests?limit=40&search=req_unknown",
-    "/spend?from=24h&group_by=model&interval=hour",
+    "/spend?from=24h&group_by=model&interval=hour&model=model-1,model-2,model-3,model-4,model-5",
     "/spend?from=24h&group_by=key&limit=25",
     "/spend?from=30d&group_by=team&limit=25",
     "/spend?from=30d&group_by=key&limit=25&team=team-7",

@@ -1,0 +1,118 @@
+//! Adds spend files up column by column. A row is built only for each distinct combination that a query reads.
+
+use super::candidate_rows::candidate_rows;
+use crate::format::{Cell, Column, ParquetFile, Row, amount_columns};
+use crate::query::{SpendQuery, SpendReport};
+use crate::spend::SpendRow;
+use quorate_domain::LogTime;
+use std::collections::HashMap;
+use std::io;
+
+/// The groups form a tree: a row starts at that of its interval, and each of its cells leads one level down.
+#[derive(Default)]
+pub(super) struct SpendSums {
+    /// The fields of each group, and whether any row ended in it.
+    groups: Vec<(SpendRow, bool)>,
+    roots: HashMap<LogTime, usize>,
+    /// By parent, column and value.
+    children: HashMap<(usize, u8, u64), usize>,
+    /// The number that stands for each text in `children`.
+    texts: HashMap<String, u64>,
+    /// By amount column, and then by group.
+    sums: Vec<Vec<u64>>,
+}
+
+impl SpendSums {
+    /// Adds the file of the period that begins at `start`, and returns how many rows it decoded.
+    pub(super) fn add_file(
+        &mut self,
+        file: &ParquetFile,
+        start: LogTime,
+        query: &SpendQuery,
+    ) -> io::Result<usize> {
+        let rows = candidate_rows::<SpendRow>(file, &query.filter)?;
+        let (Some(&first), Some(&last)) = (rows.first(), rows.last()) else { return Ok(0) };
+        let start = query.interval.map_or(query.range.from, |interval| interval.start(start));
+        let root = *self.roots.entry(start).or_insert_with(|| {
+            self.groups.push((SpendRow { start, ..SpendRow::default() }, false));
+            self.groups.len() - 1
+        });
+        let mut group_of = vec![None; last + 1 - first];
+        rows.iter().for_each(|row| group_of[row - first] = Some(root));
+
+        for column in SpendRow::columns().iter().filter(|column| query.reads(column.shape.field())) {
+            // Neighbouring rows mostly have the same owner, so the last step is likely to repeat.
+            let (mut last_text, mut last_step) = (None::<(String, u64)>, None);
+            file.visit(column, first..last + 1, |row, index, cell| {
+                let Some(Some(group)) = group_of.get_mut(row) else { return };
+                let step = (*group, column.tag, self.number_of(cell, &mut last_text));
+                *group = last_step
+                    .filter(|(last, _)| *last == step)
+                    .map_or_else(|| self.child(step, column, index, cell), |it| it.1);
+                last_step = Some((step, *group));
+            })?;
+        }
+        group_of.iter().flatten().for_each(|group| self.groups[*group].1 = true);
+
+        self.sums.resize(amount_columns().len(), Vec::new());
+        for (column, sums) in amount_columns().iter().zip(&mut self.sums) {
+            sums.resize(self.groups.len(), 0);
+            file.visit(column, first..last + 1, |row, _, cell| {
+                if let Cell::Integer(amount @ 1..) = cell
+                    && let Some(Some(group)) = group_of.get(row)
+                {
+                    sums[*group] = sums[*group].saturating_add(amount);
+                }
+            })?;
+        }
+        Ok(rows.len())
+    }
+
+    /// Empties the sums into a report, which also applies the query's filter.
+    pub(super) fn flush(&mut self, report: &mut SpendReport, query: &SpendQuery) {
+        let Self { groups, sums, .. } = std::mem::take(self);
+        for (at, (mut row, _)) in groups.into_iter().enumerate().filter(|(_, (_, has_rows))| *has_rows) {
+            for (column, sums) in amount_columns().iter().zip(&sums) {
+                (column.set)(&mut row, 0, Cell::Integer(sums.get(at).copied().unwrap_or(0)));
+            }
+            report.add_totals(query, row.start, &row.key, &row.amounts);
+        }
+    }
+
+    /// Returns whether it should be flushed, to bound its memory.
+    pub(super) const fn is_full(&self) -> bool {
+        self.groups.len() > SpendReport::ROWS_MAX
+    }
+
+    fn child(
+        &mut self,
+        step: (usize, u8, u64),
+        column: &Column<SpendRow>,
+        index: usize,
+        cell: Cell<'_>,
+    ) -> usize {
+        *self.children.entry(step).or_insert_with(|| {
+            let mut row = self.groups[step.0].0.clone();
+            (column.set)(&mut row, index, cell);
+            self.groups.push((row, false));
+            self.groups.len() - 1
+        })
+    }
+
+    fn number_of(&mut self, cell: Cell<'_>, last: &mut Option<(String, u64)>) -> u64 {
+        match (cell, &*last) {
+            (Cell::Integer(number), _) => number,
+            (Cell::Text(text), Some((known, number))) if text == known => *number,
+            (Cell::Text(text), _) => {
+                let next = self.texts.len() as u64;
+                let number = self
+                    .texts
+                    .get(text)
+                    .copied()
+                    .unwrap_or_else(|| *self.texts.entry(text.to_owned()).or_insert(next));
+                last.insert((text.to_owned(), number)).1
+            }
+            (Cell::Null | Cell::Float(_), _) => 0,
+        }
+    }
+}
