@@ -5,6 +5,7 @@
 mod column;
 mod column_runs;
 mod frame;
+pub(crate) mod key_list;
 mod parquet_file;
 mod parquet_reader;
 mod spool_encoding;
@@ -14,9 +15,11 @@ mod tests;
 
 pub(crate) use column::{Cell, Column, Row};
 pub use column::{ColumnKind, ColumnShape, Nesting};
-pub(crate) use frame::{append_frame, frames, own_payloads};
-pub(crate) use parquet_file::{encode_parquet, encode_with_summary, spool_to_parquet};
+pub(crate) use frame::{append_frame, frames, own_payloads, read_frame};
+pub(crate) use parquet_file::{encode_parquet, encode_with_index, spool_to_parquet};
 pub(crate) use parquet_reader::{ParquetFile, may_have_request_id};
-pub(crate) use spool_encoding::{decode_rows, encode_first_columns, encode_row_without};
+pub(crate) use spool_encoding::{
+    decode_rows, encode_first_columns, encode_row, encode_row_without, put_varint, take_varint,
+};
 pub(crate) use tables::amount_columns;
 pub use tables::{record_schema, to_parquet};

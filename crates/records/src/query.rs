@@ -1,10 +1,12 @@
 //! What can be asked of records, and how partial results combine. Pure.
 
 mod filter;
+mod key_costs;
 mod page;
 mod report;
 
 pub use filter::{Field, Filter, TimeRange};
+pub(crate) use key_costs::{KeyCosts, NO_KEY};
 pub use page::{Position, RecordPage, RecordQuery};
 pub(crate) use report::HOURS_KEPT_MS;
 pub use report::{Interval, ReportRow, SpendQuery, SpendReport};

@@ -22,6 +22,8 @@ mod queue;
 mod retention;
 mod settings;
 mod spend_file;
+mod spend_index;
+mod spend_reports;
 mod spend_sums;
 #[cfg(test)]
 mod tests;

@@ -36,13 +36,19 @@ pub(crate) async fn report(mut parameters: Parameters) -> Result<Response, Admin
     if format != Format::Json && limit.or(offset).is_some() {
         return Err(invalid("format", "a file has all rows, and takes neither limit nor cursor"));
     }
-    let search = Search::parse(parameters.one("search")?.as_deref())?;
+    let (offset, limit) = (offset.unwrap_or(0) as usize, limit.unwrap_or(JSON_ROWS_DEFAULT) as usize);
+    let search_text = parameters.one("search")?;
+    let search = Search::parse(search_text.as_deref())?;
     let query = read_query(&mut parameters, format)?;
     let ClusterResult { value: report, missing } = match parameters.external() {
         Some(store) => ClusterResult {
             value: parameters.within_timeout(store.report(&query)).await?,
             missing: Vec::new(),
         },
+        // One more row shows whether there is a next page.
+        None if format == Format::Json && search_text.is_none() => {
+            parameters.records.first_rows(&query, offset + limit + 1, parameters.timeout).await
+        }
         None => parameters.records.report(&query, parameters.timeout).await,
     };
     if report.is_too_large {
@@ -64,7 +70,6 @@ pub(crate) async fn report(mut parameters: Parameters) -> Result<Response, Admin
         (None, true) => "totals",
         (None, false) => "records",
     };
-    let (offset, limit) = (offset.unwrap_or(0) as usize, limit.unwrap_or(JSON_ROWS_DEFAULT) as usize);
     let render = move |_: &_| {
         let (total, rows) = (report.total, matching_rows(report, &search));
         let file = |bytes| ([(CONTENT_TYPE, "text/csv; charset=utf-8")], bytes).into_response();

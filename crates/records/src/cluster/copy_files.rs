@@ -25,6 +25,10 @@ impl ClusterRecords {
         for round in 1_u64.. {
             if round % ROUNDS_PER_LISTING == 0 {
                 self.peer_files.lock().await.clear();
+                // By the clock, so that a restart does not begin with the same files again.
+                self.store
+                    .blocking(|store| store.verify_totals((store.clock.wall().millis() / 60_000) as usize))
+                    .await;
             }
             self.copy_totals_once().await;
             tokio::time::sleep(COPY_INTERVAL).await;

@@ -100,6 +100,10 @@ impl ClusterRecords {
                 Request::ReportFromTotals { query, nodes } => {
                     encode_reply(&Ok(store.report_from_totals(&query, &nodes)))
                 }
+                Request::KeyCosts { query, nodes } => encode_reply(&Ok(store.key_costs(&query, &nodes))),
+                Request::ReportOfKeys { query, nodes, keys } => {
+                    encode_reply(&Ok(store.report_of_keys(&query, &nodes, &keys)))
+                }
                 Request::Charges { budget, from, nodes, within_ms } => {
                     encode_reply(&Ok(store.charges((budget, from), &nodes, deadline(within_ms))))
                 }

@@ -26,6 +26,8 @@ pub(super) enum Request {
     Search { query: RecordQuery, removed: BTreeSet<u64>, scan_ms: Option<u64>, within_ms: u64 },
     ReportFromRecords { query: SpendQuery, removed: BTreeSet<u64>, within_ms: u64 },
     ReportFromTotals { query: SpendQuery, nodes: BTreeSet<u64> },
+    KeyCosts { query: SpendQuery, nodes: BTreeSet<u64> },
+    ReportOfKeys { query: SpendQuery, nodes: BTreeSet<u64>, keys: BTreeSet<u64> },
     Charges { budget: u64, from: LogTime, nodes: BTreeSet<u64>, within_ms: u64 },
     Bodies { node: u64, ended_at: LogTime, id: u64 },
     SpendFiles,

@@ -2,7 +2,7 @@
 
 use super::node_service::ClusterRecords;
 use super::protocol::Request;
-use crate::query::{RecordPage, RecordQuery, SpendQuery, SpendReport};
+use crate::query::{KeyCosts, RecordPage, RecordQuery, SpendQuery, SpendReport};
 use crate::record::{Bodies, RequestRecord};
 use crate::spend::{ChargeRow, Totals};
 use crate::store::Partial;
@@ -68,6 +68,28 @@ impl ClusterRecords {
         } else {
             self.report_from_records(query, timeout).await
         }
+    }
+
+    /// Returns a report with its full total and at least its first `count` rows. Ranking keys takes two rounds:
+    /// the cost of every key, and then, within half the timeout again, all amounts of the most expensive.
+    pub async fn first_rows(
+        &self,
+        query: &SpendQuery,
+        count: usize,
+        timeout: Duration,
+    ) -> ClusterResult<SpendReport> {
+        if !query.ranks_keys() {
+            return self.report(query, timeout).await;
+        }
+        let costs =
+            self.read_totals(|nodes| Request::KeyCosts { query: query.clone(), nodes }, timeout).await;
+        let keys = self.store.blocking(move |_| KeyCosts::top(costs.value, count)).await;
+        let of = |nodes| Request::ReportOfKeys { query: query.clone(), nodes, keys: keys.clone() };
+        let ClusterResult { value, mut missing } = self.read_totals(of, timeout / 2).await;
+        missing.extend(costs.missing);
+        missing.sort_by_key(|it| it.node);
+        missing.dedup_by_key(|it| it.node);
+        ClusterResult { value: self.merge(value).await, missing }
     }
 
     async fn report_from_totals(&self, query: &SpendQuery, timeout: Duration) -> ClusterResult<SpendReport> {

@@ -1,7 +1,7 @@
 //! Three stores that call each other in memory.
 
 use super::*;
-use crate::query::Field;
+use crate::query::{Field, Filter, SpendQuery, SpendReport};
 use crate::record::{Bodies, Property, RequestRecord};
 use crate::test_data::{open, record, record_query, settings, spend_query};
 use crate::text::Text;
@@ -234,4 +234,64 @@ async fn a_search_that_pauses_at_every_segment_finds_each_record_once() {
     }
     assert!(n_pages > 3, "{n_pages}");
     assert_eq!((found.len(), found), (63, expected));
+}
+
+#[tokio::test]
+async fn reports_from_indexes_equal_the_sums_of_the_records() {
+    let (dir, network) = (tempfile::tempdir().unwrap(), Arc::<Network>::default());
+    // Keys change their team, costs tie, and some requests have no key.
+    let of = |number: u64| RequestRecord {
+        key: (number % 401).checked_sub(1),
+        user: (!number.is_multiple_of(7) && number < 900).then(|| Text::copy(&format!("u{}", number % 7))),
+        tags: ["a", "b"].into_iter().zip(0..number % 3).map(|(tag, _)| tag.into()).collect(),
+        ..record(number * number % 13)
+    };
+    for (node, numbers) in [(1, 0..900), (2, 900..1_500), (3, 1_500..1_510)] {
+        let records = network.join(&dir, node);
+        numbers.for_each(|number| records.store().record(of(number)));
+        records.store().flush();
+    }
+    network.node(1).store().record(of(1_510));
+
+    let (team, tag) = ((Field::Team, vec!["odd".into()]), (Field::Tag, vec!["b".into()]));
+    let keys = (Field::Key, ["0", "127", "128", "399", "400"].map(Text::from).into());
+    for conditions in [
+        vec![],
+        vec![team.clone()],
+        vec![keys.clone()],
+        vec![team.clone(), keys],
+        vec![team, tag],
+        vec![(Field::Model, vec!["gpt".into()])],
+        vec![(Field::User, vec!["u1".into(), "u5".into()])],
+    ] {
+        for (field, count) in
+            [(Field::Key, 1), (Field::Key, 60), (Field::Key, 999), (Field::Tag, 9), (Field::User, 9)]
+        {
+            let query = SpendQuery { filter: Filter(conditions.clone()), ..spend_query(&[field]) };
+            let mut expected = SpendReport::default();
+            (0..=1_510).for_each(|number| expected.add_record(&query, &of(number)));
+            let found = network.node(3).first_rows(&query, count, TIMEOUT).await;
+            let page =
+                |it: SpendReport| (it.total, it.into_rows().into_iter().take(count).collect::<Vec<_>>());
+            assert_eq!((page(found.value), found.missing), (page(expected), vec![]), "{query:?}");
+        }
+    }
+
+    // A ranking reads only the index, and reports damage to that.
+    for (is_in_index, missing) in [(false, 0), (true, 1)] {
+        for file in std::fs::read_dir(dir.path().join("2/spend")).unwrap().map(|entry| entry.unwrap().path())
+        {
+            let mut bytes = std::fs::read(&file).unwrap();
+            let at = if is_in_index { 20 } else { bytes.len() - 1 };
+            bytes.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 1);
+            std::fs::write(file, bytes).unwrap();
+        }
+        assert_eq!(
+            network.node(3).first_rows(&spend_query(&[Field::Key]), 1, TIMEOUT).await.missing.len(),
+            missing
+        );
+    }
+    let store = Arc::clone(network.node(2).store());
+    (0..store.spend_files().len()).for_each(|turn| store.verify_totals(turn));
+    assert_eq!(store.spend_files(), [], "the files that no report has read are damaged too");
 }

@@ -3,6 +3,7 @@
 //! A reader that meets damage skips to the next magic, so it loses only the damaged frames.
 
 use memchr::memmem;
+use std::io::Read;
 
 /// It is not valid UTF-8, so no client's text can imitate a frame.
 const MAGIC: [u8; 4] = [0xFF, b'Q', 0xFE, 1];
@@ -49,6 +50,18 @@ pub(crate) fn own_payloads(mut rest: &[u8]) -> impl Iterator<Item = &[u8]> {
         let length = rest.split_off(..HEADER_BYTES)?[4..].first_chunk()?;
         rest.split_off(..usize::try_from(u32::from_le_bytes(*length)).ok()?)
     })
+}
+
+/// Reads the payload of the next frame, if that is intact.
+pub(crate) fn read_frame(mut file: impl Read) -> Option<Vec<u8>> {
+    let mut header = [0; HEADER_BYTES];
+    file.read_exact(&mut header).ok()?;
+    let (length, checksum) = header.strip_prefix(&MAGIC)?.split_first_chunk()?;
+    let length = u32::from_le_bytes(*length);
+    // The length may be damaged.
+    let mut payload = Vec::with_capacity(length.min(1 << 20) as usize);
+    file.take(length.into()).read_to_end(&mut payload).ok()?;
+    (!payload.is_empty() && crc32fast::hash(&payload).to_le_bytes() == checksum).then_some(payload)
 }
 
 fn first_payload(bytes: &[u8]) -> Option<&[u8]> {

@@ -4,13 +4,10 @@ use super::column::{Column, ColumnKind, ColumnShape, Nesting, Row};
 use super::column_runs::{Run, split};
 use super::frame::{append_frame, own_payloads};
 use super::spool_encoding::{RawCell, encode_row, take_cell_of};
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use parquet::basic::{Compression, Encoding, ZstdLevel};
 use parquet::data_type::{BoolType, ByteArray, ByteArrayType, DataType, DoubleType, Int64Type};
 use parquet::errors::{ParquetError, Result};
-use parquet::file::metadata::KeyValue;
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::parser::parse_message_type;
@@ -20,8 +17,6 @@ use std::sync::Arc;
 
 /// The column with a Bloom filter, so that a lookup reads only the file that has the request.
 pub(super) const REQUEST_ID: &str = "request_id";
-/// The key of the metadata that holds a summary: another Parquet file, in base64.
-pub(super) const SUMMARY: &str = "quorate.summary";
 const BLOOM_FALSE_POSITIVES: f64 = 0.001;
 /// Runs go to the encoder once they have this many cells, so that short ones are still in the CPU's cache.
 const BATCH_CELLS: usize = 1_024;
@@ -30,25 +25,26 @@ const COMPRESSED_ROWS_MIN: usize = 64;
 
 /// Encodes rows as one file.
 pub(crate) fn encode_parquet<R: Row>(rows: &[&R]) -> io::Result<Vec<u8>> {
-    encode_with_summary(rows, None)
+    encode_with_index(rows, &[])
 }
 
-/// Encodes rows as one file that carries a smaller one, which other readers ignore.
-pub(crate) fn encode_with_summary<R: Row>(rows: &[&R], summary: Option<Vec<u8>>) -> io::Result<Vec<u8>> {
+/// Encodes rows as one file with an index after its magic, which other readers ignore.
+pub(crate) fn encode_with_index<R: Row>(rows: &[&R], index: &[u8]) -> io::Result<Vec<u8>> {
     let mut spool = Vec::new();
     rows.iter().for_each(|row| append_frame(&mut spool, |out| encode_row(*row, out)));
-    write_file::<R>(&own_payloads(&spool).collect::<Vec<_>>(), summary)
+    write_file::<R>(&own_payloads(&spool).collect::<Vec<_>>(), index)
 }
 
 /// Encodes rows that this release has encoded for the spool.
 pub(crate) fn spool_to_parquet<R: Row>(rows: &[&[u8]]) -> io::Result<Vec<u8>> {
-    write_file::<R>(rows, None)
+    write_file::<R>(rows, &[])
 }
 
-fn write_file<R: Row>(rows: &[&[u8]], summary: Option<Vec<u8>>) -> io::Result<Vec<u8>> {
+fn write_file<R: Row>(rows: &[&[u8]], index: &[u8]) -> io::Result<Vec<u8>> {
     let shapes: Vec<_> = R::columns().iter().map(|column| column.shape).collect();
     let schema = Arc::new(parse_message_type(&schema_text(&shapes))?);
     let mut file = SerializedFileWriter::new(Vec::new(), schema, Arc::new(properties(&shapes, rows.len())))?;
+    file.write_all(index)?;
     let mut group = file.next_row_group()?;
     for (column, runs) in R::columns().iter().zip(split(R::columns(), rows)) {
         let mut writer = group.next_column()?.ok_or_else(|| unexpected("a column is missing"))?;
@@ -56,9 +52,6 @@ fn write_file<R: Row>(rows: &[&[u8]], summary: Option<Vec<u8>>) -> io::Result<Ve
         writer.close()?;
     }
     group.close()?;
-    if let Some(summary) = summary {
-        file.append_key_value_metadata(KeyValue::new(SUMMARY.to_owned(), BASE64_STANDARD.encode(summary)));
-    }
     Ok(file.into_inner()?)
 }
 

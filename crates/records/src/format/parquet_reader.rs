@@ -1,9 +1,7 @@
 //! Reads the Parquet files that `parquet_file` writes, decoding only the wanted columns and rows.
 
 use super::column::{Cell, Column, Row};
-use super::parquet_file::{REQUEST_ID, SUMMARY, defined_level, path, unexpected};
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
+use super::parquet_file::{REQUEST_ID, defined_level, path, unexpected};
 use bytes::Bytes;
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl};
 use parquet::data_type::DataType;
@@ -58,13 +56,6 @@ impl ParquetFile {
     /// Reads whole rows, in the order of their distinct indices.
     pub(crate) fn read_rows<R: Row>(&self, indices: &[usize]) -> io::Result<Vec<R>> {
         self.read(indices, &|_| true)
-    }
-
-    /// Returns the file that this one carries, if it has one.
-    pub(crate) fn summary(&self) -> io::Result<Option<Self>> {
-        let mut entries = self.reader.metadata().file_metadata().key_value_metadata().into_iter().flatten();
-        let text = entries.find(|entry| entry.key == SUMMARY).and_then(|entry| entry.value.as_ref());
-        text.map(|text| Self::open(BASE64_STANDARD.decode(text).map_err(io::Error::other)?)).transpose()
     }
 
     /// Returns the indices of the rows in which a field has a matching cell.

@@ -5,6 +5,7 @@ use crate::spend::SpendKey;
 use crate::text::Text;
 use quorate_domain::LogTime;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 
 const PROPERTY_PREFIX: &str = "property.";
@@ -62,6 +63,10 @@ pub struct TimeRange {
 pub struct Filter(pub Vec<(Field, Vec<Text>)>);
 
 impl Field {
+    pub(crate) const fn is_key_or_user(&self) -> bool {
+        matches!(self, Self::Key | Self::User)
+    }
+
     /// The fields with fixed names.
     pub const NAMED: [Self; 26] = [
         Self::Key,
@@ -269,8 +274,22 @@ impl Filter {
         self.0.iter().all(|(field, allowed)| values_of(field).iter().any(|value| allowed.contains(value)))
     }
 
+    pub(crate) fn matches_totals(&self, key: &SpendKey) -> bool {
+        self.matches(|field| field.of_totals(key).unwrap_or_default())
+    }
+
+    /// Returns the ids of the keys that the filter is limited to.
+    pub(crate) fn keys(&self) -> Option<BTreeSet<u64>> {
+        Some(self.allowed(&Field::Key)?.iter().filter_map(|id| id.parse().ok()).collect())
+    }
+
+    /// Returns the values that a field is limited to.
+    pub(crate) fn allowed(&self, field: &Field) -> Option<&[Text]> {
+        self.0.iter().find(|(known, _)| known == field).map(|(_, values)| values.as_slice())
+    }
+
     /// Returns the request ids that the filter is limited to.
     pub(crate) fn request_ids(&self) -> Option<&[Text]> {
-        self.0.iter().find(|(field, _)| *field == Field::RequestId).map(|(_, ids)| ids.as_slice())
+        self.allowed(&Field::RequestId)
     }
 }

@@ -140,7 +140,15 @@ impl SpendQuery {
         self.fields().any(|field| field.column() == column)
     }
 
-    fn fields(&self) -> impl Iterator<Item = &Field> {
+    /// Checks whether the report ranks keys, of which there may be many.
+    pub(crate) fn ranks_keys(&self) -> bool {
+        self.group_by == [Field::Key]
+            && self.interval.is_none()
+            && self.uses_totals()
+            && !self.filter.fields().any(Field::is_key_or_user)
+    }
+
+    pub(crate) fn fields(&self) -> impl Iterator<Item = &Field> {
         self.filter.fields().chain(&self.group_by)
     }
 }

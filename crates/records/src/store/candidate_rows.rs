@@ -8,10 +8,15 @@ use std::io;
 const PLAIN: [Field; 6] =
     [Field::Session, Field::EndUser, Field::Key, Field::User, Field::Team, Field::Organisation];
 
-/// Returns the indices of at least the rows that match a filter.
-pub(super) fn candidate_rows<R: Row>(file: &ParquetFile, filter: &Filter) -> io::Result<Vec<usize>> {
+/// Returns the indices of at least the rows that match a filter. `more_plain` has further such fields of this table.
+pub(super) fn candidate_rows<R: Row>(
+    file: &ParquetFile,
+    filter: &Filter,
+    more_plain: &[Field],
+) -> io::Result<Vec<usize>> {
     let condition_on = |wanted: Field| filter.0.iter().find(|(field, _)| *field == wanted);
-    if let Some((field, allowed)) = PLAIN.into_iter().find_map(condition_on) {
+    if let Some((field, allowed)) = PLAIN.into_iter().chain(more_plain.iter().cloned()).find_map(condition_on)
+    {
         let ids: Vec<u64> = allowed.iter().filter_map(|text| text.parse().ok()).collect();
         file.find::<R>(field.column(), |cell| match cell {
             Cell::Integer(id) => ids.contains(&id),

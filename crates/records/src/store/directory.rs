@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -78,20 +78,39 @@ impl Directory {
 
     /// Reads a file, and verifies its checksum. Damage is an error of the kind `InvalidData`.
     pub(super) fn read(&self, file: FileId) -> io::Result<Vec<u8>> {
-        let bytes = fs::read(self.path_of(file))?;
+        self.verified(file, fs::read(self.path_of(file))?)
+    }
+
+    fn verified(&self, file: FileId, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
         if file.name.checksum().is_some_and(|checksum| checksum != crc32fast::hash(&bytes)) {
             return Err(self.note_damage(file, bytes.len()));
         }
         Ok(bytes)
     }
 
-    /// Reads a spend file while the writer is locked. Nothing can have replaced it, so its absence is damage.
+    /// Reads a spend file while the writer is locked.
     pub(super) fn read_totals(&self, file: SpendFile) -> io::Result<Vec<u8>> {
+        self.read_opened_totals(file, self.open_totals(file))
+    }
+
+    /// Opens a spend file while the writer is locked. Nothing can have replaced it, so its absence is damage.
+    pub(super) fn open_totals(&self, file: SpendFile) -> io::Result<File> {
         let file = FileId::own(FileName::Spend(file));
-        match self.read(file) {
+        match File::open(self.path_of(file)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Err(self.note_damage(file, 0)),
-            read => read,
+            opened => opened,
         }
+    }
+
+    pub(super) fn read_opened_totals(
+        &self,
+        file: SpendFile,
+        opened: io::Result<File>,
+    ) -> io::Result<Vec<u8>> {
+        let (mut opened, mut bytes) = (opened?, Vec::new());
+        opened.rewind()?;
+        opened.read_to_end(&mut bytes)?;
+        self.verified(FileId::own(FileName::Spend(file)), bytes)
     }
 
     /// Logs and counts a file's damage once, and returns the error for it.

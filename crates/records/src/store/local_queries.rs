@@ -4,8 +4,6 @@ use super::candidate_rows::candidate_rows;
 use super::directory::Directory;
 use super::file_names::{FileId, FileName, Segment};
 use super::handle::{Snapshot, Store};
-use super::spend_file;
-use super::spend_sums::SpendSums;
 use crate::format::{ParquetFile, may_have_request_id};
 use crate::query::{RecordPage, RecordQuery, SpendQuery, SpendReport};
 use crate::record::{Bodies, RequestRecord};
@@ -29,7 +27,7 @@ pub(crate) struct Partial<T> {
 
 impl<T> Partial<T> {
     /// Notes a failure to read a file. One that retention has deleted meanwhile is no failure.
-    fn check<U>(&mut self, result: io::Result<U>) -> Option<U> {
+    pub(super) fn check<U>(&mut self, result: io::Result<U>) -> Option<U> {
         let error = result.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound);
         self.problem = self.problem.take().or_else(|| error.map(ToString::to_string));
         result.ok()
@@ -72,42 +70,6 @@ impl Store {
             query.merge(&mut page.value.records, found.unwrap_or_default());
         }
         page
-    }
-
-    /// Reports from the totals of these nodes. Those of other nodes are copies.
-    pub(crate) fn report_from_totals(
-        &self,
-        query: &SpendQuery,
-        nodes: &BTreeSet<u64>,
-    ) -> Partial<SpendReport> {
-        let mut report = Partial::<SpendReport>::default();
-        // Under the lock, so that no checkpoint moves totals into a file between the two steps.
-        let writer = self.current();
-        if nodes.contains(&self.node) {
-            for (period, totals) in writer.totals.iter().filter(|(period, _)| query.adds(*period)) {
-                totals
-                    .spend
-                    .iter()
-                    .for_each(|(key, amounts)| report.value.add_totals(query, period.start(), key, amounts));
-            }
-        }
-        let files = writer
-            .directory
-            .spend_files()
-            .filter(|file| nodes.contains(&file.node) && query.adds(file.period));
-        let contents: Vec<_> =
-            files.map(|file| (file.period.start(), writer.directory.read_totals(file))).collect();
-        drop(writer);
-        let mut sums = SpendSums::default();
-        for (start, bytes) in contents {
-            report
-                .check(bytes.and_then(|bytes| sums.add_file(&spend_file::open(bytes, query)?, start, query)));
-            if sums.is_full() {
-                sums.flush(&mut report.value, query);
-            }
-        }
-        sums.flush(&mut report.value, query);
-        report
     }
 
     /// Returns what these nodes charged to a budget since a time, as many rows for each window.
@@ -209,7 +171,7 @@ fn search_segment(
         return Ok(Vec::new());
     }
     let file = directory.open_parquet(file)?;
-    let rows = candidate_rows::<RequestRecord>(&file, &query.filter)?;
+    let rows = candidate_rows::<RequestRecord>(&file, &query.filter, &[])?;
     let candidates = file.read::<RequestRecord>(&rows, &|field| query.reads(field))?;
     file.read_rows(&query.select(candidates.iter()).into_iter().map(|at| rows[at]).collect::<Vec<_>>())
 }

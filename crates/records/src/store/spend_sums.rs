@@ -2,10 +2,10 @@
 
 use super::candidate_rows::candidate_rows;
 use crate::format::{Cell, Column, ParquetFile, Row, amount_columns};
-use crate::query::{SpendQuery, SpendReport};
+use crate::query::{Field, SpendQuery, SpendReport};
 use crate::spend::SpendRow;
+use foldhash::HashMap;
 use quorate_domain::LogTime;
-use std::collections::HashMap;
 use std::io;
 
 /// The groups form a tree: a row starts at that of its interval, and each of its cells leads one level down.
@@ -23,15 +23,17 @@ pub(super) struct SpendSums {
 }
 
 impl SpendSums {
-    /// Adds the file of the period that begins at `start`, and returns how many rows it decoded.
+    /// Adds the file whose period begins at `start`.
     pub(super) fn add_file(
         &mut self,
         file: &ParquetFile,
+
         start: LogTime,
         query: &SpendQuery,
-    ) -> io::Result<usize> {
-        let rows = candidate_rows::<SpendRow>(file, &query.filter)?;
-        let (Some(&first), Some(&last)) = (rows.first(), rows.last()) else { return Ok(0) };
+    ) -> io::Result<()> {
+        let rows =
+            candidate_rows::<SpendRow>(file, &query.filter, &[Field::Model, Field::Route, Field::Provider])?;
+        let (Some(&first), Some(&last)) = (rows.first(), rows.last()) else { return Ok(()) };
         let start = query.interval.map_or(query.range.from, |interval| interval.start(start));
         let root = *self.roots.entry(start).or_insert_with(|| {
             self.groups.push((SpendRow { start, ..SpendRow::default() }, false));
@@ -65,21 +67,23 @@ impl SpendSums {
                 }
             })?;
         }
-        Ok(rows.len())
+        Ok(())
     }
 
-    /// Empties the sums into a report, which also applies the query's filter.
-    pub(super) fn flush(&mut self, report: &mut SpendReport, query: &SpendQuery) {
+    /// Empties the sums. The caller applies the query's filter.
+    pub(super) fn drain(&mut self) -> impl Iterator<Item = SpendRow> + use<> {
         let Self { groups, sums, .. } = std::mem::take(self);
-        for (at, (mut row, _)) in groups.into_iter().enumerate().filter(|(_, (_, has_rows))| *has_rows) {
-            for (column, sums) in amount_columns().iter().zip(&sums) {
-                (column.set)(&mut row, 0, Cell::Integer(sums.get(at).copied().unwrap_or(0)));
-            }
-            report.add_totals(query, row.start, &row.key, &row.amounts);
-        }
+        groups.into_iter().enumerate().filter(|(_, (_, has_rows))| *has_rows).map(
+            move |(at, (mut row, _))| {
+                for (column, sums) in amount_columns().iter().zip(&sums) {
+                    (column.set)(&mut row, 0, Cell::Integer(sums.get(at).copied().unwrap_or(0)));
+                }
+                row
+            },
+        )
     }
 
-    /// Returns whether it should be flushed, to bound its memory.
+    /// Returns whether it should be drained, to bound its memory.
     pub(super) const fn is_full(&self) -> bool {
         self.groups.len() > SpendReport::ROWS_MAX
     }

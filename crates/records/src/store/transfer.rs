@@ -28,6 +28,14 @@ impl Store {
         directory.spend_files().filter(|file| !directory.is_damaged(*file)).collect()
     }
 
+    /// Verifies the spend file whose turn it is. Reports read only parts of a file, so they would miss most damage.
+    pub(crate) fn verify_totals(&self, turn: usize) {
+        let (files, directory) = (self.spend_files(), self.writer.lock().directory.clone());
+        if let Some(position) = turn.checked_rem(files.len()) {
+            drop(directory.read(FileId::own(FileName::Spend(files[position]))));
+        }
+    }
+
     /// Returns the files that a drain hands over: records before bodies, and the newest first.
     pub(crate) fn files_to_hand_over(&self) -> Vec<FileId> {
         let writer = self.writer.lock();

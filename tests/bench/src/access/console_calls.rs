@@ -16,7 +16,7 @@ use std::sync::Arc;
 const KEYS_PER_TEAM: usize = 2_000;
 const RECORDS: u64 = 10_000_000;
 const REPEATS: usize = 5;
-const CALLS: [&str; 19] = [
+const CALLS: [&str; 24] = [
     "/cluster",
     "/keys?limit=100",
     "/keys?limit=100&search=app-1999",
@@ -34,6 +34,11 @@ const CALLS: [&str; 19] = [
     "/spend?from=24h&group_by=key&limit=25",
     "/spend?from=30d&group_by=team&limit=25",
     "/spend?from=30d&group_by=key&limit=25&team=team-7",
+    "/spend?from=30d&group_by=key&limit=25&team=team-7&model=model-7",
+    "/spend?from=30d&group_by=model&limit=25",
+    "/spend?from=30d&group_by=user&limit=25",
+    "/spend?from=30d&group_by=key&limit=25&model=model-7",
+    "/spend?from=30d&group_by=key&limit=25&user=user-7",
     "/spend?from=30d&key=KEY",
     "/spend?from=30d&group_by=key&limit=25",
 ];

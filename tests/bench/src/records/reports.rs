@@ -23,6 +23,7 @@ const KEYS: u64 = 1_000;
 pub(crate) const TEAMS: u64 = 50;
 const MODELS: u64 = 20;
 const MODELS_PER_KEY: u64 = 3;
+const KEYS_PER_USER: u64 = 20;
 const REPORTS: usize = 9;
 /// Fewer than the store's queue holds.
 const BATCH: u64 = 16_384;
@@ -138,6 +139,7 @@ fn record(number: u64, keys: &[u64], ended_at: LogTime) -> RequestRecord {
         duration_us,
         first_token_us: Some(random(7, 2_000_000)),
         key: usize::try_from(key).ok().map(|position| keys[position]),
+        user: named("user", key % (keys.len() as u64 / KEYS_PER_USER)),
         team: named("team", team),
         end_user: named("customer", random(8, 10_000)),
         session: named("session", number / 10),
