@@ -44,17 +44,22 @@ help: ## list these commands
 setup: ## install what building needs (Debian packages; once)
 	@$(call install_missing,$(DEBIAN_PACKAGES))
 
+# For older scripts. Cargo builds RocksDB.
 .PHONY: rocksdb
-rocksdb: setup ## build RocksDB (about 4 minutes on 2 cores, once per machine)
-	@cargo xtask rocksdb >/dev/null
+rocksdb: setup
 
 .PHONY: build
-build: rocksdb ## build the optimised binary: target/release/quorate
+build: setup ## build the optimised binary: target/release/quorate
 	cargo build --release --package quorate-cli
 	@echo "built $(TARGET)/release/quorate"
 
+.PHONY: package
+package: build ## a tarball, a .deb, an SBOM and their checksums, in dist/
+	rm -rf dist
+	python3 cluster/package/build.py $(TARGET)/release/quorate dist
+
 .PHONY: binaries
-binaries: rocksdb
+binaries: setup
 	cargo build --package quorate-cli --package quorate-fake-provider
 
 .PHONY: demo
@@ -74,11 +79,11 @@ if [ ! -e "$$tools/ready" ]; then echo "setup: installing $<"; rm -rf "$$tools";
 touch "$$tools/ready"; rm -rf $(@D); ln -s "$$tools" $(@D)
 endef
 
-# A virtual environment with what a list names.
+# A virtual environment with what a list names. $(1) are further options for pip.
 define make_venv
 python=python3; python3 -c 'import ensurepip, venv' 2>/dev/null || python=/usr/bin/python3; \
 $(call cached_tools,$$python -m venv "$$tools"; \
-  "$$tools/bin/pip" install --quiet --disable-pip-version-check -r $<,$$($$python -c 'import sys; print(sys.executable + sys.version)'))
+  "$$tools/bin/pip" install --quiet --disable-pip-version-check $(1) -r $<,$$($$python -c 'import sys; print(sys.executable + sys.version)'))
 endef
 
 # A conda environment with what a list names.
@@ -157,13 +162,21 @@ tests/js/node_modules/ready: tests/js/package-lock.json
 	@if command -v micromamba >/dev/null; then $(make_conda); \
 	else echo "##### setup: no micromamba: THE S3 EXPORTER WILL NOT BE TESTED #####"; fi
 
+# The real LiteLLM and the database of its tables, for tests/setup.
+.venv-litellm/ready: tests/setup/requirements.txt
+	@$(call make_venv,--no-deps)
+
+.conda-litellm/ready: tests/setup/conda.txt
+	@$(make_conda)
+
 # The program of the last release, built from git history: for the rolling upgrade of tests/released, and the benchmark.
 # It starts from a copy of this tree's release build to reuse dependencies. `tar -m` makes Cargo see our crates as changed.
-.released/ready: tests/released/e28dc48/commit | rocksdb
+.released/ready: tests/released/e28dc48/commit | setup
 	@$(call cached_tools,mkdir -p "$$tools/source/target"; \
 	  if [ -d $(TARGET)/release ]; then cp -a $(TARGET)/release "$$tools/source/target"; fi; \
-	  git archive "$$(cat $<)" | tar -x -m -C "$$tools/source"; ln -s "$(CURDIR)/.rocksdb" "$$tools/source/.rocksdb"; \
-	  (cd "$$tools/source"; cargo build --locked --release --package quorate-cli --target-dir target); \
+	  git archive "$$(cat $<)" | tar -x -m -C "$$tools/source"; \
+	  (cd "$$tools/source"; CARGO_TARGET_DIR=target cargo xtask rocksdb; \
+	    cargo build --locked --release --package quorate-cli --target-dir target); \
 	  mv "$$tools/source/target/release/quorate" "$$tools"; rm -rf "$$tools/source")
 
 .PHONY: test
@@ -171,7 +184,7 @@ test: test-rust test-simulation test-end-to-end ## the quick, deterministic test
 
 # The same feature set as `cargo test --workspace`, so that neither rebuilds what the other has built.
 .PHONY: gate-binaries
-gate-binaries: rocksdb
+gate-binaries: setup
 	$(GATE_CARGO) build $(GATE_FLAGS) --bins --tests
 
 .PHONY: test-rust
@@ -216,7 +229,7 @@ campaign: ## the long, random and timing-sensitive tests; needs root and a quiet
 
 # crates/xtask/src/mutants/recipe.rs names the same packages, profile and flags, to reuse this build.
 .PHONY: campaign-binaries
-campaign-binaries: rocksdb
+campaign-binaries: setup
 	RUSTFLAGS="--cfg tokio_unstable" cargo build --profile simulation \
 	  $(addprefix --package quorate-,cli fake-provider cluster-simulator jepsen)
 
@@ -233,7 +246,7 @@ campaign-simulation:
 
 .PHONY: campaign-tools
 campaign-tools: test-tools .released/ready .conda-llama/ready .model-llama/ready .venv-exporters/ready .conda-exporters/ready \
-  .model-embedder/ready .venv-presidio/ready .conda-presidio/ready
+  .model-embedder/ready .venv-presidio/ready .conda-presidio/ready .venv-litellm/ready .conda-litellm/ready
 	@$(call install_missing,haproxy prometheus strace systemd)
 
 .PHONY: campaign-end-to-end
@@ -387,7 +400,7 @@ BASELINE ?= .released/quorate
 BENCH_ARGS ?= --rounds 20 --seconds 1
 
 .PHONY: bench
-bench: rocksdb ## measure against nginx, a bare proxy and the last release (BASELINE=other/quorate); writes the tables of docs/performance.md
+bench: setup ## measure against nginx, a bare proxy and the last release (BASELINE=other/quorate); writes the tables of docs/performance.md
 	@$(call install_missing,nginx-light)
 	cargo build --release --package quorate-cli --package quorate-bench
 	@$(if $(filter .released/%,$(BASELINE)),$(MAKE) --no-print-directory .released/ready)
@@ -396,7 +409,7 @@ bench: rocksdb ## measure against nginx, a bare proxy and the last release (BASE
 	@sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/bench.md' docs/performance.md
 
 .PHONY: quality
-quality: rocksdb .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of `pii` (DATA=folder; docs/testing.md); needs root
+quality: setup .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of `pii` (DATA=folder; docs/testing.md); needs root
 	cargo build --release --package quorate-bench
 	PYTHONPATH=tests .venv/bin/python tests/content/embed_questions.py $(DATA)/banking77/train.csv $(TARGET)/banking77.jsonl
 	$(TARGET)/release/quorate-bench quality $(DATA) $(TARGET)/banking77.jsonl

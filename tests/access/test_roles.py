@@ -143,7 +143,7 @@ def cluster_steps(admin):
         yield READERS, "GET", f"/{path}", None
     for (
         path
-    ) in "providers models guardrails prompts vendors health audit cluster cluster/events machines nodes".split():
+    ) in "providers models guardrails prompts vendors health audit cluster cluster/events machines nodes export".split():
         yield CLUSTER, "GET", f"/{path}", None
     for path in "nodes/1 autopilot upgrade log tokens authority secrets".split():
         yield CLUSTER, "GET", f"/{path}", None

@@ -214,7 +214,7 @@ def accepted_keys(file, path="", place="%s"):
     """Every key below a place in the file, from the lists with which `config validate` rejects an unknown one."""
     file.write_text((place % "{ unknown = true }").removeprefix("{ ").removesuffix(" }"))
     message = run("config", "validate", file).stderr
-    if "invalid type: map, expected a sequence" in message and "[%s]" not in place:
+    if "invalid type: map, expected a list" in message and "[%s]" not in place:
         return accepted_keys(file, path, place % "[%s]")
     error = re.search(r"unknown (field|variant) `unknown`, expected (.*)", message)
     found = set()
@@ -250,7 +250,7 @@ def shown_defaults(node):
         identity = {"keys": "label", "budgets": "subject"}.get(table, "name")
         items = {item[identity]: item for item in node.admin.items(f"/{table}")}
         for written in objects:
-            given = flattened(table, written)
+            given = flattened(table, {**written, "id": "derived from the secret"})
             shown = flattened(table, items[written[identity]])
             yield from ((key, value) for key, value in shown.items() if key not in given)
     # The node puts its own filter for the Raft library in front of the level.

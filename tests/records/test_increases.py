@@ -121,7 +121,7 @@ def test_bad_input_is_explained_and_changes_nothing(node):
         *(("amount", {"amount": amount, "duration_ms": 1}) for amount in (0, "1.5", "many", 2**62 - 1)),
         *(("whole number", {"amount": amount, "duration_ms": 1}) for amount in (-1, None)),
         *(("duration_ms", {"amount": 1, "duration_ms": ms}) for ms in (None, 0, 367 * 24 * HOUR_MS)),
-        ("3d", {"amount": 1, "duration_ms": "3d"}),
+        ("3 months", {"amount": 1, "duration_ms": "3 months"}),
         ("until", {"amount": 1, "until": "tomorrow"}),
     ]:
         response = node.admin.http.put(f"{path}/increase", json=body)

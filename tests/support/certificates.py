@@ -10,16 +10,15 @@ from cryptography.hazmat.primitives.asymmetric import ec
 PEM = serialization.Encoding.PEM
 
 
-def issue(path, issuer=None, serial=1, days=1):
+def issue(path, issuer=None, serial=1, days=1, names=()):
     """Writes PATH.pem and PATH.key. Without an issuer it is an authority."""
     key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={path.name}")
     signer, issuer_name = issuer or (key, name)
     start, end = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(it) for it in (-9, days))
     builder = x509.CertificateBuilder(issuer_name, name, key.public_key(), serial, start, end)
     builder = builder.add_extension(x509.BasicConstraints(not issuer, None), True)
-    builder = builder.add_extension(
-        x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), False
-    )
+    addresses = [x509.IPAddress(ipaddress.ip_address("127.0.0.1")), *map(x509.DNSName, names)]
+    builder = builder.add_extension(x509.SubjectAlternativeName(addresses), False)
     path.with_suffix(".key").write_bytes(
         key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     )

@@ -3,6 +3,7 @@
 use crate::delegation::rank;
 use quorate_catalog::{AllowedModels, Catalog, Group, KeySpec, Owner, Role};
 use quorate_domain::Name;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -11,7 +12,7 @@ use std::collections::BTreeSet;
 const EVERYONE: &str = "*";
 
 /// A role for the members of a group.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoleMapping {
     /// The group's name or id, in any letter case.

@@ -1,6 +1,6 @@
 //! From the text of an API key to the key: the first step of every request.
 
-use crate::{ApiKey, ApiKeyText, Catalog, Digest, Login};
+use crate::{ApiKey, Catalog, Digest, Login};
 use quorate_domain::{KeyId, LogTime};
 use std::sync::Arc;
 
@@ -39,14 +39,14 @@ impl AuthenticationFailure {
 }
 
 impl Catalog {
-    /// The key that a text opens now. Costs one keyed hash of 61 bytes, whatever the answer.
+    /// The key that a text opens now. Costs the same hashing whatever the result.
     ///
     /// # Errors
     /// When the text opens no key; which of the reasons it was must not reach the caller.
     pub fn authenticate(&self, text: &str, now: LogTime) -> Result<Arc<ApiKey>, AuthenticationFailure> {
-        let id = ApiKeyText::id_in(text).map_err(|_| AuthenticationFailure::Malformed)?;
+        self.foundation.as_ref().ok_or(AuthenticationFailure::Unknown)?;
         // The digest comes before the look-up, so that the time taken does not tell which ids exist.
-        let digest = self.digest(text).ok_or(AuthenticationFailure::Unknown)?;
+        let (id, digest) = self.identify(text).ok_or(AuthenticationFailure::Malformed)?;
         self.key_with_digest(id, digest, now)
     }
 

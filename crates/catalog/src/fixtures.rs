@@ -88,6 +88,7 @@ pub(crate) fn provider(provider: &str, credential: Option<&str>) -> ProviderSpec
         retry: crate::RetryRules::default(),
         health_check: None,
         http1_only: false,
+        tls: None,
     }
 }
 

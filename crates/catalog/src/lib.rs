@@ -24,6 +24,7 @@ mod fraction;
 mod guardrail;
 mod header_name;
 mod health_check;
+mod imported_key;
 mod key_text;
 mod keyring;
 mod listing;
@@ -70,6 +71,7 @@ pub use fraction::Fraction;
 pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
 pub use header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
 pub use health_check::{CheckPath, CheckPathError, HealthCheck};
+pub use imported_key::imported_key_hash;
 pub use key_text::{ApiKeyText, MalformedKey};
 pub use keyring::{EncryptionKey, Keyring, KeyringError};
 pub use listing::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
@@ -88,7 +90,9 @@ pub use prompt::{
     Prompt, PromptDraft, PromptEdit, PromptLabel, PromptMessage, PromptRole, PromptSpec, PromptVersion,
     Weights,
 };
-pub use provider::{Dialect, Provider, ProviderSpec, RetryRule, RetryRules, Timeouts, WhenClientLeaves};
+pub use provider::{
+    Dialect, Provider, ProviderSpec, ProviderTls, RetryRule, RetryRules, Timeouts, WhenClientLeaves,
+};
 pub use role::Role;
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
 pub use template::{Segment, Template, TemplateError};

@@ -76,6 +76,12 @@ impl fmt::Debug for Pepper {
     }
 }
 
+impl Digest {
+    pub(crate) fn first_word(self) -> u64 {
+        u64::from_be_bytes(self.0.as_chunks().0[0])
+    }
+}
+
 impl PartialEq for Digest {
     fn eq(&self, other: &Self) -> bool {
         self.0.ct_eq(&other.0).into()

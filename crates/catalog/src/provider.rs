@@ -1,6 +1,6 @@
 //! Providers: who serves models, where, with which credential, and how long we wait for them.
 
-use crate::{Auth, BaseUrl, Credential, CredentialPool, HeaderName, HealthCheck, Object, Rejection};
+use crate::{Auth, BaseUrl, Credential, CredentialPool, HeaderName, HealthCheck, Object, Rejection, Text};
 use quorate_domain::{Name, Span};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -47,6 +47,21 @@ pub struct ProviderSpec {
     /// Whether to use HTTP/1.1 even if the provider offers HTTP/2.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub http1_only: bool,
+    /// Its private certificate authority, and the certificate that nodes show to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<Box<ProviderTls>>,
+}
+
+/// The paths of PEM files on each node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ProviderTls {
+    /// The authorities, in place of the system's.
+    pub ca_file: Option<Text>,
+    /// A client certificate, followed by its chain.
+    pub certificate_file: Option<Text>,
+    /// Its private key, unless the certificate's file has it.
+    pub key_file: Option<Text>,
 }
 
 /// Statuses of one provider, by what follows on them.

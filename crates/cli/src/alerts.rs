@@ -1,11 +1,12 @@
 //! `quorate alerts` and `quorate soft-budget`.
 
-use crate::amount::Wish;
+use crate::amount;
 use crate::client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use clap::Subcommand;
 use quorate_domain::Subject;
+use quorate_input::Limit;
 use serde_json::json;
 
 const ALERTS: &[Column] = &[("NUMBER", "/number"), ("AT", "/at"), ("KIND", "/kind"), ("MESSAGE", "/message")];
@@ -40,8 +41,8 @@ pub(crate) enum SoftBudgetVerb {
         /// provider:NAME or model:NAME.
         subject: Subject,
         /// 5M (tokens), '$400' or '100 requests', with a window of /hour, /day, /week or /month.
-        #[arg(value_parser = Wish::parse)]
-        limit: Wish,
+        #[arg(value_parser = Limit::parse)]
+        limit: Limit,
     },
     /// List soft budgets, with what they have used.
     List,
@@ -75,12 +76,13 @@ impl SoftBudgetVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
             Self::Set { subject, limit } => {
-                let mut body = limit.json();
+                let mut body = amount::new_budget(&limit, None)?;
                 if !body["bucket"].is_null() {
                     return Err(CliError::Usage(
                         "a soft budget cannot be a rate: write a window, as in '$400/month'".to_owned(),
                     ));
                 }
+                amount::echo(&body, &limit);
                 body["subject"] = json!(subject.to_string());
                 output.show(&client.put("/soft-budgets", &body).await?);
             }

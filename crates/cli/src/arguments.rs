@@ -2,6 +2,7 @@
 
 use crate::account::AccountVerb;
 use crate::alerts::{AlertsVerb, SoftBudgetVerb};
+use crate::apply::ApplyDocument;
 use crate::audit::AuditVerb;
 use crate::authority::AuthorityVerb;
 use crate::autopilot::AutopilotVerb;
@@ -13,8 +14,8 @@ use crate::config::ConfigCommand;
 use crate::debug::Debug;
 use crate::dev::Dev;
 use crate::doctor::Doctor;
-use crate::document::ApplyDocument;
 use crate::guardrail::GuardrailFields;
+use crate::import::ImportVerb;
 use crate::key::KeyVerb;
 use crate::login::LoginCommand;
 use crate::model::ModelFields;
@@ -30,7 +31,9 @@ use crate::recover::RecoverVerb;
 use crate::route::RouteFields;
 use crate::secrets::SecretsVerb;
 use crate::serve::Serve;
+use crate::shell_files::ShellFiles;
 use crate::snapshot::SnapshotVerb;
+use crate::starter::Starter;
 use crate::tenant::{OrganisationFields, TeamFields, UserFields};
 use crate::token::TokenVerb;
 use crate::upgrade::UpgradeVerb;
@@ -38,6 +41,7 @@ use clap::{Args, Parser, Subcommand};
 use quorate_node::ExitCode;
 use std::path::PathBuf;
 
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("QUORATE_COMMIT"), ")");
 const EXIT_CODES: &str = "Exit codes:
    0  success
    1  other error
@@ -62,13 +66,13 @@ fn exit_codes() -> String {
 
 /// An AI gateway that runs as a cluster, with budgets that are never overspent.
 #[derive(Parser)]
-#[command(name = "quorate", version, after_help = exit_codes(), max_term_width = 110)]
+#[command(name = "quorate", version = VERSION, after_help = exit_codes(), max_term_width = 110)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(crate) connection: Connection,
 
     /// Output format.
-    #[arg(long, short, global = true, value_enum, default_value_t = Format::Table, help_heading = "Connection and output")]
+    #[arg(long, short, global = true, value_enum, ignore_case = true, default_value_t = Format::Table, help_heading = "Connection and output")]
     pub(crate) output: Format,
 
     #[command(subcommand)]
@@ -123,6 +127,8 @@ pub(crate) struct Connection {
 pub(crate) enum Command {
     /// Run a node.
     Serve(Serve),
+    /// Write ./quorate.toml, with the vendors whose keys are in the environment.
+    Init(Starter),
     /// Run a local cluster, with a fake provider or your own.
     Dev(Dev),
     /// Check a machine or a cluster, and suggest fixes.
@@ -130,7 +136,7 @@ pub(crate) enum Command {
     /// Collect diagnostics for a bug report.
     #[command(subcommand)]
     Debug(Debug),
-    /// Validate a node's configuration file.
+    /// Validate a configuration file, or print its schema.
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Save, inspect or restore a backup of the cluster's state.
@@ -141,6 +147,8 @@ pub(crate) enum Command {
     Recover(RecoverVerb),
     #[command(flatten)]
     Ask(Box<Question>),
+    #[command(flatten)]
+    ShellFiles(ShellFiles),
 }
 
 /// Commands that ask a cluster.
@@ -190,7 +198,7 @@ pub(crate) enum Question {
     #[command(subcommand, alias = "prompts")]
     Prompt(PromptVerb),
     /// Manage organisations.
-    #[command(subcommand)]
+    #[command(subcommand, aliases = ["organisation", "organization"])]
     Org(Verb<OrganisationFields>),
     /// Manage teams.
     #[command(subcommand)]
@@ -228,8 +236,13 @@ pub(crate) enum Question {
     /// List or verify the audit log of admin changes.
     #[command(subcommand)]
     Audit(AuditVerb),
-    /// Create or update the objects in a file, all or none.
+    /// Create or update the objects, keys and budgets in a file.
     Apply(ApplyDocument),
+    /// Print the objects, keys and budgets as a file for `apply`.
+    Export,
+    /// Bring a configuration or keys over from LiteLLM.
+    #[command(subcommand)]
+    Import(ImportVerb),
 }
 
 #[cfg(test)]

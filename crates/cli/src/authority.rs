@@ -39,7 +39,7 @@ impl Rotate {
 
 fn text(file: &Path) -> Result<String, CliError> {
     let failed = |cause| CliError::Io { what: format!("read {}", file.display()), cause };
-    std::fs::read_to_string(file).map_err(failed)
+    quorate_input::text::read(file).map_err(failed)
 }
 
 const ROOTS: &[Column] = &[("ROOT", "/id"), ("SIGNS", "/signs"), ("SINCE", "/since"), ("UNTIL", "/until")];

@@ -3,8 +3,8 @@
 use crate::client::Client;
 use crate::error::CliError;
 use crate::output::Output;
-use crate::span;
 use clap::{Args, Subcommand};
+use quorate_input::duration;
 use serde_json::{Value, json};
 
 /// What can be done with the autopilot.
@@ -27,13 +27,13 @@ pub(crate) struct Wanted {
     #[arg(long)]
     target: Option<u32>,
     /// How long a learner must be caught up before it is promoted, such as 10s.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     stable: Option<u64>,
     /// How long a voter must be unreachable before a learner replaces it, such as 15m.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     dead_voter: Option<u64>,
     /// How long a learner must be unreachable before it is removed, such as 24h.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     dead_learner: Option<u64>,
 }
 

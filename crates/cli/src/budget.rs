@@ -3,7 +3,7 @@
 mod increase;
 mod reconcile;
 
-use crate::amount::{Limit, RESERVES, WINDOWS, Wish};
+use crate::amount::{self, RESERVES, WINDOWS};
 use crate::calendar::CalendarFields;
 use crate::client::{Client, escaped};
 use crate::error::CliError;
@@ -11,6 +11,7 @@ use crate::output::{Column, Output, tell};
 use crate::resolve::{self, Resolution};
 use clap::{Args, Subcommand};
 use quorate_domain::Subject;
+use quorate_input::Limit;
 use serde_json::{Value, json};
 
 /// What can be done with budgets.
@@ -25,10 +26,10 @@ pub(crate) enum BudgetVerb {
         /// A budget: 5M (tokens), '$12.50' or '100 requests', with an optional window of /minute, /hour,
         /// /day, /week or /month. A rate limit, which refills continuously: '60 rpm' or '100k tpm' (also rps,
         /// rph, rpd, tps, tph, tpd). A concurrency limit: '10 permits'.
-        #[arg(value_parser = Wish::parse)]
-        limit: Wish,
+        #[arg(value_parser = Limit::parse)]
+        limit: Limit,
         /// The window, if the limit does not include one.
-        #[arg(long, value_parser = WINDOWS)]
+        #[arg(long, value_parser = WINDOWS, ignore_case = true)]
         window: Option<String>,
         #[command(flatten)]
         calendar: CalendarFields,
@@ -38,7 +39,7 @@ pub(crate) enum BudgetVerb {
         auto_resolve: Option<Value>,
         /// What a request reserves: the most it can cost (bound) or, for a token rate limit, its expected
         /// usage (estimate). Usage above an estimate delays later requests.
-        #[arg(long, value_parser = RESERVES)]
+        #[arg(long, value_parser = RESERVES, ignore_case = true)]
         reserve: Option<String>,
         /// For end-user:ORG/*, the most end users that get a default budget.
         #[arg(long)]
@@ -66,7 +67,7 @@ pub(crate) enum BudgetVerb {
         #[arg(long, value_parser = resolve::rule)]
         auto_resolve: Option<Value>,
         /// What a request reserves; see `budget create`.
-        #[arg(long, value_parser = RESERVES)]
+        #[arg(long, value_parser = RESERVES, ignore_case = true)]
         reserve: Option<String>,
         /// For end-user:ORG/*, the most end users that get a default budget.
         #[arg(long)]
@@ -159,8 +160,7 @@ impl BudgetVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
             Self::Create { subject, limit, window, calendar, auto_resolve, reserve, end_users_max } => {
-                let wish = limit.over(window).map_err(CliError::Usage)?;
-                let mut body = wish.json();
+                let mut body = amount::new_budget(&limit, window.as_deref())?;
                 if let Some(rule) = auto_resolve {
                     body["auto_resolve"] = rule;
                 }
@@ -173,6 +173,7 @@ impl BudgetVerb {
                 body["subject"] = json!(subject.to_string());
                 calendar.put_into(std::slice::from_mut(&mut body))?;
                 output.show(&client.post("/budgets", &body).await?);
+                amount::echo(&body, &limit);
             }
             Self::List { subject } => {
                 output.list(&client.get(&of("/budgets", subject.as_ref())).await?, COLUMNS);
@@ -234,8 +235,7 @@ async fn set(client: &Client, id: u64, changes: &Changes) -> Result<Value, CliEr
     let budget = client.get(&path).await?;
     let mut body = json!({});
     if let Some(limit) = &changes.limit {
-        limit.fits(id, &budget)?;
-        body["limit"] = limit.json();
+        body["limit"] = amount::amount_for(&budget, limit)?;
     }
     if let Some(rule) = &changes.auto_resolve {
         body["auto_resolve"] = rule.clone();

@@ -4,9 +4,9 @@ use crate::client::Client;
 use crate::error::CliError;
 use crate::object::Parts;
 use crate::output::{Output, cell, tell};
-use crate::span;
 use clap::{Args, Subcommand};
 use quorate_domain::Name;
+use quorate_input::duration;
 use serde_json::{Value, json};
 
 #[derive(Subcommand)]
@@ -31,7 +31,7 @@ pub(crate) struct PurgeTarget {
     #[arg(long)]
     team: Option<Name>,
     /// The responses that were stored for this organisation's keys.
-    #[arg(long, alias = "organization", alias = "org")]
+    #[arg(long, alias = "organization", aliases = ["org", "organization"])]
     organisation: Option<Name>,
     /// All responses.
     #[arg(long)]
@@ -48,7 +48,7 @@ pub(crate) struct CacheFlags {
     #[arg(long, value_parser = ["key", "team", "organisation", "organization"], value_name = "SCOPE")]
     cache_scope: Option<String>,
     /// How long a request waits for an identical one that is in flight. Default: 20s.
-    #[arg(long, value_parser = span::millis, value_name = "DURATION")]
+    #[arg(long, value_parser = duration::millis, value_name = "DURATION")]
     cache_wait: Option<u64>,
     /// Also serve similar questions, embedded through this route; `-` turns that off.
     #[arg(long, value_name = "ROUTE")]
@@ -71,7 +71,7 @@ pub(crate) struct CacheFlags {
 }
 
 fn ttl(text: &str) -> Result<Value, String> {
-    if text == "-" { Ok(Value::Null) } else { span::millis(text).map(Value::from) }
+    if text == "-" { Ok(Value::Null) } else { duration::millis(text).map(Value::from) }
 }
 
 impl CacheFlags {

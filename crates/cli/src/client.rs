@@ -74,7 +74,16 @@ impl Client {
             .build();
         let http = built.map_err(|error| CliError::Usage(innermost(&error)))?;
         let token = token(&connection)?;
-        let servers = Servers::new(connection.server);
+        let servers = connection
+            .server
+            .iter()
+            .filter(|it| !it.trim().is_empty())
+            .map(|it| quorate_input::address::url(it));
+        let servers = Servers::new(
+            servers
+                .collect::<Result<Vec<_>, _>>()
+                .map_err(|cause| CliError::Usage(format!("--server: {cause}")))?,
+        );
         let token = token.or_else(|| saved_login::token(servers.urls()));
         Ok(Self {
             http,
@@ -207,6 +216,11 @@ impl Client {
         asked.map_err(|error| failed(&error))?.text().await.map_err(|error| failed(&error))
     }
 
+    /// Returns the HTTP client, for a server that is no node. It has no key.
+    pub(crate) const fn http(&self) -> &reqwest::Client {
+        &self.http
+    }
+
     pub(crate) async fn get(&self, path: &str) -> Result<Value, CliError> {
         self.know(Method::GET, path, None).await
     }
@@ -258,7 +272,7 @@ impl Client {
         self.servers.first_to_know(PATIENCE, ask).await
     }
 
-    /// Goes on to the next node only where the one before was never reached, so that nothing is done twice.
+    /// Goes on to the next node only where the one before was never reached or is in no cluster, so that nothing is done twice.
     async fn change(
         &self,
         limit: Duration,
@@ -266,21 +280,25 @@ impl Client {
         path: &str,
         body: Option<&Value>,
     ) -> Result<Value, CliError> {
-        let mut cause = "no address was given".to_owned();
+        let (mut cause, mut outside) = ("no address was given".to_owned(), None);
         for server in self.servers.in_turn() {
             let unsure = CliError::TimedOut { server: server.to_owned() };
             match self.request(method.clone(), server, path, body).timeout(limit).send().await {
-                Ok(response) => {
-                    let said = answer(server, response).await;
-                    return if matches!(said, Err(CliError::CutOff { .. })) { Err(unsure) } else { said };
-                }
+                Ok(response) => match answer(server, response).await {
+                    Err(CliError::CutOff { .. }) => return Err(unsure),
+                    Err(error) if matches!(&error, CliError::Refused { code, .. } if code == "not_initialised") =>
+                    {
+                        outside = Some(error);
+                    }
+                    said => return said,
+                },
                 Err(error) if error.is_connect() || error.is_builder() || is_tls_mismatch(&error) => {
                     cause = innermost(&error);
                 }
                 Err(_) => return Err(unsure),
             }
         }
-        Err(self.servers.no_node(cause))
+        Err(outside.unwrap_or_else(|| self.servers.no_node(cause)))
     }
 
     fn request(&self, method: Method, server: &str, path: &str, body: Option<&Value>) -> RequestBuilder {
@@ -327,11 +345,11 @@ impl Download {
 
 fn token(connection: &Connection) -> Result<Option<Secret<String>>, CliError> {
     if let Some(token) = &connection.token {
-        return Ok(Some(Secret::new(token.clone())));
+        return Ok(Some(Secret::new(token.trim().to_owned())));
     }
     let Some(path) = &connection.token_file else { return Ok(None) };
     let what = || format!("read the token file {}", path.display());
-    let text = std::fs::read_to_string(path).map_err(|cause| CliError::Io { what: what(), cause })?;
+    let text = quorate_input::text::read(path).map_err(|cause| CliError::Io { what: what(), cause })?;
     Ok(Some(Secret::new(text.trim().to_owned())))
 }
 
@@ -344,6 +362,9 @@ async fn refusal(server: &str, response: reqwest::Response) -> CliError {
 
 async fn answer(server: &str, response: reqwest::Response) -> Result<Value, CliError> {
     let status = response.status();
+    if let Some(warning) = response.headers().get("x-quorate-warning").and_then(|it| it.to_str().ok()) {
+        crate::output::tell(&format!("warning: {warning}"));
+    }
     let bytes = response.bytes().await.map_err(|_| CliError::CutOff { server: server.to_owned() })?;
     let foreign = || CliError::NotANode { server: server.to_owned(), status: status.as_u16() };
     if status.is_success() {
@@ -371,7 +392,7 @@ fn is_tls_mismatch(error: &reqwest::Error) -> bool {
 }
 
 /// The outer causes only repeat the address.
-fn innermost(error: &reqwest::Error) -> String {
+pub(crate) fn innermost(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {
         cause = inner;

@@ -73,13 +73,20 @@ impl ClusterVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
             Self::Init(secret) => {
-                output.show(&secret.added_to(client)?.post("/cluster/init", &json!({})).await?);
+                let mut founded = secret.added_to(client)?.post("/cluster/init", &json!({})).await?;
+                if output.is_table()
+                    && let Some(in_hex) =
+                        founded.as_object_mut().and_then(|fields| fields.remove("cluster_id"))
+                {
+                    founded["cluster"] = in_hex;
+                }
+                output.show(&founded);
                 tell("this is the only time the admin key is shown; store it, and set QUORATE_TOKEN");
                 tell("next: quorate token create to add nodes, or quorate provider create");
             }
             Self::Join { join_token_file, secret } => {
                 let what = || format!("read the join token file {}", join_token_file.display());
-                let text = std::fs::read_to_string(&join_token_file)
+                let text = quorate_input::text::read(&join_token_file)
                     .map_err(|cause| CliError::Io { what: what(), cause })?;
                 output.show(&secret.added_to(client)?.join(text.trim()).await?);
             }

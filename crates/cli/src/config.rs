@@ -1,7 +1,7 @@
 //! `quorate config`.
 
 use crate::error::CliError;
-use crate::output::Output;
+use crate::output::{Output, tell};
 use clap::Subcommand;
 use quorate_node::Settings;
 use serde_json::json;
@@ -15,12 +15,20 @@ pub(crate) enum ConfigCommand {
         /// The configuration file.
         file: PathBuf,
     },
+    /// Print the JSON Schema of configuration files, for editors.
+    Schema,
 }
 
 impl ConfigCommand {
     pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
-        let Self::Validate { file } = self;
-        Settings::load(&file).map_err(|error| CliError::Config(error.to_string()))?;
+        let Self::Validate { file } = self else {
+            let schema = quorate_node::config_schema();
+            output.sentence(&format!("{schema:#}"), &schema);
+            return Ok(());
+        };
+        // Only a warning, because the node may run with another environment.
+        let warnings = Settings::load(&file)?.beginning.unresolved_credentials();
+        warnings.iter().for_each(|warning| tell(&format!("warning: {warning}")));
         output.sentence(&format!("{} is valid", file.display()), &json!({ "file": file, "valid": true }));
         Ok(())
     }

@@ -33,7 +33,7 @@ const OBJECTS: &[(&str, &str)] =
 /// A node that takes longer is told of instead.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Texts that begin like this are keys and join tokens.
-const SECRETS: [&str; 2] = ["qk_", "qj1."];
+const SECRETS: [&str; 3] = ["qk_", "sk-", "qj1."];
 
 /// For whoever looks into a fault.
 #[derive(Subcommand)]
@@ -79,7 +79,10 @@ impl Bundle {
             files.extend(said);
         }
         if let Some(path) = &self.config {
-            files.insert("config.toml".to_owned(), config::without_secrets(&read(path)?));
+            files.insert(
+                "config.toml".to_owned(),
+                config::without_secrets(path, &crate::text_file::read(path)?),
+            );
         }
         if let Some(path) = &self.log {
             files.insert("log.jsonl".to_owned(), redact(&last_lines(&read(path)?, self.log_lines)));
@@ -171,7 +174,13 @@ fn redact(text: &str) -> String {
         let mut kept = parts.next().unwrap_or_default().to_owned();
         for part in parts {
             let is_of_it = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
+            // As in `disk-full`.
+            let ends_word = secret == "sk-" && kept.ends_with(char::is_alphabetic);
             kept.push_str(secret);
+            if ends_word {
+                kept.push_str(part);
+                continue;
+            }
             kept.push_str("***");
             kept.push_str(part.trim_start_matches(is_of_it));
         }
@@ -198,8 +207,8 @@ mod tests {
 
     #[test]
     fn keys_and_tokens_are_hidden_wherever_they_stand() {
-        let text = r#"{"m":"key qk_17.AbC-9_x was refused","t":"qj1.9.f0.1.s.10.0.0.1"} qk_"#;
-        assert_eq!(redact(text), r#"{"m":"key qk_*** was refused","t":"qj1.***"} qk_***"#);
+        let text = r#"{"m":"key qk_17.AbC-9_x was refused","t":"qj1.9.f0.1.s.10.0.0.1"} disk-a sk-a qk_"#;
+        assert_eq!(redact(text), r#"{"m":"key qk_*** was refused","t":"qj1.***"} disk-a sk-*** qk_***"#);
     }
 
     #[test]

@@ -41,7 +41,8 @@ pub(crate) struct Dev {
 /// A machine under load needs this long to start seven nodes.
 const START_LIMIT: Duration = Duration::from_secs(90);
 /// The tables of a configuration file that the admin API applies.
-const OBJECTS: [&str; 6] = ["providers", "models", "routes", "organisations", "teams", "users"];
+const OBJECTS: [&str; 8] =
+    ["providers", "models", "routes", "guardrails", "prompts", "organisations", "teams", "users"];
 /// Nobody watches a development cluster for ten seconds before it is whole.
 const STABLE_MS: u64 = 1_000;
 const LOOK_AGAIN: Duration = Duration::from_millis(50);

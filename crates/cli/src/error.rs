@@ -57,6 +57,9 @@ pub(crate) enum CliError {
     /// The configuration file has problems.
     #[error("{0}")]
     Config(String),
+    /// A file to apply or import has problems.
+    #[error("{0}")]
+    Document(String),
     /// Checks that did not end well.
     #[error("{1}")]
     Found(u8, String),
@@ -69,6 +72,12 @@ impl From<quorate_node::OfflineError> for CliError {
     fn from(error: quorate_node::OfflineError) -> Self {
         let quorate_node::OfflineError { message, next, exit } = error;
         Self::Node { message, next, exit }
+    }
+}
+
+impl From<quorate_node::ConfigError> for CliError {
+    fn from(error: quorate_node::ConfigError) -> Self {
+        Self::Config(error.to_string())
     }
 }
 
@@ -115,6 +124,7 @@ impl CliError {
             }
             Self::Doubt(_) => "check quorate cluster status",
             Self::Stopped { .. } => "once the cluster is healthy, resume with --from and that node's name",
+            Self::Document(_) => "nothing was changed: correct that, and run the command again",
             Self::Usage(_) => "see --help",
             Self::Config(_) => "correct the file, then run `quorate config validate FILE`",
             Self::Io { .. } | Self::NotReady { .. } => "",
@@ -128,7 +138,7 @@ impl CliError {
             Self::Usage(_) => 2,
             Self::NoNode { .. } => 5,
             Self::TimedOut { .. } | Self::StillDraining { .. } | Self::NotYet { .. } => 6,
-            Self::Doubt(_) | Self::Unverified(_) => 7,
+            Self::Doubt(_) | Self::Unverified(_) | Self::Document(_) => 7,
             Self::TakenBack { .. } => 8,
             Self::Unwell { exit, .. } => *exit,
             Self::Stopped { cause, .. } => cause.exit_code(),

@@ -2,8 +2,9 @@
 
 use crate::object::{Fields, Parts, listed};
 use crate::output::Column;
-use crate::{span, text_file};
+use crate::text_file;
 use clap::Args;
+use quorate_input::duration;
 use serde_json::json;
 use std::path::Path;
 
@@ -41,7 +42,7 @@ pub(crate) struct GuardrailFields {
     #[arg(long, help_heading = "External services")]
     provider: Option<String>,
     /// The timeout of a call. Default: 3s.
-    #[arg(long, value_parser = span::millis, help_heading = "External services")]
+    #[arg(long, value_parser = duration::millis, help_heading = "External services")]
     timeout: Option<u64>,
     /// Let content pass when the service fails.
     #[arg(long, help_heading = "External services")]

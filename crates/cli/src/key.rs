@@ -2,15 +2,16 @@
 
 mod bounds;
 
-use crate::amount::Wish;
+use crate::amount;
 use crate::calendar::CalendarFields;
 use crate::client::{Client, escaped};
 use crate::error::CliError;
 use crate::object::{Parts, listed, overlay};
 use crate::output::{Column, Output, tell};
-use crate::span;
 use bounds::{BoundFlags, restore_defaults};
 use clap::{Args, Subcommand, ValueEnum};
+use quorate_input::Limit;
+use quorate_input::duration;
 use serde_json::{Map, Value, json};
 
 /// What can be done with API keys. A key is revoked, never deleted: its id is not given again.
@@ -19,13 +20,13 @@ pub(crate) enum KeyVerb {
     /// Create a virtual key or an admin key. Its secret is shown only once.
     Create {
         /// What the key is for. A role's scope is the key's --organisation, --team or --user.
-        #[arg(long, value_enum, default_value_t = Role::Client)]
+        #[arg(long, value_enum, ignore_case = true, default_value_t = Role::Client)]
         role: Role,
         /// A limit for this key: a budget such as 5M/day (tokens), '$12.50/month' or '100 requests/day', a
         /// rate limit such as '60 rpm' or '100k tpm', or a concurrency limit such as '10 permits'. Can be
         /// repeated.
-        #[arg(long, value_parser = Wish::parse)]
-        budget: Vec<Wish>,
+        #[arg(long, value_parser = Limit::parse)]
+        budget: Vec<Limit>,
         #[command(flatten)]
         calendar: CalendarFields,
         #[command(flatten)]
@@ -56,7 +57,7 @@ pub(crate) enum KeyVerb {
         /// The key's id.
         id: u64,
         /// How long the old secret stays valid, such as 48h; at most 90d.
-        #[arg(long, value_parser = span::millis, default_value = "0s")]
+        #[arg(long, value_parser = duration::millis, default_value = "0s")]
         overlap: u64,
     },
     /// Revoke a key permanently, and wait until no node accepts it.
@@ -89,7 +90,7 @@ pub(crate) struct KeyFields {
     #[arg(long)]
     label: Option<String>,
     /// The organisation whose budgets the key spends. Default: that of its team or user.
-    #[arg(long, alias = "org")]
+    #[arg(long, aliases = ["org", "organization"])]
     organisation: Option<String>,
     /// The team whose budgets the key spends. Default: that of its user.
     #[arg(long)]
@@ -102,10 +103,10 @@ pub(crate) struct KeyFields {
     model: Vec<String>,
     /// What a node does with the key's requests once it has been without a quorum for longer than
     /// `limits.revocation_bound_ms`.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, ignore_case = true)]
     without_quorum: Option<WithoutQuorum>,
     /// What happens to the key's open streams when it is revoked.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, ignore_case = true)]
     on_revocation: Option<OnRevocation>,
     /// A tag for all of the key's requests. Can be repeated; `-` clears the list.
     #[arg(long)]
@@ -114,7 +115,7 @@ pub(crate) struct KeyFields {
     #[arg(long)]
     request_tag: Vec<String>,
     /// Whether requests must name an end user.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, ignore_case = true)]
     end_user: Option<EndUserPolicy>,
     /// A provider to which the key may send any request, with the cluster's credentials. Can be repeated; `-`
     /// clears the list.
@@ -135,7 +136,7 @@ pub(crate) struct KeyFields {
     /// A guardrail for all of the key's requests. Can be repeated. Replaces the list; `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
-    /// When the key expires: a duration such as 90d, or a time such as 2030-01-31T12:00:00Z.
+    /// When the key expires: a duration such as 90d, a date, or a time such as 2030-01-31T12:00:00Z.
     #[arg(long)]
     expires: Option<String>,
     #[command(flatten)]
@@ -254,9 +255,13 @@ impl KeyFields {
             .with("read_bodies", self.read_bodies)
             .with("guardrails", listed(&self.guardrail))
             .within("bounds", self.bounds.given());
-        match self.expires.as_deref().map(|text| (text, span::millis(text))) {
+        match self.expires.as_deref().map(|text| (text, duration::millis(text))) {
             None => parts,
             Some((_, Ok(millis))) => parts.with("expires_at", Some("-")).with("expires_in_ms", Some(millis)),
+            // The server names the cause.
+            Some((text, Err(_))) if !text.contains(['-', '/']) && text.ends_with(char::is_alphabetic) => {
+                parts.with("expires_in_ms", Some(text))
+            }
             Some((time, Err(_))) => parts.with("expires_at", Some(time)),
         }
     }
@@ -266,7 +271,8 @@ impl KeyVerb {
     pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
         match self {
             Self::Create { role, budget, calendar, fields } => {
-                let mut budgets: Vec<_> = budget.iter().map(Wish::json).collect();
+                let mut budgets: Vec<_> =
+                    budget.iter().map(|it| amount::new_budget(it, None)).collect::<Result<_, _>>()?;
                 calendar.put_into(&mut budgets)?;
                 let mut parts = fields.given().into_map();
                 parts.get_mut("bounds").into_iter().for_each(restore_defaults);
@@ -274,10 +280,11 @@ impl KeyVerb {
                     "role".to_owned(),
                     json!(role.to_possible_value().map(|it| it.get_name().to_owned())),
                 );
-                parts.insert("budgets".to_owned(), Value::Array(budgets));
+                parts.insert("budgets".to_owned(), json!(budgets));
                 let mut created = client.post("/keys", &Value::Object(parts)).await?;
                 let warning = created.as_object_mut().and_then(|fields| fields.remove("warning"));
                 output.show(&created);
+                budgets.iter().zip(&budget).for_each(|(budget, limit)| amount::echo(budget, limit));
                 warning
                     .iter()
                     .filter_map(Value::as_str)

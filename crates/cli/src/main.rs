@@ -4,6 +4,7 @@
 mod account;
 mod alerts;
 mod amount;
+mod apply;
 mod arguments;
 mod audit;
 mod authority;
@@ -17,9 +18,9 @@ mod config;
 mod debug;
 mod dev;
 mod doctor;
-mod document;
 mod error;
 mod guardrail;
+mod import;
 mod key;
 mod login;
 mod model;
@@ -38,17 +39,19 @@ mod rolling;
 mod route;
 mod secrets;
 mod serve;
+mod shell_files;
 mod snapshot;
-mod span;
+mod starter;
 mod status;
 mod tenant;
 mod text_file;
 mod token;
+mod toml_text;
 mod upgrade;
 mod watch;
 
 use arguments::{Arguments, Command, Question};
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 use client::Client;
 use error::CliError;
 use output::Output;
@@ -72,7 +75,9 @@ fn run(arguments: Arguments) -> Result<(), CliError> {
     let Arguments { connection, output, command } = arguments;
     let output = Output::new(output);
     match command {
-        Command::Serve(serve) => serve.run(),
+        Command::Serve(serve) => serve.run(&output),
+        Command::Init(starter) => starter.init(),
+        Command::ShellFiles(files) => files.run(Arguments::command()),
         Command::Config(config) => config.run(&output),
         Command::Recover(recover) => recover.run(&output),
         Command::Snapshot(snapshot) => on_one_thread(snapshot.run(connection, &output)),
@@ -114,6 +119,8 @@ async fn ask(question: Question, client: &Client, output: &Output) -> Result<(),
         Question::SoftBudget(verb) => verb.run(client, output).await,
         Question::Alerts(verb) => verb.run(client, output).await,
         Question::Audit(verb) => verb.run(client, output).await,
+        Question::Export => apply::export(client, output).await,
+        Question::Import(verb) => verb.run(client, output).await,
         Question::Apply(apply) => apply.run(client, output).await,
     }
 }

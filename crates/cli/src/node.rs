@@ -4,9 +4,9 @@ use crate::client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
 use crate::plan::{Done, How};
-use crate::span;
 use crate::watch::{self, Until};
 use clap::{Args, Subcommand};
+use quorate_input::duration;
 use quorate_membership::DRAIN_WITHIN;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -101,7 +101,7 @@ pub(crate) struct Drain {
     #[arg(long = "self", id = "itself")]
     itself: bool,
     /// How long running requests may take before they are cut off. Default: 10m.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     deadline: Option<u64>,
     /// Return without waiting for the drain to finish.
     #[arg(long)]

@@ -4,8 +4,8 @@ use crate::client::Client;
 use crate::error::CliError;
 use crate::object::{Fields, Parts};
 use crate::output::{Column, Output};
-use crate::span;
 use clap::Args;
+use quorate_input::duration;
 use serde_json::{Map, Value, json};
 
 /// The parts of a provider.
@@ -34,16 +34,16 @@ pub(crate) struct ProviderFields {
     #[arg(long, value_parser = header)]
     header: Vec<(String, String)>,
     /// Timeout for connecting, such as 5s.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     connect_timeout: Option<u64>,
     /// Timeout for the response's first byte, or a stream's first content.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     first_byte_timeout: Option<u64>,
     /// Timeout between two chunks of a response.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     idle_timeout: Option<u64>,
     /// Timeout for one whole attempt.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     total_timeout: Option<u64>,
     /// What to do when a streaming client disconnects: `cancel`, or how long to keep reading to get the
     /// usage, such as 10s.
@@ -63,20 +63,29 @@ pub(crate) struct ProviderFields {
     #[arg(long, value_name = "PATH")]
     health_check: Option<String>,
     /// Time between health checks. Default: 10s.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     health_check_interval: Option<u64>,
     /// Timeout of a health check. Default: 5s.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     health_check_timeout: Option<u64>,
     /// Use HTTP/1.1 even if the provider offers HTTP/2: true or false.
     #[arg(long)]
     http1_only: Option<bool>,
+    /// PEM file on each node with the provider's private certificate authority.
+    #[arg(long, value_name = "FILE")]
+    tls_ca_file: Option<String>,
+    /// PEM file on each node with a client certificate for the provider.
+    #[arg(long, value_name = "FILE")]
+    tls_certificate_file: Option<String>,
+    /// PEM file with its key, unless the certificate's file has it.
+    #[arg(long, value_name = "FILE")]
+    tls_key_file: Option<String>,
 }
 
 fn leaving(text: &str) -> Result<Value, String> {
     match text {
         "cancel" => Ok(json!("cancel")),
-        span => span::millis(span).map(|millis| json!({ "read_on_ms": millis })),
+        span => duration::millis(span).map(|millis| json!({ "read_on_ms": millis })),
     }
 }
 
@@ -133,6 +142,10 @@ impl Fields for ProviderFields {
             .with("path", self.health_check.clone())
             .with("interval_ms", self.health_check_interval)
             .with("timeout_ms", self.health_check_timeout);
+        let tls = Parts::default()
+            .with("ca_file", self.tls_ca_file.clone())
+            .with("certificate_file", self.tls_certificate_file.clone())
+            .with("key_file", self.tls_key_file.clone());
         let credential = match self.credential.as_slice() {
             [] => None,
             [one] => Some(json!(one)),
@@ -151,6 +164,7 @@ impl Fields for ProviderFields {
             .within("timeouts", timeouts)
             .with("http1_only", self.http1_only)
             .with("when_client_leaves", self.when_client_leaves.clone())
+            .within("tls", tls)
             .within("retry", retry)
             .within("health_check", health_check)
             .with("health_check", self.health_check.clone().filter(|path| path == "-"))

@@ -1,10 +1,11 @@
 //! `quorate budget resolve`, and rules that resolve by themselves.
 
-use crate::amount::Limit;
+use crate::amount::amount_for;
 use crate::client::Client;
 use crate::error::CliError;
-use crate::span;
 use clap::Args;
+use quorate_input::Limit;
+use quorate_input::duration;
 use serde_json::{Value, json};
 
 /// What dead nodes spent of a budget. Say why with -m.
@@ -36,8 +37,8 @@ impl Resolution {
         let path = format!("/budgets/{}", self.id);
         let body = match (self.session, self.spent) {
             (Some(session), Some(spent)) => {
-                spent.fits(self.id, &client.get(&path).await?)?;
-                json!({ "session": session, "spent": spent.json() })
+                let spent = amount_for(&client.get(&path).await?, &spent)?;
+                json!({ "session": session, "spent": spent })
             }
             _ if self.all_as_spent => json!({ "all": "as_spent" }),
             _ => json!({ "all": "as_reported" }),
@@ -48,7 +49,7 @@ impl Resolution {
 
 /// Reads `never`, `as-spent=24h` or `as-reported-may-overspend=24h`.
 pub(crate) fn rule(text: &str) -> Result<Value, String> {
-    let after = |rule, span: &str| Ok(json!({ "rule": rule, "after_ms": span::millis(span)? }));
+    let after = |rule, span: &str| Ok(json!({ "rule": rule, "after_ms": duration::millis(span)? }));
     match text.split_once('=') {
         None if text == "never" => Ok(json!({ "rule": "never" })),
         Some(("as-spent", span)) => after("as_spent", span),

@@ -5,10 +5,10 @@ use crate::error::CliError;
 use crate::node::Drain;
 use crate::output::{Output, tell};
 use crate::plan::How;
-use crate::span;
 use crate::status;
 use crate::watch::Stopwatch;
 use clap::Args;
+use quorate_input::duration;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub(crate) struct RollingRestart {
     #[arg(long, value_name = "NODE")]
     from: Option<String>,
     /// How long each node's running requests may take before they are cut off. Default: 10m.
-    #[arg(long, value_parser = span::millis)]
+    #[arg(long, value_parser = duration::millis)]
     deadline: Option<u64>,
     #[command(flatten)]
     how: How,

@@ -25,7 +25,7 @@ pub(crate) struct RouteFields {
     #[arg(long, value_parser = easy_target)]
     easy_target: Vec<Value>,
     /// The load balancing strategy, which picks the first target.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, ignore_case = true)]
     strategy: Option<Strategy>,
     /// A fallback model for prompts that are too long for a target. Can be repeated.
     #[arg(long)]

@@ -1,17 +1,23 @@
 //! `quorate serve`.
 
 use crate::error::CliError;
+use crate::output::{Output, tell};
+use crate::starter::{self, Starter};
 use clap::Args;
-use quorate_node::{FirstStart, Settings};
+use futures_util::future::select;
+use quorate_input::{Document, Format};
+use quorate_node::{ConfigFile, FirstStart, Settings};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Runs a node until it is told to stop (SIGTERM or Ctrl-C), then drains it.
 #[derive(Args)]
 pub(crate) struct Serve {
-    /// The node's configuration file.
+    /// The node's configuration file. Default: ./quorate.toml, or else the vendors whose keys are in the environment.
     #[arg(long, short)]
-    config: PathBuf,
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    starter: Starter,
     /// File with a join token; the node waits until it exists. The node joins the token's cluster unless it
     /// is already a member. Overrides `cluster.join_token_file`.
     #[arg(long, value_name = "FILE")]
@@ -23,9 +29,23 @@ pub(crate) struct Serve {
 }
 
 impl Serve {
-    pub(crate) fn run(self) -> Result<(), CliError> {
-        let mut settings =
-            Settings::load(&self.config).map_err(|error| CliError::Config(error.to_string()))?;
+    fn settings(&self) -> Result<Settings, CliError> {
+        match self.config.as_deref().or(Some(Path::new(starter::FILE)).filter(|it| it.exists())) {
+            Some(file) if self.starter != Starter::default() => {
+                Err(CliError::Usage(format!("write --address and --budget into {}", file.display())))
+            }
+            Some(file) => Ok(Settings::load(file)?),
+            None => {
+                let parsed =
+                    Document::parse(&self.starter.config(self.join_token_file.is_some())?, Format::Toml);
+                Ok(ConfigFile::new(Path::new("the configuration that `quorate init` writes"), parsed)?
+                    .settings()?)
+            }
+        }
+    }
+
+    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
+        let mut settings = self.settings()?;
         if let Some(file) = self.join_token_file {
             settings.cluster.first_start = FirstStart::Join(file);
         }
@@ -35,7 +55,16 @@ impl Serve {
         allow_all_files();
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
         let runtime = runtime.map_err(|cause| CliError::Io { what: "start a runtime".to_owned(), cause })?;
-        runtime.block_on(quorate_node::serve(settings)).map_err(|error| CliError::Node {
+        let welcome = async {
+            if self.config.is_none()
+                && let Err(error) = starter::welcome(&settings, output).await
+            {
+                tell(&format!("warning: cannot show how to send a first request: {error}"));
+            }
+            std::future::pending().await
+        };
+        let node = Box::pin(quorate_node::serve(settings.clone()));
+        runtime.block_on(select(node, Box::pin(welcome))).factor_first().0.map_err(|error| CliError::Node {
             message: format!("{error:#}"),
             next: quorate_node::next_step(&error),
             exit: quorate_node::exit_code(&error).number(),

@@ -19,7 +19,7 @@ pub(crate) struct OrganisationFields {
 #[derive(Args)]
 pub(crate) struct TeamFields {
     /// The organisation it belongs to.
-    #[arg(long, alias = "org")]
+    #[arg(long, aliases = ["org", "organization"])]
     organisation: Option<String>,
     /// A free-text description.
     #[arg(long)]
@@ -33,7 +33,7 @@ pub(crate) struct TeamFields {
 #[derive(Args)]
 pub(crate) struct UserFields {
     /// The organisation they belong to.
-    #[arg(long, alias = "org")]
+    #[arg(long, aliases = ["org", "organization"])]
     organisation: Option<String>,
     /// The team they belong to.
     #[arg(long)]

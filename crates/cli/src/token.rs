@@ -3,8 +3,8 @@
 use crate::client::Client;
 use crate::error::CliError;
 use crate::output::{Column, Output, tell};
-use crate::span;
 use clap::Subcommand;
+use quorate_input::duration;
 use serde_json::json;
 
 /// What can be done with join tokens.
@@ -13,7 +13,7 @@ pub(crate) enum TokenVerb {
     /// Create a join token and print it once. Its holder can add nodes to the cluster.
     Create {
         /// How long the token is valid, such as 30m or 24h; at most 30d.
-        #[arg(long, default_value = "30m", value_parser = span::millis)]
+        #[arg(long, default_value = "30m", value_parser = duration::millis)]
         ttl: u64,
         /// How many nodes can join with it.
         #[arg(long, default_value_t = 1)]

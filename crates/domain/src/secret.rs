@@ -1,11 +1,13 @@
 //! A value that must never be printed.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Wraps a secret so that `{:?}` and `{}` show `***`. It can be stored, and taken out by name only.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
+#[schemars(inline)]
 pub struct Secret<T>(T);
 
 impl<T> Secret<T> {

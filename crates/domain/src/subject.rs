@@ -102,8 +102,8 @@ impl FromStr for Subject {
     fn from_str(text: &str) -> Result<Self, ParseSubjectError> {
         let unknown = || ParseSubjectError::UnknownKind(text.to_owned());
         let (kind, rest) = text.split_once(':').ok_or_else(unknown)?;
-        match kind {
-            "org" => Ok(Self::Organisation(Name::parse(rest)?)),
+        match kind.to_ascii_lowercase().as_str() {
+            "org" | "organisation" | "organization" => Ok(Self::Organisation(Name::parse(rest)?)),
             "team" => Ok(Self::Team(Name::parse(rest)?)),
             "user" => Ok(Self::User(Name::parse(rest)?)),
             "tag" => Ok(Self::Tag(Name::parse(rest)?)),
@@ -113,7 +113,7 @@ impl FromStr for Subject {
                 let (provider, number) = rest.rsplit_once('/').ok_or_else(unknown)?;
                 Ok(Self::Credential(Name::parse(provider)?, number.parse().map_err(|_| unknown())?))
             }
-            "end-user" => of_end_user(rest.split_once('/').ok_or_else(unknown)?),
+            "end-user" | "end_user" => of_end_user(rest.split_once('/').ok_or_else(unknown)?),
             "key" => of_key(rest).unwrap_or_else(|| Err(unknown())),
             _ => Err(unknown()),
         }

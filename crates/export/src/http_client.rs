@@ -64,9 +64,8 @@ impl HttpClient {
         }
         // Only the first call counts, and all of them install the same provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let builder = Client::builder()
+        let builder = quorate_upstream::Egress::client_builder()
             .redirect(reqwest::redirect::Policy::none())
-            .no_proxy()
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(TIMEOUT)
             .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")));

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 /// A larger value is replaced by a remark, so that one change cannot push the others out of the log.
 const VALUE_BYTES_MAX: usize = 8 << 10;
+const BULK_MIN: usize = 50;
 
 /// The fields of an object, or `None` if it does not exist.
 pub(crate) type Fields = Option<Map<String, Value>>;
@@ -50,6 +51,20 @@ fn difference_by(
             .unwrap_or_default()
     };
     Some(Described { action: action.to_owned(), object, before: text(before), after: text(after) })
+}
+
+/// Folds a bulk creation of keys, users or budgets into one entry each, so that an import does not empty the log.
+pub(crate) fn summarise(mut changes: Vec<Described>) -> Vec<Described> {
+    for kind in ["key", "user", "budget"] {
+        let is_new =
+            |change: &Described| change.action == "create" && change.object.split(' ').next() == Some(kind);
+        if changes.iter().filter(|change| is_new(change)).count() > BULK_MIN {
+            let new: Vec<_> = changes.extract_if(.., |change| is_new(change)).collect();
+            let range = json!({ "first": new[0].object, "last": new[new.len() - 1].object });
+            changes.push(action("create", format!("{} {kind}s", new.len()), &range));
+        }
+    }
+    changes
 }
 
 /// Describes an action that has no state before it.

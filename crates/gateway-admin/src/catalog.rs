@@ -1,10 +1,9 @@
 //! The endpoints for the catalogue: providers, models, routes, tenants, keys, guardrails and prompts.
 
-pub(crate) mod apply_document;
 pub(crate) mod crud;
 pub(crate) mod encryption;
 pub(crate) mod key_crud;
-mod key_json;
+pub(crate) mod key_json;
 pub(crate) mod key_request_bodies;
 pub(crate) mod price_updates;
 mod prompt_diff;

@@ -2,7 +2,7 @@
 //!
 //! Start with `routes`, which lists every route with its permission, and with [`Admin`] and its [`router`](Admin::router).
 //!
-//! Imports run from `routes` and `scim` to the handlers (`catalog`, `budgets`, `cluster`, `records`, `alerts`, `logins`), then to
+//! Imports run from `routes` and `scim` to the handlers (`catalog`, `budgets`, `cluster`, `config`, `records`, `alerts`, `logins`), then to
 //! `raft_commit`, `auth`, `request` and `state`.
 
 mod alerts;
@@ -12,6 +12,7 @@ mod auth;
 mod budgets;
 mod catalog;
 mod cluster;
+mod config;
 mod deprecated_rust_aliases;
 mod error;
 mod health;
@@ -38,9 +39,10 @@ mod tests;
 
 pub use alerts::list_and_test::alert_json;
 pub use audit_entries::audit_note;
-pub use budgets::parse_definition::{BudgetDefinition, BudgetInput};
-pub use catalog::apply_document::Document;
-pub use catalog::resolve_provider_definition::deserialize_providers;
+pub use budgets::parse_definition::{BudgetDefinition, BudgetInput, NewBudget};
+pub use catalog::resolve_provider_definition::{ProviderInput, deserialize_providers};
+pub use config::document::Document;
+pub use config::key_entry::{KeyEntry, ResolvedKey};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Wanted, providers};
 pub use error::{AccessError, AdminError};

@@ -116,7 +116,7 @@ impl Admin {
     pub(crate) async fn commit_ledger(
         &self,
         caller: &Administrator,
-        (description, change): (String, Option<quorate_audit::Change>),
+        (description, change): (String, impl IntoIterator<Item = quorate_audit::Change>),
         command: quorate_ledger::Command,
     ) -> Result<quorate_ledger::Outcome, AdminError> {
         let replica = self.replica()?;

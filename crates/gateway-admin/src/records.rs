@@ -6,4 +6,3 @@ mod parameters;
 pub(crate) mod reconcile;
 pub(crate) mod requests;
 pub(crate) mod spend;
-mod time_input;

@@ -4,7 +4,7 @@ use crate::auth::caller::Administrator;
 use crate::auth::extractors::LocalListing;
 use crate::error::AdminError;
 use crate::json_response;
-use crate::request::body::JsonBody;
+use crate::request::body::VerbatimBody;
 use crate::request::page::Order;
 use crate::state::Admin;
 use axum::Json;
@@ -41,7 +41,7 @@ pub(crate) async fn health(
 pub(crate) async fn playground(
     State(admin): State<Arc<Admin>>,
     _: Administrator,
-    body: JsonBody,
+    body: VerbatimBody,
 ) -> Result<Json<Value>, AdminError> {
     let PlaygroundRequest { key, request } = body.read()?;
     if request.get("stream").is_some_and(|stream| stream == true) {

@@ -7,14 +7,14 @@ use crate::budgets::parse_definition::{BudgetInput, BudgetUpdate};
 use crate::budgets::{crud as budgets, expire_session, explain_balance, increase, resolve_in_doubt};
 use crate::catalog::key_request_bodies::{KeyInput, NewKeyInput, RotateRequest};
 use crate::catalog::resolve_provider_definition::{ProviderInput, vendors};
-use crate::catalog::{
-    apply_document, crud, encryption, key_crud as keys, price_updates, prompts, purge_cache,
-};
+use crate::catalog::{crud, encryption, key_crud as keys, price_updates, prompts, purge_cache};
 use crate::cluster::{
     autopilot_settings as autopilot, certificate_authority as authority, download_snapshot,
     format_upgrade as upgrade, init_and_join, join_tokens, list_nodes, membership_history, node_actions,
     node_diagnostics, status, transfer_leader,
 };
+use crate::config::document::ApplyRequest;
+use crate::config::{apply, export};
 use crate::log_filter::{self, LogFilter};
 use crate::logins::{accounts, sessions, single_sign_on as sso};
 use crate::node_traits::proxy_state::ModelHealth;
@@ -226,7 +226,9 @@ pub(crate) static ROUTES: &[Row] = routes! {
     Configure     delete "/guardrails/{*name}", "Delete a guardrail":
         crud::remove::<GuardrailSpec>, [Conditional] () => 204 ();
     Configure     post   "/apply", "Write many objects at once":
-        apply_document::apply, [] apply_document::Document => 200 Applied;
+        apply::apply, [Apply] ApplyRequest => 200 Applied;
+    ReadCluster   get    "/export", "Read the configuration as one document":
+        export::export, [Read] () => 200 ApplyRequest;
     ReadCluster   get    "/vendors", "List vendors":
         vendors, [Paged] () => 200 List<Vendor>;
     Configure     post   "/prices/update", "Update prices":

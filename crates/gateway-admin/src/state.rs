@@ -44,6 +44,24 @@ pub struct Security {
 }
 
 impl Admin {
+    /// Returns whether this node admits requests: it has a session and a lease, and is not draining.
+    #[must_use]
+    pub fn is_serving(&self) -> bool {
+        let has_lease =
+            self.replica().is_ok_and(|replica| !replica.lease().left(self.clock.mono()).is_zero());
+        has_lease && self.request_path.get().is_some_and(|path| path.is_open() && !path.is_draining())
+    }
+
+    /// Returns the id of the key with this secret, or with this hash of LiteLLM's. It grants no access to that key.
+    #[must_use]
+    pub fn key_id(&self, secret_or_hash: &str) -> Option<u64> {
+        let catalog = self.replica().ok()?.catalog().read();
+        catalog
+            .identify(secret_or_hash)
+            .or_else(|| catalog.identify_hash(secret_or_hash))
+            .map(|(id, _)| id.get())
+    }
+
     /// Creates the API of a node that is not in a cluster yet. It can only found or join one.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>, setup: Arc<dyn Setup>, log: Arc<dyn LogLevel>) -> Self {

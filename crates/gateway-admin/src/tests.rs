@@ -434,7 +434,7 @@ async fn the_error_for_an_invalid_body_names_the_problem() {
         ("/teams", "[]", "expected a map"),
         ("/keys", r#"{"allowed_models":"some"}"#, "a list of route names"),
         ("/keys", r#"{"expires_at":"soon"}"#, "soon"),
-        ("/budgets", r#"{"subject":"key:1","unit":"usd","limit":"1e3"}"#, "1e3"),
+        ("/budgets", r#"{"subject":"key:1","unit":"usd","limit":"1,50"}"#, "1,50"),
         ("/budgets", &budget_in("Europe/Belin"), "time_zone: \"Europe/Belin\" is not a time zone"),
         (
             "/budgets",
@@ -532,7 +532,7 @@ async fn the_log_endpoint_authenticates_and_validates_like_the_others() {
     let (status, _) = client.call("PUT", "/log", json!({ "level": "debug" })).await;
     assert_eq!((status, client.get("/log").await), (StatusCode::OK, json!({ "level": "debug" })));
     for body in
-        [json!({ "level": "much more" }), json!({ "colour": "red" }), json!({ "level": 3 }), json!({})]
+        [json!({ "level": "much more" }), json!({ "colour": "red" }), json!({ "level": [3] }), json!({})]
     {
         assert_eq!(
             client.error_of("PUT", "/log", body.clone()).await,

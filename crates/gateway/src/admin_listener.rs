@@ -73,6 +73,10 @@ impl RequestPath for Proxy {
         self.outages_longer_than(duration)
     }
 
+    fn provider_problem(&self, provider: &Name) -> Option<String> {
+        self.check_provider(provider)
+    }
+
     fn model_health(&self) -> Vec<ModelHealth> {
         self.health_of_models()
     }

@@ -83,6 +83,11 @@ impl Proxy {
         endpoints::router().with_state(Arc::clone(&self.services))
     }
 
+    pub(crate) fn check_provider(&self, name: &Name) -> Option<String> {
+        let config = self.services.node.catalog().provider(name.as_str())?;
+        self.services.targets.providers.check(&config).err()
+    }
+
     /// Runs the health checks of providers until the future is dropped.
     pub async fn check_providers(self: Arc<Self>) {
         self.health_checker().run().await;

@@ -66,6 +66,7 @@ impl Issuer {
             .redirect(reqwest::redirect::Policy::none())
             .timeout(TIMEOUT)
             .https_only(is_secure);
+        let builder = settings.proxies.expose().iter().cloned().fold(builder, reqwest::ClientBuilder::proxy);
         let builder = match &settings.authorities {
             _ if !is_secure => builder.no_proxy().tls_certs_only([]),
             Some(pem) => builder.tls_certs_only(Certificate::from_pem_bundle(pem)?),

@@ -10,6 +10,8 @@ pub struct Settings {
     pub issuer: String,
     /// The authorities of the provider's certificate, as PEM, in place of the system's.
     pub authorities: Option<Vec<u8>>,
+    /// The proxies that reach it, in place of those of the environment.
+    pub proxies: Secret<Vec<reqwest::Proxy>>,
     /// The OAuth client for logins. Without it there are none.
     pub client_id: Option<String>,
     /// The secret of a confidential client.

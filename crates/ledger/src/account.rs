@@ -267,6 +267,18 @@ impl Account {
     /// So much more was spent without a grant. If less is left than is granted, it is called back at once.
     pub(crate) fn overspent(&mut self, by: Amount, terms: &Terms<'_>) {
         self.overspend = self.overspend.saturating_add(by);
+        self.recall_excess(terms);
+    }
+
+    /// Raises what is used to this amount, as if a closed session had spent the difference.
+    pub(crate) fn use_at_least(&mut self, spent: Amount, terms: &Terms<'_>) {
+        let more = spent.saturating_sub(self.used());
+        self.closed_used = self.closed_used.saturating_add(more);
+        self.committed = self.committed.saturating_add(more);
+        self.recall_excess(terms);
+    }
+
+    fn recall_excess(&mut self, terms: &Terms<'_>) {
         if !self.is_central() && !self.excess(terms.limit).is_zero() {
             self.begin_central(terms);
         }

@@ -56,6 +56,10 @@ pub enum Command {
     },
     /// Raises a budget's limit for a time, in place of its earlier increase. Needs cluster level 3.
     Increase(Increase),
+    /// Creates or changes several budgets, all or none. Needs cluster level 3.
+    ///
+    /// Afterwards each open window has used at least the amount beside it, which another gateway may have spent.
+    PutBudgets(Vec<(BudgetSpec, Amount)>),
 }
 
 /// A temporary increase of a limit. An amount of zero only ends the earlier increase.
@@ -87,6 +91,7 @@ impl Command {
             | Self::PutTemplate(_)
             | Self::RemoveBudget { .. }
             | Self::GoOn { .. }
+            | Self::PutBudgets(_)
             | Self::Increase(_) => false,
         }
     }

@@ -1,5 +1,6 @@
 //! The ledger itself: applies one committed command after the other.
 
+mod bulk;
 mod increases;
 mod journals;
 mod overspend;
@@ -87,6 +88,7 @@ impl Ledger {
                 Outcome::Done
             }
             Command::GoOn { left_out } => self.go_on(left_out),
+            Command::PutBudgets(budgets) => self.put_budgets(budgets).unwrap_or_else(Outcome::Rejected),
             Command::Increase(increase) => self.increase(increase).unwrap_or_else(Outcome::Rejected),
         }
     }

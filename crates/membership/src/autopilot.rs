@@ -162,7 +162,7 @@ fn succession(table: &Membership, sight: &Sight) -> Option<Wish> {
             Standing::Serving if sight.reaches(node) => Change::Drain { node, within: Some(DRAIN_WITHIN) },
             Standing::Serving | Standing::Draining(_) => return None,
         };
-        Some(Wish { change, why: format!("{} takes the place of {}", record.name, old.name) })
+        Some(Wish { change, why: format!("{} takes the place of node {node}", record.name) })
     })
 }
 

@@ -1,16 +1,16 @@
 //! What the catalogue and the ledger begin with, as the configuration file says it. The file is tried out on an empty
 //! catalogue when it is read, so that the cluster refuses nothing of it later but what contradicts later changes.
 
-use crate::declared::{self, Config};
+use crate::declared::Config;
 use crate::problems::Problems;
 use crate::reference;
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_catalog::{
-    Actor, AllowedModels, ApiKeyText, Apply, Catalog, Change, Command, Expected, Founding, KeySpec, NewKey,
-    ObjectId, Outcome, Owner, Pepper, Role, Text,
+    Actor, ApiKeyText, Apply, Catalog, Change, Command, Expected, Founding, KeySpec, NewKey, ObjectId,
+    Outcome, Pepper, Role,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, NodeId, Secret};
-use quorate_gateway::admin::Wanted;
+use quorate_gateway::admin::{KeyEntry, ResolvedKey, Wanted};
 
 /// What the catalogue and the ledger begin with.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +19,8 @@ pub struct Beginning {
     pub changes: Vec<Change>,
     /// Keys, by their text.
     pub keys: Vec<(ApiKeyText, KeySpec)>,
+    /// LiteLLM's keys, with their secrets resolved. Their ids depend on the cluster.
+    pub imported_keys: Vec<KeyEntry>,
     /// Budgets.
     pub budgets: Vec<Wanted>,
 }
@@ -40,12 +42,9 @@ impl Beginning {
             }
         }
         for (number, declared) in declared_keys.iter().enumerate() {
-            let place = format!("keys[{number}]");
-            let Some((text, spec)) = key(&place, declared, problems) else { continue };
-            if let Some(change) = new_key(&trial, &text, &spec) {
-                problems.take(&place, try_out(&mut trial, change));
+            if let Err((separator, problem)) = beginning.add_key(&mut trial, declared.clone()) {
+                problems.0.push(format!("keys[{number}]{separator}{problem}"));
             }
-            beginning.keys.push((text, spec));
         }
         for (number, declared) in budgets.iter().enumerate() {
             let place = format!("budgets[{number}]");
@@ -59,11 +58,14 @@ impl Beginning {
     /// Whether the file begins with nothing at all.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
-        self.changes.is_empty() && self.keys.is_empty() && self.budgets.is_empty()
+        self.changes.is_empty()
+            && self.keys.is_empty()
+            && self.imported_keys.is_empty()
+            && self.budgets.is_empty()
     }
 
     /// The changes that write what the catalogue of a cluster at this level does not have.
-    pub(crate) fn missing_in(&self, catalog: &Catalog, level: u32) -> Vec<Change> {
+    pub(crate) fn missing_in(&self, catalog: &Catalog, level: u32, now: LogTime) -> Vec<Change> {
         let changes = self.changes.iter().cloned().map(|mut change| {
             if let Change::PutModel { spec, .. } = &mut change {
                 quorate_prices::fit_to_level(spec, level);
@@ -71,7 +73,69 @@ impl Beginning {
             change
         });
         let keys = self.keys.iter().filter_map(|(text, spec)| new_key(catalog, text, spec));
+        let keys = keys.chain(self.imported_in(catalog).filter_map(|key| creation(&key)));
+        let keys = keys.filter(
+            |it| !matches!(it, Change::CreateKey(key) if key.spec.expires_at.is_some_and(|at| at <= now)),
+        );
         changes.chain(keys).filter(|change| existing(catalog, change).is_none()).collect()
+    }
+
+    /// Returns all budgets, those of imported keys included.
+    pub(crate) fn budgets_in(&self, catalog: &Catalog) -> Vec<Wanted> {
+        self.budgets
+            .iter()
+            .cloned()
+            .chain(self.imported_in(catalog).flat_map(|key| key.budgets).map(Wanted::from))
+            .collect()
+    }
+
+    /// Describes each reference of a provider that has no value in this process.
+    #[must_use]
+    pub fn unresolved_credentials(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        for change in &self.changes {
+            let Change::PutProvider { spec, .. } = change else { continue };
+            for text in spec.credentials().filter(|it| !it.is_in_catalog()).cloned().map(String::from) {
+                let cause = match reference::resolve(&text) {
+                    Ok(value) if value.expose().is_empty() => format!("{text} is empty"),
+                    Ok(_) => continue,
+                    Err(cause) => cause.to_string(),
+                };
+                found.push(format!("provider {}: {cause}", spec.name));
+            }
+        }
+        found
+    }
+
+    fn imported_in(&self, catalog: &Catalog) -> impl Iterator<Item = ResolvedKey> {
+        self.imported_keys.iter().filter_map(|entry| entry.resolve(catalog).ok())
+    }
+
+    /// An error has what joins its message to the key's place: a dot if the message starts with a field.
+    fn add_key(&mut self, trial: &mut Catalog, mut entry: KeyEntry) -> Result<(), (&'static str, String)> {
+        if !entry.secret.is_empty() {
+            let secret =
+                reference::resolve(&entry.secret).map_err(|cause| (".", format!("secret: {cause}")))?;
+            entry.secret.clone_from(secret.expose());
+        }
+        let key = entry.resolve(trial).map_err(|cause| (".", cause))?;
+        let only_id = (
+            ".",
+            "id: names a key of a running cluster, for `quorate apply`; a node's file needs its secret"
+                .to_owned(),
+        );
+        try_out(trial, creation(&key).ok_or(only_id)?).map_err(|cause| (": ", cause))?;
+        let n_budgets = self.budgets.len();
+        for spec in key.budgets {
+            self.budgets.push(self.check_budget(trial, spec.into()).map_err(|cause| (": ", cause))?);
+        }
+        if let Ok(text) = ApiKeyText::parse(entry.secret.trim()) {
+            self.keys.push((text, key.spec));
+        } else {
+            self.budgets.truncate(n_budgets);
+            self.imported_keys.push(entry);
+        }
+        Ok(())
     }
 
     fn check_budget(&self, trial: &Catalog, wanted: Wanted) -> Result<Wanted, String> {
@@ -89,7 +153,7 @@ impl Beginning {
     }
 
     fn check_size(&self, problems: &mut Problems) {
-        let count = self.changes.len() + self.keys.len();
+        let count = self.changes.len() + self.keys.len() + self.imported_keys.len();
         if count > Catalog::CHANGES_MAX {
             let max = Catalog::CHANGES_MAX;
             problems.add("the file", format_args!("has {count} objects and keys, at most {max} are allowed"));
@@ -123,37 +187,13 @@ fn placed<S>(table: &'static str, specs: Vec<S>, change: fn(S) -> Change) -> imp
     specs.map(move |(number, spec)| (format!("{table}[{number}]"), change(spec)))
 }
 
-fn key(place: &str, declared: &declared::Key, problems: &mut Problems) -> Option<(ApiKeyText, KeySpec)> {
-    let label = problems.take(&format!("{place}.label"), Text::parse(&declared.label));
-    let secret = problems.take(&format!("{place}.secret"), reference::resolve(&declared.secret))?;
-    let text = problems.take(&format!("{place}.secret"), ApiKeyText::parse(secret.expose()))?;
-    let spec = KeySpec {
-        label,
-        owner: Owner {
-            organisation: declared.organisation.clone(),
-            team: declared.team.clone(),
-            user: declared.user.clone(),
-        },
-        allowed_models: match &declared.allowed_models {
-            Some(routes) => AllowedModels::Only(routes.iter().cloned().collect()),
-            None => AllowedModels::All,
-        },
-        expires_at: None,
-        without_quorum: declared.without_quorum,
-        on_revocation: declared.on_revocation,
-        tags: declared.tags.clone(),
-        request_tags: declared.request_tags.clone(),
-        end_user: declared.end_user,
-        passthrough: declared.passthrough.iter().cloned().collect(),
-        region: declared.region.clone(),
-        zero_retention: declared.zero_retention,
-        bounds: declared.bounds,
-        record_bodies: declared.record_bodies,
-        guardrails: declared.guardrails.iter().cloned().collect(),
-        read_bodies: false,
-        disabled_by: None,
-    };
-    Some((text, spec))
+fn creation(key: &ResolvedKey) -> Option<Change> {
+    Some(Change::CreateKey(NewKey {
+        id: key.id,
+        role: Role::Client,
+        spec: key.spec.clone(),
+        digest: key.digest?,
+    }))
 }
 
 fn new_key(catalog: &Catalog, text: &ApiKeyText, spec: &KeySpec) -> Option<Change> {

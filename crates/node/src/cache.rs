@@ -6,6 +6,7 @@ use quorate_catalog::CacheOrigin;
 use quorate_consensus::Replica;
 use quorate_domain::{Clock, NodeId, Revision};
 use quorate_membership::Standing;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,7 @@ const BYTES_MIN: u64 = 1 << 20;
 const PEER_TIMEOUT_MS_MAX: u64 = 10_000;
 
 /// A node's share of the response cache. Routes turn caching on.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CacheTable {
     /// The memory for the entries and indexes that this node owns.

@@ -1,23 +1,24 @@
-//! The configuration file as people write it (TOML). Nothing is checked here but its shape; see `settings`.
+//! The configuration file as people write it. Nothing is checked here but its shape; see `settings`.
 
 use crate::alerts::AlertsTable;
 use crate::cache::CacheTable;
+use crate::egress::EgressTable;
 use crate::records::{ExporterTable, RecordsTable};
 use crate::security::settings::{SecretsTable, SsoTable, TlsTable};
 use quorate_catalog::{
-    BoundPolicy, EndUserPolicy, GuardrailSpec, ModelSpec, OnRevocation, OrganisationSpec, PromptDraft,
-    ProviderSpec, RouteSpec, TeamSpec, UserSpec, WithoutQuorum,
+    GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
-use quorate_domain::{Name, Tags};
-use quorate_gateway::admin::BudgetInput;
+use quorate_domain::Name;
+use quorate_gateway::admin::{BudgetInput, KeyEntry, ProviderInput};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::num::NonZeroU8;
 use std::path::PathBuf;
 
 /// A node's configuration file.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
     /// This node: where its data is and where it listens.
@@ -42,6 +43,8 @@ pub struct Config {
     pub tls: TlsTable,
     /// The keys of stored credentials.
     pub secrets: SecretsTable,
+    /// The proxy for its outgoing requests.
+    pub egress: Option<EgressTable>,
     /// Single sign-on.
     pub sso: Option<SsoTable>,
     /// Organisations to begin with.
@@ -52,6 +55,7 @@ pub struct Config {
     pub users: Vec<UserSpec>,
     /// Providers to begin with.
     #[serde(deserialize_with = "quorate_gateway::admin::providers")]
+    #[schemars(with = "Vec<ProviderInput>")]
     pub providers: Vec<ProviderSpec>,
     /// Models to begin with.
     #[serde(deserialize_with = "quorate_prices::read_models")]
@@ -64,13 +68,13 @@ pub struct Config {
     /// Prompts to begin with.
     pub prompts: Vec<PromptDraft>,
     /// API keys to begin with.
-    pub keys: Vec<Key>,
+    pub keys: Vec<KeyEntry>,
     /// Budgets to begin with, as the admin API takes them.
     pub budgets: Vec<BudgetInput>,
 }
 
 /// Where a node keeps its data and listens.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
     /// What people call it: no two members have the same name. By its number, if it is missing.
@@ -100,6 +104,8 @@ pub struct Node {
     pub private_providers: bool,
     /// The origins whose web pages may call the client port. `"*"` allows all, and an empty list none.
     pub cors_origins: Vec<String>,
+    /// Whether the client port also has LiteLLM's management API and cost headers.
+    pub litellm_api: bool,
 }
 
 impl Default for Node {
@@ -116,13 +122,14 @@ impl Default for Node {
             unready_ms: 10_000,
             answer_details: true,
             private_providers: true,
+            litellm_api: false,
             cors_origins: vec!["*".to_owned()],
         }
     }
 }
 
 /// How a node finds its cluster.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cluster {
     /// Where other nodes connect.
@@ -189,7 +196,7 @@ const fn default_election_ms() -> u64 {
 const RESERVE_BYTES: u64 = 64 << 20;
 
 /// What is done before the disk under `node.data_dir` is full.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Disk {
     /// Percent that are used before the node warns.
@@ -214,7 +221,7 @@ impl Default for Disk {
 }
 
 /// What is written to the log, as JSON lines on standard error.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Log {
     /// The level, or a filter such as `info,quorate_consensus=debug`. Can be changed while the node runs.
@@ -228,7 +235,7 @@ impl Default for Log {
 }
 
 /// Bounds on requests.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
     /// The largest request body, in bytes.
@@ -284,59 +291,4 @@ impl Default for Limits {
             idempotency_records_max: 200_000,
         }
     }
-}
-
-/// An API key that exists from the beginning.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Key {
-    /// What people call it.
-    pub label: String,
-    /// `${env:NAME}` or `${file:PATH}` of a key made by `quorate key mint`.
-    pub secret: String,
-    /// The organisation whose budgets it spends.
-    #[serde(default)]
-    pub organisation: Option<Name>,
-    /// The team whose budgets it spends.
-    #[serde(default)]
-    pub team: Option<Name>,
-    /// The user whose budgets it spends.
-    #[serde(default)]
-    pub user: Option<Name>,
-    /// The routes it may use; all of them if the list is missing.
-    #[serde(default)]
-    pub allowed_models: Option<Vec<Name>>,
-    /// What becomes of its requests on a node that does not know whether it was revoked.
-    #[serde(default)]
-    pub without_quorum: WithoutQuorum,
-    /// What becomes of its open streams when it is revoked.
-    #[serde(default)]
-    pub on_revocation: OnRevocation,
-    /// Tags that all its requests bear.
-    #[serde(default)]
-    pub tags: Tags,
-    /// Tags that its requests may give themselves, besides.
-    #[serde(default)]
-    pub request_tags: Tags,
-    /// Whether its requests must name their end user.
-    #[serde(default)]
-    pub end_user: EndUserPolicy,
-    /// Providers that it may ask whatever it likes, with this cluster's credentials.
-    #[serde(default)]
-    pub passthrough: Vec<Name>,
-    /// The only region whose models may have its requests.
-    #[serde(default)]
-    pub region: Option<Name>,
-    /// Whether only models may have its requests that keep nothing.
-    #[serde(default)]
-    pub zero_retention: bool,
-    /// How its requests are bounded where they do not show what they can cost.
-    #[serde(default)]
-    pub bounds: BoundPolicy,
-    /// Whether the bodies of its requests and responses are recorded.
-    #[serde(default)]
-    pub record_bodies: bool,
-    /// The guardrails that screen its requests.
-    #[serde(default)]
-    pub guardrails: Vec<Name>,
 }

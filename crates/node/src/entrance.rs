@@ -188,7 +188,7 @@ impl Entrance<'_> {
 /// The token in a file; `None` while there is no file, or nothing in it.
 fn token_in(file: &Path) -> Result<Option<JoinToken>, TokenFileError> {
     let failed = |cause: String| TokenFileError { file: file.to_owned(), cause };
-    let text = match std::fs::read_to_string(file) {
+    let text = match quorate_input::text::read(file) {
         Ok(text) => Secret::new(text),
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(failed(error.to_string())),

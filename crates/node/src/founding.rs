@@ -112,6 +112,13 @@ impl Foundation {
         keep(&token, &self.data_dir).map_err(failed)?;
         self.found(&token).await.map_err(failed)?;
         self.encrypt_from_the_start().await.map_err(failed)?;
+        // Until the first lease, `cluster status` would report a lost quorum.
+        let leased = async {
+            while self.replica.lease().left(self.clock.mono()).is_zero() {
+                tokio::time::sleep(LEVEL_POLL).await;
+            }
+        };
+        drop(tokio::time::timeout(LIMIT, leased).await);
         Ok(Initialised { cluster: self.cluster, node: self.replica.node(), admin_token: token })
     }
 
@@ -168,10 +175,12 @@ async fn begin(
     now: LogTime,
 ) -> anyhow::Result<()> {
     let level = replica.membership().read().level();
-    let mut changes = beginning.missing_in(&replica.catalog().read(), level);
+    let mut changes = beginning.missing_in(&replica.catalog().read(), level, now);
     keyring.encrypt_changes(&replica.catalog().read(), &mut changes)?;
-    write(replica, changes, level).await?;
-    for wanted in beginning.budgets.iter().cloned() {
+    check_level(&changes, level)?;
+    // Budgets come first, so that a new key is never usable without them.
+    let budgets = beginning.budgets_in(&replica.catalog().read());
+    for wanted in budgets {
         time_zones::tell(replica, &wanted.spec.kind, now, LIMIT).await?;
         let put = wanted.command(Expected::Absent);
         if let quorate_ledger::Outcome::Rejected(rejection) = replica.propose_ledger(put, LIMIT).await?
@@ -180,7 +189,7 @@ async fn begin(
             return Err(FileRejected(rejection.to_string()).into());
         }
     }
-    Ok(())
+    write(replica, changes, level).await
 }
 
 async fn write(replica: &dyn Replica, changes: Vec<Change>, level: u32) -> anyhow::Result<()> {

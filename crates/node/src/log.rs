@@ -1,5 +1,7 @@
 //! The log: one JSON object a line on standard error, each with the node's id; its level changeable while it runs.
 
+mod throttle;
+
 use anyhow::{Context, Result};
 use quorate_domain::NodeId;
 use quorate_gateway::admin::LogLevel;
@@ -24,6 +26,7 @@ pub(crate) fn start(level: &str) -> Result<Filter> {
     let lines = fmt::layer().json().flatten_event(true).with_current_span(true).with_span_list(false);
     tracing_subscriber::registry()
         .with(filter)
+        .with(throttle::Throttle::new())
         .with(lines.with_writer(|| Lines(io::stderr())))
         .try_init()
         .context("cannot start logging")?;

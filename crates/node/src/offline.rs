@@ -104,7 +104,7 @@ impl Recovery {
             next: "create one with `quorate recover plan`",
             exit: EX_USAGE,
         };
-        let text = std::fs::read_to_string(file).map_err(|error| unusable(error.to_string()))?;
+        let text = quorate_input::text::read(file).map_err(|error| unusable(error.to_string()))?;
         serde_json::from_str(&text).map_err(|error| unusable(error.to_string()))
     }
 

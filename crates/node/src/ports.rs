@@ -30,7 +30,10 @@ pub(crate) async fn open(
     }
     let admin_server = server::serve(
         admin_listener,
-        operations.router(admin).merge(quorate_console::router()),
+        operations
+            .router(admin)
+            .merge(quorate_console::router())
+            .merge(quorate_litellm::api::admin_port(admin)),
         tasks.stop(),
         ADMIN_LIMIT,
     );

@@ -31,7 +31,7 @@ pub fn environment(name: &str) -> Result<String, ReferenceError> {
     std::env::var(name).map_err(|_| ReferenceError::NoVariable(name.to_owned()))
 }
 
-/// The value behind `${env:NAME}` or `${file:PATH}`; a file's trailing line end is not part of it.
+/// The value behind `${env:NAME}` or `${file:PATH}`; white space around a file's text is not part of it.
 ///
 /// # Errors
 /// When it leads nowhere.
@@ -46,9 +46,9 @@ pub fn resolve(text: &str) -> Result<Secret<String>, ReferenceError> {
 }
 
 fn read(path: &str) -> Result<Secret<String>, ReferenceError> {
-    let text = std::fs::read_to_string(path)
+    let text = quorate_input::text::read(path)
         .map_err(|cause| ReferenceError::NoFile { path: path.to_owned(), cause: cause.to_string() })?;
-    Ok(Secret::new(text.trim_end_matches(['\r', '\n']).to_owned()))
+    Ok(Secret::new(text.trim().to_owned()))
 }
 
 #[cfg(test)]

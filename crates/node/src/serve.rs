@@ -46,6 +46,10 @@ const CLOSE_LIMIT: Duration = Duration::from_secs(5);
 pub async fn serve(settings: Settings) -> Result<()> {
     let filter = log::start(&settings.log_level)?;
     let mut stop = StopSignal::listen()?;
+    settings.egress.clone().install();
+    for problem in settings.beginning.unresolved_credentials() {
+        tracing::warn!(problem, "a credential in the configuration file has no value on this node");
+    }
     make_private(&settings.data_dir)?;
     reserve::keep(&settings.data_dir, settings.reserve_bytes)?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
@@ -215,7 +219,7 @@ impl Node {
         let mut edge = Tasks::new(CancellationToken::new());
         let (origins, grace) = (self.settings.cors_origins.clone(), self.settings.drain + CUT_LIMIT);
         let client_server =
-            server::serve_clients(client_listener, proxy.router(), origins, edge.stop(), grace);
+            server::serve_clients(client_listener, self.client_routes(&proxy), origins, edge.stop(), grace);
         spawn_server(&mut edge, "client server", client_server);
         edge.spawn_until_stop("notices", Arc::clone(&proxy).receive_gossip());
         edge.spawn_until_stop("health checks", Arc::clone(&proxy).check_providers());
@@ -299,6 +303,14 @@ impl Node {
             ended = parts.treasury.first_fatal() => Why::Failed(ended),
             ended = parts.raft.first_fatal() => Why::RaftFailed(ended),
             ended = self.operators.first_fatal() => Why::Failed(ended),
+        }
+    }
+
+    fn client_routes(&self, proxy: &Arc<Proxy>) -> quorate_gateway::Router {
+        if self.settings.litellm_api {
+            quorate_litellm::api::client_port(&self.admin, proxy.router())
+        } else {
+            proxy.router()
         }
     }
 

@@ -9,7 +9,7 @@ use quorate_gateway::server::CorsOrigins;
 use quorate_gateway::{IdempotencyLimits, RealtimeLimits};
 use quorate_lease::RevocationBound;
 use quorate_membership::Levels;
-use quorate_upstream::PrivateAddresses;
+use quorate_upstream::{Egress, PrivateAddresses};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -57,6 +57,10 @@ pub struct Settings {
     pub private_providers: PrivateAddresses,
     /// The origins whose web pages may call the client port.
     pub cors_origins: CorsOrigins,
+    /// Whether the client port also has LiteLLM's management API and cost headers.
+    pub litellm_api: bool,
+    /// The proxy for its outgoing requests.
+    pub egress: Egress,
     /// How it finds its cluster.
     pub cluster: ClusterSettings,
     /// What its machine may be like.
@@ -155,12 +159,7 @@ impl Settings {
     /// # Errors
     /// Everything that is wrong with it, not just the first thing.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        let failed = |problem: String| ConfigError { path: path.to_owned(), problems: vec![problem] };
-        let text =
-            std::fs::read_to_string(path).map_err(|cause| failed(format!("it cannot be read: {cause}")))?;
-        let config: Config =
-            toml::from_str(&text).map_err(|cause| failed(without_the_line(&cause, &text)))?;
-        Self::check(config).map_err(|problems| ConfigError { path: path.to_owned(), problems })
+        crate::ConfigFile::read(path)?.settings()
     }
 
     /// Checks a configuration.
@@ -173,12 +172,7 @@ impl Settings {
             Some(declared) => cluster(declared, &mut problems),
             None => alone(),
         };
-        if config.node.client_listen == config.node.admin_listen && config.node.client_listen.port() != 0 {
-            problems.add("node.admin_listen", "is the same address as node.client_listen");
-        }
-        if config.limits.body_bytes_max == 0 {
-            problems.add("limits.body_bytes_max", "must be more than zero");
-        }
+        check_ports_and_sizes(&config, &mut problems);
         let revocation_bound = problems.take("limits.revocation_bound_ms", revocation_bound(&config));
         let idempotency = idempotency(&config.limits, &mut problems);
         problems.take("node.data_dir", directory(&config.node.data_dir));
@@ -187,6 +181,11 @@ impl Settings {
             problems.take("node.admin_address", dialled_address(own));
         }
         let machine = machine(&config, &mut problems);
+        let egress = config
+            .egress
+            .as_ref()
+            .and_then(|it| problems.take("egress.proxy", it.check()))
+            .unwrap_or_default();
         let settings = Self {
             name: config.node.name.clone(),
             levels: problems.take("QUORATE_LEVELS", levels()).unwrap_or(Levels::OURS),
@@ -210,7 +209,9 @@ impl Settings {
             records: RecordSettings::check(&config.records, &config.exporters, &machine, &mut problems),
             alerts: AlertSettings::check(&config.alerts, &mut problems),
             cache: config.cache.check(&mut problems),
-            security: SecuritySettings::check(&config, &mut problems),
+            security: SecuritySettings::check(&config, &egress, &mut problems),
+            egress,
+            litellm_api: config.node.litellm_api,
             machine,
             reserve_bytes: config.disk.reserve_bytes,
             log_level: config.log.level.clone(),
@@ -233,6 +234,15 @@ impl Settings {
     }
 }
 
+fn check_ports_and_sizes(config: &Config, problems: &mut Problems) {
+    if config.node.client_listen == config.node.admin_listen && config.node.client_listen.port() != 0 {
+        problems.add("node.admin_listen", "is the same address as node.client_listen");
+    }
+    if config.limits.body_bytes_max == 0 {
+        problems.add("limits.body_bytes_max", "must be more than zero");
+    }
+}
+
 /// A time in milliseconds, of which 0 is none.
 fn limit(millis: u64) -> Option<Duration> {
     (millis > 0).then_some(Duration::from_millis(millis))
@@ -240,15 +250,6 @@ fn limit(millis: u64) -> Option<Duration> {
 
 /// With fewer a node would do little else.
 const SNAPSHOT_ENTRIES_MIN: u64 = 100;
-
-/// What is wrong and where. The line itself is not shown: it may hold a secret.
-fn without_the_line(cause: &toml::de::Error, text: &str) -> String {
-    let Some(span) = cause.span() else { return cause.message().to_owned() };
-    let before = text.get(..span.start).unwrap_or_default();
-    let line = before.matches('\n').count() + 1;
-    let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
-    format!("line {line}, column {column}: {}", cause.message())
-}
 
 /// A cluster of one: its peer port is on loopback and nobody knows its secret.
 fn alone() -> ClusterSettings {
@@ -543,6 +544,7 @@ mod tests {
         for path in [".log.level", ".providers.timeouts.idle_ms", ".routes.targets.weight", ".budgets.unit"] {
             assert!(fields.contains(path), "{path} is not found: {fields:?}");
         }
+        assert!(fields.remove(".keys.id"), "it is for `quorate apply` only");
         let missing: Vec<_> = fields.difference(&examples_have).collect();
         assert!(missing.is_empty(), "the examples of docs/configuration.md lack {missing:?}");
     }

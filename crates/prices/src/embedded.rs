@@ -23,6 +23,11 @@ pub fn embedded_listings() -> impl Iterator<Item = Listing> {
     entries().lines().filter_map(parse)
 }
 
+/// Lists the names of a vendor's models that are complete without settings of the operator.
+pub fn embedded_names(vendor: &str) -> impl Iterator<Item = &'static str> {
+    names_at(vendor).filter(move |name| exact(vendor, name).is_some_and(|it| it.context_tokens.is_some()))
+}
+
 /// Looks up a name in lower case, by binary search over the lines.
 pub(crate) fn exact(vendor: &str, name: &str) -> Option<Listing> {
     let line = lines_from(vendor, name).next()?;

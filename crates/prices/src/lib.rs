@@ -20,10 +20,10 @@ mod vendor;
 mod written;
 
 pub use complete::{Completed, Incomplete, Source, complete, limits};
-pub use embedded::{embedded_date, embedded_listing, embedded_listings};
+pub use embedded::{embedded_date, embedded_listing, embedded_listings, embedded_names};
 pub use file::{PriceFile, PriceFileError};
 pub use import::{Merged, merge};
 pub use prepare::{Unprepared, fit_to_level, prepare};
 pub use show::show;
 pub use update::{Difference, Update, update};
-pub use written::{read_model, read_models, read_route, read_routes};
+pub use written::{read_model, read_models, read_route, read_routes, write_model};

@@ -50,6 +50,18 @@ pub fn read_model(mut written: Value) -> Result<ModelSpec, String> {
     Ok(ModelSpec { completion, ..spec })
 }
 
+/// Returns a stored model as an operator would write it, without what the catalogue supplied.
+#[must_use]
+pub fn write_model(spec: &ModelSpec) -> Value {
+    let mut written = json::to_json(&ModelSpec { completion: None, ..spec.clone() });
+    let completion = spec.completion.clone().unwrap_or_default();
+    completion.left_out.iter().for_each(|field| json::remove(&mut written, field.path()));
+    if written["output_limit_parameter"] == "max_tokens" && !completion.keeps_max_tokens {
+        json::remove(&mut written, "output_limit_parameter");
+    }
+    written
+}
+
 /// Reads a route. A target may be just a model's name, and `PROVIDER/*` stands for the wildcard model `PROVIDER/`.
 ///
 /// # Errors

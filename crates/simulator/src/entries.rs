@@ -37,6 +37,7 @@ impl Bounds {
             | Command::MeetEndUser(_)
             | Command::TellMarks(_)
             | Command::Increase(_)
+            | Command::PutBudgets(_)
             | Command::GoOn { .. } => Self::Free,
         }
     }

@@ -168,6 +168,7 @@ impl World {
             | Command::PutTimeZone(_)
             | Command::PutTemplate(_)
             | Command::Increase(_)
+            | Command::PutBudgets(_)
             | Command::GoOn { .. } => {}
             Command::TellMarks(_) => self.coverage.reach(Reached::ToldInParts),
             Command::MeetEndUser(meet) => self.watch_meeting(meet),

@@ -3,7 +3,7 @@
 use crate::auth::Surroundings;
 use crate::connections::Connections;
 use crate::error::TransportError;
-use crate::{Credentials, PrivateAddresses, Provider, ProviderSetup, ProviderUnusable};
+use crate::{Credentials, HttpVersion, PrivateAddresses, Provider, ProviderSetup, ProviderUnusable};
 use parking_lot::RwLock;
 use quorate_domain::{Clock, Name, Revision};
 use std::collections::BTreeMap;
@@ -109,8 +109,22 @@ impl Upstream {
         }
     }
 
+    /// Checks that this node has every variable and file that a provider names. It sends nothing.
+    ///
+    /// # Errors
+    /// One is missing or unusable.
+    pub fn check(
+        &self,
+        ProviderSetup { settings, http, tls }: &ProviderSetup,
+    ) -> Result<(), Box<dyn std::error::Error>> {
+        let mut values = settings.credentials.iter().chain(settings.headers.iter().map(|(_, value)| value));
+        values.try_for_each(|value| self.surroundings.credentials.resolve(value).map(drop))?;
+        let tls = tls.read()?;
+        Ok(if tls.is_empty() { Ok(()) } else { tls.config(*http).map(drop) }?)
+    }
+
     fn prepare(&self, name: &Name, setup: &ProviderSetup) -> Result<Provider, ProviderUnusable> {
-        let ProviderSetup { settings, http } = setup;
+        let ProviderSetup { settings, http, tls } = setup;
         let (vendor, base_url) = (settings.vendor(name)?, settings.base_url(name)?);
         self.pool
             .private_addresses
@@ -118,13 +132,18 @@ impl Upstream {
             .map_err(|source| ProviderUnusable::Address { provider: name.clone(), source })?;
         let Surroundings { clock, connections, .. } = &self.surroundings;
         let identities = settings.identities(name, vendor, &self.surroundings)?;
-        let pool = connections.pool(&base_url, settings.timeouts.connect, *http);
-        let pool = pool.map_err(|error| ProviderUnusable::Client {
+        let tls =
+            tls.read().map_err(|source| ProviderUnusable::Credential { provider: name.clone(), source })?;
+        let unusable = |error| ProviderUnusable::Client {
             provider: name.clone(),
             source: TransportError::of_tls(error),
-        })?;
+        };
+        let pool = connections.pool(&base_url, settings.timeouts.connect, *http, &tls).map_err(unusable)?;
         let connection = (pool, Arc::clone(connections), Arc::clone(clock));
-        Ok(Provider::new(name.clone(), (settings, vendor), &base_url, identities, connection))
+        let mut provider = Provider::new(name.clone(), (settings, vendor), &base_url, identities, connection);
+        provider.socket_tls =
+            (!tls.is_empty()).then(|| tls.config(HttpVersion::Http1)).transpose().map_err(unusable)?;
+        Ok(provider)
     }
 }
 

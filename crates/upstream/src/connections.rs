@@ -2,11 +2,11 @@
 
 use crate::guard::{AddressRefused, Guard};
 use crate::pool::Pool;
-use crate::{HttpVersion, PoolSettings};
+use crate::tls::TlsMaterial;
+use crate::{Egress, HttpVersion, PoolSettings};
 use parking_lot::RwLock;
 use reqwest::{Client, ClientBuilder, Url};
 use rustls::ClientConfig;
-use rustls_platform_verifier::BuilderVerifierExt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +17,10 @@ pub(crate) struct Connections {
     /// Bounded by the number of providers in the catalogue.
     clients: RwLock<BTreeMap<Key, Client>>,
     /// For requests to providers. Bounded in the same way.
-    pools: RwLock<BTreeMap<(Key, HttpVersion), Arc<Pool>>>,
+    pools: RwLock<BTreeMap<PoolKey, Arc<Pool>>>,
 }
+
+type PoolKey = (Key, HttpVersion, TlsMaterial);
 
 /// Whom a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,15 +82,17 @@ impl Connections {
         url: &Url,
         connect_timeout: Duration,
         http: HttpVersion,
+        tls: &TlsMaterial,
     ) -> Result<Arc<Pool>, rustls::Error> {
         let key = (
             Key { reach: Reach::Provider, origin: url.origin().ascii_serialization(), connect_timeout },
             http,
+            tls.clone(),
         );
         if let Some(pool) = self.pools.read().get(&key) {
             return Ok(Arc::clone(pool));
         }
-        let tls = (url.scheme() == "https").then(|| tls_config(http)).transpose()?;
+        let tls = (url.scheme() == "https").then(|| tls.config(http)).transpose()?;
         let (settings, may_use_http2) = (self.pool, tls.is_some() && http == HttpVersion::Negotiated);
         let builder = move || {
             let builder = builder(settings, Reach::Provider, connect_timeout);
@@ -101,6 +105,15 @@ impl Connections {
         Ok(Arc::clone(self.pools.write().entry(key).or_insert(pool)))
     }
 
+    /// Returns a client for one WebSocket to a provider with TLS settings of its own.
+    pub(crate) fn socket_client(
+        &self,
+        tls: ClientConfig,
+        connect_timeout: Duration,
+    ) -> reqwest::Result<Client> {
+        builder(self.pool, Reach::Socket, connect_timeout).tls_backend_preconfigured(tls).build()
+    }
+
     fn build(&self, key: &Key, scheme: &str) -> Result<Client, reqwest::Error> {
         let builder = builder(self.pool, key.reach, key.connect_timeout);
         match scheme {
@@ -111,21 +124,10 @@ impl Connections {
     }
 }
 
-/// Loads the machine's certificate authorities once for all clients of a pool.
-fn tls_config(http: HttpVersion) -> Result<ClientConfig, rustls::Error> {
-    let mut config = ClientConfig::builder().with_platform_verifier()?.with_no_client_auth();
-    config.alpn_protocols = match http {
-        HttpVersion::Negotiated => vec![b"h2".into(), b"http/1.1".into()],
-        HttpVersion::Http1 => vec![b"http/1.1".into()],
-    };
-    Ok(config)
-}
-
 fn builder(pool: PoolSettings, reach: Reach, connect_timeout: Duration) -> ClientBuilder {
-    let builder = Client::builder()
+    let builder = Egress::client_builder()
         .redirect(reqwest::redirect::Policy::none())
         .referer(false)
-        .no_proxy()
         .tcp_nodelay(true)
         .connect_timeout(connect_timeout)
         .pool_max_idle_per_host(pool.idle_connections_max)

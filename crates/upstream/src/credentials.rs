@@ -72,10 +72,10 @@ impl Credentials {
         match reference {
             Some(("env", name)) => self
                 .variable(name)
-                .map(Secret::new)
+                .map(|value| Secret::new(value.trim().to_owned()))
                 .ok_or_else(|| CredentialError::NotInEnvironment(name.to_owned())),
-            Some(("file", path)) => std::fs::read_to_string(path)
-                .map(|text| Secret::new(text.trim_end_matches(['\r', '\n']).to_owned()))
+            Some(("file", path)) => quorate_input::text::read(path)
+                .map(|text| Secret::new(text.trim().to_owned()))
                 .map_err(|source| CredentialError::Unreadable { path: path.to_owned(), source }),
             Some(("encrypted", text)) => (self.decrypt)(text).ok_or(CredentialError::Undecryptable),
             Some(_) | None => Err(CredentialError::UnknownReference),

@@ -48,7 +48,7 @@ pub(crate) struct Guard(pub(crate) PrivateAddresses);
 
 impl Resolve for Guard {
     fn resolve(&self, name: Name) -> Resolving {
-        let private = self.0;
+        let private = if crate::Egress::is_proxy(name.as_str()) { PrivateAddresses::Allowed } else { self.0 };
         Box::pin(async move {
             let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
             Ok(Box::new(private.allowed(found)?.into_iter()) as Addrs)

@@ -3,7 +3,7 @@
 use crate::connections::Connections;
 use crate::identity::{self, Identity};
 use crate::pool::Pool;
-use crate::{Auth, Naming, ProviderUnusable};
+use crate::{Auth, Naming, ProviderUnusable, TlsFiles};
 use quorate_dialect::{Dialect, Vendor};
 use quorate_domain::{Clock, CredentialId, MonoTime, Name, Secret, Subject};
 use reqwest::Url;
@@ -63,11 +63,13 @@ pub struct ProviderSetup {
     pub settings: ProviderSettings,
     /// The HTTP version.
     pub http: HttpVersion,
+    /// Its private authority and client certificate.
+    pub tls: TlsFiles,
 }
 
 impl From<ProviderSettings> for ProviderSetup {
     fn from(settings: ProviderSettings) -> Self {
-        Self { settings, http: HttpVersion::default() }
+        Self { settings, http: HttpVersion::default(), tls: TlsFiles::default() }
     }
 }
 
@@ -76,6 +78,8 @@ const PROOFS_ARE_NEW_FOR: Duration = Duration::from_secs(30);
 
 /// So often a node looks for a credential that it does not have, while others do.
 const LOOKED_FOR_EVERY: Duration = Duration::from_secs(30);
+
+const TLS_FILES_READ_EVERY: Duration = Duration::from_secs(300);
 
 /// A provider ready to be sent to.
 pub struct Provider {
@@ -87,6 +91,8 @@ pub struct Provider {
     pub(crate) pool: Arc<Pool>,
     /// For connections that become something else.
     pub(crate) connections: Arc<Connections>,
+    /// Their TLS settings, if the provider has its own.
+    pub(crate) socket_tls: Option<rustls::ClientConfig>,
     pub(crate) clock: Arc<dyn Clock>,
     prepared_at: MonoTime,
     /// At least one.
@@ -119,6 +125,7 @@ impl Provider {
             timeouts: settings.timeouts,
             pool,
             connections,
+            socket_tls: None,
             prepared_at: clock.mono(),
             clock,
             credentials: identities.iter().map(|identity| identity.id).collect(),
@@ -185,9 +192,10 @@ impl Provider {
         self.identities.iter().any(|identity| identity.keeper.is_some()) && self.age() < PROOFS_ARE_NEW_FOR
     }
 
-    /// Whether it is time to look again for credentials that had no value.
+    /// Whether it is time to look again for credentials that had no value, or for renewed certificates.
     pub(crate) fn is_outdated(&self) -> bool {
-        self.identities.len() < self.n_written && self.age() >= LOOKED_FOR_EVERY
+        (self.identities.len() < self.n_written && self.age() >= LOOKED_FOR_EVERY)
+            || (self.socket_tls.is_some() && self.age() >= TLS_FILES_READ_EVERY)
     }
 
     fn age(&self) -> Duration {

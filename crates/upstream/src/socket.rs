@@ -63,7 +63,10 @@ impl Provider {
         query: &[(&str, &str)],
         headers: HeaderMap,
     ) -> Result<Connected, AttemptError> {
-        let client = self.connections.client(Reach::Socket, &self.url(""), self.timeouts.connect);
+        let client = match &self.socket_tls {
+            Some(tls) => self.connections.socket_client(tls.clone(), self.timeouts.connect),
+            None => self.connections.client(Reach::Socket, &self.url(""), self.timeouts.connect),
+        };
         let client = client.map_err(|error| self.unconnected(error))?;
         let proof = self.proof(credential, &self.within(self.timeouts.first_byte)).await?;
         let key = generate_key();

@@ -129,7 +129,11 @@ impl Fixture {
         let clock = Arc::<Manual>::default();
         let upstream = Upstream::new(PoolSettings::default(), Credentials::new(|_| None), clock.clone());
         let name = Name::parse("acme").expect("letters make a name");
-        let provider = upstream.provider(&name, Revision::new(1), || ProviderSetup { settings, http });
+        let provider = upstream.provider(&name, Revision::new(1), || ProviderSetup {
+            tls: Default::default(),
+            settings,
+            http,
+        });
         Self {
             _server: server,
             provider: provider.expect("it is usable"),

@@ -1,6 +1,4 @@
-//! Chores of this repository: `cargo xtask rocksdb`, `layers`, `tidy`, `mutants`, `planted`.
-//!
-//! Nothing here depends on RocksDB, so that it can run before RocksDB is built.
+//! Chores of this repository: `cargo xtask layers`, `tidy`, `mutants`, `planted`.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -9,7 +7,6 @@
 
 mod layers;
 mod mutants;
-mod rocksdb;
 mod tidy;
 mod workspace;
 
@@ -18,7 +15,6 @@ use std::process::ExitCode;
 const HELP: &str = "\
 usage: cargo xtask <task>
 
-  rocksdb   build librocksdb.a once per machine (about 6 CPU-minutes) and link it into this clone
   layers    check the dependencies between crates and between modules against crates/xtask/src/layers/
   tidy      check the sources against docs/STYLE.md: size, docs, manifests, invariants, error pages
   mutants   check that the simulator detects each deliberate bug in the quota protocol
@@ -31,7 +27,8 @@ fn main() -> ExitCode {
     let mut words = std::env::args().skip(1);
     let chore = words.next();
     let done = match chore.as_deref() {
-        Some("rocksdb") => rocksdb::build_once(),
+        // For older scripts. Cargo builds RocksDB.
+        Some("rocksdb") => Ok(()),
         Some("tidy") => tidy::check(),
         Some("layers") => layers::check(),
         Some("mutants") => mutants::check(words),

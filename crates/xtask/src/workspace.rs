@@ -6,6 +6,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The one package whose generated bindings cannot follow the workspace's lints.
+pub(crate) const ROCKSDB_SYS: &str = "librocksdb-sys";
+
 /// Every package cargo resolved, ours and the others'.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Metadata {
@@ -26,8 +29,6 @@ pub(crate) struct Package {
     pub(crate) id: String,
     /// Its name.
     pub(crate) name: String,
-    /// Its version.
-    pub(crate) version: String,
     /// Where its manifest is.
     pub(crate) manifest_path: PathBuf,
     /// What its manifest asks for.
@@ -61,7 +62,8 @@ impl Metadata {
 
     /// The folders, from the root, of these packages of ours and of all that they use, for their tests, too.
     pub(crate) fn closure(&self, names: &[&str]) -> Result<BTreeSet<PathBuf>> {
-        let mut open: Vec<&str> = names.to_vec();
+        // The manifest's patch names it, so every copy of the workspace needs it.
+        let mut open = [names, &[ROCKSDB_SYS]].concat();
         let mut folders = BTreeSet::new();
         while let Some(name) = open.pop() {
             let package = self.package(name)?;

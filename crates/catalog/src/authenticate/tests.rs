@@ -21,7 +21,8 @@ fn only_the_whole_text_of_a_key_opens_it() {
     assert_eq!(opened(&catalog, 5, 7, 0), Ok(5));
     assert_eq!(opened(&catalog, 5, 8, 0), Err(Failure::WrongSecret));
     assert_eq!(opened(&catalog, 6, 7, 0), Err(Failure::Unknown));
-    assert_eq!(catalog.authenticate("sk-test", at(0)), Err(Failure::Malformed));
+    assert_eq!(catalog.authenticate("test", at(0)), Err(Failure::Malformed));
+    assert_eq!(catalog.authenticate("sk-test", at(0)), Err(Failure::Unknown), "it could be imported");
 }
 
 #[test]

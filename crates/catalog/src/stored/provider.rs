@@ -67,6 +67,7 @@ impl Layout for ProviderSpec {
             retry: v1.retry,
             health_check: v1.health_check,
             http1_only: false,
+            tls: None,
         })
     }
 }

@@ -1,10 +1,11 @@
 //! `quorate budget increase`.
 
-use crate::amount::Limit;
+use crate::amount::amount_for;
 use crate::client::Client;
 use crate::error::CliError;
-use crate::span;
 use clap::Args;
+use quorate_input::Limit;
+use quorate_input::duration;
 use serde_json::{Value, json};
 
 #[derive(Args)]
@@ -15,7 +16,7 @@ pub(crate) struct Increase {
     #[arg(value_parser = Limit::parse, required_unless_present = "end")]
     amount: Option<Limit>,
     /// How long it lasts, such as 3d or 12h. By default, until the current window ends.
-    #[arg(long = "for", value_parser = span::millis)]
+    #[arg(long = "for", value_parser = duration::millis)]
     duration: Option<u64>,
     /// End the increase now.
     #[arg(long, conflicts_with_all = ["amount", "duration"])]
@@ -31,7 +32,7 @@ impl Increase {
             client.delete(&path).await?;
             return client.get(&budget).await;
         };
-        amount.fits(self.id, &client.get(&budget).await?)?;
-        client.put(&path, &json!({ "amount": amount.json(), "duration_ms": self.duration })).await
+        let amount = amount_for(&client.get(&budget).await?, &amount)?;
+        client.put(&path, &json!({ "amount": amount, "duration_ms": self.duration })).await
     }
 }

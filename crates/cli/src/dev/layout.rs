@@ -14,7 +14,7 @@ const UNREADY_MS: i64 = 1_500;
 /// Shorter than in production: nobody waits half a minute for Ctrl-C.
 const DRAIN_MS: i64 = 5_000;
 /// The tables of a configuration file that are for every node.
-const OF_EVERY_NODE: [&str; 2] = ["log", "limits"];
+const OF_EVERY_NODE: [&str; 3] = ["log", "limits", "egress"];
 
 /// Where everything of a development cluster is.
 pub(super) struct Layout {
@@ -173,8 +173,13 @@ pub(super) fn write_at_once(path: &Path, text: &str) -> Result<(), CliError> {
 
 /// A configuration file of one's own, once it is known to be a good one.
 pub(super) fn read_config(path: &Path) -> Result<Table, CliError> {
-    quorate_node::Settings::load(path).map_err(|error| CliError::Config(error.to_string()))?;
-    read_table(path)
+    let file = quorate_node::ConfigFile::read(path)?;
+    file.settings()?;
+    Ok(file
+        .tables()
+        .iter()
+        .filter_map(|(name, it)| Some((name.clone(), crate::toml_text::to_toml(it)?)))
+        .collect())
 }
 
 fn read_table(path: &Path) -> Result<Table, CliError> {

@@ -62,6 +62,16 @@ fn judge(first: &Value, answers: &Answers, silent: &[String], findings: &mut Fin
     doubts(first, findings);
     snapshots(answers, findings);
     encryption(&first["encryption"], findings);
+    for (node, answer) in answers {
+        for problem in answer["provider_problems"].as_array().into_iter().flatten().filter_map(Value::as_str)
+        {
+            findings.add(
+                "providers",
+                (State::Warn, format!("node {node}: {problem}")),
+                "give the node that variable or file",
+            );
+        }
+    }
 }
 
 fn encryption(summary: &Value, findings: &mut Findings) {

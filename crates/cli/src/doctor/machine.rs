@@ -31,6 +31,9 @@ pub(super) fn examine(config: &Path, findings: &mut Findings) {
     };
     findings.ok("file", format!("{} is valid", config.display()));
     secrets(config, &settings, findings);
+    for problem in settings.beginning.unresolved_credentials() {
+        findings.add("credentials", (State::Warn, problem), "give the node that variable or file");
+    }
     open_files(findings);
     if !settings.data_dir.exists() {
         findings.ok("data", format!("{} will be created", settings.data_dir.display()));
@@ -65,7 +68,7 @@ fn mode(path: &Path) -> io::Result<u32> {
 
 /// Files that hold secrets: the join token, and those that the configuration takes values from.
 fn secrets(config: &Path, settings: &Settings, findings: &mut Findings) {
-    let text = std::fs::read_to_string(config).unwrap_or_default();
+    let text = quorate_input::text::read(config).unwrap_or_default();
     let mut files: Vec<PathBuf> = named_files(&text);
     if let FirstStart::Join(token) = &settings.cluster.first_start {
         files.push(token.clone());

@@ -50,7 +50,7 @@ impl Draft {
     /// Returns the body for the admin API. Flags override the file's fields.
     pub(super) fn to_json(&self) -> Result<Value, CliError> {
         let mut draft = match &self.file {
-            Some(path) => text_file::read_document(path)?,
+            Some(path) => text_file::read_document(path)?.to_value(),
             None => json!({ "messages": self.messages()? }),
         };
         let defaults: Map<_, _> =

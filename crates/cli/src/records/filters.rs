@@ -19,7 +19,7 @@ pub(crate) struct Filters {
     #[arg(long)]
     team: Vec<String>,
     /// The key's organisation.
-    #[arg(long, alias = "organization", alias = "org")]
+    #[arg(long, alias = "organization", aliases = ["org", "organization"])]
     organisation: Vec<String>,
     /// A tag of the key or of the request.
     #[arg(long)]

@@ -7,6 +7,7 @@ mod catalogue;
 mod content;
 mod growth;
 mod idempotency;
+mod imports;
 mod ledger;
 mod nodes;
 mod reader;
@@ -82,6 +83,7 @@ fn commands(samples: &mut Samples) {
         alerts::commands(),
         content::commands(),
         access::commands(),
+        imports::commands(),
     ]
     .concat();
     for (name, command) in all {

@@ -78,7 +78,7 @@ impl Command {
     pub fn level(&self) -> u32 {
         match self {
             Self::Catalog(command) => command.level(),
-            Self::Ledger(quorate_ledger::Command::Increase(_))
+            Self::Ledger(quorate_ledger::Command::Increase(_) | quorate_ledger::Command::PutBudgets(_))
             | Self::AuditedLedger(..)
             | Self::Alerts(..) => LEVEL_JSON,
             Self::Ledger(_) | Self::Idempotency(_) => 1,

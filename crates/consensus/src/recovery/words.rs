@@ -64,6 +64,7 @@ fn ledger(command: &OfLedger) -> String {
         OfLedger::Tick => "advance log time".to_owned(),
         OfLedger::PutBudget(put) => budget(put),
         OfLedger::PutTemplate(template) => budget(&template.put),
+        OfLedger::PutBudgets(budgets) => format!("put {} budgets", budgets.len()),
         OfLedger::MeetEndUser(meet) => {
             format!("create budgets for end user {} of {}", meet.end_user.as_str(), meet.organisation)
         }

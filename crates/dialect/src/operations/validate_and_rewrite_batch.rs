@@ -64,8 +64,8 @@ impl Batch {
         file: &Bytes,
         vendor: Option<&'static Vendor>,
     ) -> impl Iterator<Item = Result<Bytes, InvalidRequest>> + Send {
-        lines(file).map(move |line| {
-            let body = self.body_in(line)?;
+        lines(file).map(move |(number, line)| {
+            let body = self.body_in(line, number)?;
             Self::check_names(body, vendor).map(|()| file.slice_ref(body))
         })
     }
@@ -89,7 +89,7 @@ impl Batch {
         Ok(())
     }
 
-    fn body_in<'a>(&self, line: &'a [u8]) -> Result<&'a [u8], InvalidRequest> {
+    fn body_in<'a>(&self, line: &'a [u8], number: usize) -> Result<&'a [u8], InvalidRequest> {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
         struct Line<'a> {
@@ -104,10 +104,10 @@ impl Batch {
         // JSON treats a CR as whitespace, but a parser that splits lines at it could find more requests here.
         if line.trim_ascii().contains(&b'\r') {
             return Err(InvalidRequest::NotJson {
-                reason: "a line of the file contains a carriage return".to_owned(),
+                reason: format!("line {number} of the file contains a carriage return"),
             });
         }
-        let line: Line<'_> = object(line, "a line of the file")?;
+        let line: Line<'_> = object(line, &format!("line {number} of the file"))?;
         if line.url.is_some_and(|url| served_at(&url) != Some((self.surface, self.operation))) {
             return Err(InvalidRequest::WrongType { field: "url", expected: "the endpoint of the batch" });
         }
@@ -134,8 +134,10 @@ fn object<'a, T: Deserialize<'a>>(text: &'a [u8], context: &str) -> Result<T, In
         .map_err(|error| InvalidRequest::NotJson { reason: format!("{context}: {error}") })
 }
 
-fn lines(file: &[u8]) -> impl Iterator<Item = &[u8]> + Send {
-    file.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty())
+/// Returns the lines that are not blank, with their numbers.
+fn lines(file: &[u8]) -> impl Iterator<Item = (usize, &[u8])> + Send {
+    let file = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+    (1..).zip(file.split(|byte| *byte == b'\n')).filter(|(_, line)| !line.trim_ascii().is_empty())
 }
 
 /// The reason why a batch input file is rejected.
@@ -157,9 +159,9 @@ pub fn rewrite_batch_file<E>(
     mut unseal: impl FnMut(&str) -> Option<String>,
 ) -> Result<Vec<u8>, BatchLineError<E>> {
     let mut rewritten = Vec::with_capacity(file.len() + file.len() / 8);
-    for line in lines(file) {
+    for (number, line) in lines(file) {
         let invalid = |error| BatchLineError::Unreadable(UnsealError::Invalid(error));
-        let body = body_of(line).map_err(invalid)?;
+        let body = body_of(line, number).map_err(invalid)?;
         let request = Bytes::copy_from_slice(&line[body.clone()]);
         let request =
             unseal_ids(ClientApi::OpenAi, &request, &mut unseal).map_err(BatchLineError::Unreadable)?;
@@ -174,15 +176,17 @@ pub fn rewrite_batch_file<E>(
 }
 
 /// Returns the byte range of the request body in a line.
-fn body_of(line: &[u8]) -> Result<std::ops::Range<usize>, InvalidRequest> {
+fn body_of(line: &[u8], number: usize) -> Result<std::ops::Range<usize>, InvalidRequest> {
     #[derive(Deserialize)]
     struct Line<'a> {
         #[serde(borrow)]
         body: &'a RawValue,
     }
-    let not_json =
-        |reason: String| InvalidRequest::NotJson { reason: format!("a line of the file: {reason}") };
-    let text = std::str::from_utf8(line).map_err(|error| not_json(error.to_string()))?;
+    let not_json = |reason: String| InvalidRequest::NotJson {
+        reason: format!("line {number} of the file: {}", reason.replace("line 1 ", "")),
+    };
+    let text = std::str::from_utf8(line)
+        .map_err(|_| not_json("it is not UTF-8: save the file as UTF-8".to_owned()))?;
     let line: Line<'_> = serde_json::from_str(text).map_err(|error| not_json(error.to_string()))?;
     Ok(json_scan::span_of(line.body.get(), text))
 }

@@ -63,7 +63,11 @@ impl Administrator {
         changes: impl IntoIterator<Item = quorate_audit::Change>,
     ) -> quorate_audit::Note {
         let (actor, reason) = (self.principal.to_string(), self.reason.clone().unwrap_or_default());
-        quorate_audit::Note { actor, reason, changes: changes.into_iter().collect() }
+        quorate_audit::Note {
+            actor,
+            reason,
+            changes: crate::audit_entries::summarise(changes.into_iter().collect()),
+        }
     }
 
     /// Logs an accepted change with the caller's key id and reason.

@@ -157,7 +157,7 @@ pub(crate) async fn remove_key_budgets(admin: &Admin, caller: &Administrator, su
     }
 }
 
-async fn store(
+pub(crate) async fn store(
     admin: &Admin,
     caller: &Administrator,
     definition: BudgetDefinition,
@@ -200,7 +200,7 @@ async fn store(
     }
 }
 
-async fn delete(
+pub(crate) async fn delete(
     admin: &Admin,
     caller: &Administrator,
     budget: BudgetId,

@@ -10,10 +10,11 @@ use axum::extract::State;
 use http::StatusCode;
 use quorate_domain::SessionId;
 use quorate_ledger::Command;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct EmptyBody {}
 

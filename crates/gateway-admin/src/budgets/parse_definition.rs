@@ -2,22 +2,22 @@
 
 use crate::budgets::enum_names;
 use crate::budgets::window_settings::WindowInput;
-use crate::error::AdminError;
 use quorate_domain::{Amount, NanoUsd, Period, Refill, Subject, Unit, Weekday};
+use quorate_input::number;
 use quorate_ledger::{AutoResolve, BudgetSpec, Command, Expected, Kind, PutBudget, PutTemplate, Reserve};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 /// The largest limit, in the budget's unit (nanodollars for money): half the range of a node's account.
-pub(super) const LIMIT_MAX: Amount = Amount::new((1 << 62) - 1);
+pub(crate) const LIMIT_MAX: Amount = Amount::new((1 << 62) - 1);
 
 /// The largest `end_users_max`. Each end user's budget takes a few kilobytes on every node.
 const END_USERS_LIMIT: u32 = 1_000_000;
 
 /// A budget without a subject, as embedded in a new key.
-#[derive(Clone, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NewBudget {
+pub struct NewBudget {
     #[serde(deserialize_with = "enum_names::parse_unit")]
     #[schemars(with = "enum_names::UnitName")]
     unit: Unit,
@@ -75,7 +75,7 @@ pub struct BudgetDefinition {
     /// The budget's subject, limit and rules.
     pub spec: BudgetSpec,
     /// For an end-user template: the most end users that it creates budgets for, if given.
-    pub(super) end_users_max: Option<u32>,
+    pub(crate) end_users_max: Option<u32>,
 }
 
 impl BudgetDefinition {
@@ -139,9 +139,9 @@ impl AmountInput {
         };
         let invalid = |problem: String| format!("{field}: {problem}");
         match unit {
-            Unit::NanoUsd => text.parse().map(NanoUsd::amount).map_err(|error| invalid(format!("{error}"))),
+            Unit::NanoUsd => number::dollars(&text).map(NanoUsd::amount).map_err(invalid),
             Unit::Tokens | Unit::Requests | Unit::Permits => {
-                text.parse().map(Amount::new).map_err(|_| invalid(format!("{text:?} is not a whole number")))
+                number::count(&text).map(Amount::new).map_err(invalid)
             }
         }
     }
@@ -149,7 +149,7 @@ impl AmountInput {
 
 impl NewBudget {
     /// Validates the budget for the given subject.
-    pub(crate) fn spec_for(&self, subject: Subject) -> Result<BudgetSpec, AdminError> {
+    pub(crate) fn spec_for(&self, subject: Subject) -> Result<BudgetSpec, String> {
         let window_input = WindowInput {
             window: self.window,
             bucket: self.bucket,
@@ -157,7 +157,7 @@ impl NewBudget {
             week_starts: self.week_starts,
         };
         let rules = (self.auto_resolve, self.reserve);
-        build_spec(subject, self.unit, window_input, &self.limit, rules).map_err(AdminError::Body)
+        build_spec(subject, self.unit, window_input, &self.limit, rules)
     }
 }
 

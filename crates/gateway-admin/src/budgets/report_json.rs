@@ -45,13 +45,13 @@ pub(super) fn with_increase(mut budget: Value, report: &BudgetReport, increase: 
 }
 
 /// Returns a budget's name in the audit log, such as `budget team:search usd (month)`.
-pub(super) fn audit_name(spec: &BudgetSpec) -> String {
+pub(crate) fn audit_name(spec: &BudgetSpec) -> String {
     let (unit, kind) = (enum_names::unit_name(spec.unit), window_settings::describe(&spec.kind));
     format!("budget {} {unit} ({kind})", spec.subject.for_logs())
 }
 
 /// Renders what an admin can change of a budget, for the audit log.
-pub(super) fn settings_json(spec: &BudgetSpec, end_users_max: Option<u32>) -> Fields {
+pub(crate) fn settings_json(spec: &BudgetSpec, end_users_max: Option<u32>) -> Fields {
     fields(&json!({
         "limit": enum_names::describe_amount(spec.unit, spec.limit),
         "auto_resolve": enum_names::AutoResolveRule::from(spec.auto_resolve),

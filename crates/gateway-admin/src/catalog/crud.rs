@@ -13,7 +13,7 @@ use crate::request::path_params::PathName;
 use crate::state::Admin;
 use axum::extract::State;
 use axum::response::IntoResponse;
-use http::StatusCode;
+use http::{HeaderValue, StatusCode};
 use quorate_catalog::{
     Catalog, Change, Expected, GuardrailSpec, ModelSpec, Object, OrganisationSpec, ProviderSpec, RouteSpec,
     TeamSpec, UserSpec,
@@ -39,9 +39,7 @@ pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 
     fn delete(expected: Expected, name: Name) -> Change;
 
     /// Parses an object from a request body.
-    fn read(body: JsonBody) -> Result<Self, AdminError> {
-        body.read()
-    }
+    fn read(body: JsonBody) -> Result<Self, AdminError>;
 
     /// Renders the object without its secrets.
     fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
@@ -50,7 +48,7 @@ pub(crate) trait Resource: Serialize + DeserializeOwned + Clone + Send + Sync + 
 }
 
 macro_rules! resource {
-    ($spec:ty, $kind:literal, $table:ident, $put:ident, $delete:ident $(, $overrides:item)*) => {
+    ($spec:ty, $kind:literal, $table:ident, $put:ident, $delete:ident, $read:expr $(, $overrides:item)*) => {
         impl Resource for $spec {
             const KIND: &'static str = $kind;
 
@@ -70,6 +68,10 @@ macro_rules! resource {
                 Change::$delete { expected, name }
             }
 
+            fn read(body: JsonBody) -> Result<Self, AdminError> {
+                $read(body)
+            }
+
             $($overrides)*
         }
     };
@@ -81,9 +83,7 @@ resource!(
     providers,
     PutProvider,
     DeleteProvider,
-    fn read(body: JsonBody) -> Result<Self, AdminError> {
-        body.read().map(|ResolvedProvider(spec)| spec)
-    },
+    |body: JsonBody| body.read().map(|ResolvedProvider(spec)| spec),
     fn to_json(&self, _catalog: &Catalog, _now: LogTime) -> Value {
         json_response::to_json(&self.masked())
     }
@@ -94,30 +94,23 @@ resource!(
     models,
     PutModel,
     DeleteModel,
-    fn read(body: JsonBody) -> Result<Self, AdminError> {
-        quorate_prices::read_model(body.read()?).map_err(AdminError::Body)
-    },
+    |body: JsonBody| quorate_prices::read_model(body.normalized::<Self>()?).map_err(AdminError::Body),
     fn to_json(&self, catalog: &Catalog, now: LogTime) -> Value {
         let provider = catalog.providers().get(&self.provider);
         quorate_prices::show(self, provider.map(|provider| &provider.spec), now)
     }
 );
-resource!(
-    RouteSpec,
-    "route",
-    routes,
-    PutRoute,
-    DeleteRoute,
-    fn read(body: JsonBody) -> Result<Self, AdminError> {
-        quorate_prices::read_route(body.read()?).map_err(AdminError::Body)
-    }
-);
+resource!(RouteSpec, "route", routes, PutRoute, DeleteRoute, |body: JsonBody| quorate_prices::read_route(
+    body.normalized::<Self>()?
+)
+.map_err(AdminError::Body));
 resource!(
     OrganisationSpec,
     "organisation",
     organisations,
     PutOrganisation,
     DeleteOrganisation,
+    JsonBody::read,
     const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Organisation);
 );
 resource!(
@@ -126,6 +119,7 @@ resource!(
     teams,
     PutTeam,
     DeleteTeam,
+    JsonBody::read,
     const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::Team);
 );
 resource!(
@@ -134,9 +128,10 @@ resource!(
     users,
     PutUser,
     DeleteUser,
+    JsonBody::read,
     const SUBJECT: Option<fn(Name) -> Subject> = Some(Subject::User);
 );
-resource!(GuardrailSpec, "guardrail", guardrails, PutGuardrail, DeleteGuardrail);
+resource!(GuardrailSpec, "guardrail", guardrails, PutGuardrail, DeleteGuardrail, JsonBody::read);
 
 pub(crate) async fn list<R: Resource>(
     State(admin): State<Arc<Admin>>,
@@ -172,7 +167,7 @@ pub(crate) async fn create<R: Resource>(
     let spec = R::read(body)?;
     let name = spec.name().clone();
     complete_and_commit(&admin, &caller, vec![R::put(Expected::Absent, spec)]).await?;
-    respond::<R>(&admin, StatusCode::CREATED, &name)
+    Ok((warning::<R>(&admin, &name), respond::<R>(&admin, StatusCode::CREATED, &name)?))
 }
 
 pub(crate) async fn set<R: Resource>(
@@ -183,7 +178,7 @@ pub(crate) async fn set<R: Resource>(
 ) -> Result<impl IntoResponse, AdminError> {
     let spec = R::read(body.with_name(&name)?)?;
     complete_and_commit(&admin, &caller, vec![R::put(precondition.into(), spec)]).await?;
-    respond::<R>(&admin, StatusCode::OK, &name)
+    Ok((warning::<R>(&admin, &name), respond::<R>(&admin, StatusCode::OK, &name)?))
 }
 
 pub(crate) async fn remove<R: Resource>(
@@ -193,6 +188,13 @@ pub(crate) async fn remove<R: Resource>(
 ) -> Result<impl IntoResponse, AdminError> {
     admin.commit_catalog(&caller, vec![R::delete(precondition.into(), name)]).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// A header, so that the body can still be written back as it is.
+fn warning<R: Resource>(admin: &Admin, name: &Name) -> Option<[(&'static str, HeaderValue); 1]> {
+    let problem =
+        admin.request_path.get().filter(|_| R::KIND == ProviderSpec::KIND)?.provider_problem(name)?;
+    Some([("x-quorate-warning", problem.try_into().ok()?)])
 }
 
 fn respond<R: Resource>(

@@ -71,8 +71,11 @@ pub(crate) async fn create(
         // Before the budgets are stored.
         caller.rights.check_change(&admin.replica()?.catalog().read(), &change)?;
         let subject = Subject::Key(id);
-        let budgets =
-            budgets.iter().map(|budget| budget.spec_for(subject.clone())).collect::<Result<Vec<_>, _>>()?;
+        let budgets = budgets
+            .iter()
+            .map(|budget| budget.spec_for(subject.clone()))
+            .collect::<Result<Vec<_>, _>>()
+            .map_err(AdminError::Body)?;
         store_key_budgets(&admin, &caller, budgets).await?;
         match admin.commit_catalog(&caller, vec![change]).await {
             Ok(_) => {

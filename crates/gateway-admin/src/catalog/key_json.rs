@@ -72,7 +72,7 @@ fn state(key: &ApiKey, now: LogTime) -> (&'static str, Option<LogTime>, Option<L
     }
 }
 
-fn settings(spec: &KeySpec) -> Value {
+pub(crate) fn settings(spec: &KeySpec) -> Value {
     let mut object = json_response::to_json(spec);
     if let AllowedModels::Only(routes) = &spec.allowed_models {
         object["allowed_models"] = json!(routes);

@@ -6,6 +6,7 @@ use quorate_catalog::{
     AllowedModels, BoundPolicy, EndUserPolicy, KeySpec, OnRevocation, Owner, Role, Text, WithoutQuorum,
 };
 use quorate_domain::{LogTime, Name, Span, Tags};
+use quorate_input::time;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -103,7 +104,7 @@ impl KeyInput {
         let expires_at = match (self.expires_at, self.expires_in_ms) {
             (None, None) => None,
             (None, Some(span)) => Some(now.plus(span)),
-            (Some(at), None) => Some(parse_expiry(&at)?),
+            (Some(at), None) => Some(parse_expiry(&at).map_err(AdminError::Body)?),
             (Some(_), Some(_)) => {
                 return Err(AdminError::Body("give expires_at or expires_in_ms, not both".to_owned()));
             }
@@ -157,9 +158,7 @@ impl NewKeyInput {
     }
 }
 
-fn parse_expiry(text: &str) -> Result<LogTime, AdminError> {
-    let invalid =
-        || AdminError::Body(format!("expires_at: {text:?} is not a time such as 2030-01-31T12:00:00Z"));
-    let at: jiff::Timestamp = text.parse().map_err(|_| invalid())?;
-    u64::try_from(at.as_millisecond()).map(LogTime::from_millis).map_err(|_| invalid())
+/// A key that expires on a date is valid for all of that day, in UTC.
+pub(crate) fn parse_expiry(text: &str) -> Result<LogTime, String> {
+    time::absolute(text, time::End::To).map_err(|cause| format!("expires_at: {cause}"))
 }

@@ -27,27 +27,30 @@ pub(crate) struct PriceUpdateRequest {
     dry_run: bool,
 }
 
-/// Compiles the guardrails among the changes, encrypts credentials, completes the models, adds those that routes imply,
-/// and commits the result.
 pub(super) async fn complete_and_commit(
     admin: &Admin,
     caller: &Administrator,
     changes: Vec<Change>,
 ) -> Result<Revision, AdminError> {
+    admin.commit_catalog(caller, complete(admin, changes).await?).await
+}
+
+/// Compiles the guardrails among the changes, encrypts credentials, completes the models, and adds those that routes imply.
+pub(crate) async fn complete(admin: &Admin, changes: Vec<Change>) -> Result<Vec<Change>, AdminError> {
     let mut changes = validate_guardrails(changes).await?;
     if changes.iter().any(|change| matches!(change, Change::PutProvider { .. })) {
         admin.catch_up().await?;
         admin.security.keyring.encrypt_changes(&admin.replica()?.catalog().read(), &mut changes)?;
     }
     if !changes.iter().any(|change| matches!(change, Change::PutModel { .. } | Change::PutRoute { .. })) {
-        return admin.commit_catalog(caller, changes).await;
+        return Ok(changes);
     }
     let replica = admin.replica()?;
     // The provider may have been written through another node a moment ago.
     replica.read_barrier(CONSENSUS_TIMEOUT).await?;
     let level = replica.membership().read().level();
     let changes = quorate_prices::prepare(&replica.catalog().read(), &changes, level);
-    admin.commit_catalog(caller, changes.map_err(|error| AdminError::Body(error.to_string()))?).await
+    changes.map_err(|error| AdminError::Body(error.to_string()))
 }
 
 /// Compiling patterns can take too long for a thread that also serves requests.

@@ -4,8 +4,8 @@ use crate::auth::extractors::Listing;
 use crate::request::page::Order;
 use axum::response::IntoResponse;
 use quorate_catalog::{
-    Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, ProviderSpec, RetryRules,
-    Timeouts, WhenClientLeaves,
+    Auth, BaseUrl, Credential, CredentialPool, Dialect, HeaderName, HealthCheck, ProviderSpec, ProviderTls,
+    RetryRules, Timeouts, WhenClientLeaves,
 };
 use quorate_dialect::Vendor;
 use quorate_domain::Name;
@@ -15,14 +15,15 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// A provider with its vendor's defaults filled in.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(try_from = "ProviderInput")]
+#[schemars(with = "ProviderInput")]
 pub(crate) struct ResolvedProvider(pub(crate) ProviderSpec);
 
 /// A provider as written in a request or a configuration file.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ProviderInput {
+pub struct ProviderInput {
     name: Name,
     #[serde(default)]
     vendor: Option<Name>,
@@ -48,6 +49,8 @@ pub(crate) struct ProviderInput {
     health_check: Option<HealthCheck>,
     #[serde(default)]
     http1_only: bool,
+    #[serde(default)]
+    tls: Option<Box<ProviderTls>>,
 }
 
 /// An error in applying a vendor's defaults.
@@ -68,6 +71,8 @@ pub(crate) enum ProviderError {
     UnknownVendor { vendor: String },
     #[error("vendor {vendor} uses a different `dialect`: omit either `vendor` or `dialect`")]
     DialectMismatch { vendor: &'static str },
+    #[error("`tls` needs an https `base_url`, and `key_file` needs `certificate_file`")]
+    Tls,
 }
 
 /// Deserialises a list of providers and fills in their vendors' defaults.
@@ -96,6 +101,13 @@ impl TryFrom<ProviderInput> for ResolvedProvider {
             Some(base_url) => base_url,
             None => base_url(&input.name, vendor)?,
         };
+        let tls = input.tls.filter(|tls| **tls != ProviderTls::default());
+        if tls.as_ref().is_some_and(|tls| {
+            base_url.as_str().starts_with("http:")
+                || (tls.key_file.is_some() && tls.certificate_file.is_none())
+        }) {
+            return Err(ProviderError::Tls);
+        }
         Ok(Self(ProviderSpec {
             name: input.name,
             vendor: input.vendor,
@@ -109,6 +121,7 @@ impl TryFrom<ProviderInput> for ResolvedProvider {
             retry: input.retry,
             health_check: input.health_check,
             http1_only: input.http1_only,
+            tls,
         }))
     }
 }

@@ -28,7 +28,10 @@ pub(crate) async fn await_deactivation(admin: &Admin, user: &Name) -> Result<Val
 }
 
 /// `without_quorum_since` is when the first of the keys that work without a quorum was created.
-async fn await_all_nodes(admin: &Admin, without_quorum_since: Option<LogTime>) -> Result<Value, AdminError> {
+pub(crate) async fn await_all_nodes(
+    admin: &Admin,
+    without_quorum_since: Option<LogTime>,
+) -> Result<Value, AdminError> {
     let since = admin.clock.mono();
     let replica = admin.replica()?;
     let standing = replica.everywhere(since).await;

@@ -38,6 +38,7 @@ pub(crate) async fn init(
     let initialised = admin.setup.init().await?;
     let body = json!({
         "cluster": initialised.cluster,
+        "cluster_id": format!("{:016x}", initialised.cluster.get()),
         "node": initialised.node,
         "admin_token": initialised.admin_token.expose(),
     });

@@ -7,7 +7,7 @@ use crate::request::page::Order;
 use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
-use quorate_membership::What;
+use quorate_membership::{Event, Events, What};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -24,10 +24,19 @@ pub(crate) async fn list(
             "by": event.by.actor,
             "reason": event.by.reason,
             "kind": kind(&event.what),
-            "what": event.what.to_string(),
+            "what": describe(event, members.events()),
         })
     });
     page.of_json::<u64>(Order::Descending, "number", items.collect())
+}
+
+/// A node that gave its name to its successor is listed under a number. Its events keep the name it was known by.
+fn describe(event: &Event, events: &Events) -> String {
+    let earlier = events.iter().rev().filter(|it| it.number <= event.number);
+    earlier.fold(event.what.to_string(), |text, earlier| {
+        let What::ToBeReplaced(old) = &earlier.what else { return text };
+        text.replace(&format!("node-{0} (node {0})", old.id), &old.to_string())
+    })
 }
 
 const fn kind(event: &What) -> &'static str {

@@ -14,6 +14,9 @@ use std::sync::Arc;
 /// Reports this node's own state and what its peers last reported.
 pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Result<Json<Value>, AdminError> {
     let replica = admin.replica()?;
+    let providers: Vec<_> = replica.catalog().read().providers().keys().cloned().collect();
+    let provider_problems: Vec<_> =
+        providers.iter().filter_map(|name| admin.request_path.get()?.provider_problem(name)).collect();
     let status = replica.status();
     let removed_sessions = super::removed_sessions::to_json(&**replica);
     let encryption = crate::catalog::encryption::summary(&replica.catalog().read());
@@ -53,6 +56,7 @@ pub(crate) async fn show(State(admin): State<Arc<Admin>>, _: LocalAdmin) -> Resu
         "removed_sessions": removed_sessions,
         "authority_until_ms": authority.map(|root| root.until.millis()),
         "encryption": encryption,
+        "provider_problems": provider_problems,
         "members": member_objects,
     })))
 }

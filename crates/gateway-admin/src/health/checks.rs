@@ -214,6 +214,11 @@ impl NodeHealth {
 
     fn leader(&self, state_if_missing: CheckState) -> Check {
         match self.status.leader {
+            Some(leader) if self.lease_left.is_zero() => Check::new(
+                "leader",
+                state_if_missing,
+                format!("last known: node {leader}, not confirmed by a majority"),
+            ),
             Some(leader) => Check::new("leader", CheckState::Ok, format!("node {leader}")),
             None => Check::new("leader", state_if_missing, "unknown"),
         }

@@ -24,6 +24,11 @@ pub trait RequestPath: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns why this node cannot use a provider, such as a variable that is not set.
+    fn provider_problem(&self, _provider: &Name) -> Option<String> {
+        None
+    }
+
     /// Returns how this node routes to each model.
     fn model_health(&self) -> Vec<ModelHealth> {
         Vec::new()

@@ -17,6 +17,7 @@ pub(crate) enum Parameters {
     Records,
     ByRecord,
     Scan,
+    Apply,
     Bodies,
     Report,
     Callback,
@@ -52,6 +53,7 @@ impl Parameters {
                 .map(|field| text(&field.to_string()))
                 .chain(["from", "to"].map(text))
                 .collect(),
+            Self::Apply => vec![flag("dry_run"), flag("prune"), flag("revoke_keys"), flag("keep_existing")],
             Self::Scan => vec![number("scan_ms", 0, 10_000)],
             Self::Bodies => vec![flag("bodies")],
             Self::Report => vec![

@@ -54,7 +54,8 @@ objects! {
     Team: TeamSpec + Versioned {}
     User: UserSpec + Versioned {}
     Vendor { name base_url page: String, dialect: Dialect, remark: Text }
-    Applied { revision: u64 }
+    Applied { revision: u64, changes: Vec<AppliedChange>, warnings: Vec<String>; withdrawn: Withdrawn }
+    AppliedChange { action object: String, before after: Value }
     PriceUpdate { differences: Vec<PriceDifference>, incomplete: Vec<String>, models: u64, revision: Number }
     PriceDifference { model upstream_model field: String, old new: Value }
     Prompt: Versioned { name: String, description: Text, latest: Number, versions: Vec<u32>, labels: BTreeMap<String, Weights> }
@@ -140,7 +141,7 @@ objects! {
         takes_part: bool, verdict sentence: String, tolerance: i64, members: Vec<Member>
     }
     Machines: NodeView {
-        time_ms sessions_in_doubt: u64, authority_until_ms: Number, encryption: EncryptionSummary, members: Vec<Machine>
+        time_ms sessions_in_doubt: u64, authority_until_ms: Number, encryption: EncryptionSummary, provider_problems: Vec<String>, members: Vec<Machine>
     }
     Member {
         node: u64, peer_address: String, is_voter: bool, lag equal_at silent_ms requests: Number,
@@ -169,7 +170,7 @@ objects! {
     PlanCheck { verdict text: String }
     InFlight { requests: Number, budgets: u64 }
     Autopilot { paused: bool, target stable_ms dead_voter_ms dead_learner_ms: u64 }
-    Founded { cluster node: u64, admin_token: String }
+    Founded { cluster node: u64, cluster_id admin_token: String }
     Joined { node: u64 }
     JoinToken { id: String; uses_left: u64, created_at expires_at created_by token: String }
     Authority { roots: Vec<Root>, rotation: Text, nodes: Vec<NodeCertificate> }

@@ -1,6 +1,5 @@
 //! The extractor of the record endpoints: it authenticates, and reads the query parameters that they share.
 
-use super::time_input::{self, End};
 use crate::auth::caller::Administrator;
 use crate::error::AdminError;
 use crate::request::query;
@@ -9,6 +8,7 @@ use axum::extract::FromRequestParts;
 use http::request::Parts;
 use quorate_catalog::Owner;
 use quorate_domain::{KeyId, LogTime, Name, Subject};
+use quorate_input::time::{self, End};
 use quorate_records::{
     ClusterRecords, ExternalStore, Field, Filter, MissingNode, RecordKind, Text, TimeRange,
 };
@@ -130,7 +130,7 @@ impl Parameters {
     ) -> Result<TimeRange, AdminError> {
         let now = self.admin.clock.wall();
         let mut time = |name, end| {
-            let parsed = self.one(name)?.map(|text| time_input::parse(&text, end, now));
+            let parsed = self.one(name)?.map(|text| time::parse(&text, end, now));
             parsed.transpose().map_err(|reason| invalid(name, reason))
         };
         let (from, to) = (time("from", End::From)?, time("to", End::To)?);

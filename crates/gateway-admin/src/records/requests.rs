@@ -4,7 +4,7 @@ use super::parameters::{Parameters, incomplete, invalid, with_missing};
 use crate::audit_entries::action;
 use crate::auth::caller::Administrator;
 use crate::error::AdminError;
-use crate::request::body::JsonBody;
+use crate::request::body::VerbatimBody;
 use crate::state::CONSENSUS_TIMEOUT;
 use axum::Json;
 use axum::extract::Path;
@@ -102,7 +102,7 @@ pub(crate) async fn show(
 pub(crate) async fn add_feedback(
     parameters: Parameters,
     _: Administrator,
-    body: JsonBody,
+    body: VerbatimBody,
 ) -> Result<(StatusCode, Json<Value>), AdminError> {
     let feedback = RequestRecord::feedback(&body.read()?, parameters.admin.clock.wall()).map_err(
         |InvalidFeedback { field, expected }| AdminError::Body(format!("{field} must be {expected}")),

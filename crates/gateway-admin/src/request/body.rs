@@ -6,6 +6,8 @@ use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequest, Request};
 use http::StatusCode;
 use quorate_domain::Name;
+use quorate_input::{Document, Format, normalize, text};
+use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::time::Duration;
@@ -16,10 +18,26 @@ const SHORT_TIMEOUT: Duration = Duration::from_secs(30);
 /// A JSON object that has not been validated yet. An empty body counts as an empty object.
 pub(crate) struct JsonBody(Map<String, Value>);
 
-impl JsonBody {
-    /// Deserialises the body as the endpoint's input type.
+/// The same for content that is passed on, whose numbers stay numbers.
+pub(crate) struct VerbatimBody(Map<String, Value>);
+
+impl VerbatimBody {
     pub(crate) fn read<T: DeserializeOwned>(self) -> Result<T, AdminError> {
         serde_json::from_value(Value::Object(self.0)).map_err(|error| AdminError::Body(error.to_string()))
+    }
+}
+
+impl JsonBody {
+    /// Deserialises the body as the endpoint's input type.
+    pub(crate) fn read<T: DeserializeOwned + JsonSchema>(self) -> Result<T, AdminError> {
+        deserialize(self.normalized::<T>()?)
+    }
+
+    /// Returns the body with its values in the form that a type reads.
+    pub(crate) fn normalized<T: JsonSchema>(self) -> Result<Value, AdminError> {
+        let mut value = Value::Object(self.0);
+        let problems = normalize(&mut value, schemars::schema_for!(T).as_value());
+        problems.first().map_or(Ok(value), |problem| Err(AdminError::Body(problem.to_string())))
     }
 
     /// Adds the fields that the body lacks.
@@ -43,17 +61,38 @@ impl<S: Send + Sync> FromRequest<S> for JsonBody {
     type Rejection = AdminError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, AdminError> {
-        let bytes = Bytes::from_request(request, state).await.map_err(|error| read_error(&error))?;
-        if bytes.trim_ascii().is_empty() {
-            return Ok(Self(Map::new()));
-        }
-        match serde_json::from_slice(&bytes) {
-            Ok(Value::Object(fields)) => Ok(Self(fields)),
-            // Do not echo the value: it may be a misplaced secret.
-            Ok(_) => Err(AdminError::Body("expected a map".to_owned())),
-            Err(error) => Err(AdminError::Body(error.to_string())),
-        }
+        let parse = |text: &str| Document::parse(text, Format::Json).map(|it| it.to_value());
+        object(Bytes::from_request(request, state).await, parse).map(Self)
     }
+}
+
+impl<S: Send + Sync> FromRequest<S> for VerbatimBody {
+    type Rejection = AdminError;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, AdminError> {
+        let parse = |text: &str| serde_json::from_str(text).map_err(|error| error.to_string());
+        object(Bytes::from_request(request, state).await, parse).map(Self)
+    }
+}
+
+fn object(
+    bytes: Result<Bytes, BytesRejection>,
+    parse: fn(&str) -> Result<Value, String>,
+) -> Result<Map<String, Value>, AdminError> {
+    let bytes = bytes.map_err(|error| read_error(&error))?;
+    let text = text::decode(bytes.into()).map_err(|error| AdminError::Body(error.to_string()))?;
+    let value = parse(if text.trim().is_empty() { "{}" } else { &text }).map_err(AdminError::Body)?;
+    // Do not echo the value: it may be a misplaced secret.
+    if let Value::Object(fields) = value {
+        Ok(fields)
+    } else {
+        Err(AdminError::Body("expected a map".to_owned()))
+    }
+}
+
+/// Deserialises a normalised value. An error names the field.
+pub(crate) fn deserialize<T: DeserializeOwned>(value: Value) -> Result<T, AdminError> {
+    serde_path_to_error::deserialize(value).map_err(|error| AdminError::Body(error.to_string()))
 }
 
 /// Receives a short body before any handler runs. A response in the middle of the upload, such as a refusal, would cost

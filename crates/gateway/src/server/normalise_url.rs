@@ -8,7 +8,8 @@ use std::borrow::Cow;
 const X_GOOG_API_KEY: HeaderName = HeaderName::from_static("x-goog-api-key");
 /// Every route of the client port begins with one of these.
 const ROOTS: [&str; 3] = ["/v1/", "/v1beta/", "/passthrough/"];
-const API_KEY_PREFIX: &[u8] = b"qk_";
+/// Of our own keys, and of imported ones.
+const API_KEY_PREFIXES: [&[u8]; 2] = [b"qk_", b"sk-"];
 
 /// Rewrites the request. Afterwards its URI holds no API key, so no later stage can log or forward one.
 pub(super) fn normalise<B>(request: &mut Request<B>) {
@@ -23,7 +24,7 @@ pub(super) fn normalise<B>(request: &mut Request<B>) {
     let (mut key, mut separator) = (None, '?');
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let value = pair.strip_prefix("key=").map(|value| Cow::<[u8]>::from(percent_decode_str(value)));
-        match value.filter(|value| is_gemini || value.starts_with(API_KEY_PREFIX)) {
+        match value.filter(|value| is_gemini || API_KEY_PREFIXES.iter().any(|it| value.starts_with(it))) {
             // A value that cannot be a header is an incorrect key, not a missing one.
             Some(value) => {
                 key = Some(HeaderValue::from_bytes(value.trim_ascii()).unwrap_or(HeaderValue::from(0)));
@@ -67,6 +68,7 @@ mod tests {
         for (uri, rest, key) in [
             ("/v1beta/models/m:countTokens?key=wrong", "/v1beta/models/m:countTokens", "wrong"),
             ("/models/m:x?alt=sse&key=qk%5F1&b=2", "/v1/models/m:x?alt=sse&b=2", "qk_1"),
+            ("/passthrough/a/b?key=sk-1", "/passthrough/a/b", "sk-1"),
             ("/passthrough/google/files?key=qk_1&key=qk_1", "/passthrough/google/files", "qk_1"),
         ] {
             assert_eq!(normalised(uri), (rest.to_owned(), Some(key.to_owned())));

@@ -26,13 +26,26 @@ impl Providers {
     /// # Errors
     /// This node cannot use the provider, for example because it cannot read a credential.
     pub(crate) fn prepare(&self, config: &ProviderConfig) -> Result<Arc<Provider>, ProviderUnusable> {
-        self.upstream.provider(&config.spec.name, config.revision, || {
-            let key = self.node.catalog().credential_key().unwrap_or(Secret::new([0; 16]));
-            ProviderSetup {
-                settings: settings(config, Naming { key, node: self.node.replica.boot().get() }),
-                http: if config.spec.http1_only { HttpVersion::Http1 } else { HttpVersion::Negotiated },
-            }
-        })
+        self.upstream.provider(&config.spec.name, config.revision, || self.setup(config))
+    }
+
+    /// Checks that this node has the provider's variables and files.
+    pub(crate) fn check(&self, config: &ProviderConfig) -> Result<(), String> {
+        self.upstream
+            .check(&self.setup(config))
+            .map_err(|cause| format!("provider {}: {cause}", config.spec.name))
+    }
+
+    fn setup(&self, config: &ProviderConfig) -> ProviderSetup {
+        let key = self.node.catalog().credential_key().unwrap_or(Secret::new([0; 16]));
+        let tls = config.spec.tls.clone().unwrap_or_default();
+        let [authorities, certificate, private_key] =
+            [tls.ca_file, tls.certificate_file, tls.key_file].map(|path| path.map(String::from));
+        ProviderSetup {
+            settings: settings(config, Naming { key, node: self.node.replica.boot().get() }),
+            http: if config.spec.http1_only { HttpVersion::Http1 } else { HttpVersion::Negotiated },
+            tls: quorate_upstream::TlsFiles { authorities, certificate, private_key },
+        }
     }
 
     /// Returns the connection that was prepared last, if this node has used the provider.

@@ -111,7 +111,7 @@ fn an_old_node_that_still_works_gives_its_seat_then_leaves_its_work_and_then_the
     let Some(Wish { change, why }) = town.wish() else { panic!("it still works") };
     assert_eq!(
         (&change, why.as_str()),
-        (&Change::Drain { node, within: Some(DRAIN_WITHIN) }, "node-4 takes the place of node-2")
+        (&Change::Drain { node, within: Some(DRAIN_WITHIN) }, "node-4 takes the place of node 2")
     );
     town.change(change);
     assert_eq!(town.wish(), None, "its requests run to their end");

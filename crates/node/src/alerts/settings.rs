@@ -5,6 +5,7 @@ use crate::records::{Invalid, http_url, required};
 use quorate_alerts::{KINDS, Rules};
 use quorate_domain::{Name, NanoUsd, Secret, Span};
 use quorate_export::{AlertReceiver, Webhook};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -13,14 +14,14 @@ const REPEAT_MS_MIN: u64 = 1_000;
 const THRESHOLD_MAX: u64 = 1_000;
 
 /// When alerts fire, and where they go.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AlertsTable {
     enabled: bool,
     interval_ms: u64,
     thresholds: Vec<u64>,
     anomaly_factor: u64,
-    anomaly_min_usd: Dollars,
+    anomaly_min_usd: String,
     outage_ms: u64,
     repeat_ms: u64,
     receivers: Vec<ReceiverTable>,
@@ -34,7 +35,7 @@ impl Default for AlertsTable {
             interval_ms: 10_000,
             thresholds: rules.thresholds,
             anomaly_factor: rules.anomaly_factor,
-            anomaly_min_usd: Dollars::Text(rules.anomaly_min.to_string()),
+            anomaly_min_usd: rules.anomaly_min.to_string(),
             outage_ms: rules.outage.millis(),
             repeat_ms: rules.repeat.millis(),
             receivers: Vec::new(),
@@ -42,21 +43,14 @@ impl Default for AlertsTable {
     }
 }
 
-#[derive(Clone, Debug, Deserialize)]
-#[serde(untagged, expecting = "expected dollars, such as \"12.50\"")]
-enum Dollars {
-    Number(f64),
-    Text(String),
-}
-
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Kind {
     Webhook,
     Slack,
 }
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct ReceiverTable {
     name: Name,
@@ -104,12 +98,8 @@ impl AlertSettings {
                 format_args!("must be whole percentages from 1 to {THRESHOLD_MAX}"),
             );
         }
-        let dollars = match &table.anomaly_min_usd {
-            Dollars::Number(number) => number.to_string(),
-            Dollars::Text(text) => text.clone(),
-        };
-        let anomaly_min = problems
-            .take("alerts.anomaly_min_usd", dollars.trim().trim_start_matches('$').parse::<NanoUsd>());
+        let anomaly_min =
+            problems.take("alerts.anomaly_min_usd", quorate_input::number::dollars(&table.anomaly_min_usd));
         let mut receivers: Vec<Receiver> = Vec::new();
         for receiver in &table.receivers {
             let is_taken = receivers.iter().any(|other| other.name == receiver.name);

@@ -6,6 +6,7 @@ use quorate_consensus::MachineLimits;
 use quorate_domain::{Name, Secret, Span};
 use quorate_export::{ClickHouse, HeaderMap, HeaderName, HeaderValue, Otlp, S3, Target, Url, Webhook};
 use quorate_upstream::S3Signer;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +15,7 @@ const DAY_MS: u64 = 86_400_000;
 const S3_FLUSH_MS: u64 = 300_000;
 
 /// What a node records, and for how long.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RecordsTable {
     enabled: bool,
@@ -45,7 +46,7 @@ impl Default for RecordsTable {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Kind {
     ClickHouse,
@@ -55,7 +56,7 @@ enum Kind {
 }
 
 /// One exporter. Each kind takes some of the optional fields, and any text may be a reference.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ExporterTable {
     name: Name,

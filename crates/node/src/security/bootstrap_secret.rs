@@ -24,7 +24,7 @@ pub(crate) fn read_or_create(file: &Path) -> Result<Secret<String>, BootstrapFil
         if !file.exists() {
             create(file)?;
         }
-        let text = fs::read_to_string(file)?.trim_start_matches('\u{feff}').trim().to_owned();
+        let text = quorate_input::text::read(file)?.trim().to_owned();
         if text.len() < LENGTH_MIN || text.contains(char::is_control) {
             return Err(io::Error::other(format!(
                 "it must have one line of at least {LENGTH_MIN} characters"

@@ -6,6 +6,8 @@ use quorate_access::RoleMapping;
 use quorate_catalog::{BaseUrl, EncryptionKey, Keyring, Role};
 use quorate_domain::{Name, Secret, Span};
 use quorate_gateway::server::{Tls, TlsFiles};
+use quorate_upstream::Egress;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,7 +15,7 @@ use std::sync::Arc;
 const LOGIN_MS_MAX: u64 = 30 * 86_400_000;
 
 /// The certificates of the ports. A port without them speaks plain HTTP.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsTable {
     client: Option<TlsFiles>,
@@ -21,7 +23,7 @@ pub struct TlsTable {
 }
 
 /// Encryption at rest.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SecretsTable {
     /// References to the keys, the newest first.
@@ -29,7 +31,7 @@ pub struct SecretsTable {
 }
 
 /// Single sign-on. [`quorate_identity::Settings`] describes the fields.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SsoTable {
     issuer: BaseUrl,
@@ -64,7 +66,7 @@ pub struct SecuritySettings {
 }
 
 impl SecuritySettings {
-    pub(crate) fn check(config: &crate::Config, problems: &mut Problems) -> Self {
+    pub(crate) fn check(config: &crate::Config, egress: &Egress, problems: &mut Problems) -> Self {
         let mut tls = |place, files: &Option<TlsFiles>| problems.take(place, Tls::load(files.clone()?));
         let (client_tls, admin_tls) =
             (tls("tls.client", &config.tls.client), tls("tls.admin", &config.tls.admin));
@@ -77,14 +79,14 @@ impl SecuritySettings {
             client_tls,
             admin_tls,
             keyring: Keyring(keys.collect()),
-            sso: config.sso.clone().map(|table| table.check(problems)),
+            sso: config.sso.clone().map(|table| table.check(egress, problems)),
             bootstrap_secret_file: config.cluster.as_ref().and_then(|it| it.bootstrap_secret_file.clone()),
         }
     }
 }
 
 impl SsoTable {
-    fn check(self, problems: &mut Problems) -> quorate_identity::Settings {
+    fn check(self, egress: &Egress, problems: &mut Problems) -> quorate_identity::Settings {
         self.check_rules(problems);
         let url = |url: &BaseUrl, pasted_end| {
             url.as_str().trim_end_matches('/').trim_end_matches(pasted_end).to_owned()
@@ -96,7 +98,10 @@ impl SsoTable {
         .map(|(place, written)| problems.take(place, reference::resolve(written?.expose())));
         quorate_identity::Settings {
             issuer: url(&self.issuer, "/.well-known/openid-configuration"),
-            authorities: self.ca_file.and_then(|path| problems.take("sso.ca_file", std::fs::read(path))),
+            authorities: self.ca_file.and_then(|path| {
+                problems.take("sso.ca_file", quorate_input::text::read(path).map(String::into_bytes))
+            }),
+            proxies: Secret::new(egress.proxies().to_vec()),
             client_id: self.client_id,
             client_secret,
             device_client_secret,

@@ -2,17 +2,21 @@
 //!
 //! The first place that is there counts. If it fails nothing else is tried: other keys would be somebody else's.
 
+mod profile;
+
 use super::error::{AuthError, Fault, element};
 use super::signature::{AwsKeys, BodyDigest, Scope};
 use super::surroundings::{Surroundings, form, request};
 use super::{AwsRole, Issued, Proof};
 use http::Method;
+use profile::Profiles;
 use quorate_domain::{Name, Secret};
 use reqwest::{Body, Request};
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
 
+const CREDENTIAL: &str = "the provider's credential";
 const CONTAINER: &str = "AWS container credentials";
 const METADATA: &str = "AWS instance metadata";
 const ASSUME_ROLE: &str = "AssumeRole";
@@ -42,6 +46,7 @@ struct Lent {
 struct Written {
     access_key_id: String,
     secret_access_key: Secret<String>,
+    #[serde(alias = "SessionToken")]
     token: Option<Secret<String>>,
     expiration: Option<String>,
 }
@@ -59,16 +64,26 @@ impl Aws {
     /// The keys of this node.
     async fn own(&self, surroundings: &Surroundings) -> Result<Lent, AuthError> {
         if let Some(written) = &self.credential {
-            return given(written, surroundings).map_err(|fault| fault.at("the provider's credential"));
+            let resolved = surroundings
+                .credentials
+                .resolve(written)
+                .map_err(|error| Fault::from(error).at(CREDENTIAL))?;
+            return match resolved.expose().strip_prefix("profile:") {
+                Some(name) => self.of_profile(name, &Profiles::read(surroundings).await?, surroundings).await,
+                None => given(&resolved).map_err(|fault| fault.at(CREDENTIAL)),
+            };
         }
         let variable = |name| surroundings.variable(name);
-        if let (Some(id), Some(secret)) = (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) {
-            let session = variable("AWS_SESSION_TOKEN").map(Secret::new);
-            return Ok(Lent { keys: AwsKeys { id, secret: Secret::new(secret), session }, lasts: None });
+        if let Some(keys) = of_environment(surroundings) {
+            return Ok(keys);
         }
         if let (Some(file), Some(role)) = (variable("AWS_WEB_IDENTITY_TOKEN_FILE"), variable("AWS_ROLE_ARN"))
         {
             return self.web_identity(&file, &role, surroundings).await;
+        }
+        let profiles = Profiles::read(surroundings).await?;
+        if let Some(name) = profiles.with_credentials(variable("AWS_PROFILE")) {
+            return self.of_profile(&name, &profiles, surroundings).await;
         }
         if let Some(address) = container(surroundings) {
             return of_container(&address, surroundings).await;
@@ -146,9 +161,17 @@ pub(super) fn session_name(provider: &Name) -> String {
     "quorate-".chars().chain(provider).take(LENGTH_MAX).collect()
 }
 
+fn of_environment(surroundings: &Surroundings) -> Option<Lent> {
+    let [id, secret, session] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]
+        .map(|it| surroundings.variable(it));
+    Some(Lent {
+        keys: AwsKeys { id: id?, secret: Secret::new(secret?), session: session.map(Secret::new) },
+        lasts: None,
+    })
+}
+
 /// The keys in a provider's credential.
-fn given(written: &Secret<String>, surroundings: &Surroundings) -> Result<Lent, Fault> {
-    let resolved = surroundings.credentials.resolve(written)?;
+fn given(resolved: &Secret<String>) -> Result<Lent, Fault> {
     let mut parts = resolved.expose().splitn(3, ':').map(|part| part.trim().to_owned());
     match (parts.next(), parts.next(), parts.next()) {
         (Some(id), Some(secret), session) if !id.is_empty() && !secret.is_empty() => {

@@ -39,6 +39,9 @@ impl Entra {
             let proof = [("client_assertion_type", kind), ("client_assertion", token.expose().as_str())];
             return self.application(FEDERATED, &proof, surroundings).await;
         }
+        if let Some(secret) = surroundings.variable("AZURE_CLIENT_SECRET") {
+            return self.application(SECRET, &[("client_secret", &secret)], surroundings).await;
+        }
         Granted::asked(MACHINE, self.of_machine(surroundings), surroundings).await
     }
 

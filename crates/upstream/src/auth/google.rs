@@ -3,7 +3,7 @@
 use super::error::{AuthError, Fault};
 use super::surroundings::{Surroundings, form, request};
 use super::token::{Granted, token};
-use super::{Issued, jwt};
+use super::{Issued, Proof, jwt};
 use crate::connections::Reach;
 use http::Method;
 use http::header::CONTENT_TYPE;
@@ -38,6 +38,12 @@ enum Written {
     ServiceAccount(ServiceAccount),
     ExternalAccount(ExternalAccount),
     AuthorizedUser(AuthorizedUser),
+    /// What `gcloud auth application-default login --impersonate-service-account` writes.
+    ImpersonatedServiceAccount {
+        service_account_impersonation_url: String,
+        source_credentials: Box<Self>,
+        delegates: Option<Vec<String>>,
+    },
 }
 
 /// An account with a key of its own.
@@ -83,6 +89,8 @@ struct AuthorizedUser {
     client_id: String,
     client_secret: Secret<String>,
     refresh_token: Secret<String>,
+    #[serde(default = "tokens")]
+    token_uri: String,
 }
 
 /// What somebody is given who speaks for a service account.
@@ -103,7 +111,12 @@ impl Google {
             Some(credential) => surroundings.credentials.resolve(credential).map(Some).map_err(Fault::from),
             None => match surroundings.variable("GOOGLE_APPLICATION_CREDENTIALS") {
                 Some(file) => surroundings.file(&file).await.map(Some),
-                None => Ok(None),
+                None => {
+                    let folder = surroundings.path("CLOUDSDK_CONFIG", ".config/gcloud");
+                    surroundings
+                        .optional_file(folder.map(|it| it + "/application_default_credentials.json"))
+                        .await
+                }
             },
         };
         let Some(written) = written.map_err(|fault| fault.at(CREDENTIAL))? else {
@@ -112,10 +125,35 @@ impl Google {
         // The error would quote the key.
         let unknown =
             |_| Fault::Malformed("it does not describe a service account, an external account or a user");
-        match serde_json::from_str(written.expose()).map_err(unknown).map_err(|fault| fault.at(CREDENTIAL))? {
-            Written::ServiceAccount(account) => account.issue(surroundings).await,
-            Written::ExternalAccount(account) => account.issue(surroundings).await,
-            Written::AuthorizedUser(user) => user.issue(surroundings).await,
+        let file: Written =
+            serde_json::from_str(written.expose()).map_err(unknown).map_err(|fault| fault.at(CREDENTIAL))?;
+        file.issue(surroundings).await
+    }
+}
+
+impl Written {
+    async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
+        match self {
+            Self::ServiceAccount(account) => account.issue(surroundings).await,
+            Self::ExternalAccount(account) => account.issue(surroundings).await,
+            Self::AuthorizedUser(user) => user.issue(surroundings).await,
+            Self::ImpersonatedServiceAccount {
+                service_account_impersonation_url: url,
+                source_credentials,
+                delegates,
+            } => {
+                let Proof::Token(bearer) = Box::pin(source_credentials.issue(surroundings)).await?.proof
+                else {
+                    return Err(Fault::Misunderstood.at(IMPERSONATION));
+                };
+                impersonate(
+                    url,
+                    bearer.to_str().unwrap_or_default(),
+                    delegates.as_deref().unwrap_or_default(),
+                    surroundings,
+                )
+                .await
+            }
         }
     }
 }
@@ -143,7 +181,7 @@ impl AuthorizedUser {
             ("client_secret", self.client_secret.expose().as_str()),
             ("refresh_token", self.refresh_token.expose().as_str()),
         ];
-        Granted::asked(USER, form(TOKENS, &fields), surroundings).await
+        Granted::asked(USER, form(&self.token_uri, &fields), surroundings).await
     }
 }
 
@@ -169,15 +207,30 @@ impl ExternalAccount {
         };
         let own: Granted = surroundings.asked(EXCHANGE, exchange).await?;
         let bearer = format!("Bearer {}", own.access_token.expose());
-        let request = request(Method::POST, address, &[("authorization", &bearer)]).map(|mut request| {
-            request.headers_mut().insert(CONTENT_TYPE, http::HeaderValue::from_static("application/json"));
-            *request.body_mut() = Some(json!({ "scope": [SCOPE] }).to_string().into());
-            request
-        });
-        let given: Impersonated = surroundings.asked(IMPERSONATION, request).await?;
-        let lasts = surroundings.until(&given.expire_time).ok_or(Fault::Misunderstood);
-        lasts.and_then(|lasts| token(&given.access_token, lasts)).map_err(|fault| fault.at(IMPERSONATION))
+        impersonate(address, &bearer, &[], surroundings).await
     }
+}
+
+/// Exchanges a token for one of a service account.
+async fn impersonate(
+    address: &str,
+    bearer: &str,
+    delegates: &[String],
+    surroundings: &Surroundings,
+) -> Result<Issued, AuthError> {
+    let body = if delegates.is_empty() {
+        json!({ "scope": [SCOPE] })
+    } else {
+        json!({ "scope": [SCOPE], "delegates": delegates })
+    };
+    let request = request(Method::POST, address, &[("authorization", bearer)]).map(|mut request| {
+        request.headers_mut().insert(CONTENT_TYPE, http::HeaderValue::from_static("application/json"));
+        *request.body_mut() = Some(body.to_string().into());
+        request
+    });
+    let given: Impersonated = surroundings.asked(IMPERSONATION, request).await?;
+    let lasts = surroundings.until(&given.expire_time).ok_or(Fault::Misunderstood);
+    lasts.and_then(|lasts| token(&given.access_token, lasts)).map_err(|fault| fault.at(IMPERSONATION))
 }
 
 impl Source {

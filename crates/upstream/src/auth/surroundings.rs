@@ -41,9 +41,22 @@ impl Surroundings {
 
     /// What a file says now: such tokens are replaced every hour.
     pub(super) async fn file(&self, path: &str) -> Result<Secret<String>, Fault> {
-        let text = tokio::fs::read_to_string(path).await;
+        let text = tokio::fs::read(path).await.and_then(quorate_input::text::decode);
         let text = text.map(|text| Secret::new(text.trim().to_owned()));
         text.map_err(|source| CredentialError::Unreadable { path: path.to_owned(), source }.into())
+    }
+
+    /// Reads a file at a default path. One that is missing, or belongs to another user, counts as absent.
+    pub(super) async fn optional_file(&self, path: Option<String>) -> Result<Option<Secret<String>>, Fault> {
+        match path {
+            Some(path) if tokio::fs::File::open(&path).await.is_ok() => self.file(&path).await.map(Some),
+            Some(_) | None => Ok(None),
+        }
+    }
+
+    /// Returns the path in a variable, or else one in the home directory.
+    pub(super) fn path(&self, variable: &str, in_home: &str) -> Option<String> {
+        self.variable(variable).or_else(|| Some(format!("{}/{in_home}", self.variable("HOME")?)))
     }
 
     /// How long from now until a time of day, as `2027-01-31T12:00:00Z`.

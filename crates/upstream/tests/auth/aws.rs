@@ -132,3 +132,36 @@ async fn what_fails_is_named_and_nothing_else_is_tried() {
     let error = machine.send().await.unwrap_err().to_string();
     assert!(error.contains("this node has no cloud identity"), "{error}");
 }
+
+#[tokio::test]
+async fn a_profile_has_keys_a_role_or_a_process() {
+    let home = tempfile::tempdir().unwrap();
+    let config = format!(
+        "[profile role]\nrole_arn = arn:aws:iam::1:role/a\nsource_profile = default\n\
+         [profile tool]\ncredential_process = echo '{}'\n[profile loop]\nrole_arn = a\nsource_profile = loop\n",
+        of_session("TOOL").replace("Token", "SessionToken")
+    );
+    let keys = "\u{feff}[default]\r\naws_access_key_id = FILE ; ours\r\naws_secret_access_key=s\r\n";
+    std::fs::create_dir(home.path().join(".aws")).unwrap();
+    std::fs::write(home.path().join(".aws/config"), config).unwrap();
+    std::fs::write(home.path().join(".aws/credentials"), keys).unwrap();
+    let machine = async || {
+        let machine = Machine::new(auth(None)).await.with_variable("HOME", home.path().to_str().unwrap());
+        machine.answers(TOKENS, of_role("ROLE"));
+        machine
+            .with_variable("AWS_ENDPOINT_URL_STS", "ADDRESS")
+            .with_variable("AWS_EC2_METADATA_SERVICE_ENDPOINT", "ADDRESS")
+    };
+    for (machine, expected) in [
+        (machine().await, Some("FILE")),
+        (machine().await.with_variable("AWS_PROFILE", "role"), Some("ROLEt")),
+        (machine().await.with_variable("AWS_PROFILE", "role").with_credential("profile:tool"), Some("TOOLt")),
+        (machine().await.with_variable("AWS_PROFILE", "missing"), None),
+        (machine().await.with_credential("profile:loop"), None),
+    ] {
+        let arrived = machine.send().await.ok();
+        let found = arrived.as_ref().map(signed).map(|(id, session)| [&id[..4], session].concat());
+        assert_eq!(found.as_deref(), expected);
+        assert!(machine.asked(TOKENS).iter().all(|it| signed(it).0.starts_with("FILE/")));
+    }
+}

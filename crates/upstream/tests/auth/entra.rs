@@ -73,3 +73,15 @@ async fn who_is_nobody_is_told_what_to_say() {
     assert!(error.to_string().contains("AZURE_TENANT_ID"), "{error}");
     assert!(!format!("{error:?}").contains("hunter2"), "{error:?}");
 }
+
+#[tokio::test]
+async fn the_environment_has_the_secret() {
+    let machine = Machine::new(auth(Some("acme")))
+        .await
+        .with_variable("AZURE_CLIENT_SECRET", "of-env")
+        .with_variable("AZURE_AUTHORITY_HOST", "ADDRESS/")
+        .with_variable("AZURE_POD_IDENTITY_AUTHORITY_HOST", "ADDRESS");
+    machine.answers(TOKENS, json!({ "access_token": "granted", "expires_in": 3_599 }));
+    assert_eq!(bearer(&machine.send().await.unwrap()), "granted");
+    assert!(machine.asked(TOKENS)[0].body.ends_with("&client_secret=of-env"));
+}

@@ -87,3 +87,28 @@ async fn a_file_of_another_kind_is_not_repeated() {
     let error = format!("{:?}", machine.send().await.unwrap_err());
     assert!(error.contains("it does not describe") && !error.contains("hunter2"), "{error}");
 }
+
+#[tokio::test]
+async fn the_default_credentials_of_gcloud_impersonate_a_service_account() {
+    let (home, machine) = (tempfile::tempdir().unwrap(), Machine::new(Auth::Google).await);
+    let (folder, address) = (home.path().join(".config/gcloud"), machine.address.clone());
+    let file = json!({
+        "type": "impersonated_service_account", "delegates": ["between"],
+        "service_account_impersonation_url": format!("{address}/generate"),
+        "source_credentials": {
+            "type": "authorized_user", "client_id": "a", "client_secret": "b", "refresh_token": "c",
+            "token_uri": format!("{address}/token"),
+        },
+    });
+    std::fs::create_dir_all(&folder).unwrap();
+    std::fs::write(folder.join("application_default_credentials.json"), file.to_string()).unwrap();
+    let machine = machine
+        .with_variable("HOME", home.path().to_str().unwrap())
+        .with_variable("GCE_METADATA_HOST", address.trim_start_matches("http://"));
+    machine.answers("POST /token", granted("user"));
+    machine
+        .answers("POST /generate", json!({ "accessToken": "account", "expireTime": "2027-01-01T13:00:00Z" }));
+    assert_eq!(bearer(&machine.send().await.unwrap()), "account");
+    let request = machine.asked("POST /generate").remove(0);
+    assert_eq!((bearer(&request), request.body.contains("between")), ("user", true));
+}

@@ -1,6 +1,6 @@
 //! What every manifest of ours must say: the workspace's lints, and versions from the workspace.
 
-use crate::workspace::Metadata;
+use crate::workspace::{Metadata, ROCKSDB_SYS};
 use anyhow::{Context, Result};
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use toml::{Table, Value};
 /// Everything wrong with our manifests.
 pub(super) fn findings(root: &Path, metadata: &Metadata) -> Result<Vec<String>> {
     let mut found = Vec::new();
-    for member in metadata.members() {
+    for member in metadata.members().filter(|member| member.name != ROCKSDB_SYS) {
         let path = &member.manifest_path;
         let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
         let table: Table = text.parse().with_context(|| format!("{} is not TOML", path.display()))?;

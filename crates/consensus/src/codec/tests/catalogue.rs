@@ -175,6 +175,7 @@ pub(super) fn provider() -> ProviderSpec {
         },
         health_check: Some(quorate_catalog::HealthCheck::default()),
         http1_only: false,
+        tls: None,
     }
 }
 

@@ -44,8 +44,9 @@ pub(crate) fn add(headers: &mut HeaderMap, node: &NodeContext, budgets: &[Charge
 
 fn status(charge: Charge, ledger: &Ledger, wallet: &Wallet) -> Option<BudgetStatus> {
     let budget = ledger.budget(charge.budget)?;
-    let resets_in = resets_in(budget, ledger.time())?;
+    let reported = resets_in(budget, ledger.time())?;
     let remaining = remaining(charge, ledger, wallet)?;
+    let resets_in = reported.max(refill_time(budget, remaining).unwrap_or(reported));
     Some(BudgetStatus { remaining, limit: budget.spec().limit, resets_in })
 }
 
@@ -68,6 +69,13 @@ fn resets_in(budget: &Budget, now: LogTime) -> Option<Span> {
         Kind::Fixed(_) | Kind::Local(_) => budget.current().window().end.map(|end| end.since(now)),
         Kind::Bucket(_) => budget.is_full_in(now),
     }
+}
+
+/// Returns how long a rate limit takes to refill from `remaining`, which includes usage that is not yet reported.
+fn refill_time(budget: &Budget, remaining: Amount) -> Option<Span> {
+    let (limit, refill) = (budget.spec().limit, budget.spec().kind.refill()?);
+    let missing = u128::from(limit.saturating_sub(remaining).get()) * u128::from(refill.span().millis());
+    u64::try_from(missing.div_ceil(limit.get().max(1).into())).ok().map(Span::from_millis)
 }
 
 fn write(headers: &mut HeaderMap, [limit, remaining, reset]: [HeaderName; 3], status: BudgetStatus) {

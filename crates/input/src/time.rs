@@ -1,41 +1,48 @@
-//! Reads the times of `from` and `to` as people write them. Pure.
+//! Reads dates, times and ages.
 
+use crate::duration;
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use quorate_domain::LogTime;
-use quorate_records::{Interval, TimeRange};
 
 const DAY_MS: u64 = 86_400_000;
-const UNITS: [(&str, u64); 5] =
-    [("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", DAY_MS), ("w", 7 * DAY_MS)];
+/// Other stores count nanoseconds in 63 bits.
+const MILLIS_MAX: u64 = 9_000_000_000_000;
 
 /// Which end of a range a time is. A date stands for its whole day, in UTC.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum End {
+pub enum End {
+    /// The first instant.
     From,
+    /// The first instant after the range.
     To,
 }
 
-/// Reads a time. The error says what is wrong with it.
-pub(super) fn parse(text: &str, end: End, now: LogTime) -> Result<LogTime, String> {
+/// Reads a date, a time, a word such as `yesterday`, or an age such as `7d`.
+///
+/// # Errors
+/// As for [`absolute`].
+pub fn parse(text: &str, end: End, now: LogTime) -> Result<LogTime, String> {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "now" => Ok(now),
+        "today" => Ok(of_day(now.millis(), end)),
+        "yesterday" => Ok(of_day(now.millis().saturating_sub(DAY_MS), end)),
+        _ => match duration::millis(text.trim().trim_end_matches("ago")) {
+            Ok(age) => Ok(LogTime::from_millis(now.millis().saturating_sub(age))),
+            Err(_) => absolute(text, end)
+                .map(|at| at.min(LogTime::from_millis(MILLIS_MAX)))
+                .map_err(|cause| cause + "; an age such as 7d works too"),
+        },
+    }
+}
+
+/// Reads a date, or a time with its zone.
+///
+/// # Errors
+/// It is malformed, or a time without a zone.
+pub fn absolute(text: &str, end: End) -> Result<LogTime, String> {
     let text = text.trim();
-    let of_day = |millis| {
-        let at = LogTime::from_millis(millis);
-        if end == End::From { Interval::Day.start(at) } else { Interval::Day.end(at) }
-    };
-    match text.to_ascii_lowercase().as_str() {
-        "now" => return Ok(now),
-        "today" => return Ok(of_day(now.millis())),
-        "yesterday" => return Ok(of_day(now.millis().saturating_sub(DAY_MS))),
-        _ => {}
-    }
-    let ago = |(unit, millis): (&str, u64)| {
-        Some(text.strip_suffix(unit)?.parse::<u64>().ok()?.saturating_mul(millis))
-    };
-    if let Some(millis) = UNITS.into_iter().find_map(ago) {
-        return Ok(LogTime::from_millis(now.millis().saturating_sub(millis)));
-    }
     // An unescaped `+` in a query arrives as a space.
     let with_plus = text.rsplit_once(' ').map(|(time, offset)| format!("{time}+{offset}"));
     if let Some(at) = text.parse().ok().or_else(|| with_plus?.parse().ok()) {
@@ -43,28 +50,34 @@ pub(super) fn parse(text: &str, end: End, now: LogTime) -> Result<LogTime, Strin
     }
     let is_date = text.len() == "2026-12-01".len();
     match text.parse::<Date>().and_then(|date| date.to_zoned(TimeZone::UTC)) {
-        Ok(midnight) if is_date => Ok(of_day(millis(midnight.timestamp()))),
+        Ok(midnight) if is_date => Ok(of_day(millis(midnight.timestamp()), end)),
         _ if text.contains(':') && text.parse::<DateTime>().is_ok() => {
             Err(format!("{text:?} has no time zone: add Z for UTC, or an offset such as +01:00"))
         }
-        _ => Err(format!(
-            "{text:?} is not a date such as 2026-12-01, a time such as 2026-12-01T08:00:00Z, or an age such as 7d"
-        )),
+        _ => {
+            Err(format!("{text:?} is not a date such as 2026-12-01, or a time such as 2026-12-01T08:00:00Z"))
+        }
     }
 }
 
+fn of_day(millis: u64, end: End) -> LogTime {
+    LogTime::from_millis((millis / DAY_MS + u64::from(end == End::To)) * DAY_MS)
+}
+
 fn millis(at: Timestamp) -> u64 {
-    u64::try_from(at.as_millisecond()).unwrap_or(0).min(TimeRange::ALL.to.millis())
+    u64::try_from(at.as_millisecond()).unwrap_or(0)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_records::format_time;
 
     fn read(text: &str, end: End) -> String {
         let now = LogTime::from_millis(millis("2026-12-10T15:30:00Z".parse().unwrap()));
-        parse(text, end, now).map_or_else(|error| error, format_time)
+        parse(text, end, now).map_or_else(
+            |error| error,
+            |at| Timestamp::from_millisecond(at.millis().cast_signed()).unwrap().to_string(),
+        )
     }
 
     #[test]
@@ -76,7 +89,7 @@ mod tests {
             ("2026-12-01T08:00:00+05:30", "2026-12-01T02:30:00Z", "2026-12-01T02:30:00Z"),
             ("2026-12-01T08:00:00 05:30", "2026-12-01T02:30:00Z", "2026-12-01T02:30:00Z"),
             ("2026-12-01 08:00:00.5Z", "2026-12-01T08:00:00.5Z", "2026-12-01T08:00:00.5Z"),
-            ("99999999999999999w", "1970-01-01T00:00:00Z", "1970-01-01T00:00:00Z"),
+            ("99999w", "1970-01-01T00:00:00Z", "1970-01-01T00:00:00Z"),
         ] {
             assert_eq!([read(text, End::From), read(text, End::To)], [from, to], "{text}");
         }

@@ -1,21 +1,17 @@
-//! `POST /apply`: writes many objects atomically, in any order.
+//! The body of `POST /apply`.
 
-use crate::auth::caller::Administrator;
-use crate::catalog::price_updates::complete_and_commit;
+use super::key_entry::KeyEntry;
+use crate::budgets::parse_definition::{AmountInput, BudgetInput};
 use crate::error::AdminError;
-use crate::request::body::JsonBody;
-use crate::state::Admin;
-use axum::Json;
-use axum::extract::State;
+use crate::request::body::{JsonBody, deserialize};
 use quorate_catalog::{
     Change, Expected, GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec,
     TeamSpec, UserSpec,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use serde_json::{Map, Value};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The objects of a configuration file or of `POST /admin/v1/apply`. Other objects are left unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -23,7 +19,7 @@ use std::sync::Arc;
 pub struct Document {
     /// Providers.
     #[serde(deserialize_with = "crate::catalog::resolve_provider_definition::deserialize_providers")]
-    #[schemars(with = "Vec<super::resolve_provider_definition::ProviderInput>")]
+    #[schemars(with = "Vec<crate::catalog::resolve_provider_definition::ProviderInput>")]
     pub providers: Vec<ProviderSpec>,
     /// Models.
     #[serde(deserialize_with = "quorate_prices::read_models")]
@@ -71,17 +67,39 @@ impl Document {
     }
 }
 
-pub(crate) async fn apply(
-    State(admin): State<Arc<Admin>>,
-    caller: Administrator,
-    body: JsonBody,
-) -> Result<Json<Value>, AdminError> {
-    let document: Document = body.read()?;
-    // Two versions in one document would both be added again at every apply.
-    let mut names = BTreeSet::new();
-    if let Some(twice) = document.prompts.iter().find(|prompt| !names.insert(&prompt.name)) {
-        return Err(AdminError::Body(format!("prompt {} is defined twice", twice.name)));
+/// Objects with keys and budgets.
+#[derive(Default, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct ApplyRequest {
+    #[serde(flatten)]
+    pub(super) objects: Document,
+    #[serde(flatten)]
+    pub(super) limits: KeysAndBudgets,
+    /// The tables that the body has, even if they are empty.
+    #[serde(skip)]
+    pub(super) tables: BTreeSet<String>,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct KeysAndBudgets {
+    pub(super) keys: Vec<KeyEntry>,
+    pub(super) budgets: Vec<BudgetInput>,
+    /// Dollars that were spent elsewhere in the open window, by subject or by a key's `sha256`.
+    pub(super) spent: BTreeMap<String, AmountInput>,
+}
+
+impl ApplyRequest {
+    /// Reads the two parts separately, because serde names neither paths nor unknown fields of flattened structs.
+    pub(super) fn read(body: JsonBody) -> Result<Self, AdminError> {
+        let fields: Map<_, _> = deserialize(body.normalized::<Self>()?)?;
+        let tables = fields.keys().cloned().collect();
+        let (limits, objects) =
+            fields.into_iter().partition(|(name, _)| ["keys", "budgets", "spent"].contains(&name.as_str()));
+        Ok(Self {
+            objects: deserialize(Value::Object(objects))?,
+            limits: deserialize(Value::Object(limits))?,
+            tables,
+        })
     }
-    let revision = complete_and_commit(&admin, &caller, document.changes()).await?;
-    Ok(Json(json!({ "revision": revision })))
 }

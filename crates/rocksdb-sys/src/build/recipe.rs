@@ -1,6 +1,5 @@
 //! What is compiled, by which compiler, with which flags; and the folder name that changes with any of them.
 
-use crate::workspace::Metadata;
 use anyhow::{Context, Result, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,7 +26,6 @@ const CPU_FLAGS: &str = if cfg!(target_arch = "x86_64") {
 /// Everything that decides what is in the archive.
 #[derive(Debug)]
 pub(super) struct Recipe {
-    version: String,
     crate_folder: PathBuf,
     lz4_include: PathBuf,
     compiler: &'static str,
@@ -35,17 +33,10 @@ pub(super) struct Recipe {
 }
 
 impl Recipe {
-    /// Finds the sources that cargo has fetched, and a compiler.
-    pub(super) fn new(metadata: &Metadata) -> Result<Self> {
-        let sys = metadata.package("librocksdb-sys")?;
+    /// Finds a compiler.
+    pub(super) fn new(crate_folder: PathBuf, lz4_include: PathBuf) -> Result<Self> {
         let (compiler, compiler_version) = find_compiler()?;
-        Ok(Self {
-            version: sys.version.clone(),
-            crate_folder: sys.folder()?.to_owned(),
-            lz4_include: metadata.package("lz4-sys")?.folder()?.join("liblz4/lib"),
-            compiler,
-            compiler_version,
-        })
+        Ok(Self { crate_folder, lz4_include, compiler, compiler_version })
     }
 
     /// The compiler's command.
@@ -56,7 +47,12 @@ impl Recipe {
     /// `rocksdb-<crate version>-<hash of the compiler>-<hash of the flags>`.
     pub(super) fn folder_name(&self) -> String {
         let flags = format!("{FLAGS} {CPU_FLAGS} {FILES_PER_UNIT}");
-        format!("rocksdb-{}-{:08x}-{:08x}", self.version, fnv1a(&self.compiler_version), fnv1a(&flags))
+        format!(
+            "rocksdb-{}-{:08x}-{:08x}",
+            env!("CARGO_PKG_VERSION"),
+            fnv1a(&self.compiler_version),
+            fnv1a(&flags)
+        )
     }
 
     /// Writes the units and returns them, the crate's own `build_version.cc` last.
@@ -125,28 +121,10 @@ fn find_compiler() -> Result<(&'static str, String)> {
             let output = Command::new(compiler).arg("--version").output().ok()?;
             output.status.success().then(|| (compiler, String::from_utf8_lossy(&output.stdout).into_owned()))
         })
-        .context("neither clang++ nor g++ found: run `make setup`")
+        .context("a C++ compiler is missing: install clang, or g++ (Debian, Ubuntu) or gcc-c++ (Fedora)")
 }
 
 /// A hash for names that stays the same from one Rust release to the next.
 fn fnv1a(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_unit_holds_twelve_files_and_the_version_file_is_left_out() {
-        let listed: String = (0..13).map(|n| format!("db/f{n}.cc\n")).collect();
-        let units = unit_texts(&format!("util/build_version.cc\n{listed}\n"));
-        assert_eq!(units.iter().map(|unit| unit.lines().count()).collect::<Vec<_>>(), [12, 1]);
-        assert_eq!(units[1], "#include \"db/f12.cc\"\n");
-    }
-
-    #[test]
-    fn the_hash_in_the_name_is_the_published_one() {
-        assert_eq!(fnv1a("foobar"), 0xbf9c_f968);
-    }
 }

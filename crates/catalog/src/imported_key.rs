@@ -1,0 +1,38 @@
+//! Keys that LiteLLM issued. It stores only their SHA-256, so that is what the pepper is applied to.
+
+use crate::{ApiKeyText, Catalog, Digest};
+use quorate_domain::KeyId;
+use sha2::{Digest as _, Sha256};
+use std::fmt::Write as _;
+
+const LENGTH_MAX: usize = 512;
+
+/// Returns the SHA-256 of a key that starts with `sk-`, in hex. A hash itself never starts so.
+#[must_use]
+pub fn imported_key_hash(text: &str) -> Option<String> {
+    let bytes = (text.starts_with("sk-") && text.len() <= LENGTH_MAX).then(|| Sha256::digest(text))?;
+    bytes
+        .iter()
+        .try_fold(String::with_capacity(64), |mut hex, byte| write!(hex, "{byte:02x}").ok().map(|()| hex))
+}
+
+impl Catalog {
+    /// Returns the id and digest of the imported key with this hash, whether it exists or not.
+    ///
+    /// The id comes from the digest, so a lookup needs no index, and an id cannot confirm a guess at a weak key.
+    #[must_use]
+    pub fn identify_hash(&self, hex: &str) -> Option<(KeyId, Digest)> {
+        let is_hash = hex.len() == 64 && hex.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let digest = self.digest(&format!("sha256:{}", hex.to_ascii_lowercase())).filter(|_| is_hash)?;
+        Some((ApiKeyText::draw_id(digest.first_word()), digest))
+    }
+
+    /// Returns the id and digest of our own or an imported key, whether it exists or not.
+    #[must_use]
+    pub fn identify(&self, text: &str) -> Option<(KeyId, Digest)> {
+        match ApiKeyText::id_in(text) {
+            Ok(id) => Some((id, self.digest(text)?)),
+            Err(_) => self.identify_hash(&imported_key_hash(text)?),
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! `quorate import`.
+
+mod config;
+mod source;
+mod tenants;
+
+use crate::client::Client;
+use crate::error::CliError;
+use crate::output::Output;
+use clap::Subcommand;
+use std::path::PathBuf;
+
+#[derive(Subcommand)]
+pub(crate) enum ImportVerb {
+    /// Translate LiteLLM's config.yaml to standard output, and report on each setting. Needs no cluster.
+    Litellm {
+        /// LiteLLM's configuration file.
+        file: PathBuf,
+    },
+    /// Import LiteLLM's organisations, teams, users, keys and spend into a cluster. Can be repeated.
+    LitellmKeys(tenants::ImportTenants),
+}
+
+impl ImportVerb {
+    pub(crate) async fn run(self, client: &Client, output: &Output) -> Result<(), CliError> {
+        match self {
+            Self::Litellm { file } => config::translate(&file, output),
+            Self::LitellmKeys(import) => import.run(client, output).await,
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! Configuration as code: `POST /apply` and `GET /export`.
+
+pub(crate) mod apply;
+pub(crate) mod document;
+pub(crate) mod export;
+pub(crate) mod key_entry;
+mod plan_budgets;
+mod plan_catalog;

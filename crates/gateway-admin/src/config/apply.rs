@@ -1,0 +1,199 @@
+//! `POST /apply`: plans a whole document, and then writes it.
+//!
+//! Budgets are written first and removed last, so an interrupted apply leaves no key without its limits. Repeating
+//! it completes it.
+
+use super::document::{ApplyRequest, KeysAndBudgets};
+use super::plan_budgets::BudgetPlan;
+use super::plan_catalog::{CatalogPlan, kept};
+use crate::auth::caller::Administrator;
+use crate::budgets::crud;
+use crate::budgets::parse_definition::{BudgetDefinition, LIMIT_MAX};
+use crate::catalog::price_updates::complete;
+use crate::catalog::revocation_barrier::await_all_nodes;
+use crate::error::AdminError;
+use crate::request::body::JsonBody;
+use crate::request::query;
+use crate::state::{Admin, CONSENSUS_TIMEOUT};
+use crate::time_zones;
+use axum::Json;
+use axum::extract::State;
+use http::request::Parts;
+use quorate_catalog::Change;
+use quorate_catalog::stored::LEVEL_JSON;
+use quorate_domain::{Revision, Subject, Unit};
+use quorate_gateway_replica::Replica;
+use quorate_ledger::{Command, Expected};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A log entry holds 1 MiB, and has each change twice: once for the audit log.
+const BATCH_BYTES: usize = 384 << 10;
+const BATCH_CHANGES: usize = 500;
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "they are query parameters")]
+struct ApplyQuery {
+    dry_run: bool,
+    prune: bool,
+    /// Without it, pruning revokes no key, because that cannot be undone.
+    revoke_keys: bool,
+    /// What exists keeps its settings. It can still be disabled, and take spend.
+    keep_existing: bool,
+}
+
+pub(crate) async fn apply(
+    State(admin): State<Arc<Admin>>,
+    parts: Parts,
+    body: JsonBody,
+) -> Result<Json<Value>, AdminError> {
+    let ApplyQuery { dry_run, prune, revoke_keys, keep_existing } = query::read(&parts)?;
+    let caller = admin.authenticate_fresh(&parts).await?;
+    let ApplyRequest { objects, limits, mut tables } = blocking(|| ApplyRequest::read(body)).await?;
+    tables.retain(|table| revoke_keys || table != "keys");
+    let providers: Vec<_> = objects.providers.iter().map(|it| it.name.clone()).collect();
+    let objects = complete(&admin, objects.changes()).await?;
+    admin.catch_up().await?;
+    let (replica, now) = (Arc::clone(admin.replica()?), admin.clock.wall());
+    let (mut catalog, budgets) = blocking(move || {
+        let current = replica.catalog().read().clone();
+        let mut catalog = CatalogPlan::new(current, objects, keep_existing, now)?;
+        let budgets =
+            plan(&*replica, &mut catalog, &limits, prune.then_some(&tables)).map_err(AdminError::Body)?;
+        Ok((catalog, budgets))
+    })
+    .await?;
+    let objects = std::mem::take(&mut catalog.objects);
+    let levels = objects.iter().chain(&catalog.steps).map(Change::level);
+    admin.require_level(levels.chain(budgets.writes.first().map(|_| LEVEL_JSON)).max().unwrap_or(1))?;
+
+    let of_budgets = budgets.writes.iter().map(|it| &it.2).chain(budgets.removals.iter().map(|it| &it.1));
+    let mut response =
+        json!({ "changes": catalog.described.iter().chain(of_budgets).map(to_json).collect::<Value>() });
+    if dry_run {
+        response["revision"] = json!(admin.replica()?.catalog().read().revision());
+    } else {
+        write_budgets(&admin, &caller, &budgets).await?;
+        response["revision"] = json!(write_catalog(&admin, &caller, objects, &catalog.steps).await?);
+        if !catalog.stopped.is_empty() || !budgets.writes.is_empty() {
+            let unbounded = catalog.stopped.iter().filter(|key| key.may_go_on_without_quorum());
+            response["withdrawn"] =
+                await_all_nodes(&admin, unbounded.map(|key| key.created_at).min()).await?;
+        }
+        for (budget, _) in &budgets.removals {
+            crud::delete(&admin, &caller, *budget, Expected::Any).await?;
+        }
+        catalog
+            .warnings
+            .extend(providers.iter().filter_map(|name| admin.request_path.get()?.provider_problem(name)));
+    }
+    response["warnings"] = json!(catalog.warnings);
+    Ok(Json(response))
+}
+
+/// A large document takes too long for a thread that also serves requests.
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, AdminError> + Send + 'static,
+) -> Result<T, AdminError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| AdminError::Failed(error.to_string()))?
+}
+
+fn plan(
+    replica: &dyn Replica,
+    catalog: &mut CatalogPlan,
+    input: &KeysAndBudgets,
+    pruned: Option<&BTreeSet<String>>,
+) -> Result<BudgetPlan, String> {
+    let (mut definitions, mut spent, mut budgets) = (Vec::new(), BTreeMap::new(), BudgetPlan::default());
+    for (at, key) in input.keys.iter().enumerate() {
+        definitions.extend(
+            catalog
+                .add_key(key)
+                .map_err(|cause| format!("keys[{at}]: {cause}"))?
+                .into_iter()
+                .map(BudgetDefinition::from),
+        );
+    }
+    pruned.map_or(Ok(()), |tables| catalog.prune(tables)).map_err(|cause| cause.to_string())?;
+    for (at, budget) in input.budgets.iter().enumerate() {
+        let definition = budget.validate().map_err(|cause| format!("budgets[{at}]: {cause}"))?;
+        if !catalog.trial.has_subject(&definition.spec.subject) {
+            return Err(format!("budgets[{at}]: {} does not exist", definition.spec.subject));
+        }
+        definitions.push(definition);
+    }
+    for (name, amount) in &input.spent {
+        let subject =
+            catalog.trial.identify_hash(name).map_or_else(|| name.parse(), |(id, _)| Ok(Subject::Key(id)));
+        spent.insert(
+            subject.map_err(|cause| format!("spent: {cause}"))?,
+            amount.amount(Unit::NanoUsd, "spent")?.min(LIMIT_MAX),
+        );
+    }
+    for definition in definitions {
+        let spent = spent.get(&definition.spec.subject).copied().unwrap_or_default();
+        budgets.add(&replica.ledger().read(), definition, spent, catalog.keeps_existing)?;
+    }
+    catalog.warnings.extend(budgets.kept.iter().map(|name| kept(name)));
+    if let Some(tables) = pruned {
+        // A key or tenant that the document does not name keeps its limits.
+        budgets.prune(&replica.ledger().read(), |subject, has_budget| {
+            if let Subject::Key(id) = subject {
+                return catalog.keys.contains(id);
+            }
+            tables.contains("budgets") && (has_budget || catalog.governs(subject))
+        });
+    }
+    Ok(budgets)
+}
+
+async fn write_budgets(admin: &Admin, caller: &Administrator, plan: &BudgetPlan) -> Result<(), AdminError> {
+    let (templates, others): (Vec<_>, Vec<_>) =
+        plan.writes.iter().partition(|(it, ..)| it.end_users_max.is_some());
+    for kind in others.iter().map(|(it, ..)| &it.spec.kind).collect::<BTreeSet<_>>() {
+        time_zones::propose_rules(&**admin.replica()?, kind, admin.clock.wall(), CONSENSUS_TIMEOUT).await?;
+    }
+    for batch in others.chunks(BATCH_CHANGES) {
+        let (budgets, described): (_, Vec<_>) =
+            batch.iter().map(|(it, spent, described)| ((it.spec.clone(), *spent), described.clone())).unzip();
+        admin
+            .commit_ledger(
+                caller,
+                (format!("put {} budgets", batch.len()), described),
+                Command::PutBudgets(budgets),
+            )
+            .await?;
+    }
+    for (definition, ..) in templates {
+        crud::store(admin, caller, definition.clone(), Expected::Any).await?;
+    }
+    Ok(())
+}
+
+async fn write_catalog(
+    admin: &Admin,
+    caller: &Administrator,
+    objects: Vec<Change>,
+    mut steps: &[Change],
+) -> Result<Revision, AdminError> {
+    let mut revision = admin.commit_catalog(caller, objects).await?;
+    while !steps.is_empty() {
+        let mut bytes = 0;
+        let fits = |change: &&Change| {
+            bytes += serde_json::to_vec(change).map_or(0, |it| it.len());
+            bytes <= BATCH_BYTES
+        };
+        let (batch, rest) = steps.split_at(steps.iter().take(BATCH_CHANGES).take_while(fits).count().max(1));
+        (revision, steps) = (admin.commit_catalog(caller, batch.to_vec()).await?, rest);
+    }
+    Ok(revision)
+}
+
+fn to_json(change: &quorate_audit::Change) -> Value {
+    let [before, after] =
+        [&change.before, &change.after].map(|text| serde_json::from_str::<Value>(text).unwrap_or_default());
+    json!({ "action": change.action, "object": change.object, "before": before, "after": after })
+}

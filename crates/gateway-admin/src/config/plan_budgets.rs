@@ -1,0 +1,92 @@
+//! Compares the budgets of a document with the ledger's. Pure.
+
+use crate::audit_entries::difference;
+use crate::budgets::enum_names::describe_amount;
+use crate::budgets::parse_definition::BudgetDefinition;
+use crate::budgets::report_json::{audit_name, settings_json};
+use quorate_audit::Change as Described;
+use quorate_domain::{Amount, BudgetId, Subject, Unit};
+use quorate_ledger::{BudgetReport, BudgetSpec, Kind, Ledger};
+use std::collections::BTreeSet;
+
+#[derive(Default)]
+pub(super) struct BudgetPlan {
+    /// Each with the least that it has used.
+    pub(super) writes: Vec<(BudgetDefinition, Amount, Described)>,
+    pub(super) removals: Vec<(BudgetId, Described)>,
+    /// The names of those whose limit differs, and is kept.
+    pub(super) kept: Vec<String>,
+    declared: BTreeSet<(Subject, Unit, Kind)>,
+}
+
+impl BudgetPlan {
+    pub(super) fn add(
+        &mut self,
+        ledger: &Ledger,
+        mut new: BudgetDefinition,
+        spent_usd: Amount,
+        keeps_existing: bool,
+    ) -> Result<(), String> {
+        let (identity, name) = (identity_of(&new.spec), audit_name(&new.spec));
+        let old = ledger
+            .budgets_of(&identity.0)
+            .iter()
+            .filter_map(|id| ledger.report(*id))
+            .find(|old| identity_of(&old.spec) == identity);
+        if !self.declared.insert(identity) {
+            return Err(format!("{name} is defined twice"));
+        }
+        if let Some(old) = old.as_ref().filter(|_| keeps_existing) {
+            let stored = base_spec(ledger, old);
+            self.kept.extend((stored != new.spec).then(|| name.clone()));
+            (new.spec, new.end_users_max) = (stored, None);
+        }
+        let old_max = old.as_ref().and_then(|old| Some(old.end_users?.most));
+        let mut before = old
+            .as_ref()
+            .filter(|old| old.made_from.is_none())
+            .and_then(|old| settings_json(&base_spec(ledger, old), old_max));
+        let mut after = settings_json(&new.spec, new.end_users_max.or(old_max));
+        let used = old.as_ref().map(|old| old.used).unwrap_or_default();
+        let takes_spend =
+            new.spec.unit == Unit::NanoUsd && new.spec.kind.refill().is_none() && spent_usd > used;
+        for (fields, amount) in [(&mut before, used), (&mut after, spent_usd)] {
+            if let Some(fields) = fields.as_mut().filter(|_| takes_spend) {
+                fields.insert("used".to_owned(), describe_amount(Unit::NanoUsd, amount).into());
+            }
+        }
+        // Writing the same limit must not end a temporary increase.
+        if let Some(old) = old.filter(|old| base_spec(ledger, old).limit == new.spec.limit) {
+            new.spec.limit = old.spec.limit;
+        }
+        let spent = if takes_spend { spent_usd } else { Amount::ZERO };
+        self.writes.extend(difference(name, before, after).map(|described| (new, spent, described)));
+        Ok(())
+    }
+
+    /// Removes the budgets of these subjects that the document does not have. The flag says whether it has any of a subject.
+    pub(super) fn prune(&mut self, ledger: &Ledger, is_pruned: impl Fn(&Subject, bool) -> bool) {
+        let subjects: BTreeSet<_> = self.declared.iter().map(|(subject, ..)| subject).collect();
+        let written = ledger
+            .budgets()
+            .filter(|(_, budget)| budget.origin().is_none())
+            .map(|(id, budget)| (id, budget.spec()));
+        let extra = written.filter(|(_, spec)| {
+            is_pruned(&spec.subject, subjects.contains(&spec.subject))
+                && !self.declared.contains(&identity_of(spec))
+        });
+        self.removals.extend(extra.filter_map(|(id, spec)| {
+            Some((id, difference(audit_name(spec), settings_json(spec, None), None)?))
+        }));
+    }
+}
+
+/// Returns a budget without its temporary increase.
+pub(super) fn base_spec(ledger: &Ledger, report: &BudgetReport) -> BudgetSpec {
+    let increase = ledger.increases().of(report.budget).map(|it| it.amount).unwrap_or_default();
+    BudgetSpec { limit: report.spec.limit.saturating_sub(increase), ..report.spec.clone() }
+}
+
+fn identity_of(spec: &BudgetSpec) -> (Subject, Unit, Kind) {
+    (spec.subject.clone(), spec.unit, spec.kind.clone())
+}

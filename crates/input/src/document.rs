@@ -1,0 +1,183 @@
+//! A TOML, YAML or JSON file as one tree that knows the line of each value.
+
+mod json;
+mod toml;
+mod yaml;
+
+use crate::problem::segments;
+use crate::{number, text};
+use serde_json::Value;
+use std::path::Path;
+
+const DEPTH_MAX: usize = 64;
+
+/// The syntax of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum Format {
+    Toml,
+    Yaml,
+    Json,
+}
+
+/// A value and the line on which it, or its key, begins.
+///
+/// A number with a point or an exponent is kept as text, so that money loses no digit.
+#[derive(Clone, Debug)]
+pub struct Document {
+    line: usize,
+    content: Content,
+}
+
+#[derive(Clone, Debug)]
+enum Content {
+    Scalar(Value),
+    List(Vec<Document>),
+    Table(Vec<(String, Document)>),
+}
+
+impl Format {
+    /// Goes by a file's ending, in any letter case. Without a known one, it is JSON if it starts with `{`, or else TOML.
+    #[must_use]
+    pub fn of(path: &Path, text: &str) -> Self {
+        match path.extension().unwrap_or_default().to_ascii_lowercase().to_str() {
+            Some("yaml" | "yml") => Self::Yaml,
+            Some("json") => Self::Json,
+            _ if text.trim_start().starts_with('{') => Self::Json,
+            _ => Self::Toml,
+        }
+    }
+}
+
+impl Document {
+    /// Reads a file of up to 32 MiB.
+    ///
+    /// # Errors
+    /// As for [`Document::parse`], or it cannot be read.
+    pub fn read(path: &Path) -> Result<Self, String> {
+        let text = text::read(path).map_err(|cause| format!("it cannot be read: {cause}"))?;
+        Self::parse(&text, Format::of(path, &text))
+    }
+
+    /// Parses a text.
+    ///
+    /// # Errors
+    /// The syntax is wrong, or a limit is exceeded. The message has the line but not its text, which may be secret.
+    pub fn parse(text: &str, format: Format) -> Result<Self, String> {
+        match format {
+            Format::Toml => toml::parse(text),
+            Format::Yaml => yaml::parse(text),
+            Format::Json => json::parse(text),
+        }
+    }
+
+    /// Returns the values. Of a key that occurs twice, the last counts.
+    #[must_use]
+    pub fn to_value(&self) -> Value {
+        match &self.content {
+            Content::Scalar(value) => value.clone(),
+            Content::List(items) => items.iter().map(Self::to_value).collect(),
+            Content::Table(fields) => fields.iter().map(|(key, it)| (key.as_str(), it.to_value())).collect(),
+        }
+    }
+
+    /// Returns the line of a path such as `models[2].price`, or of as much of it as exists.
+    #[must_use]
+    pub fn line_of(&self, path: &str) -> Option<usize> {
+        let found = segments(path)
+            .scan(self, |parent, segment| parent.child(segment).inspect(|child| *parent = child));
+        found.last().map(|value| value.line)
+    }
+
+    /// An item of a list goes by its index or its `name`.
+    fn child(&self, segment: &str) -> Option<&Self> {
+        let is_named = |item: &&Self| item.child("name").is_some_and(|name| name.to_value() == segment);
+        match &self.content {
+            Content::Scalar(_) => None,
+            Content::List(items) => {
+                segment.parse::<usize>().map_or_else(|_| items.iter().find(is_named), |at| items.get(at))
+            }
+            Content::Table(fields) => {
+                fields.iter().rfind(|(key, _)| key.replace("organiz", "organis") == segment).map(|(_, it)| it)
+            }
+        }
+    }
+}
+
+/// Returns a number as an integer if it is written as one, and otherwise as text without an exponent.
+fn exact_number(text: &str) -> Value {
+    let integer = text.parse::<u64>().map(Value::from).or_else(|_| text.parse::<i64>().map(Value::from));
+    let expanded = || number::decimal(text, 0).ok().filter(|_| text.contains(['e', 'E']));
+    integer.unwrap_or_else(|_| expanded().unwrap_or_else(|| text.to_owned()).into())
+}
+
+fn check_depth(depth: usize, line: usize) -> Result<(), String> {
+    if depth > DEPTH_MAX {
+        Err(format!("line {line}: values are nested more than {DEPTH_MAX} deep"))
+    } else {
+        Ok(())
+    }
+}
+
+/// The offsets at which lines end.
+struct LineEnds(Vec<usize>);
+
+impl LineEnds {
+    fn of(text: &str) -> Self {
+        Self(text.match_indices('\n').map(|(offset, _)| offset).collect())
+    }
+
+    fn line_at(&self, offset: usize) -> usize {
+        self.0.partition_point(|end| *end < offset) + 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn the_formats_give_the_same_values_and_lines() {
+        for (format, text) in [
+            (Format::Toml, "[[a]]\non = true\nn = 1_000\nusd = 12345678901.123456789\nrate = 1.5e-7"),
+            (
+                Format::Yaml,
+                "a:\n- <<: {on: true, n: 1}\n  n: 1000\n  usd: 12345678901.123456789\n  rate: 1.5e-7",
+            ),
+            (
+                Format::Json,
+                "{\"a\": [\n{\"on\": true,\n\"n\": 1000,\n\"usd\": 12345678901.123456789, \"rate\": 1.5e-7}]}",
+            ),
+        ] {
+            let document = Document::parse(text, format).unwrap();
+            let item =
+                json!({ "on": true, "n": 1_000, "usd": "12345678901.123456789", "rate": "0.00000015" });
+            assert_eq!(
+                (document.to_value(), document.line_of("a[0].usd.more")),
+                (json!({ "a": [item] }), Some(4))
+            );
+        }
+    }
+
+    #[test]
+    fn expansion_and_depth_are_limited() {
+        let chain = |item: fn(usize) -> String| {
+            (1..99).fold("a0: &a0 x\n".to_owned(), |all, at| {
+                all + &format!("a{at}: &a{at} [{}]\n", item(at - 1))
+            })
+        };
+        let deep = "[".repeat(100) + &"]".repeat(100);
+        for (text, format, cause) in [
+            (chain(|at| format!("*a{at}, ").repeat(9)), Format::Yaml, "aliases expand"),
+            (chain(|at| format!("*a{at}")), Format::Yaml, "nested"),
+            ("a: &a [*a]".to_owned(), Format::Yaml, "contains itself"),
+            ("a: 1\na: 2".to_owned(), Format::Yaml, "line 2"),
+            (deep.clone(), Format::Yaml, "nested"),
+            (format!("a = {deep}"), Format::Toml, "line 1"),
+            (deep, Format::Json, "nested"),
+        ] {
+            assert!(Document::parse(&text, format).unwrap_err().contains(cause), "{cause}");
+        }
+    }
+}

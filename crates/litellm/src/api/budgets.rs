@@ -1,0 +1,108 @@
+//! Shows a subject's budgets as LiteLLM's limit fields, and writes those fields as budgets.
+
+use super::call::{Call, Reply, escaped, number};
+use crate::limits::{self, LIMITS, field_of};
+use crate::values::{dollars, items, text};
+use serde_json::{Value, json};
+
+pub(super) const FIELDS: &str =
+    "max_budget budget_duration rpm_limit tpm_limit tpd_limit max_parallel_requests";
+
+/// Returns the budgets of a request's fields.
+pub(super) fn read(input: &Value) -> Reply<Vec<Value>> {
+    limits::window(&input["budget_duration"])
+        .map_err(|_| "budget_duration must be 1m, 1h, 1d, 7d, 30d or 1mo")?;
+    Ok(limits::budgets(input)?)
+}
+
+/// Sets the limit fields of an object from the budgets of this subject.
+pub(super) fn show(object: &mut Value, subject: &str, budgets: &Value) {
+    for field in FIELDS.split(' ').chain(["spend", "budget_reset_at"]) {
+        object[field] = Value::Null;
+    }
+    for budget in items(budgets).iter().rev().filter(|it| it["subject"] == subject) {
+        let Some(field) = field_of(budget) else { continue };
+        object[field] = number(&budget["limit"]);
+        if field == "max_budget" {
+            (object["spend"], object["budget_reset_at"]) =
+                (number(&budget["used"]), budget["window_end"].clone());
+            object["budget_duration"] = json!(limits::duration_of(&budget["window"]));
+        }
+    }
+}
+
+/// Completes objects of one kind, whose names are in the field `id`. Without a budget, `spend` is that of 30 days.
+pub(super) async fn add_to(call: &Call, objects: &mut [Value], kind: &str, id: &str) -> Reply<()> {
+    for objects in objects.chunks_mut(100) {
+        let mut unlimited = Vec::new();
+        for object in objects.iter_mut() {
+            let name = text(&object[id]);
+            show(object, &format!("{kind}:{name}"), &of(call, &format!("{kind}:{name}")).await?);
+            unlimited.extend(object["spend"].is_null().then(|| escaped(&name)));
+        }
+        // With records off or incomplete, the spend stays unknown.
+        if !unlimited.is_empty()
+            && let Ok(report) =
+                call.get(&format!("/spend?group_by={kind}&{kind}={}", unlimited.join(","))).await
+            && report["partial"] == false
+        {
+            for object in objects.iter_mut().filter(|it| it["spend"].is_null()) {
+                let row = items(&report["items"])
+                    .iter()
+                    .find(|row| text(&row[text(&report["group_by"][0])]) == object[id]);
+                object["spend"] = row.map_or(json!(0.0), |row| number(&row["cost_usd"]));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Writes the limit fields that the request has. A null removes the limit.
+pub(super) async fn update(call: &Call, subject: &str) -> Reply<()> {
+    let (current, mut wanted) = (of(call, subject).await?, json!({}));
+    show(&mut wanted, subject, &current);
+    FIELDS
+        .split(' ')
+        .filter_map(|it| Some((it, call.input.get(it)?)))
+        .for_each(|(field, value)| wanted[field] = value.clone());
+    let wanted = read(&wanted)?;
+    for (field, ..) in LIMITS {
+        let [old, new] =
+            [items(&current), &wanted].map(|all| all.iter().find(|it| field_of(it) == Some(field)));
+        let path = old.map(|old| format!("/budgets/{}", old["id"])).unwrap_or_default();
+        if let Some((old, new)) = old.zip(new).filter(|(old, new)| old["window"] == new["window"]) {
+            if old["limit"] != new["limit"] && call.input.get(field).is_some() {
+                call.send("PUT", &path, &json!({ "limit": new["limit"] })).await?;
+            }
+            continue;
+        }
+        // The new budget comes first, so that the subject is never unlimited in between.
+        if let Some(mut new) = new.cloned() {
+            new["subject"] = json!(subject);
+            create(call, subject, new).await?;
+        }
+        if old.is_some() {
+            call.send("DELETE", &path, &Value::Null).await?;
+        }
+    }
+    Ok(())
+}
+
+/// As in LiteLLM, a new dollar budget starts with the subject's spend. Only a caller who may apply can carry that over.
+async fn create(call: &Call, subject: &str, budget: Value) -> Reply {
+    let (kind, name) = subject.split_once(':').unwrap_or_default();
+    let mut shown = [json!({ "name": name })];
+    if budget["unit"] == "usd" {
+        add_to(call, &mut shown, kind, "name").await?;
+    }
+    match dollars(&shown[0]["spend"]).ok().filter(|spent| spent != "0") {
+        Some(spent) => {
+            call.send("POST", "/apply", &json!({ "budgets": [budget], "spent": { subject: spent } })).await
+        }
+        None => call.send("POST", "/budgets", &budget).await,
+    }
+}
+
+pub(super) async fn of(call: &Call, subject: &str) -> Reply {
+    Ok(call.get(&format!("/budgets?subject={}", escaped(subject))).await?["items"].take())
+}

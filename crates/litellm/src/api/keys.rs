@@ -1,0 +1,264 @@
+//! The `/key` routes. LiteLLM's `token` is the key's id here.
+
+use super::budgets;
+use super::call::{Call, Reply, escaped, not_found, number, optional};
+use crate::tenants::{Models, USER_TAG};
+use crate::values::{is_true, is_unset, items, set, text, texts};
+use quorate_input::duration;
+use serde_json::{Value, json};
+
+const FIELDS: &str = "key_alias user_id team_id organization_id models duration guardrails tags metadata";
+const OWNERS: [(&str, &str); 3] =
+    [("user_id", "user"), ("team_id", "team"), ("organization_id", "organisation")];
+/// What the admin API shows of a key, and does not take back.
+const READ_ONLY: [&str; 10] = [
+    "id",
+    "role",
+    "state",
+    "old_secret_valid_until",
+    "revoked_at",
+    "revision",
+    "created_at",
+    "updated_at",
+    "disabled_by",
+    "withdrawn",
+];
+
+pub(super) async fn generate(call: Call) -> Reply {
+    call.accept_only(&[FIELDS, budgets::FIELDS])?;
+    let mut key = json!({ "budgets": budgets::read(&call.input)? });
+    overlay(&call, &mut key).await?;
+    // LiteLLM takes a user that it has never seen.
+    if let Some(user) = call.text("user_id")
+        && optional(call.get(&format!("/users/{}", escaped(&user))).await)?.is_none()
+    {
+        call.send("POST", "/users", &json!({ "name": user })).await?;
+    }
+    let created = call.send("POST", "/keys", &key).await?;
+    // Nothing may fail from here on, or the secret would be lost.
+    let mut shown = show(&call, &created).await.unwrap_or_else(|_| outline(&created));
+    shown["key"] = created["secret"].clone();
+    Ok(shown)
+}
+
+pub(super) async fn info(call: Call) -> Reply {
+    let wanted = call.text("key").map(|key| call.key_id(&key)).transpose()?;
+    let info = match call.own_key().await.filter(|own| wanted.is_none_or(|id| own["id"] == id)) {
+        Some(own) => own_info(&own),
+        None => {
+            show(
+                &call,
+                &find(&call, wanted.ok_or("key is missing, and the caller has no valid client key")?).await?,
+            )
+            .await?
+        }
+    };
+    Ok(json!({ "key": info["token"], "info": info }))
+}
+
+pub(super) async fn list(call: Call) -> Reply {
+    call.accept_only(&[
+        "page size user_id team_id organization_id key_hash key_alias return_full_object include_team_keys",
+    ])?;
+    let mut conditions: Vec<_> = OWNERS
+        .iter()
+        .map(|it| it.0)
+        .chain(["key_alias"])
+        .filter_map(|it| Some((it, call.text(it)?)))
+        .collect();
+    conditions.extend(
+        call.text("key_hash").map(|key| call.key_id(&key)).transpose()?.map(|id| ("token", id.to_string())),
+    );
+    let all = matching(&call, &conditions).await?;
+    let (keys, [page, _, pages]) = call.page(&all, "size", 10)?;
+    let keys = if is_true(&call.input["return_full_object"]) {
+        show_all(&call, keys).await?
+    } else {
+        keys.iter().map(|it| json!(text(&it["id"]))).collect()
+    };
+    Ok(json!({ "keys": keys, "total_count": all.len(), "current_page": page, "total_pages": pages }))
+}
+
+pub(super) async fn update(call: Call) -> Reply {
+    call.accept_only(&[FIELDS, budgets::FIELDS, "key blocked"])?;
+    let id = call.key_id(&call.required("key")?)?;
+    let mut key = find(&call, id).await?;
+    overlay(&call, &mut key).await?;
+    budgets::update(&call, &format!("key:{id}")).await?;
+    let key = write(&call, key).await?;
+    if call.input["blocked"].is_null() {
+        return show(&call, &key).await;
+    }
+    let verb = if is_true(&call.input["blocked"]) { "disable" } else { "enable" };
+    set_state(call, verb).await
+}
+
+pub(super) async fn set_state(call: Call, verb: &str) -> Reply {
+    let id = call.key_id(&call.required("key")?)?;
+    find(&call, id).await?;
+    show(&call, &change_state(&call, &json!(id), verb).await?).await
+}
+
+pub(super) async fn delete(call: Call) -> Reply {
+    call.accept_only(&["keys key_aliases"])?;
+    let (named, aliases, mut keys) =
+        (texts(&call.input["keys"]), texts(&call.input["key_aliases"]), Vec::new());
+    for key in &named {
+        keys.push(find(&call, call.key_id(key)?).await?);
+    }
+    for alias in &aliases {
+        match matching(&call, &[("key_alias", alias.clone())]).await?.as_slice() {
+            [] => return Err(not_found(&format!("the key {alias}"))),
+            [key] => keys.push(key.clone()),
+            _ => return Err(format!("several keys are called {alias}: delete them by their token").into()),
+        }
+    }
+    keys.first().ok_or("give keys or key_aliases")?;
+    revoke(&call, &keys).await?;
+    Ok(json!({ "deleted_keys": ([named, aliases].concat()) }))
+}
+
+/// A revoked key stays, and keeps what it names from being deleted. So an admin first detaches it.
+pub(super) async fn revoke(call: &Call, keys: &[Value]) -> Reply<()> {
+    let is_admin = call.get("/me").await?["role"] == "admin";
+    for key in keys {
+        if is_admin {
+            let mut key = change_state(call, &key["id"], "disable").await?;
+            (key["owner"], key["allowed_models"]) = (json!({}), json!([]));
+            write(call, key).await?;
+        }
+        change_state(call, &key["id"], "revoke").await?;
+    }
+    Ok(())
+}
+
+/// Returns the keys whose fields, by LiteLLM's names, have these values. The newest comes first.
+pub(super) async fn matching(call: &Call, conditions: &[(&str, String)]) -> Reply<Vec<Value>> {
+    let is_wanted =
+        |key: &Value| is_listed(key) && conditions.iter().all(|(field, value)| outline(key)[field] == *value);
+    let mut keys = call.all("/keys", conditions.first().map_or("", |(_, value)| value), is_wanted).await?;
+    keys.sort_by(|one, other| other["created_at"].as_str().cmp(&one["created_at"].as_str()));
+    Ok(keys)
+}
+
+pub(super) async fn show_all(call: &Call, keys: &[Value]) -> Reply<Vec<Value>> {
+    let mut shown: Vec<_> = keys.iter().map(outline).collect();
+    budgets::add_to(call, &mut shown, "key", "token").await.map(|()| shown)
+}
+
+/// Shows the response of `GET /v1/key`.
+pub(super) fn own_info(own: &Value) -> Value {
+    let mut info = outline(own);
+    budgets::show(&mut info, &format!("key:{}", own["id"]), &own["limits"]);
+    info["models"] = own["models"].clone();
+    if info["spend"].is_null() {
+        info["spend"] = number(&own["spend"]["cost_usd"]);
+    }
+    info
+}
+
+/// Refuses metadata that LiteLLM would enforce. Other metadata is dropped with a warning.
+pub(super) fn metadata_warning(call: &Call) -> Reply<Option<Value>> {
+    let enforced = ["limit", "budget", "guardrail", "enforced", "allowed", "denied", "polic"];
+    let mut names = call.input["metadata"].as_object().into_iter().flatten().map(|(name, _)| name);
+    match names.find(|name| enforced.iter().any(|word| name.contains(word))) {
+        Some(name) => Err(format!("Quorate does not support metadata.{name} (docs/litellm.md)").into()),
+        None => Ok((!is_unset(&call.input["metadata"])).then(|| json!(["Quorate does not store metadata"]))),
+    }
+}
+
+async fn show(call: &Call, key: &Value) -> Reply {
+    let mut shown = show_all(call, std::slice::from_ref(key)).await?.remove(0);
+    set(&mut shown, "warnings", metadata_warning(call)?);
+    Ok(shown)
+}
+
+fn outline(key: &Value) -> Value {
+    let (id, models) = (text(&key["id"]), key["allowed_models"].as_array());
+    let mut shown = json!({
+        "token": id,
+        "token_id": id,
+        "key_name": format!("key {id}"),
+        "key_alias": key["label"],
+        // In LiteLLM, an empty list allows all.
+        "models": models.map_or(json!([]), |it| if it.is_empty() { json!(["no-default-models"]) } else { json!(it) }),
+        "expires": key["expires_at"],
+        "blocked": key["state"] == "disabled",
+        "guardrails": items(&key["guardrails"]),
+        "tags": items(&key["tags"]),
+        "metadata": {},
+        "created_at": key["created_at"],
+        "updated_at": key["updated_at"],
+    });
+    OWNERS.iter().for_each(|(theirs, ours)| shown[theirs] = key["owner"][ours].clone());
+    if shown["user_id"].is_null() {
+        shown["user_id"] =
+            json!(items(&key["tags"]).iter().find_map(|tag| tag.as_str()?.strip_prefix(USER_TAG)));
+    }
+    shown
+}
+
+/// Writes the request's fields into a key of the admin API.
+async fn overlay(call: &Call, key: &mut Value) -> Reply<()> {
+    metadata_warning(call)?;
+    for (theirs, ours) in OWNERS.iter().filter(|(theirs, _)| !call.input[theirs].is_null()) {
+        key["owner"][ours] = json!(call.text(theirs));
+    }
+    set(key, "label", call.text("key_alias"));
+    for list in ["guardrails", "tags"] {
+        set(key, list, call.input.get(list).filter(|it| !it.is_null()).cloned());
+    }
+    if let Some(models) = call.input.get("models").filter(|it| !it.is_null()) {
+        let routes = call.all("/routes", "", |_| true).await?.iter().map(|it| text(&it["name"])).collect();
+        match Models::new(routes, &Value::Null).allowed([models].into_iter()) {
+            (_, unknown) if !unknown.is_empty() => {
+                return Err(format!("models: there is no route {}", unknown.join(", ")).into());
+            }
+            (Some(routes), _) => key["allowed_models"] = json!(routes),
+            // A new key inherits its creator's models.
+            (None, _) => key.get_mut("allowed_models").into_iter().for_each(|it| *it = json!("all")),
+        }
+    }
+    if let Some(duration) = call.text("duration") {
+        let in_days = duration
+            .strip_suffix("mo")
+            .and_then(|it| it.parse::<u16>().ok())
+            .map(|it| format!("{}d", u32::from(it) * 30));
+        key["expires_at"] = Value::Null;
+        key["expires_in_ms"] = json!(
+            (duration != "-1")
+                .then(|| duration::millis(in_days.as_ref().unwrap_or(&duration)))
+                .transpose()?
+        );
+    }
+    Ok(())
+}
+
+fn is_listed(key: &Value) -> bool {
+    key["role"] == "client" && key["state"] != "revoked"
+}
+
+async fn find(call: &Call, id: u64) -> Reply {
+    optional(call.get(&format!("/keys/{id}")).await)?.filter(is_listed).ok_or_else(|| not_found("the key"))
+}
+
+async fn write(call: &Call, mut key: Value) -> Reply {
+    let path = format!("/keys/{}?expected_revision={}", key["id"], key["revision"]);
+    key.as_object_mut()
+        .into_iter()
+        .for_each(|fields| fields.retain(|name, _| !READ_ONLY.contains(&name.as_str())));
+    call.send("PUT", &path, &key).await
+}
+
+/// LiteLLM's clients cannot be told that some nodes may still accept a key, except by an error.
+async fn change_state(call: &Call, id: &Value, verb: &str) -> Reply {
+    let key = call.send("POST", &format!("/keys/{id}/{verb}"), &json!({})).await?;
+    if key["withdrawn"]["by"] == "may_go_on" {
+        let message = format!(
+            "key {id} is {verb}d, but the nodes {} may still accept it",
+            key["withdrawn"]["silent_nodes"]
+        );
+        return Err(super::call::ApiError { status: http::StatusCode::SERVICE_UNAVAILABLE, message });
+    }
+    Ok(key)
+}

@@ -1,0 +1,88 @@
+//! Translates LiteLLM's `config.yaml`. Every setting ends up in the report. Pure.
+
+mod deployment;
+mod guardrails;
+mod provider;
+mod routing;
+mod section;
+mod settings;
+mod vendors;
+
+pub use vendors::key_variables;
+
+use crate::report::Report;
+use crate::values::{free_name, items, push};
+use section::Section;
+use serde_json::{Value, json};
+use std::cell::RefCell;
+
+/// Looks an environment variable up.
+pub type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// Returns our configuration. References to credentials stay references; others are read from `environment`.
+#[must_use]
+pub fn translate(config: &Value, environment: Environment<'_>) -> (Value, Report) {
+    let report = RefCell::default();
+    let in_file = |name: &str| config["environment_variables"][name].as_str().map(str::to_owned);
+    let environment =
+        |name: &str| in_file(name).filter(|it| !it.starts_with("os.environ/")).or_else(|| environment(name));
+    let mut output = Output(json!({ "node": { "litellm_api": true } }));
+    output.read(Section::root(config, &report, &environment));
+    (output.0, report.into_inner())
+}
+
+/// The configuration so far.
+struct Output(Value);
+
+impl Output {
+    fn read(&mut self, mut root: Section<'_>) {
+        // The router's settings override the library's.
+        let mut settings = [root.section("router_settings"), root.section("litellm_settings")];
+        let timeout_ms = settings
+            .iter_mut()
+            .zip(["timeout", "request_timeout"])
+            .map(|(it, key)| it.number(key, 3, "providers.timeouts"))
+            .fold(None, Option::or);
+        let credentials =
+            root.take("credential_list", "the providers of the models that name one").unwrap_or_default();
+        root.each("model_list", |entry| self.add_deployment(entry, &credentials, timeout_ms));
+        for model in self.0.get_mut("models").and_then(Value::as_array_mut).into_iter().flatten() {
+            model.as_object_mut().and_then(|fields| fields.remove("limits"));
+        }
+        self.set_strategy(&mut settings[0]);
+        self.add_fallbacks_and_retries(&mut settings);
+        self.add_cache(&mut settings[1]);
+        root.each("guardrails", |entry| self.add_guardrail(entry));
+        self.add_aliases(&mut settings[0], "model_group_alias");
+        self.add_aliases(&mut settings[1], "model_alias_map");
+        self.add_callbacks(&mut settings[1]);
+        self.add_general(root.section("general_settings"));
+    }
+
+    /// Adds an object, unless an equal one is there, and returns its name.
+    fn add(&mut self, table: &str, wanted_name: &str, mut object: Value) -> String {
+        let existing = items(&self.0[table]);
+        let same = existing.iter().find(|other| {
+            object["name"] = other["name"].clone();
+            **other == object
+        });
+        if let Some(name) = same.and_then(|it| it["name"].as_str()) {
+            return name.to_owned();
+        }
+        let name = free_name(wanted_name, |name| existing.iter().any(|it| it["name"] == name));
+        object["name"] = json!(name);
+        push(&mut self.0[table], object);
+        name
+    }
+
+    fn routes(&mut self) -> impl Iterator<Item = &mut Value> {
+        self.0.get_mut("routes").and_then(Value::as_array_mut).into_iter().flatten()
+    }
+
+    /// Finds a route by LiteLLM's name for it.
+    fn route(&mut self, name: &str) -> Option<&mut Value> {
+        self.routes().find(|it| {
+            it["name"] == name || (it["prefix"] == true && it["name"].as_str() == name.strip_suffix('*'))
+        })
+    }
+}

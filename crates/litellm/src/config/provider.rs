@@ -1,0 +1,155 @@
+//! Translates the address and the credentials in `litellm_params`.
+
+use super::section::{Section, secret};
+use super::vendors;
+use crate::values::{set, text};
+use quorate_input::address::without_endpoint;
+use serde_json::{Value, json};
+
+/// Returns a provider without a name, and its name for the model.
+pub(super) fn translate(params: &mut Section<'_>) -> Result<(Value, String), String> {
+    let model =
+        params.text("model", "providers.vendor and models.upstream_model")?.ok_or("it has no model")?;
+    let custom = params.text("custom_llm_provider", "providers.vendor")?;
+    let prefix =
+        custom.as_deref().or(model.split_once('/').map(|it| it.0)).or_else(|| vendors::infer_prefix(&model));
+    let prefix = prefix.ok_or("its model has no provider prefix, such as openai/")?;
+    let (vendor, variable) = vendors::of_prefix(prefix, params.environment)
+        .ok_or(format!("Quorate has no vendor for {prefix}/"))?;
+    let mut upstream = model.strip_prefix(&format!("{prefix}/")).unwrap_or(&model);
+    if ["bedrock", "azure", "openai"].contains(&vendor) {
+        let routes = ["converse/", "invoke/", "responses/", "o_series/", "gpt5_series/"];
+        upstream = routes.iter().find_map(|it| upstream.strip_prefix(it)).unwrap_or(upstream);
+    }
+    let from_environment = ["API_BASE", "BASE_URL"]
+        .iter()
+        .find_map(|it| (params.environment)(&format!("{}_{it}", prefix.to_ascii_uppercase())));
+    let base = params
+        .text("api_base", "providers.base_url")?
+        .or(params.text("base_url", "providers.base_url")?)
+        .or(from_environment);
+    let mut provider = match vendor {
+        "bedrock" => aws(params)?,
+        "vertex" => vertex(params, upstream)?,
+        "azure" => azure(params)?,
+        "ollama" => json!({ "vendor": vendor, "base_url": "http://localhost:11434/v1" }),
+        "" => json!({}),
+        _ => json!({ "vendor": vendor }),
+    };
+    set(&mut provider, "base_url", base.map(|base| base_url(vendor, &base)));
+    let usual = (!variable.is_empty() && provider["auth"].is_null()).then(|| format!("${{env:{variable}}}"));
+    set(&mut provider, "credential", params.secret("api_key", "providers.credential").or(usual));
+    for key in ["extra_headers", "headers"] {
+        for (name, value) in
+            params.take(key, "providers.headers").iter().filter_map(Value::as_object).flatten()
+        {
+            provider["headers"][name.to_ascii_lowercase()] = json!(secret(value));
+        }
+    }
+    if let Some(organisation) = params.secret("organization", "providers.headers") {
+        provider["headers"]["openai-organization"] = json!(organisation);
+    }
+    Ok((provider, upstream.to_owned()))
+}
+
+/// Adds the part of the path that LiteLLM appends by itself.
+fn base_url(vendor: &str, base: &str) -> String {
+    let base = without_endpoint(base.split('?').next().unwrap_or(base).trim_end_matches('/'));
+    match vendor {
+        "azure" => {
+            let root = format!("{}/", base.trim_end_matches("/models"));
+            format!("{}/openai/v1", root.split("/openai/").next().unwrap_or(base).trim_end_matches('/'))
+        }
+        "anthropic" | "ollama" if !base.ends_with("/v1") => format!("{base}/v1"),
+        _ => base.to_owned(),
+    }
+}
+
+pub(super) fn aws(params: &mut Section<'_>) -> Result<Value, String> {
+    let usual =
+        ["AWS_REGION_NAME", "AWS_REGION", "AWS_DEFAULT_REGION"].into_iter().find_map(params.environment);
+    let region = params
+        .text("aws_region_name", "providers.auth.aws.region")?
+        .or(usual)
+        .ok_or("it needs aws_region_name or AWS_REGION")?;
+    let mut provider =
+        json!({ "vendor": "bedrock", "base_url": format!("https://bedrock-runtime.{region}.amazonaws.com") });
+    set(&mut provider, "base_url", params.text("aws_bedrock_runtime_endpoint", "providers.base_url")?);
+    if params.fields.contains_key("api_key") {
+        return Ok(provider);
+    }
+    provider["auth"] = json!({ "aws": { "region": region } });
+    if let Some(arn) = params.text("aws_role_name", "providers.auth.aws.role")? {
+        provider["auth"]["aws"]["role"] = json!({ "arn": arn });
+        set(
+            &mut provider["auth"]["aws"]["role"],
+            "external_id",
+            params.text("aws_external_id", "providers.auth.aws.role")?,
+        );
+    }
+    set(
+        &mut provider,
+        "credential",
+        params.text("aws_profile_name", "providers.credential")?.map(|it| format!("profile:{it}")),
+    );
+    let keys = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"].into_iter();
+    let parts: Vec<_> = keys.filter_map(|key| params.secret(key, "the provider's AWS keys")).collect();
+    match parts.first().map(|id| id.trim_start_matches("${env:").trim_end_matches('}')) {
+        None | Some("AWS_ACCESS_KEY_ID") => {}
+        Some(id) if parts.iter().any(|it| it.starts_with("${")) => {
+            let name = if parts[0] == id { "AWS_KEY" } else { id };
+            params.reject(
+                "aws_access_key_id",
+                format!("a credential is one variable: set {name}_PAIR to ID:SECRET on each node"),
+            );
+            provider["credential"] = json!(format!("${{env:{name}_PAIR}}"));
+        }
+        Some(_) => provider["credential"] = json!(parts.join(":")),
+    }
+    Ok(provider)
+}
+
+fn vertex(params: &mut Section<'_>, model: &str) -> Result<Value, String> {
+    let mut setting = |name: &str| -> Result<_, String> {
+        let [new, old] =
+            ["vertex", "vertex_ai"].map(|it| params.text(&format!("{it}_{name}"), "providers.base_url"));
+        Ok(new?.or(old?).or_else(|| (params.environment)(&format!("VERTEXAI_{}", name.to_ascii_uppercase()))))
+    };
+    let project = setting("project")?.ok_or("it needs vertex_project or VERTEXAI_PROJECT")?;
+    let location = setting("location")?.unwrap_or_else(|| "us-central1".to_owned());
+    let (vendor, path) = match model {
+        _ if model.starts_with("claude") => ("vertex-claude", "publishers/anthropic"),
+        _ if model.contains('/') => ("vertex-openai", "endpoints/openapi"),
+        _ => ("vertex", "publishers/google"),
+    };
+    let host = if location == "global" { String::new() } else { format!("{location}-") };
+    let base_url =
+        format!("https://{host}aiplatform.googleapis.com/v1/projects/{project}/locations/{location}/{path}");
+    let mut provider = json!({ "vendor": vendor, "base_url": base_url, "auth": "google" });
+    match params.secret("vertex_credentials", "providers.credential; a variable must hold the file's content")
+    {
+        None => {}
+        Some(usual) if usual == "${env:GOOGLE_APPLICATION_CREDENTIALS}" => {}
+        Some(path) if path.starts_with('/') => provider["credential"] = json!(format!("${{file:{path}}}")),
+        Some(reference) if reference.starts_with("${") => provider["credential"] = json!(reference),
+        Some(content) => {
+            let file: Value =
+                serde_json::from_str(&content).map_err(|_| "vertex_credentials needs an absolute path")?;
+            provider["credential"] = json!(text(&file));
+        }
+    }
+    Ok(provider)
+}
+
+fn azure(params: &mut Section<'_>) -> Result<Value, String> {
+    let mut provider = json!({ "vendor": "azure" });
+    for (theirs, ours) in [("tenant_id", "tenant"), ("client_id", "client_id"), ("azure_scope", "scope")] {
+        if !params.fields.contains_key("api_key")
+            && let Some(value) = params.text(theirs, "providers.auth.entra")?
+        {
+            provider["auth"]["entra"][ours] = json!(value);
+            set(&mut provider, "credential", params.secret("client_secret", "providers.credential"));
+        }
+    }
+    Ok(provider)
+}

@@ -1,0 +1,13 @@
+//! Compatibility with LiteLLM (docs/litellm.md).
+//!
+//! [`config`] and [`tenants`] are pure translations into our documents, each with a [`Report`]. [`api`] serves
+//! LiteLLM's management routes by calling the admin API with the caller's key, so it has no rights of its own.
+
+pub mod api;
+pub mod config;
+mod limits;
+mod report;
+pub mod tenants;
+mod values;
+
+pub use report::{Finding, Report, Verdict};

@@ -1,0 +1,227 @@
+//! Translates LiteLLM's organisations, teams, users and keys into documents for `POST /apply`. Pure.
+
+mod keys;
+mod models;
+mod tables;
+
+pub use models::Models;
+pub use tables::Tables;
+
+use crate::limits::{self, LIMITS};
+use crate::report::{Report, Verdict};
+use crate::values::{dollars, free_name, is_true, is_unset, items, label, push, set, text, texts};
+use quorate_domain::LogTime;
+use quorate_input::time;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Begins the tag that names the user of a key which that user does not own.
+pub(crate) const USER_TAG: &str = "user:";
+/// Objects in one document. It stays well below a request's size and a command's changes.
+const BATCH: usize = 500;
+
+/// Fields that are translated, or that only describe. Any other that is set gets reported.
+const KNOWN: &str = "token key_id key_name key_alias key_type spend total_spend model_spend expires models blocked user_id user_email \
+    user_alias sso_user_id team_id team_alias teams organization_id org_id organization_alias budget_id litellm_budget_table \
+    budget_duration budget_reset_at budget_reset_count budget_limits metadata created_at created_by updated_at updated_by \
+    settings_updated_at last_active last_refreshed_at rotation_count last_rotation_at soft_budget_cooldown members members_count \
+    key_count keys_count keys allowed_routes name";
+
+/// The cluster that receives an import.
+pub struct Destination {
+    /// Its routes, and LiteLLM's groups of them.
+    pub models: Models,
+    /// The names of its guardrails.
+    pub guardrails: BTreeSet<String>,
+    /// Whether tenants are named by alias or email address, and not by id.
+    pub names_by_alias: bool,
+    /// The time.
+    pub now: LogTime,
+}
+
+/// Returns the documents in the order in which they must be applied, and what they lack.
+///
+/// # Errors
+/// A row has a value that cannot be read, or refers to a team, an organisation or a budget that is missing.
+pub fn translate(tables: &Tables, destination: &Destination) -> Result<(Vec<Value>, Report), String> {
+    let shared = tables.budgets.iter().map(|row| (text(&row["budget_id"]), row)).collect();
+    let (tenants, documents, report) = Default::default();
+    let mut import = Import {
+        destination,
+        shared,
+        known: KNOWN.split(' ').chain(LIMITS.map(|it| it.0)).collect(),
+        tenants,
+        documents,
+        report,
+    };
+    import.add_tenants("organisation", &tables.organisations, ["organization_id", "organization_alias"])?;
+    import.add_tenants("team", &tables.teams, ["team_id", "team_alias"])?;
+    import.add_tenants("user", &tables.users, ["user_id", "user_email"])?;
+    for (index, row) in tables.keys.iter().enumerate() {
+        let name =
+            label(&row["key_alias"]).or(label(&row["key_name"])).unwrap_or_else(|| format!("#{}", index + 1));
+        let place = format!("key {name}");
+        import.add_key(&place, row).map_err(|cause| format!("{place}: {cause}"))?;
+    }
+    let rows = [&tables.organisations, &tables.teams, &tables.users, &tables.keys].into_iter().flatten();
+    let used: BTreeSet<_> = rows.map(|row| text(&row["budget_id"])).collect();
+    for id in tables.budgets.iter().map(|row| text(&row["budget_id"])).filter(|id| !used.contains(id)) {
+        import.note(&format!("budget {id}"), "not imported: it may limit team members, end users or tags");
+    }
+    Ok((import.documents, import.report))
+}
+
+struct Import<'a> {
+    destination: &'a Destination,
+    /// The rows of the budget table, by id.
+    shared: BTreeMap<String, &'a Value>,
+    known: BTreeSet<&'static str>,
+    /// Our name and the row, by kind and id.
+    tenants: BTreeMap<(&'static str, String), (String, &'a Value)>,
+    documents: Vec<Value>,
+    report: Report,
+}
+
+impl<'a> Import<'a> {
+    fn add_tenants(
+        &mut self,
+        kind: &'static str,
+        rows: &'a [Value],
+        [id, alias]: [&str; 2],
+    ) -> Result<(), String> {
+        // Oldest first, so that a repeated import gives the same names.
+        let (mut rows, mut taken): (Vec<_>, _) = (rows.iter().collect(), BTreeSet::new());
+        rows.sort_by_cached_key(|row| (text(&row["created_at"]), text(&row[id])));
+        for row in rows {
+            let wanted =
+                label(&row[alias]).filter(|_| self.destination.names_by_alias).map(|it| it.to_lowercase());
+            let name = free_name(&wanted.unwrap_or_else(|| text(&row[id])), |name| taken.contains(name));
+            let (place, mut object) = (format!("{kind} {name}"), json!({ "name": name }));
+            set(&mut object, "description", label(&row[alias]).or(label(&row["user_alias"])));
+            // A user stays outside teams: in LiteLLM, only a key's own team pays for it.
+            if kind == "team" {
+                let organisation = self
+                    .tenant("organisation", &row["organization_id"])
+                    .map_err(|cause| format!("{place}: {cause}"))?;
+                set(&mut object, "organisation", organisation.map(|it| it.0));
+            }
+            let mut guardrails = texts(&row["metadata"]["guardrails"]);
+            guardrails.retain(|name| self.destination.guardrails.contains(name));
+            set(&mut object, "guardrails", (kind != "user").then_some(guardrails));
+            if !is_unset(&row["models"])
+                || is_true(&row["blocked"])
+                || (kind == "user" && !is_unset(&row["metadata"]["guardrails"]))
+            {
+                self.note(&place, "its restrictions apply to its imported keys, and not to later ones");
+            }
+            let (budgets, spent) = self.limits(&place, row).map_err(|cause| format!("{place}: {cause}"))?;
+            let subject = format!("{kind}:{name}");
+            let document = self.add(&format!("{kind}s"), object, spent.map(|spent| (subject.clone(), spent)));
+            for mut budget in budgets {
+                budget["subject"] = json!(subject);
+                push(&mut document["budgets"], budget);
+            }
+            taken.insert(name.clone());
+            self.tenants.insert((kind, text(&row[id])), (name, row));
+        }
+        Ok(())
+    }
+
+    fn tenant(&self, kind: &'static str, id: &Value) -> Result<Option<(String, &'a Value)>, String> {
+        let missing = || format!("the source lacks its {kind} {}, whose limits would be lost", text(id));
+        (!is_unset(id)).then(|| self.tenants.get(&(kind, text(id))).cloned().ok_or_else(missing)).transpose()
+    }
+
+    /// Returns a row's budgets, and its spend in their open window. Reports the fields that nothing reads.
+    fn limits(&mut self, place: &str, row: &Value) -> Result<(Vec<Value>, Option<String>), String> {
+        let shared = match (self.shared.get(&text(&row["budget_id"])), &row["litellm_budget_table"]) {
+            (None, Value::Null) if !is_unset(&row["budget_id"]) => {
+                return Err("the source lacks its row of LiteLLM_BudgetTable".to_owned());
+            }
+            (listed, joined) => listed.copied().unwrap_or(joined),
+        };
+        [row, shared].into_iter().for_each(|row| self.note_unknown(place, row));
+        let fields =
+            LIMITS.iter().map(|it| it.0).chain(["budget_duration", "budget_reset_at", "budget_limits"]);
+        let merged: Value =
+            fields.map(|it| (it, if is_unset(&row[it]) { &shared[it] } else { &row[it] }.clone())).collect();
+        let mut budgets = Vec::<Value>::new();
+        for source in std::iter::once(&merged).chain(items(&merged["budget_limits"])) {
+            if let Err(window) = limits::window(&source["budget_duration"]) {
+                self.note(
+                    place,
+                    format!(
+                        "budget_duration {} has no window: the budget is per {window}",
+                        source["budget_duration"]
+                    ),
+                );
+            }
+            for budget in limits::budgets(source)? {
+                if budgets
+                    .iter()
+                    .any(|it| ["unit", "window", "bucket"].iter().all(|key| it[key] == budget[key]))
+                {
+                    self.note(place, "two of its budgets have the same window: only the first is kept");
+                } else {
+                    budgets.push(budget);
+                }
+            }
+        }
+        if !is_unset(&merged["budget_limits"]) {
+            self.note(place, "each window of budget_limits starts with the whole recorded spend");
+        }
+        let is_due = instant(&merged["budget_reset_at"])?.is_some_and(|(at, _)| at <= self.destination.now);
+        let counts = !is_due
+            && !is_unset(&row["spend"])
+            && !text(&row["spend"]).starts_with('-')
+            && budgets.iter().any(|it| it["unit"] == "usd");
+        Ok((
+            budgets,
+            counts.then(|| dollars(&row["spend"])).transpose().map_err(|cause| format!("spend: {cause}"))?,
+        ))
+    }
+
+    fn note_unknown(&mut self, place: &str, row: &Value) {
+        let is_set = |value: &Value| !is_unset(value) && *value != 0 && *value != 0.0 && value != "0";
+        for (name, value) in row.as_object().into_iter().flatten().filter(|(_, value)| is_set(value)) {
+            let grants_rights = || text(value).contains("admin");
+            match name.as_str() {
+                "user_role" | "members_with_roles" if !grants_rights() => {}
+                "user_role" | "members_with_roles" | "admins" => {
+                    self.note(place, "admin rights are not imported: grant roles (docs/access.md)");
+                }
+                name if self.known.contains(name) => {}
+                name => self.note(place, format!("{name} is not imported")),
+            }
+        }
+        for (name, _) in row["metadata"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(name, value)| *name != "guardrails" && is_set(value))
+        {
+            self.note(place, format!("metadata.{name} is not imported"));
+        }
+    }
+
+    fn note(&mut self, place: &str, note: impl Into<String>) {
+        self.report.add(Verdict::Unsupported, place, note);
+    }
+
+    /// Adds an object to the last document, or to a new one, and returns that document.
+    fn add(&mut self, table: &str, object: Value, spent: Option<(String, String)>) -> &mut Value {
+        if self.documents.last().is_none_or(|last| !(1..BATCH).contains(&items(&last[table]).len())) {
+            self.documents.push(json!({}));
+        }
+        let document = self.documents.last_mut().expect("there is one by now");
+        push(&mut document[table], object);
+        spent.into_iter().for_each(|(subject, amount)| document["spent"][subject] = json!(amount));
+        document
+    }
+}
+
+/// Returns a time, and its text with a zone. LiteLLM's database has UTC without one.
+fn instant(value: &Value) -> Result<Option<(LogTime, String)>, String> {
+    let read = |text: String| time::absolute(&text, time::End::From).map(|at| (at, text));
+    (!is_unset(value)).then(|| read(text(value) + "Z").or_else(|_| read(text(value)))).transpose()
+}

@@ -1,0 +1,95 @@
+//! Translates one key. Where it cannot be kept as it is, it gets less access and never more.
+
+use super::{Import, USER_TAG, instant};
+use crate::report::Verdict::Unnecessary;
+use crate::values::{is_true, is_unset, label, set, text, texts};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+impl<'a> Import<'a> {
+    pub(super) fn add_key(&mut self, place: &str, row: &Value) -> Result<(), String> {
+        let (hash, expires, paths) =
+            (text(&row["token"]), instant(&row["expires"])?, texts(&row["allowed_routes"]));
+        if row["team_id"] == "litellm-dashboard" {
+            self.report.add(Unnecessary, place, "left out: it is a login to LiteLLM's web page");
+            return Ok(());
+        }
+        if hash.len() != 64 || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Err("its token is not a SHA-256 hash".to_owned());
+        }
+        if let Some((_, time)) = expires.as_ref().filter(|(at, _)| *at <= self.destination.now) {
+            self.report.add(
+                Unnecessary,
+                place,
+                "it has expired: left out, or disabled if it was imported before",
+            );
+            self.add("keys", json!({ "sha256": hash, "expires_at": time, "disabled": true }), None);
+            return Ok(());
+        }
+        let (budgets, spent) = self.limits(place, row)?;
+        let mut key = json!({ "sha256": hash, "budgets": budgets });
+        set(&mut key, "label", label(&row["key_alias"]).or(label(&row["key_name"])));
+        set(&mut key, "expires_at", expires.map(|(_, text)| text));
+        let above = self.set_owner(place, row, &mut key)?;
+        let rows = || above.iter().copied().chain([row]);
+
+        let (routes, unknown) = self.destination.models.allowed(rows().map(|it| &it["models"]));
+        unknown.iter().for_each(|name| {
+            self.note(
+                place,
+                format!(
+                    "the model {name} is not a route of this cluster: create one, and import with --overwrite"
+                ),
+            );
+        });
+        set(&mut key, "allowed_models", routes.map(Vec::from_iter));
+        let wanted = rows().flat_map(|it| texts(&it["metadata"]["guardrails"]));
+        let (guardrails, missing): (BTreeSet<_>, _) =
+            wanted.partition(|name| self.destination.guardrails.contains(name));
+        missing.iter().for_each(|name| {
+            self.note(place, format!("imported disabled: this cluster lacks its guardrail {name}"));
+        });
+        key["guardrails"] = json!(guardrails);
+        let is_restricted =
+            !paths.is_empty() && !paths.iter().any(|it| it == "llm_api_routes" || it == "openai_routes");
+        if is_restricted {
+            self.note(place, "imported disabled: its allowed_routes cannot be enforced");
+        }
+        set(
+            &mut key,
+            "disabled",
+            (is_restricted || !missing.is_empty() || rows().any(|it| is_true(&it["blocked"])))
+                .then_some(true),
+        );
+        self.add("keys", key, spent.map(|spent| (hash, spent)));
+        Ok(())
+    }
+
+    /// Returns the rows whose restrictions also apply to the key.
+    fn set_owner(&mut self, place: &str, row: &Value, key: &mut Value) -> Result<Vec<&'a Value>, String> {
+        let team = self.tenant("team", &row["team_id"])?;
+        let ids = team
+            .iter()
+            .map(|(_, team)| &team["organization_id"])
+            .chain([&row["organization_id"], &row["org_id"]]);
+        let organisation =
+            self.tenant("organisation", { ids }.find(|id| !is_unset(id)).unwrap_or(&Value::Null))?;
+        // LiteLLM takes any text as a key's user.
+        let user = self.tenant("user", &row["user_id"]).unwrap_or_else(|_| {
+            self.note(place, "imported without its user, who is not in the source");
+            None
+        });
+        if team.is_some() && user.as_ref().is_some_and(|(_, user)| !is_unset(&user["max_budget"])) {
+            self.note(
+                place,
+                "its user is only a tag, because the personal budget would otherwise limit this team key",
+            );
+            key["tags"] = user.iter().map(|(name, _)| format!("{USER_TAG}{name}")).collect();
+        } else {
+            set(key, "user", user.as_ref().map(|it| it.0.clone()));
+        }
+        set(key, "team", team.as_ref().map(|it| it.0.clone()));
+        set(key, "organisation", organisation.as_ref().map(|it| it.0.clone()));
+        Ok(team.or(user).into_iter().chain(organisation).map(|(_, row)| row).collect())
+    }
+}

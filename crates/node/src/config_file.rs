@@ -1,0 +1,169 @@
+//! Reads a configuration file, and reports all its mistakes with their lines.
+
+mod route_patterns;
+mod schema;
+
+pub use schema::config_schema;
+
+use crate::{Config, ConfigError, Settings, reference};
+use quorate_input::{Document, Problem, find_problems, normalize};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// The tables that are the cluster's. The others are settings of one node.
+pub const OBJECT_TABLES: [&str; 10] = [
+    "providers",
+    "models",
+    "routes",
+    "guardrails",
+    "prompts",
+    "organisations",
+    "teams",
+    "users",
+    "keys",
+    "budgets",
+];
+const PROBLEMS_MAX: usize = 100;
+
+/// A parsed file. Tables and objects with a wrong shape are set aside, so that the others can still be checked.
+pub struct ConfigFile {
+    path: PathBuf,
+    document: Document,
+    tables: Map<String, Value>,
+    /// For each object in `tables`, such as `routes[7]`, its place in the file.
+    places: BTreeMap<String, String>,
+    /// Whether an object with a name was set aside.
+    lacks_objects: bool,
+    problems: Vec<Problem>,
+}
+
+impl ConfigFile {
+    /// Reads TOML, YAML or JSON.
+    ///
+    /// # Errors
+    /// The file cannot be read or parsed.
+    pub fn read(path: &Path) -> Result<Self, ConfigError> {
+        Self::new(path, Document::read(path))
+    }
+
+    /// Takes the result of parsing. The path is for messages.
+    ///
+    /// # Errors
+    /// Parsing failed, or the document is not a configuration.
+    pub fn new(path: &Path, parsed: Result<Document, String>) -> Result<Self, ConfigError> {
+        let failed =
+            |problem: &str| ConfigError { path: path.to_owned(), problems: vec![problem.to_owned()] };
+        let document = parsed.map_err(|cause| failed(&cause))?;
+        let mut value = document.to_value();
+        if value.get("model_list").is_some() {
+            return Err(failed("this is LiteLLM's YAML: convert it with `quorate import litellm FILE`"));
+        }
+        let problems = normalize(&mut value, schemars::schema_for!(Config).as_value());
+        let Value::Object(written) = value else { return Err(failed("it must be a table of settings")) };
+        let (tables, places, lacks_objects) = Default::default();
+        let mut file = Self { path: path.to_owned(), document, tables, places, lacks_objects, problems };
+        for (name, value) in written.iter().filter(|(name, value)| *name != "$schema" && !value.is_null()) {
+            match value.as_array().filter(|_| OBJECT_TABLES.contains(&name.as_str())) {
+                Some(items) if name == "routes" => {
+                    let routes = route_patterns::expand(items, written.get("providers"), &mut file.problems);
+                    file.add_objects(name, routes);
+                }
+                Some(items) => file.add_objects(name, items.iter().cloned().enumerate().collect()),
+                None if file.accepts(json!({ name: value }), name, name) => {
+                    _ = file.tables.insert(name.clone(), value.clone());
+                }
+                None => file.lacks_objects |= value.is_array(),
+            }
+        }
+        Ok(file)
+    }
+
+    fn add_objects(&mut self, table: &str, items: Vec<(usize, Value)>) {
+        let mut kept = Vec::new();
+        for (index, item) in items {
+            let place = format!("{table}[{index}]");
+            if self.accepts(json!({ table: [item] }), &format!("{table}[0]"), &place) {
+                self.places.insert(format!("{table}[{}]", kept.len()), place);
+                kept.push(item);
+            } else {
+                self.lacks_objects |= !["keys", "budgets"].contains(&table);
+            }
+        }
+        self.tables.insert(table.to_owned(), kept.into());
+    }
+
+    /// Checks a configuration that has one part only, at the path `alone`.
+    fn accepts(&mut self, config: Value, alone: &str, place: &str) -> bool {
+        let found = find_problems::<Config>(config);
+        for Problem { path, message } in &found {
+            let path = path.replacen(alone, place, 1);
+            let is_known = |it: &Problem| {
+                it.path == path || (message == "missing field `unit`" && it.path == format!("{path}.limit"))
+            };
+            if self.problems.len() <= PROBLEMS_MAX && !self.problems.iter().any(is_known) {
+                self.problems.push(Problem::new(&path, "", message));
+            }
+        }
+        found.is_empty()
+    }
+
+    /// Returns the normalised tables.
+    #[must_use]
+    pub const fn tables(&self) -> &Map<String, Value> {
+        &self.tables
+    }
+
+    /// Checks the file as a node's.
+    ///
+    /// # Errors
+    /// All that is wrong with it.
+    pub fn settings(&self) -> Result<Settings, ConfigError> {
+        let config =
+            serde_json::from_value(self.tables.clone().into()).map_err(|error| vec![error.to_string()]);
+        let mut more = match config.and_then(Settings::check) {
+            Ok(settings) if self.problems.is_empty() => return Ok(settings),
+            checked => checked.err().unwrap_or_default(),
+        };
+        // An object that was set aside is missing for the others, and so are those that depend on it.
+        more.retain(|problem| !self.lacks_objects || !problem.contains("does not exist"));
+        Err(self.error(&more))
+    }
+
+    /// Returns the body of `POST /apply`, with the secrets of keys resolved.
+    ///
+    /// # Errors
+    /// A value has a wrong shape, or a secret cannot be found.
+    pub fn objects(&self) -> Result<Value, ConfigError> {
+        let mut objects: Value =
+            OBJECT_TABLES.iter().filter_map(|name| Some((*name, self.tables.get(*name)?.clone()))).collect();
+        let mut more = Vec::new();
+        for (index, key) in
+            objects.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten().enumerate()
+        {
+            match key["secret"].as_str().map(reference::resolve) {
+                Some(Ok(secret)) => key["secret"] = json!(secret.expose()),
+                Some(Err(cause)) => more.push(format!("keys[{index}].secret: {cause}")),
+                None => {}
+            }
+        }
+        if self.problems.is_empty() && more.is_empty() { Ok(objects) } else { Err(self.error(&more)) }
+    }
+
+    /// `more` has problems as `PATH: MESSAGE`, by their paths in `tables`.
+    fn error(&self, more: &[String]) -> ConfigError {
+        let in_file = |text: &String| {
+            let (path, message) = text.split_once(": ").unwrap_or(("", text));
+            let (object, field) = path.split_once('.').unwrap_or((path, ""));
+            Problem::new(self.places.get(object).map_or(object, String::as_str), field, message)
+        };
+        let all = self.problems.iter().cloned().chain(more.iter().map(in_file));
+        let mut all: Vec<_> =
+            all.take(PROBLEMS_MAX).map(|problem| (self.document.line_of(&problem.path), problem)).collect();
+        all.sort_by_key(|(line, _)| *line);
+        let render = |(line, problem): &(Option<usize>, Problem)| {
+            line.map_or_else(|| problem.to_string(), |line| format!("line {line}: {problem}"))
+        };
+        ConfigError { path: self.path.clone(), problems: all.iter().map(render).collect() }
+    }
+}

@@ -1,0 +1,135 @@
+//! The profiles in `~/.aws/config` and `~/.aws/credentials`.
+//!
+//! `aws-config` would bring the SDK's runtime and a second HTTP client, outside the node's proxy and address rules.
+
+use super::{Aws, Lent, container, of_container, of_environment, of_machine, read};
+use crate::auth::error::{AuthError, Fault};
+use crate::auth::signature::AwsKeys;
+use crate::auth::{AwsRole, Surroundings};
+use quorate_domain::Secret;
+use std::collections::BTreeMap;
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::process::Command;
+
+const PROFILE: &str = "AWS profile";
+const ROLES_MAX: usize = 8;
+const PROCESS_TIMEOUT: Duration = Duration::from_secs(30);
+/// Other tools rewrite the credentials file, so its keys are read again within this time.
+const FILE_KEYS_LAST: Duration = Duration::from_secs(300);
+
+type Profile = BTreeMap<String, String>;
+
+#[derive(Default)]
+pub(super) struct Profiles(BTreeMap<String, Profile>);
+
+impl Profiles {
+    pub(super) async fn read(surroundings: &Surroundings) -> Result<Self, AuthError> {
+        let mut profiles = Self::default();
+        for (variable, in_home) in
+            [("AWS_CONFIG_FILE", ".aws/config"), ("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials")]
+        {
+            let text = surroundings.optional_file(surroundings.path(variable, in_home)).await;
+            text.map_err(|fault| fault.at(PROFILE))?.iter().for_each(|text| profiles.add(text.expose()));
+        }
+        Ok(profiles)
+    }
+
+    fn add(&mut self, text: &str) {
+        let mut section = "";
+        for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
+            let line = [" #", " ;"]
+                .iter()
+                .fold(line, |line, start| line.split_once(start).map_or(line, |(kept, _)| kept));
+            if let Some((name, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+                section = name.trim().trim_start_matches("profile ").trim().trim_matches('"');
+            } else if let Some((key, value)) = line.split_once('=') {
+                self.0
+                    .entry(section.to_owned())
+                    .or_default()
+                    .insert(key.trim().to_ascii_lowercase(), value.trim().to_owned());
+            }
+        }
+    }
+
+    /// Returns the chosen or the default profile, unless it has only settings such as a region. A chosen one that is
+    /// missing is returned, and fails when it is used.
+    pub(super) fn with_credentials(&self, chosen: Option<String>) -> Option<String> {
+        let Some((name, profile)) = self.0.get_key_value(chosen.as_deref().unwrap_or("default")) else {
+            return chosen;
+        };
+        let sources = ["aws_access_key_id", "role_arn", "credential_process", "sso_account_id"];
+        sources.iter().any(|key| profile.contains_key(*key)).then(|| name.clone())
+    }
+
+    /// Follows `source_profile` to the profile with the first credentials. Also returns the roles on the way.
+    fn chain<'a>(&'a self, mut name: &'a str) -> Result<(&'a Profile, Vec<AwsRole>), Fault> {
+        let mut roles = Vec::new();
+        while roles.len() < ROLES_MAX {
+            let profile = self
+                .0
+                .get(name)
+                .ok_or(Fault::Nothing("the profile is in neither ~/.aws/config nor ~/.aws/credentials"))?;
+            let is_source = profile.contains_key("web_identity_token_file")
+                || (!roles.is_empty() && profile.contains_key("aws_access_key_id"));
+            let Some(arn) = profile.get("role_arn").filter(|_| !is_source) else {
+                return Ok((profile, roles));
+            };
+            roles.push(AwsRole { arn: arn.clone(), external_id: profile.get("external_id").cloned() });
+            let Some(source) = profile.get("source_profile") else { return Ok((profile, roles)) };
+            name = source;
+        }
+        Err(Fault::Malformed("source_profile forms a loop"))
+    }
+}
+
+impl Aws {
+    pub(super) async fn of_profile(
+        &self,
+        name: &str,
+        profiles: &Profiles,
+        surroundings: &Surroundings,
+    ) -> Result<Lent, AuthError> {
+        let (source, roles) = profiles.chain(name).map_err(|fault| fault.at(PROFILE))?;
+        let mut lent = self.of_source(source, surroundings).await?;
+        for role in roles.iter().rev() {
+            lent = self.assume(role, &lent.keys, surroundings).await?;
+        }
+        Ok(lent)
+    }
+
+    async fn of_source(&self, profile: &Profile, surroundings: &Surroundings) -> Result<Lent, AuthError> {
+        let get = |key: &str| profile.get(key).cloned();
+        if let (Some(file), Some(role)) = (get("web_identity_token_file"), get("role_arn")) {
+            return self.web_identity(&file, &role, surroundings).await;
+        }
+        if let (Some(id), Some(secret)) = (get("aws_access_key_id"), get("aws_secret_access_key")) {
+            let keys = AwsKeys {
+                id,
+                secret: Secret::new(secret),
+                session: get("aws_session_token").map(Secret::new),
+            };
+            return Ok(Lent { keys, lasts: Some(FILE_KEYS_LAST) });
+        }
+        let missing = || Fault::Nothing("the profile's credential_source has no credentials").at(PROFILE);
+        match (get("credential_process"), get("credential_source").as_deref()) {
+            (Some(command), _) => of_process(&command, surroundings).await.map_err(|fault| fault.at(PROFILE)),
+            (None, Some("Environment")) => of_environment(surroundings).ok_or_else(missing),
+            (None, Some("EcsContainer")) => of_container(&container(surroundings).ok_or_else(missing)?, surroundings).await,
+            (None, Some("Ec2InstanceMetadata")) => of_machine(surroundings).await,
+            (None, _) => Err(Fault::Nothing("the profile has no credentials; for SSO, use credential_process = aws configure export-credentials").at(PROFILE)),
+        }
+    }
+}
+
+async fn of_process(command: &str, surroundings: &Surroundings) -> Result<Lent, Fault> {
+    let running =
+        Command::new("/bin/sh").args(["-c", command]).stdin(Stdio::null()).kill_on_drop(true).output();
+    let output =
+        tokio::time::timeout(PROCESS_TIMEOUT, running).await.map_err(|_| Fault::Late(PROCESS_TIMEOUT))?;
+    let output = output
+        .ok()
+        .filter(|it| it.status.success())
+        .ok_or(Fault::Malformed("its credential_process failed"))?;
+    read(serde_json::from_slice(&output.stdout).map_err(|_| Fault::Misunderstood)?, surroundings)
+}

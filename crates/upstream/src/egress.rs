@@ -1,0 +1,73 @@
+//! The proxy for a node's requests to providers, token services, exporters and alert receivers.
+
+use reqwest::{ClientBuilder, NoProxy, Proxy, Url};
+use std::fmt;
+use std::sync::OnceLock;
+
+/// A proxy would reach its own machine and its own cloud identity at these addresses.
+const ALWAYS_DIRECT: &str = "localhost,127.0.0.0/8,::1,169.254.0.0/16,fd00:ec2::/32,metadata.google.internal";
+
+/// One for the process, like its TLS provider: it describes the machine's network.
+static INSTALLED: OnceLock<Egress> = OnceLock::new();
+
+/// The proxies for HTTP and HTTPS. The default has none.
+#[derive(Clone, Default)]
+pub struct Egress {
+    proxies: Vec<Proxy>,
+    hosts: Vec<String>,
+}
+
+impl Egress {
+    /// Takes the proxies' URLs, and the exceptions in the syntax of `NO_PROXY`.
+    ///
+    /// # Errors
+    /// A URL is invalid. The message does not repeat it, because it may hold a password.
+    pub fn new(http: Option<&str>, https: Option<&str>, no_proxy: &str) -> Result<Self, &'static str> {
+        const INVALID: &str = "write http://HOST:PORT or https://HOST:PORT, perhaps with USER:PASSWORD@; SOCKS is not supported";
+        let direct = NoProxy::from_string(&format!(
+            "{ALWAYS_DIRECT},{}",
+            no_proxy.replace("*.", ".").replace([' ', ';'], ",")
+        ));
+        let mut egress = Self::default();
+        for (text, is_for_https) in [(http, false), (https, true)] {
+            let Some(text) = text else { continue };
+            // As in curl. TLS to the provider runs inside the tunnel.
+            let scheme = if text.contains("://") { "" } else { "http://" };
+            let url = quorate_input::address::url(&format!("{scheme}{}", text.trim()))
+                .ok()
+                .and_then(|url| Url::parse(&url).ok())
+                .ok_or(INVALID)?;
+            egress.hosts.extend(url.host_str().map(str::to_owned));
+            let proxy = if is_for_https { Proxy::https(url) } else { Proxy::http(url) };
+            egress.proxies.push(proxy.map_err(|_| INVALID)?.no_proxy(direct.clone()));
+        }
+        Ok(egress)
+    }
+
+    /// Makes it the process's. Only the first call counts.
+    pub fn install(self) {
+        INSTALLED.get_or_init(|| self);
+    }
+
+    /// Returns the proxies.
+    #[must_use]
+    pub fn proxies(&self) -> &[Proxy] {
+        &self.proxies
+    }
+
+    /// Returns a builder that uses the installed proxies, and never those of the environment by itself.
+    pub fn client_builder() -> ClientBuilder {
+        let proxies = INSTALLED.get().into_iter().flat_map(|egress| &egress.proxies);
+        proxies.cloned().fold(ClientBuilder::new().no_proxy(), ClientBuilder::proxy)
+    }
+
+    pub(crate) fn is_proxy(host: &str) -> bool {
+        INSTALLED.get().is_some_and(|egress| egress.hosts.iter().any(|proxy| proxy == host))
+    }
+}
+
+impl fmt::Debug for Egress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Egress").field(&self.hosts).finish()
+    }
+}

@@ -1,0 +1,132 @@
+"""LiteLLM's configuration, keys and spend."""
+
+import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qs
+
+import httpx
+import pytest
+from setup_fixtures import gateway_fixture, provider_fixture  # noqa: F401
+
+from support.command import run
+from support.gateway import started
+from support.litellm import CONFIG, MASTER_KEY, hashed, use_every_feature, variables
+
+
+@pytest.fixture
+def table(tmp_path):
+    def write(*rows):
+        (tmp_path / "rows.jsonl").write_text("\n".join(map(json.dumps, rows)))
+        return tmp_path / "rows.jsonl"
+
+    return write
+
+
+def test_the_translation_serves_the_same_client(provider, tmp_path):
+    done = run("import", "litellm", CONFIG, **variables(provider))
+    assert " 1 unsupported" in done.stderr and "warning" not in done.stderr, done.stderr
+    assert "vendor-key" not in done.stdout + done.stderr and MASTER_KEY not in done.stdout + done.stderr
+    tables = done.stdout.replace("[node]\nlitellm_api = true", "")
+    with started(tmp_path, tables, variables(provider), litellm_api=True) as gateway:
+        use_every_feature(gateway.url, provider)
+
+
+def test_an_unknown_setting_is_reported_wherever_it_stands(provider, tmp_path):
+    text = CONFIG.read_text() + "  odd_0: 1\nodd_1: 1\n"
+    for number, line in enumerate(["      rpm", "  num_retries", "  drop_params", "    model_info: { max"], 2):
+        text = text.replace(line, f"{line.removesuffix(line.lstrip())}odd_{number}: 1\n{line}")
+    (tmp_path / "config.yaml").write_text(text)
+    done = run("import", "litellm", tmp_path / "config.yaml", "-o", "json", **variables(provider))
+    unsupported = [it["setting"] for it in json.loads(done.stdout)["report"] if it["verdict"] == "unsupported"]
+    assert sorted(it.rpartition(".")[2] for it in unsupported) == ["access_groups", *(f"odd_{n}" for n in range(6))]
+
+
+def test_keys_keep_their_restrictions_and_what_is_left_of_their_budgets(gateway, table):
+    file = table(
+        {"team_id": "t1", "team_alias": "Search", "max_budget": 100.0, "spend": 100.4},
+        {"token": hashed("sk-app"), "max_budget": 10.0, "spend": 2.5, "models": ["chat"]},
+        {"token": hashed("sk-of-team"), "team_id": "t1"},
+        {"token": hashed("sk-blocked"), "blocked": True},
+        {"token": hashed("sk-expired"), "expires": "2020-01-01 00:00:00"},
+    )
+    assert gateway.shown("import", "litellm-keys", file, "--dry-run")["keys"] == 4
+    assert gateway.chat("sk-app").status_code == 401
+    assert gateway.shown("import", "litellm-keys", file)["changes"] > 0
+    (budget,) = [it for it in gateway.admin.items("/budgets") if it["limit"] == "10"]
+    assert budget["used"] == "2.5"
+    keys = ["sk-app", "sk-of-team", "sk-blocked", "sk-expired", hashed("sk-app"), "sk-" + hashed("sk-app")]
+    assert [gateway.chat(key).status_code for key in keys] == [200, 429, 401, 401, 401, 401]
+    assert gateway.chat("sk-app", "other").status_code in (403, 404)
+
+    assert gateway.shown("import", "litellm-keys", file)["changes"] == 0
+    gateway.admin.revoke({"id": budget["subject"].removeprefix("key:")})
+    assert gateway.shown("import", "litellm-keys", file)["changes"] == 0
+    assert gateway.chat("sk-app").status_code == 401
+
+
+def test_a_repeat_loosens_nothing_unless_it_overwrites(gateway, table):
+    def statuses(*options, **fields):
+        gateway.shown("import", "litellm-keys", table({"token": hashed("sk-again"), **fields}), *options)
+        return [gateway.chat("sk-again", route).status_code for route in ("chat", "other")]
+
+    assert statuses(models=["chat"], max_budget=1, spend=1) == statuses(max_budget=2) == [429, 403]
+    assert statuses("--overwrite", max_budget=2) == [200, 200]
+    assert statuses(expires="2020-01-01T00:00:00Z") == statuses() == [401, 401]
+
+
+def test_a_member_with_a_personal_budget_can_still_be_removed(gateway, table):
+    users = [{"user_id": name, "user_email": None, "max_budget": 0} for name in ("u1", "u2")]
+    keys = [{"token": hashed(f"sk-{name}"), "team_id": "t2", "user_id": name} for name in ("u1", "u2")]
+    file = table({"team_id": "t2", "team_alias": None}, {"budget_id": "of-member", "max_budget": 1}, *users, *keys)
+    assert "of-member" in str(gateway.shown("import", "litellm-keys", file)["report"])
+    for key, path, body in [
+        ("sk-u1", "/user/delete", {"user_ids": ["u1"]}),
+        ("sk-u2", "/team/member_delete", {"team_id": "t2", "user_id": "u2"}),
+    ]:
+        assert gateway.chat(key).status_code == 200
+        httpx.post(gateway.admin_url + path, json=body, headers=gateway.admin.http.headers).raise_for_status()
+        assert gateway.chat(key).status_code == 401
+
+
+def test_no_paid_model_becomes_free_and_no_limit_spreads(tmp_path):
+    azure = {"model": "azure/prod", "api_base": "https://example.com"}
+    entries = {"gpt-4o": azure, "unknown": azure, "slow": {"model": "gpt-4o", "rpm": 1}, "fast": {"model": "gpt-4o"}}
+    models = [{"model_name": name, "litellm_params": params} for name, params in entries.items()]
+    (tmp_path / "config.yaml").write_text(json.dumps({"model_list": models}))
+    config = json.loads(run("import", "litellm", tmp_path / "config.yaml", "-o", "json").stdout)["config"]
+    assert [it["name"] for it in config["routes"]] == ["gpt-4o", "slow", "fast"] and len(config["models"]) == 3
+    assert config["models"][0]["price"]["input"] == "2.5"
+
+
+def test_a_table_from_a_spreadsheet_keeps_its_limits_and_an_empty_file_is_refused(gateway, tmp_path):
+    file = tmp_path / "KEYS.CSV"
+    file.touch()
+    assert "it is empty" in gateway.run("import", "litellm-keys", file).stderr
+    file.write_text(f"sep=;\r\nToken;Max Budget;SPEND\r\n  \r\n{hashed('sk-sheet')};1;1\r\n", "utf-8-sig")
+    gateway.shown("import", "litellm-keys", file)
+    assert gateway.chat("sk-sheet").status_code == 429
+
+
+def test_a_key_without_its_team_stops_the_import_before_any_write(gateway, table):
+    file = table({"token": hashed("sk-first")}, {"token": hashed("sk-second"), "team_id": "absent"})
+    done = gateway.run("import", "litellm-keys", file)
+    assert done.returncode != 0 and "absent" in done.stderr
+    assert gateway.chat("sk-first").status_code == 401
+
+
+def test_every_page_of_a_server_is_read(gateway):
+    class Lists(BaseHTTPRequestHandler):
+        def do_GET(self):
+            path, _, query = self.path.partition("?")
+            keys = [{"token": hashed(f"sk-page-{parse_qs(query)['page'][0]}")}]
+            pages = {"/key/list": {"keys": keys, "total_count": 2, "total_pages": 2}, "/user/list": {"users": []}}
+            self.send_response(200 if self.headers["authorization"] == f"Bearer {MASTER_KEY}" else 401)
+            self.end_headers()
+            self.wfile.write(json.dumps(pages.get(path, [])).encode())
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Lists) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        gateway.shown("import", "litellm-keys", f"127.0.0.1:{server.server_port}", LITELLM_MASTER_KEY=MASTER_KEY)
+        server.shutdown()
+    assert [gateway.chat(f"sk-page-{page}").status_code for page in (1, 2, 3)] == [200, 200, 401]
