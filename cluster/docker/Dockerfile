@@ -1,14 +1,19 @@
 # The program on a small Debian, as a user of its own. Build it from the root of the clone:
-#   docker build --file cluster/docker/Dockerfile --tag quorate .
+#   docker build --file cluster/docker/Dockerfile --build-arg QUORATE_COMMIT="$(git rev-parse --short=12 HEAD)" --tag quorate .
+# It unpacks the tarball of `make package`. With --build-context dist=dist, it takes an existing one and compiles nothing.
 
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
+ARG QUORATE_COMMIT
 # RocksDB takes minutes: it is kept between builds, as everything that was compiled.
 RUN --mount=type=cache,target=/root/.cache/quorate \
     --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
-    make build && cp target/release/quorate /quorate
+    make package
+
+FROM scratch AS dist
+COPY --from=build /src/dist /
 
 FROM debian:bookworm-slim
 # The authorities that providers are checked by, and the C++ library of RocksDB. A stable Debian has one version of each.
@@ -19,8 +24,7 @@ RUN apt-get update \
     && groupadd --gid 10001 quorate \
     && useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/quorate --shell /usr/sbin/nologin quorate \
     && install --directory --owner=10001 --group=10001 --mode=0700 /var/lib/quorate /run/quorate/join /run/quorate/admin /run/quorate/bootstrap
-COPY --from=build /quorate /usr/bin/quorate
-COPY --chmod=0755 cluster/found.sh /usr/share/quorate/found.sh
+RUN --mount=from=dist,target=/dist tar -xzf /dist/quorate-*.tar.gz --strip-components=1 --directory=/usr
 USER 10001:10001
 VOLUME /var/lib/quorate
 # Clients, operators, peers.
