@@ -6,6 +6,7 @@ from inspect import isfunction
 
 import test_cluster_examples
 import test_examples
+import test_setup_examples
 from manual_blocks import ROOT, blocks, pages, runnable
 
 # The commands that compile the workspace or run its tests, so that no test can run them. Each names the
@@ -22,13 +23,14 @@ RUN_ELSEWHERE = {
     "make demo-stop": "campaign-demo",
     "make jepsen": "campaign-jepsen",
     "make jepsen-planted": "campaign-jepsen",
+    "make setup": "gate-binaries",
     "make test": "test",
     "make test-end-to-end": "test",
     "make test-rust": "test",
     "make test-simulation": "test",
 }
 # Neither the gate nor the campaign runs these: a release build, and hours of faults.
-RUN_BY_HAND = {"make build", "make jepsen-soak"}
+RUN_BY_HAND = {"cargo install", "make jepsen-soak"}
 # Fragments of imaginary changes to the source, by page. Nothing compiles them.
 RUST_FRAGMENTS = {"docs/CONTRIBUTING.md": 5}
 
@@ -38,7 +40,8 @@ def build_lines():
 
 
 def test_every_example_is_run_or_listed():
-    tests = [test for module in (test_examples, test_cluster_examples) for test in vars(module).values()]
+    modules = (test_examples, test_cluster_examples, test_setup_examples)
+    tests = [test for module in modules for test in vars(module).values()]
     declared = {page: count for test in tests if isfunction(test) for page, count in getattr(test, "pages", {}).items()}
     found = {page: len(examples) for page in pages() if (examples := runnable(page))}
     assert found == declared, "run each new block in its page's test, and correct the count in `@runs`"
