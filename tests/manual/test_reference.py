@@ -212,11 +212,11 @@ def literal(default):
 
 def accepted_keys(file, path="", place="%s"):
     """Every key below a place in the file, from the lists with which `config validate` rejects an unknown one."""
-    file.write_text((place % "{ unknown = true }").removeprefix("{ ").removesuffix(" }"))
+    file.write_text((place % "{ zzz = true }").removeprefix("{ ").removesuffix(" }"))
     message = run("config", "validate", file).stderr
     if "invalid type: map, expected a list" in message and "[%s]" not in place:
         return accepted_keys(file, path, place % "[%s]")
-    error = re.search(r"unknown (field|variant) `unknown`, expected (.*)", message)
+    error = re.search(r"unknown (field|variant) `zzz`, expected (.*)", message)
     found = set()
     for name in quoted(error[2]) if error else ():
         key = f"{path}.{name}".lstrip(".")

@@ -1,6 +1,7 @@
 """LiteLLM's configuration, keys and spend."""
 
 import json
+import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs
@@ -130,3 +131,18 @@ def test_every_page_of_a_server_is_read(gateway):
         gateway.shown("import", "litellm-keys", f"127.0.0.1:{server.server_port}", LITELLM_MASTER_KEY=MASTER_KEY)
         server.shutdown()
     assert [gateway.chat(f"sk-page-{page}").status_code for page in (1, 2, 3)] == [200, 200, 401]
+
+
+@pytest.mark.campaign
+@pytest.mark.timeout(600)
+def test_a_hundred_thousand_keys_are_imported_with_progress(provider, tmp_path):
+    """`--durations` shows how long it takes."""
+    rows = (f"{hashed(f'sk-{number}')},app-{number},10,{number % 11}\n" for number in range(100_000))
+    (tmp_path / "keys.csv").write_text("token,key_alias,max_budget,spend\n" + "".join(rows))
+    with started(tmp_path) as gateway:
+        gateway.admin.serve("chat", provider.url)
+        command = [gateway.file.command[0], "import", "litellm-keys", tmp_path / "keys.csv"]
+        environment = {"QUORATE_SERVER": gateway.admin_url, "QUORATE_TOKEN": gateway.token}
+        done = subprocess.run(command, env=environment, capture_output=True, text=True)
+        assert done.returncode == 0 and "imported 50000 of 100000" in done.stderr, done.stderr
+        assert [gateway.chat(f"sk-{number}").status_code for number in (0, 10, 99_999)] == [200, 429, 200]

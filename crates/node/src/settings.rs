@@ -569,11 +569,11 @@ mod tests {
             limit = 5
             "#,
             &expect![[r#"
-                cluster.election_ms: must be at least three times cluster.heartbeat_ms
-                cluster.peer_address: is needed, because other nodes cannot reach this one at 0.0.0.0 or ::
-                node.admin_listen: is the same address as node.client_listen
-                keys[0].secret: environment variable NO_SUCH_VARIABLE_AT_ALL is not set
-                budgets[0]: subject: "group:x" is not a subject: write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID, end-user:ORG/*, provider:NAME, model:NAME or credential:PROVIDER/NUMBER"#]],
+                line 4: node.admin_listen: is the same address as node.client_listen
+                line 5: cluster.peer_address: is needed, because other nodes cannot reach this one at 0.0.0.0 or ::
+                line 8: cluster.election_ms: must be at least three times cluster.heartbeat_ms
+                line 11: keys[0].secret: environment variable NO_SUCH_VARIABLE_AT_ALL is not set
+                line 12: budgets[0]: subject: "group:x" is not a subject: write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID, end-user:ORG/*, provider:NAME, model:NAME or credential:PROVIDER/NUMBER"#]],
         );
     }
 
@@ -583,13 +583,13 @@ mod tests {
         check(
             "[limits]\nrevocation_bound_ms = 1499",
             &expect![
-                "limits.revocation_bound_ms: must be at least five times cluster.election_ms, or every election would stop requests"
+                "line 2: limits.revocation_bound_ms: must be at least five times cluster.election_ms, or every election would stop requests"
             ],
         );
         check(
             "[limits]\nrevocation_bound_ms = 20001",
             &expect![
-                "limits.revocation_bound_ms: must be between 500 and 20000: busy nodes could lose a shorter lease, and a revocation waits up to this long"
+                "line 2: limits.revocation_bound_ms: must be between 500 and 20000: busy nodes could lose a shorter lease, and a revocation waits up to this long"
             ],
         );
     }
@@ -603,10 +603,10 @@ mod tests {
             idempotent_response_bytes_max = 524289
             idempotency_records_max = 0
             ",
-            &expect![[r"
-                limits.idempotency_kept_ms: must be at least 1000
-                limits.idempotent_response_bytes_max: must be at most 524288: stored responses are replicated through the Raft log
-                limits.idempotency_records_max: must be more than zero"]],
+            &expect![[r#"
+                line 3: limits.idempotency_kept_ms: must be at least 1000
+                line 4: limits.idempotent_response_bytes_max: must be at most 524288: stored responses are replicated through the Raft log
+                line 5: limits.idempotency_records_max: must be more than zero"#]],
         );
     }
 
@@ -625,11 +625,11 @@ mod tests {
             certificate_ms = 9999
             "#,
             &expect![[r#"
-                cluster.certificate_ms: must be at least 10000
-                cluster.peer_address: other nodes cannot reach this one at 0.0.0.0
-                node.data_dir: /dev/null is not a directory
-                log.level: "info,=" is not a valid log filter: invalid filter directive
-                node.admin_address: "no port" is not HOST:PORT"#]],
+                line 3: node.data_dir: /dev/null is not a directory
+                line 4: node.admin_address: "no port" is not HOST:PORT
+                line 6: log.level: "info,=" is not a valid log filter: invalid filter directive
+                line 9: cluster.peer_address: other nodes cannot reach this one at 0.0.0.0
+                line 10: cluster.certificate_ms: must be at least 10000"#]],
         );
     }
 
@@ -666,12 +666,12 @@ mod tests {
             limit = "13"
             "#,
             &expect![[r#"
-                organisations[1]: organisation acme is defined twice
-                teams[1]: team lost refers to organisation nobody, which does not exist
-                models[0]: model m needs context_tokens above zero and not below output_tokens_max
-                routes[0]: route r refers to model gone, which does not exist
-                budgets[0]: org:gone does not exist, so the budget would limit nothing
-                budgets[2]: team:search has a budget of this unit and window already"#]],
+                line 2: organisations[1]: organisation acme is defined twice
+                line 3: teams[1]: team lost refers to organisation nobody, which does not exist
+                line 5: models[0]: model m needs context_tokens above zero and not below output_tokens_max
+                line 12: routes[0]: route r refers to model gone, which does not exist
+                line 15: budgets[0]: org:gone does not exist, so the budget would limit nothing
+                line 24: budgets[2]: team:search has a budget of this unit and window already"#]],
         );
     }
 
@@ -689,24 +689,22 @@ mod tests {
         );
         check(
             &in_zone("time_zone = \"Europe/Berlin\""),
-            &expect!["budgets[0]: time_zone: not allowed for a lifetime budget, which has no window"],
+            &expect!["line 2: budgets[0]: time_zone: not allowed for a lifetime budget, which has no window"],
         );
         check(
             &in_zone("window = \"week\"\nweek_starts = \"dimanche\""),
             &expect![[
-                r#"line 7, column 15: "dimanche" is not one of monday, tuesday, wednesday, thursday, friday, saturday, sunday"#
+                r#"line 7: budgets[0].week_starts: "dimanche" is not one of monday, tuesday, wednesday, thursday, friday, saturday, sunday"#
             ]],
         );
         check(
             &budget("unit = \"usd\"\nlimit = 5\nperiod = \"day\""),
-            &expect![
-                "line 6, column 1: unknown field `period`, expected one of `subject`, `unit`, `window`, `bucket`, `time_zone`, `week_starts`, `limit`, `auto_resolve`, `reserve`, `end_users_max`"
-            ],
+            &expect!["line 6: budgets[0].period: unknown field `period`; did you mean `window`?"],
         );
         check(
             &budget("unit = \"tokens\"\nlimit = 5\nwindow = \"fortnight\""),
             &expect![[
-                r#"line 6, column 10: "fortnight" is not one of lifetime, minute, hour, day, week, month"#
+                r#"line 6: budgets[0].window: "fortnight" is not one of lifetime, minute, hour, day, week, month"#
             ]],
         );
     }
@@ -716,7 +714,7 @@ mod tests {
         check(
             "[node]\nclient_lissten = \"127.0.0.1:1\"\n",
             &expect![
-                "line 2, column 1: unknown field `client_lissten`, expected one of `name`, `zone`, `data_dir`, `runtime_dir`, `client_listen`, `admin_listen`, `admin_address`, `drain_ms`, `unready_ms`, `answer_details`, `private_providers`, `cors_origins`"
+                "line 2: node.client_lissten: unknown field `client_lissten`; did you mean `client_listen`?"
             ],
         );
     }
