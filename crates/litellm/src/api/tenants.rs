@@ -144,7 +144,7 @@ impl Kind {
                 call.send("DELETE", &path, &Value::Null).await?;
             }
             for budget in items(&budgets) {
-                // A scoped caller cannot reach it any more, and it limits nobody.
+                // This fails for a scoped caller once the tenant is deleted. The budget is then unused.
                 drop(call.send("DELETE", &format!("/budgets/{}", budget["id"]), &Value::Null).await);
             }
         }
