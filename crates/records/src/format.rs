@@ -17,7 +17,7 @@ pub(crate) use column::{Cell, Column, Row};
 pub use column::{ColumnKind, ColumnShape, Nesting};
 pub(crate) use frame::{append_frame, frames, own_payloads, read_frame};
 pub(crate) use parquet_file::{encode_parquet, encode_with_index, spool_to_parquet};
-pub(crate) use parquet_reader::{ParquetFile, may_have_request_id};
+pub(crate) use parquet_reader::{ParquetFile, may_have_key, may_have_request_id};
 pub(crate) use spool_encoding::{
     decode_rows, encode_first_columns, encode_row, encode_row_without, put_varint, take_varint,
 };

@@ -15,9 +15,11 @@ use parquet::schema::types::ColumnPath;
 use std::io;
 use std::sync::Arc;
 
-/// The column with a Bloom filter, so that a lookup reads only the file that has the request.
 pub(super) const REQUEST_ID: &str = "request_id";
-const BLOOM_FALSE_POSITIVES: f64 = 0.001;
+pub(super) const KEY: &str = "key";
+/// The columns of records that have a Bloom filter, and its rate of false positives. A search skips the files
+/// that lack its value.
+const BLOOM_FILTERS: [(&str, f64); 2] = [(REQUEST_ID, 0.001), (KEY, 0.02)];
 /// Runs go to the encoder once they have this many cells, so that short ones are still in the CPU's cache.
 const BATCH_CELLS: usize = 1_024;
 /// In a smaller file, a compressor for each column costs more than it saves.
@@ -124,10 +126,19 @@ fn properties(shapes: &[ColumnShape], n_rows: usize) -> WriterProperties {
             ColumnKind::Flag | ColumnKind::Float | ColumnKind::Id => builder,
         };
     }
-    builder
-        .set_column_bloom_filter_fpp(REQUEST_ID.into(), BLOOM_FALSE_POSITIVES)
-        .set_column_bloom_filter_max_ndv(REQUEST_ID.into(), n_rows.max(1) as u64)
-        .build()
+    if shapes.iter().any(|shape| shape.name == REQUEST_ID) {
+        for (column, false_positives) in BLOOM_FILTERS {
+            builder = builder
+                .set_column_bloom_filter_fpp(column.into(), false_positives)
+                .set_column_bloom_filter_max_ndv(column.into(), n_rows.max(1) as u64);
+        }
+    }
+    builder.build()
+}
+
+/// Returns an integer as a file has it.
+pub(super) fn stored_integer(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
 }
 
 fn write_column<R>(
@@ -137,9 +148,9 @@ fn write_column<R>(
 ) -> Result<()> {
     let integer = |cell: RawCell<'_>| if let RawCell::Integer(value) = cell { Some(value) } else { None };
     match column.shape.kind {
-        ColumnKind::Integer | ColumnKind::Time => write_runs::<R, Int64Type>(writer, column, runs, |cell| {
-            integer(cell).map(|value| i64::try_from(value).unwrap_or(i64::MAX))
-        }),
+        ColumnKind::Integer | ColumnKind::Time => {
+            write_runs::<R, Int64Type>(writer, column, runs, |cell| integer(cell).map(stored_integer))
+        }
         ColumnKind::Flag => {
             write_runs::<R, BoolType>(writer, column, runs, |cell| integer(cell).map(|value| value != 0))
         }

@@ -1,10 +1,10 @@
 //! Reads the Parquet files that `parquet_file` writes, decoding only the wanted columns and rows.
 
 use super::column::{Cell, Column, Row};
-use super::parquet_file::{REQUEST_ID, defined_level, path, unexpected};
+use super::parquet_file::{KEY, REQUEST_ID, defined_level, path, stored_integer, unexpected};
 use bytes::Bytes;
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl};
-use parquet::data_type::DataType;
+use parquet::data_type::{AsBytes, DataType};
 use parquet::errors::Result;
 use parquet::file::properties::ReaderProperties;
 use parquet::file::reader::{FileReader, SerializedFileReader};
@@ -16,12 +16,23 @@ use std::ops::Range;
 
 /// Checks a file's Bloom filter. `false` is certain.
 pub(crate) fn may_have_request_id(file: File, id: &str) -> io::Result<bool> {
+    may_have_any(file, REQUEST_ID, [id])
+}
+
+/// Checks whether a file may have a record of one of these keys. `false` is certain.
+pub(crate) fn may_have_key(file: File, keys: impl IntoIterator<Item = u64>) -> io::Result<bool> {
+    may_have_any(file, KEY, keys.into_iter().map(stored_integer))
+}
+
+/// A file without a filter for the column may have any value.
+fn may_have_any(file: File, column: &str, values: impl IntoIterator<Item: AsBytes>) -> io::Result<bool> {
     let properties = ReaderProperties::builder().set_read_bloom_filter(true).build();
     let options = ReadOptionsBuilder::new().with_reader_properties(properties).build();
     let reader = SerializedFileReader::new_with_options(file, options)?;
-    let index = column_index(&reader, &REQUEST_ID.into());
+    let index = column_index(&reader, &column.into());
     let group = reader.get_row_group(0)?;
-    Ok(index.and_then(|index| group.get_column_bloom_filter(index)).is_none_or(|filter| filter.check(id)))
+    let filter = index.and_then(|index| group.get_column_bloom_filter(index));
+    Ok(filter.is_none_or(|filter| values.into_iter().any(|value| filter.check(&value))))
 }
 
 fn column_index(reader: &impl FileReader, path: &ColumnPath) -> Option<usize> {

@@ -4,7 +4,7 @@ use super::candidate_rows::candidate_rows;
 use super::directory::Directory;
 use super::file_names::{FileId, FileName, Segment};
 use super::handle::{Snapshot, Store};
-use crate::format::{ParquetFile, may_have_request_id};
+use crate::format::{ParquetFile, may_have_key, may_have_request_id};
 use crate::query::{RecordPage, RecordQuery, SpendQuery, SpendReport};
 use crate::record::{Bodies, RequestRecord};
 use crate::spend::{ChargeRow, DAY_MS, Period};
@@ -167,6 +167,11 @@ fn search_segment(
 ) -> io::Result<Vec<RequestRecord>> {
     if let Some([id]) = query.filter.request_ids()
         && !may_have_request_id(File::open(directory.path_of(file))?, id)?
+    {
+        return Ok(Vec::new());
+    }
+    if let Some(keys) = query.filter.keys()
+        && !may_have_key(File::open(directory.path_of(file))?, keys)?
     {
         return Ok(Vec::new());
     }

@@ -1,8 +1,10 @@
 //! A store through crashes, damage, overload and time.
 
+use super::file_names::FileId;
 use super::handle::BUILD_BATCH;
 use super::writer::SEGMENT_RECORDS;
 use super::{Metrics, Settings, Store};
+use crate::format::may_have_key;
 use crate::query::{Field, Position, RecordQuery, SpendQuery};
 use crate::record::{Bodies, RequestRecord};
 use crate::spend::DAY_MS;
@@ -11,7 +13,7 @@ use prometheus_client::registry::Registry;
 use proptest::prelude::*;
 use quorate_domain::{MonoTime, NodeId};
 use std::collections::BTreeSet;
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -35,6 +37,10 @@ fn totals(store: &Store) -> (u64, u64) {
     };
     assert_eq!(of(None), of(Some(crate::Interval::Hour)));
     of(None)
+}
+
+fn first_segment(store: &Store) -> FileId {
+    store.snapshot().directory.files().map(|(file, _)| file).find(|file| file.segment().is_some()).unwrap()
 }
 
 fn only_file(folder: &Path) -> PathBuf {
@@ -129,6 +135,9 @@ fn filters_find_records_in_segments_and_in_the_spool() {
     };
     assert_eq!(found(Field::Team, "odd"), [9, 7, 5]);
     assert_eq!(found(Field::RequestId, "req_2"), [2]);
+    assert_eq!(found(Field::Key, "7"), [9, 8, 7]);
+    let segment = || File::open(store.snapshot().directory.path_of(first_segment(&store))).unwrap();
+    assert_eq!([[7, 8], [8, 9]].map(|keys| may_have_key(segment(), keys).unwrap()), [true, false]);
     assert_eq!(found(Field::Property("feature".into()), "search"), [9, 8, 7]);
     assert_eq!(found(Field::StatusClass, "4xx"), [0; 0]);
     let query = spend_query(&[Field::Team, Field::Model]);
