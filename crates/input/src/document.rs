@@ -161,6 +161,24 @@ mod tests {
     }
 
     #[test]
+    fn a_json_syntax_error_names_its_line_and_cause() {
+        for (text, cause) in [
+            ("{\"a\": [1,\n ]}", "line 2, column 2: JSON allows no comma"),
+            ("{\"a\": 1,\r\n}", "line 2, column 1: JSON allows no comma"),
+            ("{\n  // keys\n}", "line 2, column 3: JSON has no comments"),
+            ("{'a': 1}", "double quotes"),
+            ("{\"a\": \u{201c}b\u{201d}}", "double quotes"),
+            ("{\"a\": [1", "EOF"),
+            (r#"{"a": "b\#c"}"#, "backslash"),
+            (r#"{"a": 1/2}"#, "expected `,`"),
+            (" ", "empty"),
+        ] {
+            let message = Document::parse(text, Format::Json).unwrap_err();
+            assert!(message.contains(cause), "{text}: {message}");
+        }
+    }
+
+    #[test]
     fn expansion_and_depth_are_limited() {
         let chain = |item: fn(usize) -> String| {
             (1..99).fold("a0: &a0 x\n".to_owned(), |all, at| {

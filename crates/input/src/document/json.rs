@@ -7,7 +7,26 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 pub(super) fn parse(text: &str) -> Result<Document, String> {
-    convert(decode(text)?, text, &LineEnds::of(text), 0)
+    let root = serde_json::from_str(text).map_err(|error| explain(text, &error))?;
+    convert(root, text, &LineEnds::of(text), 0)
+}
+
+/// Names the habits from JavaScript and JSON5 that cause most syntax errors.
+fn explain(text: &str, error: &serde_json::Error) -> String {
+    let line_start: usize =
+        text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum();
+    let (before, rest) =
+        text.as_bytes().split_at((line_start + error.column().saturating_sub(1)).min(text.len()));
+    let cause = match (before.trim_ascii_end().last(), rest.first()) {
+        _ if text.trim().is_empty() => return "it is empty".to_owned(),
+        _ if error.is_eof() => return error.to_string(),
+        _ if error.to_string().starts_with("invalid escape") => "write a backslash as \\\\",
+        _ if [&b"//"[..], b"/*", b"#"].iter().any(|start| rest.starts_with(start)) => "JSON has no comments",
+        (Some(b','), Some(b'}' | b']')) => "JSON allows no comma before a closing bracket",
+        (_, Some(b'\'' | 0xE2)) => "JSON needs straight double quotes",
+        _ => return error.to_string(),
+    };
+    format!("line {}, column {}: {cause}", error.line(), error.column())
 }
 
 fn convert(raw: &RawValue, whole: &str, lines: &LineEnds, depth: usize) -> Result<Document, String> {
