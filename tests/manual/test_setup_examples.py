@@ -33,6 +33,7 @@ insert into "LiteLLM_UserTable" (user_id, user_email, teams) values ('u', 'ann@e
 insert into "LiteLLM_VerificationToken" (token, team_id, user_id, max_budget, spend, expires, blocked) values
   ('{litellm.hashed("sk-app")}', 't', 'u', 10, 1.5e-5, '2099-01-01 10:00:00.123', false),
   ('{litellm.hashed("sk-blocked")}', null, null, null, 0, null, true);
+insert into "LiteLLM_DeletedVerificationToken" (id, token) values ('d', '{litellm.hashed("sk-deleted")}');
 """
 
 
@@ -114,6 +115,7 @@ def test_a_switch_from_the_real_litellm(reader, request):
     assert budgets == {"900": "40", "100": "30.25", "10": "0.000015"}
     tries = [("sk-app", "chat"), ("sk-app", "default"), ("sk-app", "flaky"), ("sk-blocked", "chat")]
     assert [chat(*it).is_success for it in tries] == [True, True, False, False]
+    assert chat("sk-deleted", "chat").status_code == 401
 
     created, listed = documents(reader.run("lite keys"))
     assert chat(created["key"], "chat").is_success and listed["keys"][0]["key_alias"] == "ci"

@@ -76,6 +76,32 @@ def test_a_repeat_loosens_nothing_unless_it_overwrites(gateway, table):
     assert statuses(expires="2020-01-01T00:00:00Z") == statuses() == [401, 401]
 
 
+def test_a_repeat_disables_the_keys_that_were_deleted(gateway, table):
+    live = {name: {"token": hashed(f"sk-{name}"), "deleted_at": None} for name in ("gone", "back", "never")}
+    gateway.shown("import", "litellm-keys", table(live["gone"], live["back"]))
+    assert gateway.chat("sk-gone").status_code == 200
+    archive = [{**row, "deleted_at": "2026-01-01 00:00:00"} for row in live.values()]
+    assert gateway.shown("import", "litellm-keys", table(*archive, *archive, live["back"]))["changes"] == 1
+    assert [gateway.chat(f"sk-{name}").status_code for name in live] == [401, 200, 401]
+
+
+def test_a_row_with_an_empty_deletion_time_is_a_live_key(gateway, tmp_path):
+    (tmp_path / "keys.csv").write_text(f"token,deleted_at\n{hashed('sk-live')},\n{hashed('sk-dead')},2026-01-01\n")
+    done = gateway.run("import", "litellm-keys", tmp_path / "keys.csv")
+    assert done.returncode == 0 and "stays valid here" not in done.stderr, done.stderr
+    assert [gateway.chat(key).status_code for key in ("sk-live", "sk-dead")] == [200, 401]
+
+
+def test_a_misspelt_setting_gets_a_suggestion(provider, tmp_path):
+    text = CONFIG.read_text().replace("  num_retries", "  num_retires")
+    text = text.replace("      rpm", "      api_bse: x\n      input_cost_per_second: 1\n      rmp")
+    (tmp_path / "config.yaml").write_text(text + "guardrail: []\n")
+    printed = run("import", "litellm", tmp_path / "config.yaml", **variables(provider)).stderr
+    for name in ("num_retries", "api_base", "rpm", "guardrails"):
+        assert f"did you mean `{name}`?" in printed, printed
+    assert "did you mean `input_cost_per_token`" not in printed
+
+
 def test_a_member_with_a_personal_budget_can_still_be_removed(gateway, table):
     users = [{"user_id": name, "user_email": None, "max_budget": 0} for name in ("u1", "u2")]
     keys = [{"token": hashed(f"sk-{name}"), "team_id": "t2", "user_id": name} for name in ("u1", "u2")]
@@ -116,21 +142,28 @@ def test_a_key_without_its_team_stops_the_import_before_any_write(gateway, table
     assert gateway.chat("sk-first").status_code == 401
 
 
-def test_every_page_of_a_server_is_read(gateway):
+@pytest.mark.parametrize("has_archive", [False, True])
+def test_every_page_of_a_server_is_read(gateway, table, has_archive):
+    """A release without the archive ignores `status`."""
+
     class Lists(BaseHTTPRequestHandler):
         def do_GET(self):
             path, _, query = self.path.partition("?")
             keys = [{"token": hashed(f"sk-page-{parse_qs(query)['page'][0]}")}]
+            if has_archive and "status=deleted" in query:
+                keys = [{"token": hashed("sk-old"), "deleted_at": "2026-01-01T00:00:00Z"}]
             pages = {"/key/list": {"keys": keys, "total_count": 2, "total_pages": 2}, "/user/list": {"users": []}}
             self.send_response(200 if self.headers["authorization"] == f"Bearer {MASTER_KEY}" else 401)
             self.end_headers()
             self.wfile.write(json.dumps(pages.get(path, [])).encode())
 
+    gateway.shown("import", "litellm-keys", table({"token": hashed("sk-old")}))
     with ThreadingHTTPServer(("127.0.0.1", 0), Lists) as server:
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         gateway.shown("import", "litellm-keys", f"127.0.0.1:{server.server_port}", LITELLM_MASTER_KEY=MASTER_KEY)
         server.shutdown()
     assert [gateway.chat(f"sk-page-{page}").status_code for page in (1, 2, 3)] == [200, 200, 401]
+    assert gateway.chat("sk-old").status_code == (401 if has_archive else 200)
 
 
 @pytest.mark.campaign

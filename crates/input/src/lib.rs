@@ -17,4 +17,4 @@ pub mod time;
 pub use document::{Document, Format};
 pub use limit::Limit;
 pub use normalize::normalize;
-pub use problem::{Problem, find_problems};
+pub use problem::{Problem, find_problems, misspelt};

@@ -89,6 +89,11 @@ fn nearest(message: &str) -> Option<&str> {
     scored.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, name)| name)
 }
 
+/// Returns the name that differs from `given` by one missing, extra, wrong or swapped letter.
+pub fn misspelt<'a>(given: &str, mut names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    names.find(|name| *name != given && strsim::osa_distance(&given.to_ascii_lowercase(), name) <= 1)
+}
+
 fn in_plain_words(message: &str) -> String {
     let Some((start, expected)) = message.rsplit_once("expected ") else { return message.to_owned() };
     // A text in the place of a table or a list may be a secret.

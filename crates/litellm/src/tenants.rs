@@ -58,11 +58,10 @@ pub fn translate(tables: &Tables, destination: &Destination) -> Result<(Vec<Valu
     import.add_tenants("team", &tables.teams, ["team_id", "team_alias"])?;
     import.add_tenants("user", &tables.users, ["user_id", "user_email"])?;
     for (index, row) in tables.keys.iter().enumerate() {
-        let name =
-            label(&row["key_alias"]).or(label(&row["key_name"])).unwrap_or_else(|| format!("#{}", index + 1));
-        let place = format!("key {name}");
+        let place = format!("key {}", keys::key_name(row, index));
         import.add_key(&place, row).map_err(|cause| format!("{place}: {cause}"))?;
     }
+    import.add_deleted_keys(tables);
     let rows = [&tables.organisations, &tables.teams, &tables.users, &tables.keys].into_iter().flatten();
     let used: BTreeSet<_> = rows.map(|row| text(&row["budget_id"])).collect();
     for id in tables.budgets.iter().map(|row| text(&row["budget_id"])).filter(|id| !used.contains(id)) {

@@ -13,13 +13,16 @@ use std::time::Duration;
 const FILE_BYTES_MAX: u64 = 512 << 20;
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Keys come first, so that the owner of each is in a later list. A unique order keeps the pages from overlapping.
-const LISTS: [(&str, &str); 5] = [
+const LISTS: [(&str, &str); 6] = [
     ("/key/list?return_full_object=true&size=100&sort_by=token&sort_order=asc&", "keys"),
     ("/user/list?page_size=100&sort_by=user_id&sort_order=asc&", "users"),
     ("/v2/team/list?page_size=100&sort_by=team_id&sort_order=asc&", "teams"),
     ("/organization/list?", "organisations"),
     ("/budget/list?", "budgets"),
+    (DELETED_KEYS, "keys"),
 ];
+const DELETED_KEYS: &str =
+    "/key/list?status=deleted&return_full_object=true&size=100&sort_by=token&sort_order=asc&";
 
 pub(super) async fn read(sources: &[String], http: &reqwest::Client) -> Result<Tables, CliError> {
     let mut tables = Tables::default();
@@ -58,7 +61,12 @@ async fn fetch(url: &str, http: &reqwest::Client, tables: &mut Tables) -> Result
                 ));
             }
             n_pages = body["total_pages"].as_u64().unwrap_or(0);
-            tables.add(body.get_mut(field).map(Value::take).unwrap_or(body))?;
+            let mut rows = body.get_mut(field).map(Value::take).unwrap_or(body);
+            if let Some(rows) = rows.as_array_mut().filter(|_| path == DELETED_KEYS) {
+                // A release without the archive ignores `status`, and lists its live keys again.
+                rows.retain(|row| !row["deleted_at"].is_null());
+            }
+            tables.add(rows)?;
             if page % 50 == 0 {
                 tell(&format!("read {page} of {n_pages} pages of {field}"));
             }

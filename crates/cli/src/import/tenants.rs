@@ -46,7 +46,8 @@ impl ImportTenants {
             names_by_alias: self.name_by_alias,
             now: SystemClock::start().wall(),
         };
-        let translated = translate(&source::read(&self.source, client.http()).await?, &destination);
+        let tables = source::read(&self.source, client.http()).await?;
+        let translated = translate(&tables, &destination);
         let (documents, report) = translated.map_err(|cause| CliError::Document(printable(&cause)))?;
         summarise(&report);
         let mut result: Value = TABLES.iter().map(|table| (*table, count(&documents, table))).collect();
@@ -59,9 +60,11 @@ impl ImportTenants {
             result["report"] = json!(report.0);
         }
         output.show(&result);
-        tell(
-            "a key that LiteLLM deletes after an import stays valid here: block it there instead, or revoke it here",
-        );
+        if !tables.has_archive {
+            tell(
+                "a key that LiteLLM deletes stays valid here until an import includes LiteLLM_DeletedVerificationToken",
+            );
+        }
         tell(
             "budgets are strict here: a request that could exceed a small remainder is shortened or refused",
         );

@@ -4,6 +4,7 @@ use super::Environment;
 use crate::report::Verdict::{Translated, Unnecessary, Unsupported};
 use crate::report::{Report, Verdict};
 use crate::values::{items, scaled, text};
+use quorate_input::misspelt;
 use serde_json::{Map, Value};
 use std::cell::RefCell;
 
@@ -65,6 +66,8 @@ const OTHERS: [(&str, Verdict, &str); 17] = [
 pub(super) struct Section<'a> {
     path: String,
     pub(super) fields: Map<String, Value>,
+    /// The settings that the translation has looked for.
+    known: Vec<String>,
     report: &'a RefCell<Report>,
     pub(super) environment: Environment<'a>,
 }
@@ -74,19 +77,20 @@ impl<'a> Section<'a> {
         Self {
             path: String::new(),
             fields: config.as_object().cloned().unwrap_or_default(),
+            known: Vec::new(),
             report,
             environment,
         }
     }
 
     pub(super) fn section(&mut self, key: &str) -> Self {
-        let value = self.fields.remove(key).unwrap_or_default();
+        let value = self.remove(key).unwrap_or_default();
         self.child(key, &value)
     }
 
     /// Translates each table of a list. One that fails is reported as a whole.
     pub(super) fn each(&mut self, key: &str, mut translate: impl FnMut(Self) -> Result<(), String>) {
-        for (index, item) in items(&self.fields.remove(key).unwrap_or_default()).iter().enumerate() {
+        for (index, item) in items(&self.remove(key).unwrap_or_default()).iter().enumerate() {
             let key = format!("{key}[{index}]");
             if let Err(cause) = translate(self.child(&key, item)) {
                 self.reject(&key, format!("left out: {cause}"));
@@ -96,7 +100,7 @@ impl<'a> Section<'a> {
 
     /// Takes a setting that becomes `target` in our file.
     pub(super) fn take(&mut self, key: &str, target: &str) -> Option<Value> {
-        self.fields.remove(key).filter(|it| !it.is_null()).inspect(|_| self.note(Translated, key, target))
+        self.remove(key).filter(|it| !it.is_null()).inspect(|_| self.note(Translated, key, target))
     }
 
     /// Takes a text that our file must hold itself, so a reference is resolved now.
@@ -127,11 +131,17 @@ impl<'a> Section<'a> {
         self.report.borrow_mut().reject(&self.path_of(key), note);
     }
 
+    fn remove(&mut self, key: &str) -> Option<Value> {
+        self.known.push(key.to_owned());
+        self.fields.remove(key)
+    }
+
     fn child(&self, key: &str, value: &Value) -> Self {
         if !value.is_null() && !value.is_object() {
             self.reject(key, "it is not a table of settings");
         }
-        Self { path: self.path_of(key), fields: value.as_object().cloned().unwrap_or_default(), ..*self }
+        let fields = value.as_object().cloned().unwrap_or_default();
+        Self { path: self.path_of(key), fields, known: Vec::new(), ..*self }
     }
 
     fn path_of(&self, key: &str) -> String {
@@ -144,9 +154,14 @@ impl Drop for Section<'_> {
         for key in self.fields.keys() {
             let matches =
                 |name: &str| name.strip_suffix('*').map_or(name == key, |start| key.starts_with(start));
-            let known = OTHERS.iter().find(|(names, ..)| names.split(' ').any(matches));
-            let (_, verdict, note) = known.unwrap_or(&("", Unsupported, "Quorate has no such setting"));
-            self.note(*verdict, key, *note);
+            if let Some((_, verdict, note)) = OTHERS.iter().find(|(names, ..)| names.split(' ').any(matches))
+            {
+                self.note(*verdict, key, *note);
+                continue;
+            }
+            let hint = misspelt(key, self.known.iter().map(String::as_str));
+            let hint = hint.map(|name| format!("; did you mean `{name}`?")).unwrap_or_default();
+            self.note(Unsupported, key, format!("Quorate has no such setting{hint}"));
         }
     }
 }

@@ -1,12 +1,31 @@
-//! Translates one key. Where it cannot be kept as it is, it gets less access and never more.
+//! Translates keys. Where one cannot be kept as it is, it gets less access and never more.
 
-use super::{Import, USER_TAG, instant};
+use super::{Import, Tables, USER_TAG, instant};
 use crate::report::Verdict::Unnecessary;
 use crate::values::{is_true, is_unset, label, set, text, texts};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
+/// The expiry of a deleted key. `POST /apply` does not create a key that has expired and is disabled.
+const LONG_AGO: &str = "2000-01-01T00:00:00Z";
+
 impl<'a> Import<'a> {
+    /// Disables the keys in LiteLLM's archive, except those that were created again with the same secret.
+    /// A token that is no hash cannot have been imported.
+    pub(super) fn add_deleted_keys(&mut self, tables: &Tables) {
+        let live: BTreeSet<_> = tables.keys.iter().map(|row| text(&row["token"])).collect();
+        let mut seen = BTreeSet::new();
+        for (index, row) in tables.deleted_keys.iter().enumerate() {
+            let (hash, place) = (text(&row["token"]), format!("deleted key {}", key_name(row, index)));
+            if live.contains(&hash) {
+                self.note(&place, "it stays valid, because the table of live keys has it too");
+            } else if check_hash(&hash).is_ok() && seen.insert(hash.clone()) {
+                self.report.add(Unnecessary, place, "left out, or disabled if it was imported before");
+                self.add("keys", json!({ "sha256": hash, "expires_at": LONG_AGO, "disabled": true }), None);
+            }
+        }
+    }
+
     pub(super) fn add_key(&mut self, place: &str, row: &Value) -> Result<(), String> {
         let (hash, expires, paths) =
             (text(&row["token"]), instant(&row["expires"])?, texts(&row["allowed_routes"]));
@@ -14,9 +33,7 @@ impl<'a> Import<'a> {
             self.report.add(Unnecessary, place, "left out: it is a login to LiteLLM's web page");
             return Ok(());
         }
-        if hash.len() != 64 || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return Err("its token is not a SHA-256 hash".to_owned());
-        }
+        check_hash(&hash)?;
         if let Some((_, time)) = expires.as_ref().filter(|(at, _)| *at <= self.destination.now) {
             self.report.add(
                 Unnecessary,
@@ -92,4 +109,14 @@ impl<'a> Import<'a> {
         set(key, "organisation", organisation.as_ref().map(|it| it.0.clone()));
         Ok(team.or(user).into_iter().chain(organisation).map(|(_, row)| row).collect())
     }
+}
+
+/// Returns the name by which a report refers to the key in this row of its table.
+pub(super) fn key_name(row: &Value, index: usize) -> String {
+    label(&row["key_alias"]).or(label(&row["key_name"])).unwrap_or_else(|| format!("#{}", index + 1))
+}
+
+fn check_hash(token: &str) -> Result<(), String> {
+    let is_hash = token.len() == 64 && token.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if is_hash { Ok(()) } else { Err("its token is not a SHA-256 hash".to_owned()) }
 }

@@ -15,6 +15,9 @@ pub struct Tables {
     pub users: Vec<Value>,
     pub keys: Vec<Value>,
     pub budgets: Vec<Value>,
+    pub deleted_keys: Vec<Value>,
+    /// Whether the source has the archive of deleted keys, even an empty one.
+    pub has_archive: bool,
 }
 
 impl Tables {
@@ -44,6 +47,8 @@ impl Tables {
             .from_reader(text.as_bytes());
         let names: Vec<_> =
             reader.headers().map_err(|error| error.to_string())?.iter().map(column_name).collect();
+        let has = |column: &str| names.iter().any(|name| name == column);
+        self.has_archive |= has("token") && has("deleted_at");
         for record in reader.records() {
             let record = record.map_err(|error| error.to_string())?;
             if !record.as_slice().is_empty() {
@@ -57,7 +62,7 @@ impl Tables {
                 }
                 let cells = names.iter().zip(&record).map(|(name, text)| (name, cell(name, text)));
                 let row = cells.filter(|(_, value)| !is_unset(value)).collect();
-                self.table_with(|column| names.iter().any(|name| name == column))?.push(row);
+                self.table_for(&row, has)?.push(row);
             }
         }
         Ok(())
@@ -71,14 +76,19 @@ impl Tables {
         if let Value::Array(rows) = rows {
             return rows.into_iter().try_for_each(|row| self.add(row));
         }
-        let table = self.table_with(|column| rows.get(column).is_some())?;
+        let table = self.table_for(&rows, |column| rows.get(column).is_some())?;
         rows.as_object_mut().into_iter().for_each(|cells| cells.retain(|_, value| !is_unset(value)));
         table.push(rows);
         Ok(())
     }
 
-    fn table_with(&mut self, has: impl Fn(&str) -> bool) -> Result<&mut Vec<Value>, String> {
-        let Self { organisations, teams, users, keys, budgets } = self;
+    fn table_for(&mut self, row: &Value, has: impl Fn(&str) -> bool) -> Result<&mut Vec<Value>, String> {
+        let Self { organisations, teams, users, keys, budgets, deleted_keys, has_archive } = self;
+        let is_deleted = !is_unset(&row["deleted_at"]);
+        if has("token") && is_deleted {
+            *has_archive = true;
+            return Ok(deleted_keys);
+        }
         let tables = [
             ("token", keys),
             ("user_email", users),
@@ -86,9 +96,9 @@ impl Tables {
             ("organization_alias", organisations),
             ("max_budget", budgets),
         ];
-        // The archives of deleted keys and teams have the same columns, and `deleted_at`.
-        let found = tables.into_iter().find(|(column, _)| has(column) && !has("deleted_at"));
-        let tables = "LiteLLM_VerificationToken, LiteLLM_UserTable, LiteLLM_TeamTable, LiteLLM_OrganizationTable or LiteLLM_BudgetTable";
+        // The archive of deleted teams has the same columns, and `deleted_at`.
+        let found = tables.into_iter().find(|(column, _)| has(column) && !is_deleted);
+        let tables = "LiteLLM_VerificationToken, LiteLLM_DeletedVerificationToken, LiteLLM_UserTable, LiteLLM_TeamTable, LiteLLM_OrganizationTable or LiteLLM_BudgetTable";
         found.map(|(_, rows)| rows).ok_or_else(|| format!("it does not have the column names of {tables}"))
     }
 }
