@@ -23,6 +23,7 @@ pub(crate) mod upstream_body;
 pub(crate) mod walk_json_schema;
 
 pub use field_lookup::BodyFields;
+pub use json_scan::json_body::JsonBody;
 pub use multipart::{Form, FormFile};
 pub use openai_error_body::{ErrorBody, ErrorKind};
 pub use request_error::InvalidRequest;

@@ -9,6 +9,7 @@ mod cap_thinking_and_tools;
 pub(crate) mod cost_bound_options;
 pub(crate) mod decode_content_parts;
 pub(crate) mod decode_tools;
+mod from_other_api;
 pub(crate) mod full_decode;
 mod image_url_media_type;
 mod message_and_media_counts;
@@ -30,12 +31,11 @@ use crate::api::client_api::ClientApi;
 use crate::api::dialect::Dialect;
 use crate::api::operation::Operation;
 use crate::api::provider_api::ProviderApi;
-use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::typed_fields::{
-    StringField, body_as_str, keep_null, non_null, optional_bool, optional_count, optional_string,
-    required_string,
+    StringField, keep_null, non_null, optional_bool, optional_count, optional_string, required_string,
 };
+use crate::wire::{JsonBody, json_scan};
 use billable_features::Features;
 use bytes::Bytes;
 use cost_bound_options::BoundOptions;
@@ -47,7 +47,7 @@ use scan_top_level_fields::Fields;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 /// The most bytes that a legacy completion request grows by when it is converted to a chat request.
 const FRAMING_BYTES: usize = r#""messages":[{"role":"user","content":}]"#.len() - r#""prompt":"#.len();
@@ -59,7 +59,10 @@ const CHOICES_MAX: u64 = 128;
 #[derive(Clone, Debug)]
 pub struct ChatRequest {
     operation: Operation,
-    body: Bytes,
+    /// The body to which the positions below refer. It has no messages or tools if `deferred` is set.
+    body: JsonBody,
+    /// The whole body of a request in another API, which is written only if a provider needs a translation.
+    deferred: Option<Arc<DeferredBody>>,
     /// The offset after the body's opening brace, where fields can be inserted.
     insert_at: usize,
     model: StringField,
@@ -92,6 +95,8 @@ pub struct ChatRequest {
     preferences: Option<Box<RoutingPreferences>>,
 }
 
+type DeferredBody = LazyLock<JsonBody, Box<dyn FnOnce() -> JsonBody + Send>>;
+
 /// How a request reaches its target.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Destination {
@@ -119,8 +124,8 @@ struct Scanned {
 }
 
 impl Scanned {
-    fn of(api: ClientApi, body: &Bytes) -> Arc<Self> {
-        Arc::new(Self { api, body: body.clone(), features: Features::of(api, body) })
+    fn of(api: ClientApi, body: &JsonBody) -> Arc<Self> {
+        Arc::new(Self { api, body: body.bytes().clone(), features: Features::of(api, body) })
     }
 }
 
@@ -171,8 +176,11 @@ impl ChatRequest {
     /// The body is not a JSON object, or a field that decides route or cost is missing, duplicated or of the
     /// wrong type.
     pub fn parse(body: &Bytes) -> Result<Self, InvalidRequest> {
-        let text = body_as_str(body)?;
-        let fields = scan_top_level_fields::read(text)?;
+        Self::parse_json(&JsonBody::new(body.clone()))
+    }
+
+    pub(crate) fn parse_json(body: &JsonBody) -> Result<Self, InvalidRequest> {
+        let (text, fields) = scan_top_level_fields::read(body)?;
         if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse(&rest)? });
         }
@@ -181,27 +189,14 @@ impl ChatRequest {
         Ok(request.scanned_unless_plain(&fields))
     }
 
-    /// Parses the internal form of a request in another API, and scans the body that the client sent.
-    pub(crate) fn parse_translation(
-        body: &Bytes,
-        api: ClientApi,
-        native: &Bytes,
-    ) -> Result<Self, InvalidRequest> {
-        let text = body_as_str(body)?;
-        let fields = scan_top_level_fields::read(text)?;
-        let counts = (n_messages(fields.messages)?, n_choices(fields.n)?);
-        let request = Self::of(Operation::Chat, (body, text), &fields, counts)?;
-        Ok(Self { scanned: Some(Scanned::of(api, native)), ..request })
-    }
-
     /// Parses a legacy completion request. Each prompt gets its own choices.
     ///
     /// # Errors
     /// As [`ChatRequest::parse`], with `prompt` in place of `messages`. Also fails if `max_completion_tokens`
     /// is the only limit.
     pub fn parse_completion(body: &Bytes) -> Result<Self, InvalidRequest> {
-        let text = body_as_str(body)?;
-        let fields = scan_top_level_fields::read(text)?;
+        let body = &JsonBody::new(body.clone());
+        let (text, fields) = scan_top_level_fields::read(body)?;
         if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse_completion(&rest)? });
         }
@@ -230,7 +225,7 @@ impl ChatRequest {
 
     fn of(
         operation: Operation,
-        (body, text): (&Bytes, &str),
+        (body, text): (&JsonBody, &str),
         fields: &Fields<'_>,
         (n_messages, n_choices): (u32, u64),
     ) -> Result<Self, InvalidRequest> {
@@ -264,6 +259,7 @@ impl ChatRequest {
             destination: Destination::NATIVE,
             preferences: None,
             body: body.clone(),
+            deferred: None,
         })
     }
 
@@ -295,7 +291,7 @@ impl ChatRequest {
 
     /// Returns the client's API and the body as the client sent it.
     fn native(&self) -> (ClientApi, &Bytes) {
-        let internal = (self.operation.client_api(), &self.body);
+        let internal = (self.operation.client_api(), self.body.bytes());
         self.scanned.as_ref().map_or(internal, |scanned| (scanned.api, &scanned.body))
     }
 
@@ -308,7 +304,7 @@ impl ChatRequest {
     fn text_bytes(&self) -> u64 {
         let framing = if self.wraps_prompt { FRAMING_BYTES } else { 0 };
         let media = if self.is_translated() { self.media.bytes } else { self.features().media_bytes() };
-        (self.native_len.unwrap_or(self.body.len() + framing) as u64).saturating_sub(media)
+        (self.native_len.unwrap_or_else(|| self.body().len() + framing) as u64).saturating_sub(media)
     }
 
     /// Returns the tokens that the provider adds for tools and schemas.
@@ -331,10 +327,21 @@ impl ChatRequest {
         self.operation
     }
 
-    /// Returns the original body without its routing preferences.
+    /// Returns the body in the internal format, without its routing preferences. For a client of another API,
+    /// the first call writes it.
     #[must_use]
-    pub const fn body(&self) -> &Bytes {
-        &self.body
+    pub fn body(&self) -> &Bytes {
+        self.whole_body().bytes()
+    }
+
+    fn whole_body(&self) -> &JsonBody {
+        self.deferred.as_deref().map_or(&self.body, LazyLock::force)
+    }
+
+    /// Returns the length of the body as the client sent it.
+    #[must_use]
+    pub fn client_len(&self) -> usize {
+        self.native().1.len()
     }
 
     /// Returns the client's routing preferences.
@@ -346,7 +353,7 @@ impl ChatRequest {
     /// Returns the model name that the client sent.
     #[must_use]
     pub fn model(&self) -> &str {
-        self.model.read(&self.body)
+        self.model.read(self.body.bytes())
     }
 
     /// Checks whether the client requested a stream.
@@ -376,13 +383,13 @@ impl ChatRequest {
     /// Returns the end user's id, if the request has one.
     #[must_use]
     pub fn end_user(&self) -> Option<&str> {
-        self.end_user.as_ref().map(|text| text.read(&self.body))
+        self.end_user.as_ref().map(|text| text.read(self.body.bytes()))
     }
 
     /// Returns the requested service tier, which affects the price.
     #[must_use]
     pub fn service_tier(&self) -> Option<&str> {
-        self.service_tier.as_ref().map(|tier| tier.read(&self.body))
+        self.service_tier.as_ref().map(|tier| tier.read(self.body.bytes()))
     }
 }
 

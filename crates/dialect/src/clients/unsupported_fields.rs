@@ -5,15 +5,12 @@
 use crate::chat::request::builder::{Part, RequestBuilder, Tool};
 use crate::chat::request::decode_tools::WebSearch;
 use crate::wire::object_reader::ObjectReader;
-use crate::wire::request_error::Untranslatable;
-use bytes::Bytes;
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 
 /// A client's request, converted to the internal format.
-#[derive(Clone, Debug)]
-pub(crate) struct DecodedRequest {
-    pub(crate) body: Bytes,
+pub(crate) struct DecodedRequest<'a> {
+    pub(crate) builder: RequestBuilder<'a>,
     pub(crate) losses: Losses,
     /// Whether the request has a web search tool.
     pub(crate) has_web_search: bool,
@@ -56,12 +53,9 @@ impl Losses {
     }
 
     /// Finishes the decoding.
-    ///
-    /// # Errors
-    /// As [`RequestBuilder::body`].
-    pub(crate) fn finish(self, builder: RequestBuilder<'_>) -> Result<DecodedRequest, Untranslatable> {
+    pub(crate) fn finish(self, builder: RequestBuilder<'_>) -> DecodedRequest<'_> {
         let has_web_search = builder.tools.iter().any(|tool| matches!(tool, Tool::WebSearch { .. }));
-        Ok(DecodedRequest { body: builder.body()?, losses: self, has_web_search })
+        DecodedRequest { builder, losses: self, has_web_search }
     }
 }
 

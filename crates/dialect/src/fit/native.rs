@@ -12,6 +12,7 @@ mod shared;
 use super::target_and_dropped_fields::Fit;
 use crate::api::provider_api::ProviderApi;
 use crate::chat::request::splice_model_and_limit::OutputLimitField;
+use crate::wire::JsonBody;
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
 use bytes::Bytes;
@@ -23,10 +24,10 @@ impl Fit<'_> {
     /// The request forces a tool call, and the model cannot be forced.
     pub(crate) fn native(
         &mut self,
-        body: &Bytes,
+        body: &JsonBody,
         limit_field: OutputLimitField,
     ) -> Result<Bytes, Untranslatable> {
-        let mut request = Json::of(body);
+        let mut request = Json::of_node(body.root());
         match self.api {
             ProviderApi::Chat => chat::fit(self, &mut request, limit_field)?,
             ProviderApi::Responses => responses::fit(self, &mut request)?,
@@ -34,6 +35,6 @@ impl Fit<'_> {
             ProviderApi::Gemini => gemini::fit(self, &mut request),
             ProviderApi::Bedrock | ProviderApi::Cohere => {}
         }
-        Ok(request.edited().unwrap_or_else(|| body.clone()))
+        Ok(request.edited().unwrap_or_else(|| body.bytes().clone()))
     }
 }

@@ -9,9 +9,9 @@ use crate::chat::request::decode_content_parts::Part;
 use crate::chat::request::decode_tools::ToolChoice;
 use crate::chat::request::full_decode::{ParsedRequest, Turn};
 use crate::chat::sealed_reasoning_state::ReasoningKey;
+use crate::wire::JsonBody;
 use crate::wire::editable_json::Json;
 use crate::wire::request_error::Untranslatable;
-use bytes::Bytes;
 use quorate_domain::MediaKind;
 
 /// What becomes of a request's web search tool at the target.
@@ -28,8 +28,8 @@ impl Fit<'_> {
     ///
     /// # Errors
     /// The model cannot be forced to call a tool, or cannot follow the response's schema.
-    pub(crate) fn parameters(&mut self, body: &Bytes) -> Result<Bytes, Untranslatable> {
-        let mut request = Json::of(body);
+    pub(crate) fn parameters(&mut self, body: &JsonBody) -> Result<JsonBody, Untranslatable> {
+        let mut request = Json::of_node(body.root());
         let is_forced = forces_tool(&mut request);
         self.check_forced_tool(is_forced)?;
         let limits =
@@ -38,7 +38,7 @@ impl Fit<'_> {
         self.sampling(&mut request, thinking.is_on(&self.rules), false);
         self.stop_sequences(&mut request, "stop");
         self.schemas(&mut request)?;
-        Ok(request.edited().unwrap_or_else(|| body.clone()))
+        Ok(request.edited().map_or_else(|| body.clone(), JsonBody::around_request))
     }
 
     /// Fits the conversation and the tools. Returns the tools whose calls must be restored.

@@ -2,6 +2,7 @@
 
 use crate::api::client_api::ClientApi;
 use crate::chat::request::native_body_rewrite::NativeBody;
+use crate::wire::JsonBody;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::{InvalidRequest, Untranslatable};
 use crate::wire::upstream_body::UpstreamBody;
@@ -20,7 +21,7 @@ impl Compaction {
     /// The body has no model, or sets an output limit. The endpoint has no such parameter, so a bound based
     /// on it would not hold.
     pub fn parse(body: &Bytes) -> Result<(Bytes, Self), InvalidRequest> {
-        let request = NativeBody::parse(ClientApi::Responses, body)?;
+        let request = NativeBody::parse(ClientApi::Responses, &JsonBody::new(body.clone()))?;
         let fields =
             ObjectReader::of(body).map_err(|error| InvalidRequest::Duplicate { field: error.field() })?;
         if fields.remaining().any(|field| field == "max_output_tokens") {
@@ -37,7 +38,8 @@ impl Compaction {
     /// # Errors
     /// The provider does not have the Responses API.
     pub fn upstream_body(&self, model: &str, has_responses: bool) -> Result<UpstreamBody, Untranslatable> {
-        let body = has_responses.then(|| UpstreamBody::native(self.0.rewrite(model, None), PATH.into()));
+        let body = has_responses
+            .then(|| UpstreamBody::native(self.0.rewrite(model, None).bytes().clone(), PATH.into()));
         body.ok_or(Untranslatable::Unsupported { field: PATH })
     }
 }

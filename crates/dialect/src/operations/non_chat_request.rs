@@ -7,11 +7,10 @@ use crate::chat::request::routing_preferences::{self, RoutingPreferences};
 use crate::chat::request::scan_top_level_fields;
 use crate::chat::request::tokenized_bound::{BodyCounter, TokenCounter};
 use crate::chat::request::unbounded_cost_reason::Unbounded;
+use crate::wire::JsonBody;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::typed_fields::{
-    StringField, body_as_str, non_null, optional_bool, optional_count, required_string,
-};
+use crate::wire::typed_fields::{StringField, non_null, optional_bool, optional_count, required_string};
 use crate::wire::{json_scan, splice};
 use bytes::Bytes;
 use quorate_domain::Tokens;
@@ -58,8 +57,8 @@ impl NonChatRequest {
     /// `stream` is rejected except for a single image, because the end of such a stream could not be
     /// detected.
     pub fn parse(operation: Operation, body: &Bytes) -> Result<Self, InvalidRequest> {
-        let text = body_as_str(body)?;
-        let fields = scan_top_level_fields::read(text)?;
+        let json = JsonBody::new(body.clone());
+        let (text, fields) = scan_top_level_fields::read(&json)?;
         if let Some((rest, preferences)) = routing_preferences::extract(&fields, text) {
             return Ok(Self { preferences: Some(preferences), ..Self::parse(operation, &rest)? });
         }

@@ -6,13 +6,15 @@
 
 use super::encrypted_reasoning_fingerprint::ENCRYPTED_CONTENT;
 use crate::api::client_api::ClientApi;
+use crate::wire::JsonBody;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::{Insert, apply_edits};
 use crate::wire::typed_fields::body_as_str;
 use bytes::Bytes;
 use memchr::memmem::Finder;
-use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
-use std::borrow::Cow;
+use serde::de::IgnoredAny;
+use std::convert::Infallible;
 use std::fmt;
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -115,14 +117,14 @@ const ID_PARENTS: [&str; 3] = ["", "response", "data"];
 /// The prefixes of ids whose objects can be retrieved later.
 const STORED_ID_PREFIXES: [&str; 4] = ["resp_", "file-", "file_", "batch_"];
 
+const ITEM_REFERENCE: &str = "item_reference";
+
 /// A string value and the field that holds it.
 struct StringValue<'a> {
     field: &'a str,
     /// The name of the enclosing object, which is empty at the top level.
     parent: &'a str,
-    text: Cow<'a, str>,
-    /// The byte range without the quotes, or `None` if the string has escapes.
-    span: Option<Range<usize>>,
+    value: Node<'a>,
 }
 
 /// Checks cheaply whether a request might reference a stored object or a URL. Most chat requests do not.
@@ -131,17 +133,16 @@ pub fn may_reference_stored_objects(api: ClientApi, body: &[u8]) -> bool {
     static FINDERS: LazyLock<[Finder<'static>; 5]> =
         LazyLock::new(|| ["file_id", "container", ":/", r":\/", r"\u00"].map(Finder::new));
     let [file_id, container, scheme, escaped_scheme, escape] = &*FINDERS;
-    let has = |finder: &Finder<'_>| finder.find(body).is_some();
     // Printable ASCII needs no escapes, so an escape may be hiding a field name.
     let is_printable = |at: usize| matches!(body.get(at + 4), Some(b'2'..=b'7'));
-    let may_have_id = match api {
-        ClientApi::OpenAi | ClientApi::Completions => has(file_id),
-        ClientApi::Anthropic => has(file_id) || has(container),
-        ClientApi::Responses | ClientApi::Gemini => true,
+    let names = match api {
+        ClientApi::OpenAi | ClientApi::Completions => &[scheme, escaped_scheme, file_id][..],
+        ClientApi::Anthropic => &[scheme, escaped_scheme, file_id, container],
+        ClientApi::Responses | ClientApi::Gemini => return true,
         // These requests contain text and files, but no ids.
         ClientApi::OpenAiEvents => return false,
     };
-    may_have_id || has(scheme) || has(escaped_scheme) || escape.find_iter(body).any(is_printable)
+    names.iter().any(|name| name.find(body).is_some()) || escape.find_iter(body).any(is_printable)
 }
 
 /// Replaces the sealed ids in a request with the provider's ids, which `unseal` returns.
@@ -152,38 +153,67 @@ pub fn may_reference_stored_objects(api: ClientApi, body: &[u8]) -> bool {
 pub fn unseal_ids(
     api: ClientApi,
     body: &Bytes,
-    mut unseal: impl FnMut(&str) -> Option<String>,
+    unseal: impl FnMut(&str) -> Option<String>,
 ) -> Result<Bytes, UnsealError> {
-    let (text, id_fields) = (body_as_str(body).map_err(UnsealError::Invalid)?, IdFields::of(api));
-    let mut edits = Vec::new();
-    let mut rejection = None;
-    let read = for_each_string(text, id_fields, &mut |found| {
-        if rejection.is_none() && found.is_url() {
-            rejection = url_error(&found);
-        }
-        if rejection.is_some() || !found.is_id(id_fields) {
-            return;
-        }
-        match (unseal(&found.text), found.span) {
-            (Some(id), Some(span)) => edits.push((span, Insert::Owned(id))),
-            (_, _) => rejection = Some(UnsealError::Unknown(found.text.into_owned())),
-        }
-    });
-    match (read, rejection) {
-        (_, Some(rejection)) => Err(rejection),
-        (Err(error), None) => {
-            Err(UnsealError::Invalid(InvalidRequest::NotJson { reason: error.to_string() }))
-        }
-        (Ok(()), None) => Ok(apply_edits(body, edits)),
+    unseal_ids_in(api, &JsonBody::new(body.clone()), unseal).map(|body| body.bytes().clone())
+}
+
+/// Does the same for a body that is already indexed.
+///
+/// # Errors
+/// As [`unseal_ids`].
+pub fn unseal_ids_in(
+    api: ClientApi,
+    body: &JsonBody,
+    mut unseal: impl FnMut(&str) -> Option<String>,
+) -> Result<JsonBody, UnsealError> {
+    let not_json = |error: serde_json::Error| InvalidRequest::NotJson { reason: error.to_string() };
+    if !body.is_valid() {
+        let checked = body_as_str(body.bytes()).and_then(|it| serde_json::from_str(it).map_err(not_json));
+        return Err(UnsealError::Invalid(
+            checked.map_or_else(|error| error, |IgnoredAny| InvalidRequest::TooDeep),
+        ));
     }
+    let (id_fields, mut edits) = (IdFields::of(api), Vec::new());
+    for_each_string(body.root(), id_fields, ("", ""), &mut |found| {
+        if !found.is_url() && !found.may_be_id(id_fields) {
+            return Ok(());
+        }
+        let text: String = found.value.decode().map_err(|error| UnsealError::Invalid(not_json(error)))?;
+        if let Some(error) = found.is_url().then(|| url_error(found.field, &text)).flatten() {
+            return Err(error);
+        }
+        if found.is_id(&text, id_fields) {
+            match (unseal(&text), found.plain_span(body.bytes())) {
+                (Some(id), Some(span)) => edits.push((span, Insert::Owned(id))),
+                (_, _) => return Err(UnsealError::Unknown(text)),
+            }
+        }
+        Ok(())
+    })?;
+    Ok(body.edited(edits))
 }
 
 impl StringValue<'_> {
+    /// Returns the byte range without the quotes, unless the string has escapes.
+    fn plain_span(&self, body: &[u8]) -> Option<Range<usize>> {
+        let span = self.value.span(body);
+        (!self.value.raw().contains('\\')).then(|| span.start + 1..span.end - 1)
+    }
+
+    /// Checks whether [`Self::is_id`] needs the text. Other strings are never decoded.
+    fn may_be_id(&self, id_fields: &IdFields) -> bool {
+        let may_be_reference = || self.value.text().is_none_or(|text| text == ITEM_REFERENCE);
+        (self.field == "type" && may_be_reference())
+            || self.field == "skill_id"
+            || id_fields.references.contains(&self.field)
+    }
+
     /// Checks whether the value references a stored object.
-    fn is_id(&self, id_fields: &IdFields) -> bool {
-        let is_reference = self.field == "type" && self.text == "item_reference";
+    fn is_id(&self, text: &str, id_fields: &IdFields) -> bool {
+        let is_reference = self.field == "type" && text == ITEM_REFERENCE;
         // Anthropic's built-in skills are public and have plain names.
-        let is_skill = self.field == "skill_id" && self.text.starts_with("skill_");
+        let is_skill = self.field == "skill_id" && text.starts_with("skill_");
         is_reference || is_skill || id_fields.references.contains(&self.field)
     }
 
@@ -199,10 +229,10 @@ impl StringValue<'_> {
 
 /// Returns an error for a URL that must not reach the provider. From its own storage or disk, the provider
 /// would read anything that the gateway's account can access, for any client.
-fn url_error(found: &StringValue<'_>) -> Option<UnsealError> {
+fn url_error(field: &str, text: &str) -> Option<UnsealError> {
     const EXPECTED: &str = "at an address that begins with https:, http: or data:";
     // URL parsers ignore leading control characters and spaces, and tabs and line breaks anywhere.
-    let url = found.text.trim_start_matches(|letter: char| letter <= ' ').replace(['\t', '\r', '\n'], "");
+    let url = text.trim_start_matches(|letter: char| letter <= ' ').replace(['\t', '\r', '\n'], "");
     let is_scheme =
         |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
     let scheme = url.split_once(':').map(|(scheme, _)| scheme).filter(|scheme| is_scheme(scheme));
@@ -214,7 +244,7 @@ fn url_error(found: &StringValue<'_>) -> Option<UnsealError> {
         }
         Some(_) => Some(UnsealError::Invalid(InvalidRequest::WrongType { field: "url", expected: EXPECTED })),
         // Google also accepts a bare file name. In other fields, a value without a scheme is inline data.
-        None if matches!(found.field, "fileUri" | "file_uri") => Some(UnsealError::Unknown(url)),
+        None if matches!(field, "fileUri" | "file_uri") => Some(UnsealError::Unknown(url)),
         None => None,
     }
 }
@@ -222,22 +252,26 @@ fn url_error(found: &StringValue<'_>) -> Option<UnsealError> {
 /// Replaces the provider's ids in a response with sealed ids. A body that is not JSON is returned unchanged.
 #[must_use]
 pub fn seal_ids(body: &Bytes, seal: &dyn IdSealer) -> Bytes {
-    let Ok(text) = std::str::from_utf8(body) else { return body.clone() };
-    let mut edits = Vec::new();
-    let read = for_each_string(text, &OPENAI_FIELDS, &mut |found| {
+    let (json, mut edits) = (JsonBody::around_request(body.clone()), Vec::new());
+    if !json.is_valid() {
+        return body.clone();
+    }
+    let Ok(()) = for_each_string::<Infallible>(json.root(), &OPENAI_FIELDS, ("", ""), &mut |found| {
         if found.field == ENCRYPTED_CONTENT {
-            seal.saw_encrypted(&found.text);
+            found.value.text().inspect(|text| seal.saw_encrypted(text));
         }
         let is_id = RESPONSE_ID_FIELDS.contains(&found.field)
             || found.field == "id" && ID_PARENTS.contains(&found.parent);
         if is_id
-            && STORED_ID_PREFIXES.iter().any(|prefix| found.text.starts_with(prefix))
-            && let (Some(span), Some(id)) = (found.span, seal.seal(found.field, &found.text))
+            && let Some(text) = found.value.text()
+            && STORED_ID_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
+            && let (Some(span), Some(id)) = (found.plain_span(body), seal.seal(found.field, &text))
         {
             edits.push((span, Insert::Owned(id)));
         }
+        Ok(())
     });
-    if read.is_ok() { apply_edits(body, edits) } else { body.clone() }
+    apply_edits(body, edits)
 }
 
 /// Seals the ids in one stream event.
@@ -256,96 +290,26 @@ pub(crate) fn seal_event_ids(event: &[u8], seal: &dyn IdSealer) -> Vec<u8> {
     sealed
 }
 
-/// Calls `visit` for each string in a JSON document, except inside free-form fields.
-fn for_each_string(
-    text: &str,
-    id_fields: &'static IdFields,
-    visit: &mut dyn FnMut(StringValue<'_>),
-) -> Result<(), serde_json::Error> {
-    let mut json = serde_json::Deserializer::from_str(text);
-    Walk { document: text, free_form: id_fields.free_form, parent: "", field: "", visit }
-        .deserialize(&mut json)?;
-    json.end()
-}
-
-struct Walk<'w, 'f> {
-    document: &'w str,
-    free_form: &'static [&'static str],
-    parent: &'f str,
-    field: &'f str,
-    visit: &'f mut dyn FnMut(StringValue<'_>),
-}
-
-impl<'a> DeserializeSeed<'a> for Walk<'a, '_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
+/// Calls `visit` for each string in the value of `field`, except inside free-form fields.
+fn for_each_string<E>(
+    value: Node<'_>,
+    id_fields: &IdFields,
+    (parent, field): (&str, &str),
+    visit: &mut dyn FnMut(StringValue<'_>) -> Result<(), E>,
+) -> Result<(), E> {
+    if value.raw().starts_with('"') {
+        return visit(StringValue { field, parent, value });
     }
-}
-
-impl<'a> Visitor<'a> for Walk<'a, '_> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("JSON")
+    if value.is_list() {
+        return value.items().try_for_each(|item| for_each_string(item, id_fields, (parent, field), visit));
     }
-
-    fn visit_borrowed_str<E: Error>(self, text: &'a str) -> Result<(), E> {
-        let start = text.as_ptr() as usize - self.document.as_ptr() as usize;
-        let span = Some(start..start + text.len());
-        (self.visit)(StringValue { field: self.field, parent: self.parent, text: text.into(), span });
-        Ok(())
-    }
-
-    fn visit_str<E: Error>(self, text: &str) -> Result<(), E> {
-        (self.visit)(StringValue { field: self.field, parent: self.parent, text: text.into(), span: None });
-        Ok(())
-    }
-
-    fn visit_seq<A: SeqAccess<'a>>(self, mut entries: A) -> Result<(), A::Error> {
-        let Self { document, free_form, parent, field, visit } = self;
-        while entries
-            .next_element_seed(Walk { document, free_form, parent, field, visit: &mut *visit })?
-            .is_some()
-        {}
-        Ok(())
-    }
-
-    fn visit_map<A: MapAccess<'a>>(self, mut fields: A) -> Result<(), A::Error> {
-        let Self { document, free_form, parent: _, field: outer, visit } = self;
-        while let Some(name) = fields.next_key::<String>()? {
-            if free_form.contains(&name.as_str()) {
-                fields.next_value::<serde::de::IgnoredAny>()?;
-                continue;
-            }
+    value.fields().filter(|(name, _)| !id_fields.free_form.contains(&&**name)).try_for_each(
+        |(name, inner)| {
             // `{"conversation": {"id": …}}` is a conversation, too.
-            let is_parent_id = name == "id" && matches!(outer, "conversation" | "container");
-            let field = if is_parent_id { outer } else { &name };
-            fields.next_value_seed(Walk { document, free_form, parent: outer, field, visit: &mut *visit })?;
-        }
-        Ok(())
-    }
-
-    fn visit_bool<E: Error>(self, _: bool) -> Result<(), E> {
-        Ok(())
-    }
-
-    fn visit_i64<E: Error>(self, _: i64) -> Result<(), E> {
-        Ok(())
-    }
-
-    fn visit_u64<E: Error>(self, _: u64) -> Result<(), E> {
-        Ok(())
-    }
-
-    fn visit_f64<E: Error>(self, _: f64) -> Result<(), E> {
-        Ok(())
-    }
-
-    fn visit_unit<E: Error>(self) -> Result<(), E> {
-        Ok(())
-    }
+            let is_parent_id = name == "id" && matches!(field, "conversation" | "container");
+            for_each_string(inner, id_fields, (field, if is_parent_id { field } else { &name }), visit)
+        },
+    )
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use crate::api::operation::Operation;
 use crate::chat::request::native_body_rewrite::NativeBody;
 use crate::vendors::Vendor;
 use crate::vendors::dialect_differences::FieldDifference;
+use crate::wire::JsonBody;
 use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::{Insert, apply_edits};
@@ -165,10 +166,10 @@ pub fn rewrite_batch_file<E>(
         let request = Bytes::copy_from_slice(&line[body.clone()]);
         let request =
             unseal_ids(ClientApi::OpenAi, &request, &mut unseal).map_err(BatchLineError::Unreadable)?;
-        let native = NativeBody::parse(ClientApi::OpenAi, &request).map_err(invalid)?;
+        let native = NativeBody::parse(ClientApi::OpenAi, &JsonBody::new(request)).map_err(invalid)?;
         let model = rename(native.model()).map_err(BatchLineError::Model)?;
         rewritten.extend_from_slice(&line[..body.start]);
-        rewritten.extend_from_slice(&native.rewrite(&model, None));
+        rewritten.extend_from_slice(native.rewrite(&model, None).bytes());
         rewritten.extend_from_slice(&line[body.end..]);
         rewritten.push(b'\n');
     }

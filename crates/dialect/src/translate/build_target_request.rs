@@ -15,10 +15,10 @@ use crate::clients::completions;
 use crate::fit::target_and_dropped_fields::Fit;
 use crate::fit::translated::Search;
 use crate::providers::{anthropic, bedrock, cohere, gemini, openai, responses};
+use crate::wire::JsonBody;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
 use crate::wire::upstream_body::UpstreamBody;
-use bytes::Bytes;
 use quorate_domain::ReasoningHistory;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -56,18 +56,20 @@ impl ChatRequest {
         let Destination { api, is_native, maps_search, .. } = self.destination();
         let mut fit = target.fit(client, api);
         if is_native {
-            let body = native.and_then(|native| native.native_body(target.dialect, self, changes));
-            let mut body = body.unwrap_or_else(|| UpstreamBody::internal(self.rewrite(changes)));
-            if self.operation() == Operation::Chat {
-                body.body = fit.native(&body.body, target.limit_field)?;
-                body.ignored = clients_names(client, fit.ignored);
-            }
+            let (json, own_path) = match native.and_then(|it| it.native_body(target.dialect, self, changes)) {
+                Some((json, path)) => (json, Some(path)),
+                None => (self.rewritten(changes), None),
+            };
+            let is_chat = self.operation() == Operation::Chat;
+            let body = if is_chat { fit.native(&json, target.limit_field)? } else { json.bytes().clone() };
+            let ignored = clients_names(client, fit.ignored);
+            let body = UpstreamBody { own_path, ignored, ..UpstreamBody::internal(body) };
             return Ok(body.into());
         }
         native.map(NativeRequest::check_translatable).transpose()?;
-        let mut internal = self.rewrite(changes);
+        let mut internal = self.rewritten(changes);
         if self.operation() == Operation::Completions {
-            internal = completions::request::decode(&internal)?;
+            internal = JsonBody::new(completions::request::decode(internal.bytes())?);
         }
         let search =
             if maps_search { Search::Mapped { calls: self.search_calls() } } else { Search::Unavailable };
@@ -84,14 +86,14 @@ impl ChatRequest {
 pub(super) fn translate(
     mut fit: Fit<'_>,
     target: &TargetModel<'_>,
-    internal: &Bytes,
+    internal: &JsonBody,
     key: ReasoningKey,
     search: Search,
 ) -> Result<(TranslatedRequest, Translation), Untranslatable> {
     let client = fit.client;
     let mut fit_and_encode = || {
         let internal = fit.parameters(internal)?;
-        let mut parsed = ParsedRequest::read(&internal)?;
+        let mut parsed = ParsedRequest::read(internal.root())?;
         let renamed = fit.conversation(&mut parsed, &key, search)?;
         Ok((encode(parsed, &fit, target)?, renamed))
     };

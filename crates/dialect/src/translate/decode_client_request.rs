@@ -6,11 +6,15 @@ use crate::api::client_api::ClientApi;
 use crate::chat::request::ChatRequest;
 use crate::chat::request::native_body_rewrite::NativeBody;
 use crate::clients::responses::detect_stored_state::StoredState;
-use crate::clients::unsupported_fields::{DecodedRequest, Losses};
+use crate::clients::unsupported_fields::DecodedRequest;
 use crate::clients::url_model_and_stream::UrlParams;
 use crate::clients::{anthropic, gemini, responses};
+use crate::wire::JsonBody;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::{InvalidRequest, Untranslatable};
 use bytes::Bytes;
+
+type Decoder = for<'a> fn(Node<'a>, &'a UrlParams) -> Result<DecodedRequest<'a>, Untranslatable>;
 
 impl ClientApi {
     /// Decodes a chat request, parts of which may be in its URL. Returns it in the internal format, together
@@ -23,59 +27,62 @@ impl ClientApi {
         body: &Bytes,
         url_params: &UrlParams,
     ) -> Result<(ChatRequest, Option<NativeRequest>), InvalidRequest> {
-        let request = match self {
-            Self::OpenAi | Self::OpenAiEvents => return Ok((ChatRequest::parse(body)?, None)),
-            Self::Completions => return Ok((ChatRequest::parse_completion(body)?, None)),
-            Self::Responses | Self::Anthropic => NativeBody::parse(self, body)?,
-            Self::Gemini => NativeBody::parse_gemini(body)?,
+        self.decode_json(&JsonBody::new(body.clone()), url_params)
+    }
+
+    /// Does the same for a body that is already indexed.
+    ///
+    /// If only its conversation or tools have a shape that the decoder does not know, the request is decoded
+    /// without them. A provider of the client's own API can still serve it.
+    ///
+    /// # Errors
+    /// The body is not a valid request of this API.
+    pub fn decode_json(
+        self,
+        body: &JsonBody,
+        url_params: &UrlParams,
+    ) -> Result<(ChatRequest, Option<NativeRequest>), InvalidRequest> {
+        let (request, decode): (_, Decoder) = match self {
+            Self::OpenAi | Self::OpenAiEvents => return Ok((ChatRequest::parse_json(body)?, None)),
+            Self::Completions => return Ok((ChatRequest::parse_completion(body.bytes())?, None)),
+            Self::Responses => (NativeBody::parse(self, body)?, |root, _| responses::request::decode(root)),
+            Self::Anthropic => (NativeBody::parse(self, body)?, |root, _| anthropic::request::decode(root)),
+            Self::Gemini => (NativeBody::parse_gemini(body)?, gemini::request::decode),
         };
-        let (decoded, untranslatable) = self.decode_for_accounting(body, url_params).map_err(|error| {
-            InvalidRequest::WrongType { field: error.field(), expected: "as this API has it" }
-        })?;
+        let invalid = |error: Untranslatable| InvalidRequest::WrongType {
+            field: error.field(),
+            expected: "as this API has it",
+        };
+        let stripped;
+        let (source, decoded, untranslatable) = match decode(body.root(), url_params) {
+            Ok(decoded) => (body, decoded, None),
+            // The Messages API has no item without a known role.
+            Err(error) if error.field() == "messages.role" => return Err(invalid(error)),
+            Err(error) => {
+                stripped = strip_undecodable_conversation::strip(self, body).ok_or_else(|| invalid(error))?;
+                (&stripped, decode(stripped.root(), url_params).map_err(invalid)?, Some(error))
+            }
+        };
+        let DecodedRequest { builder, losses, has_web_search } = decoded;
+        let again = (source.clone(), url_params.clone());
+        let write_again = move || {
+            let decoded = decode(again.0.root(), &again.1).expect("decoding is pure, and has succeeded once");
+            decoded.builder.body(again.0.bytes().len())
+        };
+        let mut internal = ChatRequest::of_other_api((self, body), builder, write_again)?;
         let stored_state =
-            if self == Self::Responses { StoredState::of(body) } else { StoredState::default() };
-        let mut internal = ChatRequest::parse_translation(&decoded.body, self, body)?;
+            if self == Self::Responses { StoredState::of(body.root()) } else { StoredState::default() };
         internal.set_uses_stored_context(stored_state.uses_stored_context);
         let native = NativeRequest {
             api: self,
             request,
             url_params: url_params.clone(),
             stored_state,
-            losses: decoded.losses,
-            has_web_search: decoded.has_web_search,
+            losses,
+            has_web_search,
             untranslatable,
             has_responses: false,
         };
         Ok((internal, Some(native)))
-    }
-
-    /// Decodes a request into the internal format.
-    ///
-    /// If only its conversation or tools have a shape that the decoder does not know, the request is decoded
-    /// without them and the error is returned beside it. A provider of the client's own API can still serve
-    /// it.
-    fn decode_for_accounting(
-        self,
-        body: &Bytes,
-        url_params: &UrlParams,
-    ) -> Result<(DecodedRequest, Option<Untranslatable>), Untranslatable> {
-        self.decode_chat(body, url_params).map(|decoded| (decoded, None)).or_else(|error| {
-            // The Messages API has no item without a known role.
-            let has_known_roles = error.field() != "messages.role";
-            let stripped =
-                strip_undecodable_conversation::strip(self, body).filter(|_| has_known_roles).ok_or(error)?;
-            Ok((self.decode_chat(&stripped, url_params)?, Some(error)))
-        })
-    }
-
-    fn decode_chat(self, body: &Bytes, url_params: &UrlParams) -> Result<DecodedRequest, Untranslatable> {
-        match self {
-            Self::OpenAi | Self::OpenAiEvents | Self::Completions => {
-                Ok(DecodedRequest { body: body.clone(), losses: Losses::default(), has_web_search: false })
-            }
-            Self::Responses => responses::request::decode(body),
-            Self::Anthropic => anthropic::request::decode(body),
-            Self::Gemini => gemini::request::decode(body, url_params),
-        }
     }
 }

@@ -3,7 +3,7 @@
 use super::restore_tools_and_reasoning::{Restorer, Translation};
 use crate::api::dialect::Dialect;
 use crate::api::provider_api::ProviderApi;
-use crate::chat::response::chunk_writer::unreadable_event;
+use crate::chat::response::chunk_writer::{PROGRESS_CHUNK, unreadable_event};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::operations::stored_id_rewrite::{self, IdSealer};
 use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat_streams, responses};
@@ -56,6 +56,15 @@ impl DialectDecoder {
             ProviderApi::Gemini => Self::Gemini(gemini::stream::Decoder::new(metadata.created)),
             ProviderApi::Bedrock => Self::Bedrock(bedrock::stream::Decoder::new(metadata)),
             ProviderApi::Cohere => Self::Cohere(cohere::stream::Decoder::new(metadata)),
+        }
+    }
+
+    fn only_adds_output(&self, event: &[u8]) -> bool {
+        match self {
+            Self::OpenAi(decoder) => decoder.only_adds_output(event),
+            Self::Anthropic(decoder) => decoder.only_adds_output(event),
+            // Each of Gemini's events has usage, and no client uses the API of the others.
+            Self::Chat | Self::Responses(_) | Self::Gemini(_) | Self::Bedrock(_) | Self::Cohere(_) => false,
         }
     }
 
@@ -138,28 +147,15 @@ impl StreamDecoder {
     /// # Errors
     /// An incomplete event exceeds [`Self::EVENT_BYTES_MAX`].
     pub fn feed(&mut self, chunk: &[u8]) -> Result<Bytes, EventTooLong> {
-        let mut output = Vec::new();
+        let mut output = Vec::with_capacity(2 * chunk.len());
         let mut rest = chunk;
         while let Some(end) = self.splitter.find_end(rest) {
-            self.buffer.extend_from_slice(&rest[..end]);
-            let (event, start) = (self.buffer.split(), output.len());
-            self.decode(&event, &mut output);
+            let joined = sse::join_buffered(&mut self.buffer, &rest[..end]);
+            let event = joined.as_deref().unwrap_or(&rest[..end]);
             if self.format == BodyFormat::Providers {
-                // The client may understand an event that the gateway does not.
-                if output[start..] == *unreadable_event() {
-                    output.truncate(start);
-                    output.extend_from_slice(b": unknown\n\n");
-                }
-                match &self.sealer {
-                    None => attach_native_response::attach_event(&event, &mut output, start),
-                    Some(sealer) => {
-                        attach_native_response::attach_event(
-                            &stored_id_rewrite::seal_event_ids(&event, &**sealer),
-                            &mut output,
-                            start,
-                        );
-                    }
-                }
+                self.decode_and_attach(event, &mut output);
+            } else {
+                self.decode(event, &mut output);
             }
             rest = &rest[end..];
         }
@@ -168,6 +164,23 @@ impl StreamDecoder {
         }
         self.buffer.extend_from_slice(rest);
         Ok(output.into())
+    }
+
+    /// Decodes an event that the client receives as it is. Most are not parsed, because only their number counts.
+    fn decode_and_attach(&mut self, event: &[u8], output: &mut Vec<u8>) {
+        let start = output.len();
+        if self.decoder.only_adds_output(event) {
+            output.extend_from_slice(PROGRESS_CHUNK);
+            return attach_native_response::attach_event(event, output, start);
+        }
+        self.decode(event, output);
+        // The client may understand an event that the gateway does not.
+        if output[start..] == *unreadable_event() {
+            output.truncate(start);
+            output.extend_from_slice(b": unknown\n\n");
+        }
+        let sealed = self.sealer.as_deref().map(|sealer| stored_id_rewrite::seal_event_ids(event, sealer));
+        attach_native_response::attach_event(sealed.as_deref().unwrap_or(event), output, start);
     }
 
     fn decode(&mut self, event: &[u8], output: &mut Vec<u8>) {

@@ -3,7 +3,7 @@
 use crate::api::client_api::ClientApi;
 use crate::clients::{anthropic, completions, gemini, responses};
 use crate::wire::attach_native_response;
-use crate::wire::sse::Splitter;
+use crate::wire::sse::{Splitter, join_buffered};
 use bytes::{Bytes, BytesMut};
 
 /// An encoder that converts a stream of chat chunks into the client's API.
@@ -49,18 +49,18 @@ impl StreamEncoder {
 
     /// Consumes the next chunk of the internal stream and returns the bytes for the client.
     pub fn feed(&mut self, chunk: &[u8]) -> Bytes {
-        let mut output = Vec::new();
+        let mut output = Vec::with_capacity(chunk.len());
         let mut rest = chunk;
         while let Some(end) = self.splitter.find_end(rest) {
-            self.buffer.extend_from_slice(&rest[..end]);
-            let event = self.buffer.split();
+            let joined = join_buffered(&mut self.buffer, &rest[..end]);
+            let event = joined.as_deref().unwrap_or(&rest[..end]);
             match &mut self.encoder {
-                ApiEncoder::Native => attach_native_response::forward_event(&event, &mut output),
-                ApiEncoder::Completions => completions::stream::encode(&event, &mut output),
-                ApiEncoder::Responses(encoder) => encoder.encode(&event, &mut output),
-                ApiEncoder::Anthropic(encoder) => encoder.encode(&event, &mut output),
-                ApiEncoder::Gemini(encoder) => encoder.encode(&event, &mut output),
-                ApiEncoder::JsonArray(array) => array.push(&event, &mut output),
+                ApiEncoder::Native => attach_native_response::forward_event(event, &mut output),
+                ApiEncoder::Completions => completions::stream::encode(event, &mut output),
+                ApiEncoder::Responses(encoder) => encoder.encode(event, &mut output),
+                ApiEncoder::Anthropic(encoder) => encoder.encode(event, &mut output),
+                ApiEncoder::Gemini(encoder) => encoder.encode(event, &mut output),
+                ApiEncoder::JsonArray(array) => array.push(event, &mut output),
             }
             rest = &rest[end..];
         }

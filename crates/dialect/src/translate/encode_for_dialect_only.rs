@@ -15,7 +15,7 @@ use crate::chat::sealed_reasoning_state::ReasoningKey;
 use crate::clients::completions;
 use crate::fit::translated::Search;
 use crate::providers::{bedrock, cohere, gemini};
-use crate::wire::json_scan::borrowed_value::Node;
+use crate::wire::JsonBody;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::translated_request::TranslatedRequest;
 use crate::wire::upstream_body::UpstreamBody;
@@ -58,8 +58,8 @@ impl Dialect {
         limit_field: OutputLimitField,
     ) -> Result<TranslatedRequest, Untranslatable> {
         // Bodies from outside the crate have not been parsed yet.
-        let is_json = serde_json::from_slice::<serde::de::IgnoredAny>(body).is_ok();
-        let name = is_json.then(|| Node::of(body).text_at("model")).flatten();
+        let body = &JsonBody::new(body.clone());
+        let name = body.is_valid().then(|| body.root().text_at("model")).flatten();
         let name = name.ok_or(Untranslatable::Unreadable { field: "model" })?;
         let target = TargetModel { dialect: self, name: &name, limit_field, ..TargetModel::default() };
         let fit = target.fit(client, ProviderApi::of(self));
@@ -81,8 +81,8 @@ impl NativeRequest {
         changes: &Rewrite<'_>,
         limit_field: OutputLimitField,
     ) -> Result<UpstreamBody, Untranslatable> {
-        if let Some(body) = self.native_body(dialect, chat_request, changes) {
-            return Ok(body);
+        if let Some((body, path)) = self.native_body(dialect, chat_request, changes) {
+            return Ok(UpstreamBody::native(body.bytes().clone(), path));
         }
         self.check_translatable()?;
         let (mut body, mut ignored) =

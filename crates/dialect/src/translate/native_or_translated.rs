@@ -12,6 +12,7 @@ use crate::clients::responses::detect_stored_state::StoredState;
 use crate::clients::unsupported_fields::Losses;
 use crate::clients::url_model_and_stream::UrlParams;
 use crate::providers::gemini;
+use crate::wire::JsonBody;
 use crate::wire::request_error::Untranslatable;
 use crate::wire::upstream_body::UpstreamBody;
 use bytes::Bytes;
@@ -86,16 +87,16 @@ impl NativeRequest {
         self.path_at(dialect, "").map(|_| self.request.body().len())
     }
 
-    /// Returns the client's own body with `changes` applied, if a provider of `dialect` takes it.
+    /// Returns the client's own body with `changes` applied and its path, if a provider of `dialect` takes it.
     pub(super) fn native_body(
         &self,
         dialect: Dialect,
         chat_request: &ChatRequest,
         changes: &Rewrite<'_>,
-    ) -> Option<UpstreamBody> {
+    ) -> Option<(JsonBody, Cow<'static, str>)> {
         let model = changes.model.unwrap_or(chat_request.model());
         let (path, limit) = (self.path_at(dialect, model)?, changes.output_limit.map(|(_, limit)| limit));
-        Some(chat_request.with_reserved_calls(UpstreamBody::native(self.request.rewrite(model, limit), path)))
+        Some((chat_request.with_reserved_calls(self.request.rewrite(model, limit)), path))
     }
 
     /// Names the one of Gemini's two fields for a response's schema that the client used.
@@ -136,6 +137,6 @@ impl NativeRequest {
                 _,
             ) => return None,
         };
-        Some(UpstreamBody::native(self.request.rewrite(model, None), path))
+        Some(UpstreamBody::native(self.request.rewrite(model, None).bytes().clone(), path))
     }
 }

@@ -2,10 +2,10 @@
 //! can be decoded.
 
 use crate::api::client_api::ClientApi;
+use crate::wire::JsonBody;
 use crate::wire::google_field_names::is_google_name;
 use crate::wire::json_scan::borrowed_value::Node;
-use crate::wire::splice::{Insert, apply_edits};
-use bytes::Bytes;
+use crate::wire::splice::Insert;
 
 /// The fields that are cleared in addition to the conversation.
 const CONTENT_FIELDS: &[&str] =
@@ -15,14 +15,14 @@ const CONTENT_FIELDS: &[&str] =
 const STORED_INPUTS: &[&str] = &["conversation", "previous_response_id", "prompt"];
 
 /// Empties the conversation and the tools of a request. Returns `None` if it has no conversation.
-pub(super) fn strip(api: ClientApi, body: &Bytes) -> Option<Bytes> {
+pub(super) fn strip(api: ClientApi, json: &JsonBody) -> Option<JsonBody> {
     let conversation = match api {
         ClientApi::Responses => "input",
         ClientApi::Anthropic => "messages",
         ClientApi::Gemini => "contents",
         ClientApi::OpenAi | ClientApi::OpenAiEvents | ClientApi::Completions => return None,
     };
-    let request = Node::of(body);
+    let (request, body) = (json.root(), json.bytes());
     let cleared =
         request.fields().filter(|(name, _)| CONTENT_FIELDS.iter().any(|field| is_google_name(name, field)));
     let mut edits: Vec<_> = cleared.map(|(_, value)| (value.span(body), Insert::Literal("null"))).collect();
@@ -42,5 +42,5 @@ pub(super) fn strip(api: ClientApi, body: &Bytes) -> Option<Bytes> {
         }
         Some(_) | None => return None,
     });
-    Some(apply_edits(body, edits))
+    Some(json.edited(edits))
 }

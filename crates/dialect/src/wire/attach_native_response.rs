@@ -8,6 +8,7 @@
 //! carries it and the others have an empty `original` line. A buffered response carries it in a JSON field of
 //! the same name.
 
+use super::sse;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -19,8 +20,7 @@ const FIELD: &[u8] = br#","original":"#;
 /// Attaches a native event to the last translated event after offset `start`. If there is none, appends an
 /// event that carries only the native one.
 pub(crate) fn attach_event(event: &[u8], translated: &mut Vec<u8>, start: usize) {
-    let lines = event.split(|byte| *byte == b'\n' || *byte == b'\r').filter(|line| !line.is_empty());
-    let mut lines = lines.peekable();
+    let mut lines = sse::lines(event).peekable();
     if lines.peek().is_none() {
         return;
     }
@@ -41,6 +41,11 @@ pub(crate) fn attach_event(event: &[u8], translated: &mut Vec<u8>, start: usize)
 /// Adds an empty `original` line to each event after `start` except the last, which carries their content.
 fn mark_all_but_last(translated: &mut Vec<u8>, start: usize) {
     const END: &[u8] = b"\n\n";
+    if memchr::memchr(b'\n', &translated[start..])
+        .is_none_or(|end| start + end + END.len() >= translated.len())
+    {
+        return;
+    }
     let events = translated.split_off(start);
     let mut rest = &*events;
     while let Some(end) = memchr::memmem::find(rest, END).filter(|end| end + END.len() < rest.len()) {
@@ -52,26 +57,25 @@ fn mark_all_but_last(translated: &mut Vec<u8>, start: usize) {
     translated.extend_from_slice(rest);
 }
 
-/// Returns the native event attached to a translated one. The result is empty if a later event carries it.
-pub(crate) fn extract_event(event: &[u8]) -> Option<Vec<u8>> {
-    let mut original = Vec::new();
-    let mut lines = event.split(|byte| *byte == b'\n').filter_map(|line| line.strip_prefix(NAME)).peekable();
+/// Appends the native event that is attached to a translated one, and returns it. It is empty if a later event
+/// carries it.
+pub(crate) fn extract_event<'a>(event: &[u8], into: &'a mut Vec<u8>) -> Option<&'a [u8]> {
+    let (start, mut lines) =
+        (into.len(), sse::lines(event).filter_map(|it| it.strip_prefix(NAME)).peekable());
     lines.peek()?;
     for line in lines.filter_map(|line| line.strip_prefix(b" ")) {
-        original.extend_from_slice(line);
-        original.push(b'\n');
+        into.extend_from_slice(line);
+        into.push(b'\n');
     }
-    original.extend((!original.is_empty()).then_some(b'\n'));
-    Some(original)
+    into.extend((into.len() > start).then_some(b'\n'));
+    Some(&into[start..])
 }
 
 /// Writes the attached native event for the client. An event without one is dropped, unless it is an error
 /// that the gateway generated.
 pub(crate) fn forward_event(event: &[u8], into: &mut Vec<u8>) {
-    match extract_event(event) {
-        Some(original) => into.extend_from_slice(&original),
-        None if memchr::memmem::find(event, br#""error""#).is_some() => into.extend_from_slice(event),
-        None => {}
+    if extract_event(event, into).is_none() && memchr::memmem::find(event, br#""error""#).is_some() {
+        into.extend_from_slice(event);
     }
 }
 
@@ -111,8 +115,8 @@ mod tests {
         let text = String::from_utf8(translated.clone()).unwrap();
         assert_eq!(text, "data: {}\noriginal: event: ping\noriginal: data: {\"a\":1}\n\n");
         assert_eq!(Event::read(&translated).data.unwrap(), &b"{}"[..]);
-        assert_eq!(extract_event(&translated).unwrap(), b"event: ping\ndata: {\"a\":1}\n\n");
-        assert_eq!(extract_event(b"data: {}\n\n"), None);
+        assert_eq!(extract_event(&translated, &mut Vec::new()).unwrap(), b"event: ping\ndata: {\"a\":1}\n\n");
+        assert_eq!(extract_event(b"data: {}\n\n", &mut Vec::new()), None);
     }
 
     #[test]
@@ -120,7 +124,7 @@ mod tests {
         let mut translated = b"data: 0\n\ndata: 1\n\ndata: 2\n\n".to_vec();
         attach_event(b"data: a\n\n", &mut translated, 9);
         assert_eq!(translated, b"data: 0\n\ndata: 1\noriginal:\n\ndata: 2\noriginal: data: a\n\n");
-        assert_eq!(extract_event(b"data: 1\noriginal:\n\n").unwrap(), b"");
+        assert_eq!(extract_event(b"data: 1\noriginal:\n\n", &mut Vec::new()).unwrap(), b"");
     }
 
     #[test]

@@ -10,24 +10,38 @@ use std::fmt::{self, Write};
 /// Accessors never fail: a value of another type has no fields, no items and no text.
 #[derive(Clone, Debug)]
 pub(crate) struct Json<'a> {
-    raw: Cow<'a, str>,
+    raw: Raw<'a>,
     /// The fields of an object or the nameless items of a list, once they have been read.
     children: Option<Vec<(Cow<'a, str>, Self)>>,
     is_edited: bool,
 }
 
+#[derive(Clone, Debug)]
+enum Raw<'a> {
+    Borrowed(Node<'a>),
+    Owned(String),
+}
+
 impl<'a> Json<'a> {
     pub(crate) fn of(body: &'a [u8]) -> Self {
-        Self::unedited(Node::of(body).raw().into())
+        Self::of_node(Node::of(body))
     }
 
-    const fn unedited(raw: Cow<'a, str>) -> Self {
+    pub(crate) const fn of_node(node: Node<'a>) -> Self {
+        Self::unedited(Raw::Borrowed(node))
+    }
+
+    const fn unedited(raw: Raw<'a>) -> Self {
         Self { raw, children: None, is_edited: false }
     }
 
     /// Creates a value from JSON text.
     pub(crate) fn literal(raw: impl Into<Cow<'a, str>>) -> Self {
-        Self { is_edited: true, ..Self::unedited(raw.into()) }
+        let raw = match raw.into() {
+            Cow::Borrowed(text) => Raw::Borrowed(Node::of_text(text)),
+            Cow::Owned(text) => Raw::Owned(text),
+        };
+        Self { is_edited: true, ..Self::unedited(raw) }
     }
 
     pub(crate) fn string(text: &str) -> Self {
@@ -45,28 +59,31 @@ impl<'a> Json<'a> {
     }
 
     pub(crate) fn is_object(&self) -> bool {
-        self.raw.starts_with('{')
+        self.raw().starts_with('{')
     }
 
     pub(crate) fn is_list(&self) -> bool {
-        self.raw.starts_with('[')
+        self.raw().starts_with('[')
     }
 
     /// Returns the value as it was written before any edit.
     pub(crate) fn raw(&self) -> &str {
-        &self.raw
+        match &self.raw {
+            Raw::Borrowed(node) => node.raw(),
+            Raw::Owned(text) => text,
+        }
     }
 
     /// Decodes a string.
     pub(crate) fn text(&self) -> Option<Cow<'_, str>> {
-        Node::of_text(&self.raw).text()
+        Node::of_text(self.raw()).text()
     }
 
     fn children(&mut self) -> &mut Vec<(Cow<'a, str>, Self)> {
         self.children.get_or_insert_with(|| match &self.raw {
-            Cow::Borrowed(raw) => split(raw).map(|(name, raw)| (name, Self::unedited(raw.into()))).collect(),
-            Cow::Owned(raw) => split(raw)
-                .map(|(name, raw)| (name.into_owned().into(), Self::unedited(raw.to_owned().into())))
+            Raw::Borrowed(node) => split(*node).map(|(name, value)| (name, Self::of_node(value))).collect(),
+            Raw::Owned(text) => split(Node::of_text(text))
+                .map(|(name, it)| (name.into_owned().into(), Self::unedited(Raw::Owned(it.raw().to_owned()))))
                 .collect(),
         })
     }
@@ -87,7 +104,7 @@ impl<'a> Json<'a> {
 
     /// Returns a field, unless it is missing or `null`.
     pub(crate) fn get(&mut self, name: &str) -> Option<&mut Self> {
-        let field = self.children().iter_mut().find(|(key, value)| key == name && value.raw != "null");
+        let field = self.children().iter_mut().find(|(key, value)| key == name && value.raw() != "null");
         field.map(|(_, value)| value)
     }
 
@@ -125,7 +142,7 @@ impl<'a> Json<'a> {
     pub(crate) fn remove(&mut self, name: &str) -> Option<Self> {
         let removed: Vec<_> = self.children().extract_if(.., |(key, _)| key == name).collect();
         self.is_edited |= !removed.is_empty();
-        removed.into_iter().map(|(_, value)| value).find(|value| value.raw != "null")
+        removed.into_iter().map(|(_, value)| value).find(|value| value.raw() != "null")
     }
 
     /// Removes the items of a list that `keeps` rejects. Returns whether there were any.
@@ -144,24 +161,23 @@ impl<'a> Json<'a> {
     /// Returns the JSON text if anything was edited.
     pub(crate) fn edited(&self) -> Option<Bytes> {
         self.is_changed().then(|| {
-            let mut text = String::with_capacity(self.raw.len() + 256);
+            let mut text = String::with_capacity(self.raw().len() + 256);
             write!(text, "{self}").expect("writing to memory does not fail");
             text.into()
         })
     }
 }
 
-fn split(raw: &str) -> impl Iterator<Item = (Cow<'_, str>, &str)> {
-    let node = Node::of_text(raw);
+fn split(node: Node<'_>) -> impl Iterator<Item = (Cow<'_, str>, Node<'_>)> {
     let items = node.is_list().then(|| node.items().map(|item| (Cow::default(), item)));
-    node.fields().chain(items.into_iter().flatten()).map(|(name, value)| (name, value.raw()))
+    node.fields().chain(items.into_iter().flatten())
 }
 
 impl fmt::Display for Json<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let is_container = self.is_object() || self.is_list();
         let Some(children) = self.children.as_ref().filter(|_| is_container && self.is_changed()) else {
-            return f.write_str(&self.raw);
+            return f.write_str(self.raw());
         };
         f.write_char(if self.is_object() { '{' } else { '[' })?;
         for (index, (name, value)) in children.iter().enumerate() {

@@ -1,6 +1,11 @@
 //! Scans JSON text for what `serde_json` does not report: nesting depth and the byte ranges of values.
+//!
+//! A request is validated once, into a [`json_body::JsonBody`]. Its readers then jump over long values.
 
 pub(crate) mod borrowed_value;
+mod deserializer;
+pub(crate) mod json_body;
+mod validate;
 
 use super::byte_masks::{Block, positions};
 use serde_json::value::RawValue;
@@ -34,7 +39,20 @@ fn depth_of(bytes: &[u8]) -> usize {
 }
 
 /// Returns the offset of the quote that closes the string opened at `open`.
+#[inline]
 fn end_of_string(bytes: &[u8], open: usize) -> usize {
+    end_of_plain_string(bytes, open).unwrap_or_else(|| end_of_any_string(bytes, open))
+}
+
+/// The same for a string that ends within 16 bytes and has no escape or control character, as names do.
+#[inline]
+fn end_of_plain_string(bytes: &[u8], open: usize) -> Option<usize> {
+    let lane = Block::<1>::of(&bytes[open + 1..]);
+    let (quotes, others) = (lane.equal(b'"'), lane.equal(b'\\') | lane.within(&(0..=0x1F)));
+    (quotes.trailing_zeros() < others.trailing_zeros()).then(|| open + 1 + quotes.trailing_zeros() as usize)
+}
+
+fn end_of_any_string(bytes: &[u8], open: usize) -> usize {
     match memchr::memchr(b'"', &bytes[open + 1..]).map(|found| open + 1 + found) {
         Some(quote) if bytes[quote - 1] == b'\\' => unescaped_quote(bytes, quote),
         quote => quote,
@@ -77,8 +95,24 @@ pub(crate) fn fields(object: &[u8]) -> Vec<Field> {
 
 /// Decodes a JSON string literal, given with its quotes. Returns an empty string if it is invalid.
 pub(crate) fn text(string: &[u8]) -> Cow<'_, str> {
-    let borrowed = serde_json::from_slice(string).map(Cow::Borrowed);
-    borrowed.or_else(|_| serde_json::from_slice(string).map(Cow::Owned)).unwrap_or_default()
+    std::str::from_utf8(string).ok().and_then(decode_string).unwrap_or_default()
+}
+
+/// Returns the content of a value if it is a string without escapes.
+#[inline]
+fn plain_text(value: &str) -> Option<&str> {
+    let inner = value.strip_prefix('"')?.strip_suffix('"')?;
+    let bytes = inner.as_bytes();
+    // A call of `memchr` costs more than a name has bytes.
+    let is_plain =
+        if bytes.len() < 16 { bytes.iter().all(|byte| *byte != b'\\') } else { !bytes.contains(&b'\\') };
+    is_plain.then_some(inner)
+}
+
+#[inline]
+fn decode_string(value: &str) -> Option<Cow<'_, str>> {
+    let unescaped = || value.starts_with('"').then(|| serde_json::from_str(value).ok().map(Cow::Owned))?;
+    plain_text(value).map(Cow::Borrowed).or_else(unescaped)
 }
 
 /// Parses a token count, which may be written as `37.0`.
@@ -126,12 +160,11 @@ pub(crate) fn is_null(value: &RawValue) -> bool {
 
 /// Decodes a value if it is a string. Allocates only if the string has escapes.
 pub(crate) fn string_value(value: &RawValue) -> Option<Cow<'_, str>> {
-    let inner = value.get().strip_prefix('"')?.strip_suffix('"')?;
-    if memchr::memchr(b'\\', inner.as_bytes()).is_none() {
-        return Some(Cow::Borrowed(inner));
-    }
-    serde_json::from_str(value.get()).ok().map(Cow::Owned)
+    decode_string(value.get())
 }
+
+#[cfg(test)]
+mod against_serde_json;
 
 #[cfg(test)]
 mod tests {

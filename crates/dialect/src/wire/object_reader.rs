@@ -1,9 +1,11 @@
 //! Reads the fields of a JSON object one by one, and lists those that remain unread.
 
+use super::json_scan::borrowed_value::Node;
 use super::request_error::Untranslatable;
 use serde::Serialize;
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -11,7 +13,18 @@ const DUPLICATE_FIELD: Untranslatable = Untranslatable::Unreadable { field: "(du
 
 /// The unread fields of a JSON object.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct ObjectReader<'a>(BTreeMap<String, &'a RawValue>);
+#[serde(transparent)]
+pub(crate) struct ObjectReader<'a> {
+    fields: BTreeMap<Cow<'a, str>, &'a RawValue>,
+    /// The object, if it has an index that speeds up [`Self::take`].
+    #[serde(skip)]
+    source: Node<'a>,
+}
+
+/// A field's name. Serde borrows a `Cow` only as a field.
+#[derive(serde::Deserialize)]
+#[serde(transparent)]
+struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// Rejects duplicate fields, because the gateway and the provider could each use a different value.
 impl<'a> Deserialize<'a> for ObjectReader<'a> {
@@ -26,12 +39,12 @@ impl<'a> Deserialize<'a> for ObjectReader<'a> {
 
             fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<ObjectReader<'a>, M::Error> {
                 let mut fields = BTreeMap::new();
-                while let Some((name, value)) = map.next_entry::<String, &'a RawValue>()? {
+                while let Some((Name(name), value)) = map.next_entry()? {
                     if fields.insert(name, value).is_some() {
                         return Err(M::Error::custom("duplicate field"));
                     }
                 }
-                Ok(ObjectReader(fields))
+                Ok(ObjectReader { fields, source: Node::default() })
             }
         }
         deserializer.deserialize_map(Fields)
@@ -47,18 +60,23 @@ impl<'a> ObjectReader<'a> {
         serde_json::from_slice(object).map_err(|_| DUPLICATE_FIELD)
     }
 
+    /// Does the same for a value of a validated body, without scanning it.
+    pub(crate) fn of_node(object: Node<'a>) -> Result<Self, Untranslatable> {
+        Ok(Self { source: object, ..object.decode().map_err(|_| DUPLICATE_FIELD)? })
+    }
+
     /// Converts the field names to camel case. Google's API accepts `max_tokens` for `maxTokens`.
     ///
     /// # Errors
     /// A field is present in both spellings.
     pub(crate) fn in_camel_case(self) -> Result<Self, Untranslatable> {
         let mut fields = BTreeMap::new();
-        for (name, value) in self.0 {
-            if fields.insert(camel_case(&name), value).is_some() {
+        for (name, value) in self.fields {
+            if fields.insert(camel_case(&name).into(), value).is_some() {
                 return Err(DUPLICATE_FIELD);
             }
         }
-        Ok(Self(fields))
+        Ok(Self { fields, source: self.source })
     }
 
     /// Removes and decodes a field. Returns `None` if it is absent or `null`.
@@ -69,13 +87,13 @@ impl<'a> ObjectReader<'a> {
         &mut self,
         field: &'static str,
     ) -> Result<Option<T>, Untranslatable> {
-        let Some(value) = self.0.remove(field) else { return Ok(None) };
-        serde_json::from_str(value.get()).map_err(|_| Untranslatable::Unreadable { field })
+        let Some(value) = self.fields.remove(field) else { return Ok(None) };
+        self.source.decode_inner(value).map_err(|_| Untranslatable::Unreadable { field })
     }
 
     /// Removes a field without decoding it. Returns `None` if it is absent or `null`.
     pub(crate) fn take_raw(&mut self, field: &str) -> Option<&'a RawValue> {
-        self.0.remove(field).filter(|value| value.get() != "null")
+        self.fields.remove(field).filter(|value| value.get() != "null")
     }
 
     /// Removes a field that cannot be translated.
@@ -91,12 +109,12 @@ impl<'a> ObjectReader<'a> {
 
     /// Returns the raw value of a field without removing it.
     pub(crate) fn get(&self, field: &str) -> Option<&'a RawValue> {
-        self.0.get(field).copied()
+        self.fields.get(field).copied()
     }
 
     /// Returns the names of the unread fields that are not `null`.
     pub(crate) fn remaining(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(|(_, value)| value.get() != "null").map(|(name, _)| name.as_str())
+        self.fields.iter().filter(|(_, value)| value.get() != "null").map(|(name, _)| &**name)
     }
 }
 

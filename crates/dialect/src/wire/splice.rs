@@ -37,11 +37,23 @@ pub(crate) enum Insert<'a> {
 /// A byte range and its replacement.
 pub(crate) type Edit<'a> = (Range<usize>, Insert<'a>);
 
+/// A range that an edit replaced, and the offset in the new body at which its replacement ends.
+pub(super) struct Moved {
+    pub(super) old: Range<usize>,
+    pub(super) new_end: usize,
+}
+
 /// Applies edits, which must not overlap. Without edits, the body is not copied.
-pub(crate) fn apply_edits(body: &Bytes, mut edits: Vec<Edit<'_>>) -> Bytes {
-    if edits.is_empty() {
-        return body.clone();
-    }
+pub(crate) fn apply_edits(body: &Bytes, edits: Vec<Edit<'_>>) -> Bytes {
+    if edits.is_empty() { body.clone() } else { apply_and_track_edits(body, edits, drop) }
+}
+
+/// Applies edits, and reports each in the order of the body.
+pub(super) fn apply_and_track_edits(
+    body: &[u8],
+    mut edits: Vec<Edit<'_>>,
+    mut track: impl FnMut(Moved),
+) -> Bytes {
     edits.sort_by_key(|(span, _)| span.start);
     let mut spliced = Vec::with_capacity(body.len() + INSERTS_BYTES);
     let mut at = 0;
@@ -49,6 +61,7 @@ pub(crate) fn apply_edits(body: &Bytes, mut edits: Vec<Edit<'_>>) -> Bytes {
         spliced.extend_from_slice(&body[at..span.start]);
         insert.write(&mut spliced);
         at = span.end;
+        track(Moved { old: span, new_end: spliced.len() });
     }
     spliced.extend_from_slice(&body[at..]);
     spliced.into()

@@ -1,5 +1,6 @@
 //! Splits, reads and writes server-sent events.
 
+use bytes::BytesMut;
 use serde::Serialize;
 use std::borrow::Cow;
 
@@ -66,6 +67,15 @@ impl Splitter {
     }
 }
 
+/// Returns the whole of an event whose start is buffered, and empties the buffer. Most events arrive whole.
+#[inline]
+pub(crate) fn join_buffered(buffer: &mut BytesMut, end: &[u8]) -> Option<BytesMut> {
+    (!buffer.is_empty()).then(|| {
+        buffer.extend_from_slice(end);
+        std::mem::take(buffer)
+    })
+}
+
 /// A parsed event.
 #[derive(Debug, Default)]
 pub(crate) struct Event<'a> {
@@ -78,12 +88,7 @@ pub(crate) struct Event<'a> {
 impl<'a> Event<'a> {
     pub(crate) fn read(block: &'a [u8]) -> Self {
         let mut event = Self::default();
-        let mut rest = block.strip_prefix(BYTE_ORDER_MARK).unwrap_or(block);
-        while !rest.is_empty() {
-            let end = memchr::memchr2(b'\n', b'\r', rest).unwrap_or(rest.len());
-            event.read_line(&rest[..end]);
-            rest = rest.get(end + 1..).unwrap_or_default();
-        }
+        lines(block.strip_prefix(BYTE_ORDER_MARK).unwrap_or(block)).for_each(|line| event.read_line(line));
         event
     }
 
@@ -102,6 +107,23 @@ impl<'a> Event<'a> {
     }
 }
 
+/// Returns the lines of an event that are not empty, without their terminators.
+#[inline]
+pub(crate) fn lines(mut rest: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        rest = &rest[rest.iter().position(|byte| !matches!(byte, b'\n' | b'\r'))?..];
+        let line;
+        (line, rest) = rest.split_at(memchr::memchr2(b'\n', b'\r', rest).unwrap_or(rest.len()));
+        Some(line)
+    })
+}
+
+/// Returns the type of an event that begins with it, as the events of Anthropic and OpenAI do.
+#[inline]
+pub(crate) fn leading_type(event: &[u8]) -> Option<&[u8]> {
+    lines(event.strip_prefix(b"event: ")?).next()
+}
+
 /// Writes a `data` line without a line terminator.
 pub(crate) fn write_data(data: &impl Serialize, into: &mut Vec<u8>) {
     into.extend_from_slice(b"data: ");
@@ -112,14 +134,15 @@ pub(crate) fn write_data(data: &impl Serialize, into: &mut Vec<u8>) {
 
 /// Replaces line breaks with spaces. Raw JSON values may contain them, but only between tokens.
 fn join_lines(json: &mut [u8]) {
-    for byte in json.iter_mut().filter(|byte| matches!(byte, b'\n' | b'\r')) {
+    let first = memchr::memchr2(b'\n', b'\r', json).unwrap_or(json.len());
+    for byte in json[first..].iter_mut().filter(|byte| matches!(byte, b'\n' | b'\r')) {
         *byte = b' ';
     }
 }
 
 /// Checks whether an event consists only of comments and blank lines, as a keep-alive does.
 pub(crate) fn is_comment(block: &[u8]) -> bool {
-    block.split(|byte| matches!(byte, b'\n' | b'\r')).all(|line| line.is_empty() || line.starts_with(b":"))
+    !block.first().is_some_and(u8::is_ascii_alphabetic) && lines(block).all(|line| line.starts_with(b":"))
 }
 
 /// Returns the value of `line` if its field is `name`, without the optional space after the colon.

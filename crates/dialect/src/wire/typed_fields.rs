@@ -30,7 +30,7 @@ impl StringField {
 
 /// Validates that the body is UTF-8, which JSON requires.
 pub(crate) fn body_as_str(body: &Bytes) -> Result<&str, InvalidRequest> {
-    std::str::from_utf8(body).map_err(|error| InvalidRequest::NotUtf8 { at: error.valid_up_to() })
+    simdutf8::compat::from_utf8(body).map_err(|error| InvalidRequest::NotUtf8 { at: error.valid_up_to() })
 }
 
 /// Reads a required string field.

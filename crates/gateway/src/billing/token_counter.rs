@@ -60,7 +60,7 @@ impl TokenCounter {
         metrics: &Metrics,
     ) -> Option<Tokens> {
         let encoding = encoding(model.spec.tokenizer?);
-        if inference.body().len() > BODY_BYTES_MAX {
+        if inference.client_len() > BODY_BYTES_MAX {
             return None;
         }
         let counted = if limit.timeout.is_zero() {
@@ -73,7 +73,7 @@ impl TokenCounter {
 
     /// Counts a short prompt on the current thread, if that needs no waiting.
     fn count_inline(&self, inference: &Inference, model: &Model, encoding: Encoding) -> Option<Tokens> {
-        if inference.body().len() > INLINE_BYTES_MAX || !self.loaded(encoding).initialized() {
+        if inference.client_len() > INLINE_BYTES_MAX || !self.loaded(encoding).initialized() {
             return None;
         }
         let _permit = self.permits.try_acquire().ok()?;
@@ -157,7 +157,11 @@ mod tests {
     fn chat_request(text: &str) -> Inference {
         let body = json!({"model": "m", "messages": [{"role": "user", "content": text}]});
         {
-            let parts = (&HeaderMap::new(), &Bytes::from(body.to_string()), &UrlParams::default());
+            let parts = (
+                &HeaderMap::new(),
+                &quorate_dialect::wire::JsonBody::new(Bytes::from(body.to_string())),
+                &UrlParams::default(),
+            );
             Inference::decode(ClientApi::OpenAi, Operation::Chat, parts).unwrap().0
         }
     }

@@ -7,8 +7,7 @@ use super::authenticate::Authenticated;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request::{
-    Admitted, BodyFormat, Directives, Endpoint, Exchange, Inference, NativeCall, RequestOptions,
-    stored_id_mapping,
+    Admitted, BodyFormat, Directives, Endpoint, Inference, NativeCall, RequestOptions, stored_id_mapping,
 };
 use crate::request_caps_and_timeouts::Limits;
 use bytes::Bytes;
@@ -16,6 +15,7 @@ use http::HeaderMap;
 use http::request::Parts;
 use quorate_catalog::ApiKey;
 use quorate_dialect::operations::Compaction;
+use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, EmbedContent, NativeRequest, Operation};
 use quorate_domain::{Name, Tokens};
 use std::sync::Arc;
@@ -40,12 +40,12 @@ pub(crate) struct Parsed {
 /// Decodes a request to this endpoint, and sets its deadline.
 ///
 /// # Errors
-/// An option header or the body is invalid, or the body names an unknown stored object.
+/// An option header or the body is invalid, the body names an unknown stored object, or the node is overloaded.
 pub(crate) fn parse(
     node: &NodeContext,
     limits: &Limits,
     endpoint: &Endpoint,
-    exchange: &mut Exchange,
+    exchange: &mut crate::request::Exchange,
     Authenticated { key, head, body }: Authenticated,
 ) -> Result<Parsed, RequestError> {
     let Endpoint { api, operation, format, .. } = *endpoint;
@@ -58,6 +58,7 @@ pub(crate) fn parse(
     };
     let directives =
         directives::read(node, endpoint, exchange, (&head.headers, &mut body), limits.body_bytes_max)?;
+    let body = JsonBody::new(body);
     // Image generation has its own stream events, but its requests name files as chat requests do.
     let id_api = if operation == Operation::Images { ClientApi::OpenAi } else { api };
     let (body, stored_at) = stored_id_mapping::open_in_body(node, id_api, &key, body)?;
@@ -67,6 +68,7 @@ pub(crate) fn parse(
         options.output_tokens_min = Tokens::new(u64::MAX);
     }
     exchange.is_stream = inference.is_stream();
+    let body = body.bytes().clone();
     Ok(Parsed { key, head, body, options, directives, inference, native, native_call, stored_at })
 }
 
@@ -80,7 +82,7 @@ pub(super) fn replace_body(
     body: Bytes,
 ) -> Result<(), RequestError> {
     (request.inference, request.native, request.native_call) =
-        decode(endpoint, request.payer.headers.expose(), &body)?;
+        decode(endpoint, request.payer.headers.expose(), &JsonBody::new(body.clone()))?;
     request.body = body;
     Ok(())
 }
@@ -88,19 +90,19 @@ pub(super) fn replace_body(
 type Decoded = (Inference, Option<Box<NativeRequest>>, Option<Box<NativeCall>>);
 
 #[inline]
-fn decode(endpoint: &Endpoint, headers: &HeaderMap, body: &Bytes) -> Result<Decoded, RequestError> {
+fn decode(endpoint: &Endpoint, headers: &HeaderMap, body: &JsonBody) -> Result<Decoded, RequestError> {
     let Endpoint { api, operation, ref address, format } = *endpoint;
-    let decode = |api, body: &Bytes| Inference::decode(api, operation, (headers, body, address));
+    let decode = |api, body: &JsonBody| Inference::decode(api, operation, (headers, body, address));
     // A native call is bounded and routed through a view of it as the ordinary operation.
     let ((inference, native), native_call) = match format {
         BodyFormat::Standard | BodyFormat::GeminiCount => (decode(api, body)?, None),
         BodyFormat::Compaction => {
-            let (view, call) = Compaction::parse(body)?;
-            (decode(ClientApi::Responses, &view)?, Some(NativeCall::Compaction(call)))
+            let (view, call) = Compaction::parse(body.bytes())?;
+            (decode(ClientApi::Responses, &JsonBody::new(view))?, Some(NativeCall::Compaction(call)))
         }
         BodyFormat::GeminiEmbed(method) => {
-            let (view, call) = EmbedContent::parse(method, &address.model, body)?;
-            (decode(ClientApi::OpenAi, &view)?, Some(NativeCall::GeminiEmbed(call)))
+            let (view, call) = EmbedContent::parse(method, &address.model, body.bytes())?;
+            (decode(ClientApi::OpenAi, &JsonBody::new(view))?, Some(NativeCall::GeminiEmbed(call)))
         }
     };
     Ok((inference, native.map(Box::new), native_call.map(Box::new)))

@@ -62,7 +62,7 @@ impl Admitted {
 
     /// Returns the body as the client sent it.
     pub(crate) fn client_body(&self) -> &Bytes {
-        self.native.as_ref().map_or(self.inference.body(), |native| native.body())
+        self.native.as_ref().map_or_else(|| self.inference.body(), |native| native.body())
     }
 
     /// Returns the model name that the client asks for.

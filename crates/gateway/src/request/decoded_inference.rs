@@ -10,6 +10,7 @@ use quorate_dialect::chat::{
     BoundOptions, ChatRequest, MediaBounds, ModelBounds, Overhead, RoutingPreferences,
 };
 use quorate_dialect::operations::{FormRequest, NonChatRequest, Workload};
+use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, Dialect, NativeRequest, Operation, TargetModel, UrlParams};
 use quorate_domain::Tokens;
 use std::borrow::Cow;
@@ -37,8 +38,9 @@ impl Inference {
     pub(crate) fn decode(
         api: ClientApi,
         operation: Operation,
-        (headers, body, address): (&HeaderMap, &Bytes, &UrlParams),
+        (headers, json, address): (&HeaderMap, &JsonBody, &UrlParams),
     ) -> Result<(Self, Option<NativeRequest>), RequestError> {
+        let body = json.bytes();
         match operation {
             Operation::Transcriptions
             | Operation::Translations
@@ -49,7 +51,7 @@ impl Inference {
                 Ok((Self::Form(request), None))
             }
             Operation::Chat | Operation::Completions => {
-                let (request, native) = api.decode_request(body, address)?;
+                let (request, native) = api.decode_json(json, address)?;
                 Ok((Self::Chat(request), native))
             }
             Operation::Embeddings
@@ -168,8 +170,13 @@ impl Inference {
         }
     }
 
-    /// Returns the body in the gateway's internal format.
-    pub(crate) const fn body(&self) -> &Bytes {
+    /// Returns the length of the body as the client sent it.
+    pub(crate) fn client_len(&self) -> usize {
+        self.as_chat().map_or_else(|| self.body().len(), ChatRequest::client_len)
+    }
+
+    /// Returns the body in the gateway's internal format. For a client of another API, that is a copy.
+    pub(crate) fn body(&self) -> &Bytes {
         match self {
             Self::Chat(request) => request.body(),
             Self::NonChat(request) => request.body(),

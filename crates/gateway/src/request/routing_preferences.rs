@@ -66,7 +66,7 @@ mod tests {
 
     fn read(fields: &str) -> Result<Option<Vec<String>>, String> {
         let body = format!(r#"{{"model":"m","messages":[]{fields}}}"#);
-        let body = Bytes::from(body);
+        let body = quorate_dialect::wire::JsonBody::new(Bytes::from(body));
         let address = UrlParams::default();
         let decoded =
             Inference::decode(ClientApi::OpenAi, Operation::Chat, (&HeaderMap::new(), &body, &address));

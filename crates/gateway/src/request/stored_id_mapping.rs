@@ -7,10 +7,10 @@
 
 use crate::error::{RequestError, excerpt};
 use crate::node_context::NodeContext;
-use bytes::Bytes;
 use quorate_catalog::{ApiKey, Deposit, DepositKind};
 use quorate_dialect::ClientApi;
-use quorate_dialect::operations::{IdSealer, UnsealError, may_reference_stored_objects, unseal_ids};
+use quorate_dialect::operations::{IdSealer, UnsealError, may_reference_stored_objects, unseal_ids_in};
+use quorate_dialect::wire::JsonBody;
 use quorate_domain::Name;
 use std::fmt;
 use std::sync::Arc;
@@ -24,9 +24,9 @@ pub(crate) fn open_in_body(
     node: &NodeContext,
     api: ClientApi,
     key: &ApiKey,
-    body: Bytes,
-) -> Result<(Bytes, Option<Name>), RequestError> {
-    if !may_reference_stored_objects(api, &body) {
+    body: JsonBody,
+) -> Result<(JsonBody, Option<Name>), RequestError> {
+    if !may_reference_stored_objects(api, body.bytes()) {
         return Ok((body, None));
     }
     let mut provider = None;
@@ -37,7 +37,7 @@ pub(crate) fn open_in_body(
         // The gateway issues no ids in these APIs.
         ClientApi::Anthropic | ClientApi::Gemini => None,
     };
-    let body = unseal_ids(api, &body, open_id).map_err(open_error)?;
+    let body = unseal_ids_in(api, &body, open_id).map_err(open_error)?;
     Ok((body, provider))
 }
 

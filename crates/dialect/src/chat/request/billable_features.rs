@@ -13,15 +13,16 @@ pub(crate) mod top_level_options;
 pub(crate) use scan_state::Features;
 
 use crate::api::client_api::ClientApi;
+use crate::wire::JsonBody;
 use crate::wire::json_scan::borrowed_value::Node;
 use scan_state::{Scan, shortened};
 
 impl Features {
     /// Scans a request body, which must be valid JSON.
-    pub(crate) fn of(api: ClientApi, body: &[u8]) -> Self {
+    pub(crate) fn of(api: ClientApi, body: &JsonBody) -> Self {
+        let (request, body) = (body.root(), body.bytes());
         let mut scan =
             Scan { api, body, found: Self::NONE.clone(), tool_bytes_max: 0, references: Vec::new() };
-        let request = Node::of(body);
         for (name, value) in request.fields().filter(|(_, value)| !value.is_null()) {
             scan.top_level_field(&name, value);
         }

@@ -1,9 +1,8 @@
 //! Builds a chat request in the internal format, for clients that use another API.
 
 use super::decode_tools::{CallForm, WebSearch};
+use crate::wire::JsonBody;
 use crate::wire::lazy_json_string::Text;
-use crate::wire::request_error::Untranslatable;
-use bytes::Bytes;
 use serde::Serialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
@@ -209,20 +208,18 @@ impl<'a> RequestBuilder<'a> {
         self.copied_fields.extend(value.filter(|value| value.get() != "null").map(|value| (field, value)));
     }
 
-    /// Serialises the request.
+    /// Serialises the request, which is expected to have about `size` bytes.
     ///
     /// A message without content gets an empty string, because only messages with tool calls may have `null`.
-    ///
-    /// # Errors
-    /// None in practice: strings, numbers and raw JSON always serialise.
-    pub(crate) fn body(mut self) -> Result<Bytes, Untranslatable> {
+    pub(crate) fn body(mut self, size: usize) -> JsonBody {
         for message in &mut self.messages {
             if matches!(message.content, Content::Empty) && message.tool_calls.is_empty() {
                 message.content = Content::Text("".into());
             }
         }
-        let body = serde_json::to_vec(&self).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
-        Ok(body.into())
+        let mut body = Vec::with_capacity(size + size / 8 + 256);
+        serde_json::to_writer(&mut body, &self).expect("strings, numbers and raw JSON always serialise");
+        JsonBody::around_request(body.into())
     }
 }
 

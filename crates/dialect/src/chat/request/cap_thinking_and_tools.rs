@@ -6,6 +6,7 @@
 use super::billable_features::classify_tools::{stated_calls, takes_max_uses};
 use super::billable_features::top_level_options::LIMIT_OVERRIDES;
 use crate::api::client_api::ClientApi;
+use crate::wire::JsonBody;
 use crate::wire::google_field_names::google_values;
 use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::splice::{Edit, Insert, apply_edits};
@@ -44,22 +45,25 @@ impl UpstreamBody {
         let edits = budgets.chain(overrides).map(|(old, new)| (old.span(&self.body), Insert::Number(new)));
         Self { body: apply_edits(&self.body, edits.collect()), ..self }
     }
+}
 
-    /// Writes the call limits of hosted tools into a native request of `api`.
-    ///
-    /// `calls` maps the client's limit, if it set a valid one, to the limit that was reserved.
-    pub(crate) fn with_call_limits(self, api: ClientApi, calls: impl Fn(Option<u32>) -> Option<u32>) -> Self {
-        let request = Node::of(&self.body);
-        let limit = |object, field| call_limit_edits(&self.body, object, field, &calls);
-        let edits = if api == ClientApi::Anthropic {
-            let tools = request.all("tools").flat_map(Node::items);
-            let limited = tools.filter(|tool| tool.text_at("type").is_some_and(|kind| takes_max_uses(&kind)));
-            limited.flat_map(|tool| limit(tool, "max_uses")).collect()
-        } else {
-            limit(request, "max_tool_calls")
-        };
-        Self { body: apply_edits(&self.body, edits), ..self }
-    }
+/// Writes the call limits of hosted tools into a native request of `api`.
+///
+/// `calls` maps the client's limit, if it set a valid one, to the limit that was reserved.
+pub(super) fn with_call_limits(
+    body: &JsonBody,
+    api: ClientApi,
+    calls: impl Fn(Option<u32>) -> Option<u32>,
+) -> JsonBody {
+    let request = body.root();
+    let limit = |object, field| call_limit_edits(body.bytes(), object, field, &calls);
+    body.edited(if api == ClientApi::Anthropic {
+        let tools = request.all("tools").flat_map(Node::items);
+        let limited = tools.filter(|tool| tool.text_at("type").is_some_and(|kind| takes_max_uses(&kind)));
+        limited.flat_map(|tool| limit(tool, "max_uses")).collect()
+    } else {
+        limit(request, "max_tool_calls")
+    })
 }
 
 /// Sets every occurrence of `field` in an object that has other fields, or adds it.

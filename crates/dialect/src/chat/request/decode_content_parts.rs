@@ -1,5 +1,6 @@
 //! Decodes a message's content into parts: text, images, audio, files and cache marks.
 
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::normalise_base64;
@@ -139,6 +140,7 @@ struct WireFile<'a> {
 
 /// Decodes `content`, a string or a list of parts. Adds untranslated fields to `ignored`.
 pub(super) fn parts_of<'a>(
+    root: Node<'a>,
     content: &'a RawValue,
     ignored: &mut BTreeSet<String>,
 ) -> Result<Vec<Part<'a>>, Untranslatable> {
@@ -146,14 +148,14 @@ pub(super) fn parts_of<'a>(
         return Ok(vec![Part::Text(text)]);
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "messages.content" };
-    let values: Option<Vec<&RawValue>> = serde_json::from_str(content.get()).map_err(unreadable)?;
+    let values: Option<Vec<&RawValue>> = root.decode_inner(content).map_err(unreadable)?;
     let mut parts = Vec::new();
     for value in values.unwrap_or_default() {
         if let Some(text) = Text::of(value) {
             parts.push(Part::Text(text));
             continue;
         }
-        let wire: WirePart<'_> = serde_json::from_str(value.get()).map_err(unreadable)?;
+        let wire: WirePart<'_> = root.decode_inner(value).map_err(unreadable)?;
         let mark = wire.cache_control.map(Part::CacheMark);
         parts.extend(part_of(wire, ignored)?.into_iter().chain(mark));
     }

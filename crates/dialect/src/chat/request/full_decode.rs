@@ -6,6 +6,7 @@
 use super::decode_content_parts::{Part, parts_of};
 use super::decode_tools::{self, Tool, ToolChoice, ToolName, WebSearch};
 use crate::chat::sealed_reasoning_state::ReasoningState;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::object_reader::ObjectReader;
@@ -121,8 +122,8 @@ impl<'a> ParsedRequest<'a> {
     ///
     /// # Errors
     /// The request is malformed, or uses a feature that cannot be translated.
-    pub(crate) fn read(body: &'a [u8]) -> Result<Self, Untranslatable> {
-        let mut rest = ObjectReader::of(body)?;
+    pub(crate) fn read(root: Node<'a>) -> Result<Self, Untranslatable> {
+        let mut rest = ObjectReader::of_node(root)?;
         if rest.take::<u64>("n")?.is_some_and(|n| n > 1) {
             return Err(Untranslatable::Unsupported { field: "n" });
         }
@@ -142,7 +143,7 @@ impl<'a> ParsedRequest<'a> {
                 .map(|it| format!("web_search_options.{it}")),
         );
         let messages: Vec<ObjectReader<'a>> = rest.take("messages")?.unwrap_or_default();
-        let turns = messages.into_iter().map(|message| turn(message, &mut ignored));
+        let turns = messages.into_iter().map(|message| turn(root, message, &mut ignored));
         let (mut tools, web_search) = decode_tools::tools(rest.take("tools")?.unwrap_or_default())?;
         let choice = rest.take("tool_choice")?.map(|choice| decode_tools::tool_choice(choice, &mut tools));
         Ok(Self {
@@ -203,13 +204,14 @@ struct WireFunction<'a> {
 }
 
 fn turn<'a>(
+    root: Node<'a>,
     mut message: ObjectReader<'a>,
     ignored: &mut BTreeSet<String>,
 ) -> Result<Turn<'a>, Untranslatable> {
     let role =
         message.take::<Cow<'a, str>>("role")?.ok_or(Untranslatable::Unreadable { field: "messages" })?;
     let mut parts =
-        message.take_raw("content").map_or(Ok(Vec::new()), |content| parts_of(content, ignored))?;
+        message.take_raw("content").map_or(Ok(Vec::new()), |content| parts_of(root, content, ignored))?;
     parts.extend(message.take_raw("refusal").and_then(Text::of).map(Part::Text));
     parts.extend(message.take_raw("cache_control").map(Part::CacheMark));
     let turn = match &*role {

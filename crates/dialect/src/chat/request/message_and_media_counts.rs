@@ -1,6 +1,7 @@
 //! Counts a request's messages and tools, and the images, audio clips and files in them.
 
 use super::image_url_media_type::is_image_url;
+use crate::wire::json_scan::borrowed_value::Node;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -47,18 +48,19 @@ impl ListLength {
 }
 
 /// A visitor that counts a list's entries and adds their media to `media`.
-pub(super) struct ListCounter<'m> {
+pub(super) struct ListCounter<'a, 'm> {
     entry_kind: EntryKind,
+    root: Node<'a>,
     media: &'m mut MediaCounts,
 }
 
-impl<'m> ListCounter<'m> {
-    pub(super) fn new(entry_kind: EntryKind, media: &'m mut MediaCounts) -> Self {
-        Self { entry_kind, media }
+impl<'a, 'm> ListCounter<'a, 'm> {
+    pub(super) fn new(entry_kind: EntryKind, root: Node<'a>, media: &'m mut MediaCounts) -> Self {
+        Self { entry_kind, root, media }
     }
 }
 
-impl<'a> DeserializeSeed<'a> for ListCounter<'_> {
+impl<'a> DeserializeSeed<'a> for ListCounter<'a, '_> {
     type Value = ListLength;
 
     fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<ListLength, D::Error> {
@@ -66,7 +68,7 @@ impl<'a> DeserializeSeed<'a> for ListCounter<'_> {
     }
 }
 
-impl<'a> Visitor<'a> for ListCounter<'_> {
+impl<'a> Visitor<'a> for ListCounter<'a, '_> {
     type Value = ListLength;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -79,7 +81,8 @@ impl<'a> Visitor<'a> for ListCounter<'_> {
 
     fn visit_seq<S: SeqAccess<'a>>(self, mut list: S) -> Result<ListLength, S::Error> {
         let mut count = 0_u32;
-        while list.next_element_seed(Entry { entry_kind: self.entry_kind, media: self.media })?.is_some() {
+        let Self { entry_kind, root, media } = self;
+        while list.next_element_seed(Entry { entry_kind, root, media })?.is_some() {
             count = count.saturating_add(1);
         }
         Ok(ListLength::Entries(count))
@@ -99,12 +102,13 @@ enum EntryField {
     Other,
 }
 
-struct Entry<'m> {
+struct Entry<'a, 'm> {
     entry_kind: EntryKind,
+    root: Node<'a>,
     media: &'m mut MediaCounts,
 }
 
-impl<'a> DeserializeSeed<'a> for Entry<'_> {
+impl<'a> DeserializeSeed<'a> for Entry<'a, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -115,7 +119,7 @@ impl<'a> DeserializeSeed<'a> for Entry<'_> {
     }
 }
 
-impl<'a> Visitor<'a> for Entry<'_> {
+impl<'a> Visitor<'a> for Entry<'a, '_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -132,18 +136,19 @@ impl<'a> Visitor<'a> for Entry<'_> {
         let mut bytes = 0;
         let mut is_image = true;
         while let Some(field) = map.next_key::<EntryField>()? {
-            let value = map.next_value::<&RawValue>()?.get();
+            let raw = map.next_value::<&RawValue>()?;
+            let value = raw.get();
             bytes += value.len() as u64;
             match field {
                 EntryField::Type if kind.replace(value).is_some() => self.media.unknown += 1,
-                EntryField::Content => self.read_content(value).map_err(M::Error::custom)?,
+                EntryField::Content => self.read_content(raw).map_err(M::Error::custom)?,
                 EntryField::Audio if self.entry_kind == EntryKind::Message && value != "null" => {
                     // An earlier audio response is referenced by id, and its tokens are billed again.
                     self.media.audios += 1;
                 }
                 EntryField::ImageUrl => is_image &= is_image_url(value),
                 EntryField::ToolCalls => {
-                    let calls = serde_json::from_str::<Vec<IgnoredAny>>(value);
+                    let calls = self.root.decode_inner::<Vec<IgnoredAny>>(raw);
                     self.media.tool_calls += calls.map_or(0, |calls| calls.len() as u64);
                 }
                 EntryField::ToolCallId => self.media.tool_results += 1,
@@ -157,13 +162,12 @@ impl<'a> Visitor<'a> for Entry<'_> {
     }
 }
 
-impl Entry<'_> {
-    fn read_content(&mut self, value: &str) -> Result<(), serde_json::Error> {
-        if self.entry_kind != EntryKind::Message || !value.starts_with('[') {
+impl<'a> Entry<'a, '_> {
+    fn read_content(&mut self, value: &'a RawValue) -> Result<(), serde_json::Error> {
+        if self.entry_kind != EntryKind::Message || !value.get().starts_with('[') {
             return Ok(());
         }
-        let parts = ListCounter::new(EntryKind::Part, self.media);
-        parts.deserialize(&mut serde_json::Deserializer::from_str(value)).map(|_| ())
+        self.root.inner(value).decode_with(ListCounter::new(EntryKind::Part, self.root, self.media)).map(drop)
     }
 
     /// Counts an entry by its raw `type`. A type written with escapes counts as unknown.

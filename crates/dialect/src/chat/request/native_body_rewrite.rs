@@ -2,10 +2,10 @@
 
 use super::scan_top_level_fields;
 use crate::api::client_api::ClientApi;
-use crate::wire::json_scan;
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::splice::{Insert, apply_edits};
-use crate::wire::typed_fields::{StringField, body_as_str, keep_null, required_string};
+use crate::wire::splice::Insert;
+use crate::wire::typed_fields::{StringField, keep_null, required_string};
+use crate::wire::{JsonBody, json_scan};
 use bytes::Bytes;
 use quorate_domain::Tokens;
 use serde::Deserialize;
@@ -15,7 +15,7 @@ use std::ops::Range;
 /// A client's original request body, with the positions of its model name and output limit.
 #[derive(Clone, Debug)]
 pub(crate) struct NativeBody {
-    body: Bytes,
+    body: JsonBody,
     /// `None` for an API that has the model in the URL.
     model: Option<StringField>,
     limit: LimitSlot,
@@ -55,9 +55,8 @@ impl NativeBody {
     ///
     /// # Errors
     /// The body is not a JSON object, has no model, or duplicates a field that decides route or cost.
-    pub(crate) fn parse(api: ClientApi, body: &Bytes) -> Result<Self, InvalidRequest> {
-        let text = body_as_str(body)?;
-        let fields = scan_top_level_fields::read(text)?;
+    pub(crate) fn parse(api: ClientApi, body: &JsonBody) -> Result<Self, InvalidRequest> {
+        let (text, fields) = scan_top_level_fields::read(body)?;
         let (stated, name) = if api == ClientApi::Responses {
             (fields.max_output_tokens, r#""max_output_tokens":"#)
         } else {
@@ -75,7 +74,7 @@ impl NativeBody {
     ///
     /// # Errors
     /// The body is not a JSON object, or sets the output limit twice.
-    pub(crate) fn parse_gemini(body: &Bytes) -> Result<Self, InvalidRequest> {
+    pub(crate) fn parse_gemini(body: &JsonBody) -> Result<Self, InvalidRequest> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Body<'a> {
@@ -89,10 +88,9 @@ impl NativeBody {
             max_output_tokens: Option<&'a RawValue>,
         }
         const FIELD: &str = "generationConfig";
-        let text = body_as_str(body)?;
-        scan_top_level_fields::check_object(text)?;
+        let text = scan_top_level_fields::check_object(body)?;
         let duplicate = |_| InvalidRequest::Duplicate { field: FIELD };
-        let Body { generation_config } = serde_json::from_str(text).map_err(duplicate)?;
+        let Body { generation_config } = body.root().decode().map_err(duplicate)?;
         let limit = match generation_config {
             None => {
                 LimitSlot::first(after_opening_brace(text), r#""generationConfig":{"maxOutputTokens":"#, "},")
@@ -116,24 +114,23 @@ impl NativeBody {
     }
 
     pub(crate) const fn body(&self) -> &Bytes {
-        &self.body
+        self.body.bytes()
     }
 
     /// Returns the model name, or an empty string if the API has it in the URL.
     pub(crate) fn model(&self) -> &str {
-        self.model.as_ref().map(|name| name.read(&self.body)).unwrap_or_default()
+        self.model.as_ref().map(|name| name.read(self.body())).unwrap_or_default()
     }
 
     /// Returns the body with `model` and the output limit `limit` spliced in.
-    pub(crate) fn rewrite(&self, model: &str, limit: Option<Tokens>) -> Bytes {
-        let renamed = self.model.as_ref().and_then(|name| name.edit_to(model, &self.body));
+    pub(crate) fn rewrite(&self, model: &str, limit: Option<Tokens>) -> JsonBody {
+        let renamed = self.model.as_ref().and_then(|name| name.edit_to(model, self.body()));
+        let LimitSlot { span, before, after } = &self.limit;
+        let stated = &self.body()[span.clone()];
         // Anthropic's `max_tokens: 0` is below every limit.
-        let is_zero = self.body[self.limit.span.clone()] == *b"0";
-        let limited = limit.filter(|_| !is_zero).map(|limit| {
-            let LimitSlot { span, before, after } = &self.limit;
-            (span.clone(), Insert::Owned(format!("{before}{}{after}", limit.get())))
-        });
-        apply_edits(&self.body, renamed.into_iter().chain(limited).collect())
+        let limit = limit.filter(|_| stated != b"0").map(|limit| format!("{before}{}{after}", limit.get()));
+        let limited = limit.filter(|it| it.as_bytes() != stated).map(|it| (span.clone(), Insert::Owned(it)));
+        self.body.edited(renamed.into_iter().chain(limited).collect())
     }
 }
 
@@ -144,8 +141,8 @@ mod tests {
     #[test]
     fn writes_the_limit_into_geminis_generation_config() {
         let limited = |body: &'static str| {
-            let request = NativeBody::parse_gemini(&Bytes::from_static(body.as_bytes())).unwrap();
-            String::from_utf8(request.rewrite("m", Some(Tokens::new(7))).to_vec()).unwrap()
+            let request = NativeBody::parse_gemini(&JsonBody::new(body.into())).unwrap();
+            String::from_utf8(request.rewrite("m", Some(Tokens::new(7))).bytes().to_vec()).unwrap()
         };
         assert_eq!(limited(r#"{"a":1}"#), r#"{"generationConfig":{"maxOutputTokens":7},"a":1}"#);
         assert_eq!(limited(r#"{"generationConfig":{ }}"#), r#"{"generationConfig":{"maxOutputTokens":7}}"#);
@@ -167,10 +164,7 @@ mod tests {
             r#"{"generationConfig":{},"generation_config":{"maxOutputTokens":9}}"#,
             r#"{"generationConfig":{"maxOutputTokens":1,"max_output_tokens":9}}"#,
         ] {
-            assert!(
-                NativeBody::parse_gemini(&Bytes::from_static(duplicate.as_bytes())).is_err(),
-                "{duplicate}"
-            );
+            assert!(NativeBody::parse_gemini(&JsonBody::new(duplicate.into())).is_err(), "{duplicate}");
         }
     }
 }

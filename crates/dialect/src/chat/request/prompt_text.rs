@@ -1,6 +1,7 @@
 //! Extracts plain text from a request: the last user message, or the text of every message.
 
 use super::ChatRequest;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -31,29 +32,28 @@ struct Part<'a> {
 impl ChatRequest {
     /// Returns the text of the last user message, or a legacy completion's prompt. Empty if there is none.
     ///
-    /// The result stays the same throughout a sequence of tool calls. Each call parses the body again.
+    /// The result stays the same throughout a sequence of tool calls.
     #[must_use]
     pub fn last_user_text(&self) -> Cow<'_, str> {
-        let Ok(Body { messages, prompt }) = serde_json::from_slice(&self.body) else { return Cow::default() };
+        let root = self.whole_body().root();
+        let Ok(Body { messages, prompt }) = root.decode() else { return Cow::default() };
         let messages = messages.iter().flatten().rev();
-        let mut parsed =
-            messages.filter_map(|message| serde_json::from_str::<Message<'_>>(message.get()).ok());
+        let mut parsed = messages.filter_map(|message| root.decode_inner::<Message<'_>>(message).ok());
         let last = parsed.find(|message| message.role == "user").and_then(|message| message.content);
         last.or(prompt).map_or_else(Cow::default, texts_of)
     }
 }
 
 /// Sums `count` over the text of every message, or of a legacy completion's prompt.
-pub(super) fn sum_over_texts(body: &[u8], count: impl Fn(&str) -> u64) -> u64 {
+pub(super) fn sum_over_texts(root: Node<'_>, count: impl Fn(&str) -> u64) -> u64 {
     #[derive(Deserialize)]
     struct Content<'a> {
         #[serde(borrow, default)]
         content: Option<&'a RawValue>,
     }
-    let Ok(Body { messages, prompt }) = serde_json::from_slice(body) else { return 0 };
+    let Ok(Body { messages, prompt }) = root.decode() else { return 0 };
     let contents = messages.iter().flatten();
-    let contents =
-        contents.filter_map(|message| serde_json::from_str::<Content<'_>>(message.get()).ok()?.content);
+    let contents = contents.filter_map(|message| root.decode_inner::<Content<'_>>(message).ok()?.content);
     contents.chain(prompt).map(|content| count(&texts_of(content))).fold(0, u64::saturating_add)
 }
 

@@ -7,6 +7,7 @@
 use super::ChatRequest;
 use super::unbounded_cost_reason::Unbounded;
 use crate::api::operation::Operation;
+use crate::wire::byte_masks::{Block, positions};
 use quorate_domain::Tokens;
 
 /// The most tokens that a vendor adds to describe a tool of its own that the client runs, such as `computer`.
@@ -165,11 +166,14 @@ pub(crate) fn normalisation_growth(body: &[u8]) -> u64 {
     if body.is_ascii() {
         return 0;
     }
-    let Ok(text) = std::str::from_utf8(body) else { return 2 * body.len() as u64 };
+    let Ok(text) = simdutf8::basic::from_utf8(body) else { return 2 * body.len() as u64 };
     let growth = |character: char| match u32::from(character) {
         0x1_D15E..=0x1_D164 | 0x1_D1BB..=0x1_D1C0 => 8,
         0x0344 | 0x0958..=0x0A5E | 0x0B5C..=0x0B5D | 0x0F43..=0x0FB9 | 0x2ADC | 0xFB1D..=0xFB4E => 3,
         _ => 0,
     };
-    text.chars().map(growth).sum()
+    // The first bytes of those characters.
+    let firsts =
+        |block: Block| [0xCD, 0xE0, 0xE2, 0xEF, 0xF0].iter().fold(0, |all, it| all | block.equal(*it));
+    positions(body, 0, firsts).filter_map(|at| text[at..].chars().next()).map(growth).sum()
 }

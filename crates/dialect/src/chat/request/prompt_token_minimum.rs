@@ -5,6 +5,7 @@
 
 use super::ChatRequest;
 use super::prompt_text::sum_over_texts;
+use crate::wire::byte_masks::Block;
 use quorate_domain::Tokens;
 
 /// Fields that ask the provider to truncate or summarise a prompt that is too long.
@@ -15,10 +16,11 @@ const TRUNCATION_FIELDS: [&[u8]; 4] =
 const WORD_BYTES_MIN: usize = 2;
 
 impl ChatRequest {
-    /// Checks whether the body is long enough to hold more than `tokens` words. If not, counting is needless.
+    /// Checks whether the client's body can hold more than `tokens` words. If not, counting is needless.
     #[must_use]
-    pub const fn may_be_longer_than(&self, tokens: Tokens) -> bool {
-        (self.body().len() / WORD_BYTES_MIN) as u64 > tokens.get()
+    pub fn may_be_longer_than(&self, tokens: Tokens) -> bool {
+        let body = self.native().1;
+        (body.len() / WORD_BYTES_MIN) as u64 > tokens.get() && word_starts_max(body) > tokens.get()
     }
 
     /// Returns the fewest tokens that the prompt can have, or zero if the provider is asked to shorten it.
@@ -31,8 +33,17 @@ impl ChatRequest {
         }
         let is_word = |word: &&str| word.bytes().any(|byte| byte.is_ascii_alphanumeric());
         let n_words = |text: &str| text.split_ascii_whitespace().filter(is_word).count() as u64;
-        Tokens::new(sum_over_texts(self.body(), n_words))
+        Tokens::new(sum_over_texts(self.whole_body().root(), n_words))
     }
+}
+
+/// Counts the places in JSON at which a word can start: after spaces, a quote or an escape.
+fn word_starts_max(json: &[u8]) -> u64 {
+    let starts = |block: Block| {
+        let spaces = block.equal(b' ');
+        spaces & !(spaces >> 1) | block.equal(b'"') | block.equal(b'\\')
+    };
+    json.chunks(64).map(|bytes| u64::from(starts(Block::of(bytes)).count_ones())).sum()
 }
 
 #[cfg(test)]

@@ -1,12 +1,13 @@
-//! Finds the top-level fields that decide route and cost, in one pass over a request body.
+//! Finds the top-level fields that decide route and cost.
 //!
-//! All other fields are only checked to be JSON. Values are borrowed, so their positions in the body are
+//! All other fields are skipped. Values are borrowed, so their positions in the body are
 //! known.
 
 use super::message_and_media_counts::{EntryKind, ListCounter, ListLength, MediaCounts};
-use crate::wire::json_scan;
+use crate::wire::JsonBody;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::InvalidRequest;
-use crate::wire::typed_fields::{StringField, optional_string};
+use crate::wire::typed_fields::{StringField, body_as_str, optional_string};
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::error::Category;
@@ -43,6 +44,7 @@ pub(crate) struct Fields<'a> {
     pub(super) tools: Option<ListLength>,
     pub(super) functions: Option<ListLength>,
     pub(super) media: MediaCounts,
+    root: Node<'a>,
     /// The field being read, which the error names if parsing fails.
     current: Option<FieldName>,
     rejection: Option<InvalidRequest>,
@@ -124,25 +126,31 @@ impl FieldName {
     }
 }
 
-/// Reads the fields of a request body.
-pub(crate) fn read(text: &str) -> Result<Fields<'_>, InvalidRequest> {
-    let mut fields = Fields::default();
-    let mut json = serde_json::Deserializer::from_str(text);
-    match (&mut fields).deserialize(&mut json).and_then(|()| json.end()) {
-        Ok(()) if json_scan::nests_too_deep(text) => Err(InvalidRequest::TooDeep),
-        Ok(()) => Ok(fields),
-        Err(error) => Err(fields.into_error(&error)),
+/// Returns the text of a request body, and its fields.
+pub(crate) fn read(body: &JsonBody) -> Result<(&str, Fields<'_>), InvalidRequest> {
+    let (text, root) = (body_as_str(body.bytes())?, body.root());
+    let mut fields = Fields { root, ..Fields::default() };
+    if body.is_valid() && root.decode_with(&mut fields).is_ok() {
+        return Ok((text, fields));
     }
+    // `serde_json` finds the first mistake, and its line and column.
+    let mut fields = Fields::default();
+    Err(Node::of_text(text)
+        .decode_with(&mut fields)
+        .map_or_else(|it| fields.into_error(&it), |()| InvalidRequest::TooDeep))
 }
 
-/// Checks that a body is a JSON object, without requiring the field types of a chat request.
-pub(super) fn check_object(text: &str) -> Result<(), InvalidRequest> {
-    serde_json::from_str::<IgnoredAny>(text)
-        .map_err(|error| InvalidRequest::NotJson { reason: error.to_string() })?;
+/// Checks that a body is a JSON object, without requiring the field types of a chat request. Returns its text.
+pub(super) fn check_object(body: &JsonBody) -> Result<&str, InvalidRequest> {
+    let text = body_as_str(body.bytes())?;
+    if !body.is_valid() {
+        serde_json::from_str::<IgnoredAny>(text)
+            .map_err(|error| InvalidRequest::NotJson { reason: error.to_string() })?;
+    }
     if !text.trim_ascii_start().starts_with('{') {
         return Err(InvalidRequest::NotAnObject);
     }
-    if json_scan::nests_too_deep(text) { Err(InvalidRequest::TooDeep) } else { Ok(()) }
+    if body.is_valid() { Ok(text) } else { Err(InvalidRequest::TooDeep) }
 }
 
 impl<'a> Fields<'a> {
@@ -197,17 +205,20 @@ impl<'a> Fields<'a> {
                 map.next_value::<IgnoredAny>().map(|_| ())
             }
             FieldName::Messages => {
-                let list = map.next_value_seed(ListCounter::new(EntryKind::Message, &mut self.media))?;
+                let list =
+                    map.next_value_seed(ListCounter::new(EntryKind::Message, self.root, &mut self.media))?;
                 let is_duplicate = self.messages.replace(list).is_some();
                 self.reject_duplicate(is_duplicate, field)
             }
             FieldName::Tools => {
-                let list = map.next_value_seed(ListCounter::new(EntryKind::Tool, &mut self.media))?;
+                let list =
+                    map.next_value_seed(ListCounter::new(EntryKind::Tool, self.root, &mut self.media))?;
                 let is_duplicate = self.tools.replace(list).is_some();
                 self.reject_duplicate(is_duplicate, field)
             }
             FieldName::Functions => {
-                let list = map.next_value_seed(ListCounter::new(EntryKind::Function, &mut self.media))?;
+                let list =
+                    map.next_value_seed(ListCounter::new(EntryKind::Function, self.root, &mut self.media))?;
                 let is_duplicate = self.functions.replace(list).is_some();
                 self.reject_duplicate(is_duplicate, field)
             }

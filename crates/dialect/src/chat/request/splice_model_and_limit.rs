@@ -2,7 +2,8 @@
 
 use super::{ChatRequest, StatedLimit, UsageOption};
 use crate::api::operation::Operation;
-use crate::wire::splice::{Edit, Insert, apply_edits};
+use crate::wire::JsonBody;
+use crate::wire::splice::{Edit, Insert};
 use bytes::Bytes;
 use quorate_domain::Tokens;
 
@@ -42,13 +43,17 @@ impl ChatRequest {
     /// Returns the body with `rewrite` applied. An unchanged body is not copied.
     #[must_use]
     pub fn rewrite(&self, rewrite: &Rewrite<'_>) -> Bytes {
-        let mut edits = Vec::with_capacity(4);
-        edits.extend(rewrite.model.and_then(|model| self.model.edit_to(model, &self.body)));
+        self.rewritten(rewrite).bytes().clone()
+    }
+
+    pub(crate) fn rewritten(&self, rewrite: &Rewrite<'_>) -> JsonBody {
+        let mut edits = Vec::new();
+        edits.extend(rewrite.model.and_then(|model| self.model.edit_to(model, self.body.bytes())));
         self.edit_output_limit(rewrite.output_limit, &mut edits);
         if rewrite.include_usage && self.stream() {
             edits.extend(self.usage_edit());
         }
-        apply_edits(&self.body, edits)
+        self.edit_whole_body(edits)
     }
 
     fn edit_output_limit(&self, limit: Option<(OutputLimitField, Tokens)>, edits: &mut Vec<Edit<'_>>) {

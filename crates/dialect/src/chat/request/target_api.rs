@@ -4,7 +4,6 @@ use super::billable_features::hosted_tool_types::{HostedTool, HostedUse};
 use super::{ChatRequest, Destination};
 use crate::api::client_api::ClientApi;
 use crate::api::provider_api::ProviderApi;
-use crate::wire::json_scan::borrowed_value::Node;
 use quorate_domain::Tokens;
 use std::borrow::Cow;
 
@@ -25,7 +24,7 @@ impl ChatRequest {
     }
 
     pub(crate) fn reasoning_effort(&self) -> Option<Cow<'_, str>> {
-        Node::of(&self.body).text_at("reasoning_effort")
+        self.body.root().text_at("reasoning_effort")
     }
 
     /// Checks whether the request is sent to the Responses API, whose reasoning only one account can decrypt.

@@ -6,13 +6,13 @@
 use super::ChatRequest;
 use super::billable_features::Features;
 use super::billable_features::hosted_tool_types::{Calls, HostedTool};
-use super::cap_thinking_and_tools::THINKING_BUDGET_MIN;
+use super::cap_thinking_and_tools::{THINKING_BUDGET_MIN, with_call_limits};
 use super::cost_bound_options::BoundOptions;
 use super::prompt_token_bound::ModelBounds;
 use super::target_api::RESPONSES_OUTPUT_MIN;
 use super::unbounded_cost_reason::Unbounded;
 use crate::api::client_api::ClientApi;
-use crate::wire::upstream_body::UpstreamBody;
+use crate::wire::JsonBody;
 use memchr::memmem::Finder;
 use quorate_domain::{self as domain, InferenceRegion, Tokens, ToolCalls};
 use std::sync::LazyLock;
@@ -127,11 +127,11 @@ impl ChatRequest {
     }
 
     /// Writes the call limits that the bound assumes into the native request.
-    pub(crate) fn with_reserved_calls(&self, body: UpstreamBody) -> UpstreamBody {
+    pub(crate) fn with_reserved_calls(&self, body: JsonBody) -> JsonBody {
         if self.imposed_calls().is_none() {
             return body;
         }
-        body.with_call_limits(self.native().0, |stated| self.bound_options.calls(stated))
+        with_call_limits(&body, self.native().0, |stated| self.bound_options.calls(stated))
     }
 
     /// Checks whether the provider may run the model more than once, so that usage exceeds the first prompt.

@@ -8,6 +8,11 @@ use crate::wire::sse::{DONE, write_event, write_json_event, write_keep_alive};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
+use std::sync::LazyLock;
+
+/// A placeholder chunk that stands for at least one output token, beside a native event that the client receives.
+pub(crate) const PROGRESS_CHUNK: &[u8] =
+    b"data: {\"choices\":[{\"index\":0,\"delta\":{\"content\":\".\"}}]}\n\n";
 
 /// A writer of one stream's chunks, with their shared metadata and the state of tool calls.
 #[derive(Debug)]
@@ -112,6 +117,11 @@ impl ChunkWriter {
         self.n_calls > 0
     }
 
+    /// Checks whether a tool call for the client is open, and has begun its arguments.
+    pub(crate) const fn is_in_arguments(&self) -> bool {
+        self.is_in_call && !self.lacks_arguments
+    }
+
     /// Writes the first chunk, which carries the role.
     pub(crate) fn begin(&self, into: &mut Vec<u8>) {
         self.write_delta(ChunkDelta { role: Some("assistant"), ..ChunkDelta::text("") }, into);
@@ -197,8 +207,11 @@ pub(crate) fn unreadable_event_error() -> ErrorBody {
 }
 
 /// Returns [`unreadable_event_error`] as a stream event.
-pub(crate) fn unreadable_event() -> Vec<u8> {
-    let mut event = Vec::new();
-    write_json_event(&unreadable_event_error().to_bytes(), &mut event);
-    event
+pub(crate) fn unreadable_event() -> &'static [u8] {
+    static EVENT: LazyLock<Vec<u8>> = LazyLock::new(|| {
+        let mut event = Vec::new();
+        write_json_event(&unreadable_event_error().to_bytes(), &mut event);
+        event
+    });
+    &EVENT
 }

@@ -1,6 +1,6 @@
 //! A response's id, model and creation time, for providers that do not report them.
 
-use serde::Deserialize;
+use crate::wire::json_scan::borrowed_value::Node;
 
 /// A response's id, model and creation time, known in advance for providers that omit them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,13 +17,9 @@ impl ResponseMetadata {
     /// Creates the metadata for the response to `request`, a body in OpenAI's dialect.
     #[must_use]
     pub fn of(request: &[u8], id: String, created: u64) -> Self {
-        #[derive(Default, Deserialize)]
-        struct RequestModel {
-            #[serde(default)]
-            model: String,
-        }
-        let RequestModel { model } = serde_json::from_slice(request).unwrap_or_default();
-        Self { id, model, created }
+        // Clients mostly put the model first, and the rest is then not scanned.
+        let model = Node::of(request).all("model").next().and_then(Node::text).unwrap_or_default();
+        Self { id, model: model.into_owned(), created }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::tools::decode_tool;
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
 use crate::clients::unsupported_fields::{Losses, ToolList};
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
@@ -68,6 +69,8 @@ struct Source<'a> {
 /// A decoder for the system prompt and the messages.
 #[derive(Default)]
 pub(super) struct MessageDecoder<'a> {
+    /// The request.
+    pub(super) root: Node<'a>,
     pub(super) messages: Vec<Message<'a>>,
     /// The tools of the request, to which a message may add.
     pub(super) tools: ToolList<'a>,
@@ -94,6 +97,11 @@ impl<'a> MessageDecoder<'a> {
         Ok(())
     }
 
+    /// Decodes a list of blocks, or one block.
+    fn read<T: Deserialize<'a>>(&self, raw: &'a RawValue) -> Result<T, Untranslatable> {
+        self.root.decode_inner(raw).map_err(|_| Untranslatable::Unreadable { field: CONTENT })
+    }
+
     fn push(&mut self, role: &'static str, parts: Vec<Part<'a>>) {
         if !parts.is_empty() {
             self.messages.push(Message { role, content: Content::of(parts), ..Message::default() });
@@ -103,8 +111,8 @@ impl<'a> MessageDecoder<'a> {
     /// Decodes a user message. Its tool results become separate messages, which come first.
     fn user(&mut self, content: &'a RawValue) -> Result<(), Untranslatable> {
         let mut parts = Vec::new();
-        for raw in list(content)? {
-            let block = block(raw)?;
+        for raw in self.read::<Vec<_>>(content)? {
+            let block: Block<'a> = self.read(raw)?;
             if block.kind != "tool_result" {
                 self.add_part(raw, &block, &mut parts)?;
                 continue;
@@ -125,8 +133,8 @@ impl<'a> MessageDecoder<'a> {
 
     fn assistant(&mut self, content: &'a RawValue) -> Result<(), Untranslatable> {
         let (mut message, mut parts) = (Message { role: "assistant", ..Message::default() }, Vec::new());
-        for raw in list(content)? {
-            let block = block(raw)?;
+        for raw in self.read::<Vec<_>>(content)? {
+            let block: Block<'a> = self.read(raw)?;
             match &*block.kind {
                 "thinking" | "redacted_thinking" => message.thinking_blocks.push(Cow::Borrowed(raw)),
                 "tool_use" => message.tool_calls.push(call(&block)?),
@@ -147,7 +155,9 @@ impl<'a> MessageDecoder<'a> {
             return Ok(vec![Part::text(text)]);
         }
         let mut parts = Vec::new();
-        list(content)?.into_iter().try_for_each(|raw| self.add_part(raw, &block(raw)?, &mut parts))?;
+        for raw in self.read::<Vec<_>>(content)? {
+            self.add_part(raw, &self.read(raw)?, &mut parts)?;
+        }
         Ok(parts)
     }
 
@@ -157,8 +167,7 @@ impl<'a> MessageDecoder<'a> {
         block: &Block<'a>,
         parts: &mut Vec<Part<'a>>,
     ) -> Result<(), Untranslatable> {
-        let source: Source<'a> =
-            block.source.and_then(|raw| serde_json::from_str(raw.get()).ok()).unwrap_or_default();
+        let source: Source<'a> = block.source.and_then(|raw| self.read(raw).ok()).unwrap_or_default();
         self.losses.ignore_if(block.context.is_some(), "messages.content.context");
         self.losses
             .ignore_if(block.citations.is_some_and(|it| it.get() != "[]"), "messages.content.citations");
@@ -182,9 +191,12 @@ impl<'a> MessageDecoder<'a> {
             ("document", None) => document(&source, block.title),
             ("tool_reference", _) => tool_notice(block.name, "now"),
             (kind @ ("tool_addition" | "tool_removal"), _) => {
-                let tool = block.tool.map_or_else(|| Ok(Block::default()), self::block)?;
-                tool.definition.map(|definition| decode_tool(definition, &mut self.tools)).transpose()?;
-                let name = tool.name.or(tool.definition.map(self::block).transpose()?.and_then(|it| it.name));
+                let tool: Block<'a> = block.tool.map(|tool| self.read(tool)).transpose()?.unwrap_or_default();
+                tool.definition
+                    .map(|definition| decode_tool(self.root, definition, &mut self.tools))
+                    .transpose()?;
+                let defined = tool.definition.map(|it| self.read::<Block<'a>>(it)).transpose()?;
+                let name = tool.name.or(defined.and_then(|it| it.name));
                 tool_notice(name, if kind == "tool_addition" { "now" } else { "no longer" })
             }
             (_, _) => None,
@@ -242,12 +254,4 @@ impl Source<'_> {
             _ => None,
         }
     }
-}
-
-fn list(content: &RawValue) -> Result<Vec<&RawValue>, Untranslatable> {
-    serde_json::from_str(content.get()).map_err(|_| Untranslatable::Unreadable { field: CONTENT })
-}
-
-fn block(raw: &RawValue) -> Result<Block<'_>, Untranslatable> {
-    serde_json::from_str(raw.get()).map_err(|_| Untranslatable::Unreadable { field: CONTENT })
 }

@@ -4,9 +4,9 @@ use super::messages::{InputMessage, MessageDecoder};
 use super::tools::{decode_tool, decode_tool_choice};
 use crate::chat::request::builder::{RequestBuilder, ResponseFormat, Schema};
 use crate::clients::unsupported_fields::DecodedRequest;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use bytes::Bytes;
 use quorate_domain::EndUserId;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -20,17 +20,17 @@ const ESSENTIAL_FIELDS: [&str; 6] =
 ///
 /// # Errors
 /// The request is malformed.
-pub(crate) fn decode(body: &Bytes) -> Result<DecodedRequest, Untranslatable> {
-    let mut rest = ObjectReader::of(body)?;
-    let mut decoder = MessageDecoder::default();
+pub(crate) fn decode(root: Node<'_>) -> Result<DecodedRequest<'_>, Untranslatable> {
+    let mut rest = ObjectReader::of_node(root)?;
+    let mut decoder = MessageDecoder { root, ..MessageDecoder::default() };
     for tool in rest.take::<Vec<&RawValue>>("tools")?.unwrap_or_default() {
-        decode_tool(tool, &mut decoder.tools)?;
+        decode_tool(root, tool, &mut decoder.tools)?;
     }
     rest.take_raw("system").map(|system| decoder.system(system)).transpose()?;
     for message in rest.take::<Vec<InputMessage<'_>>>("messages")?.unwrap_or_default() {
         decoder.message(&message)?;
     }
-    let MessageDecoder { mut messages, mut tools, mut losses } = decoder;
+    let MessageDecoder { mut messages, mut tools, mut losses, .. } = decoder;
     // A mark on the request as a whole stands for one on its last block.
     if let (Some(mark), Some(last)) = (rest.take_raw("cache_control"), messages.last_mut()) {
         last.cache_control = Some(mark);
@@ -67,7 +67,7 @@ pub(crate) fn decode(body: &Bytes) -> Result<DecodedRequest, Untranslatable> {
         rest.take_raw("inference_geo");
     }
     losses.add_remaining(&rest, &ESSENTIAL_FIELDS);
-    losses.finish(builder)
+    Ok(losses.finish(builder))
 }
 
 /// Returns whether `context_management` only removes content. Any other edit, such as a summary, makes the

@@ -95,10 +95,8 @@ impl StreamEvent<'_> {
 impl Encoder {
     /// Encodes one event of the internal stream.
     pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
-        if let Some(original) = attach_native_response::extract_event(event) {
-            self.track_native_event(&original);
-            out.extend_from_slice(&original);
-            return;
+        if let Some(original) = attach_native_response::extract_event(event, out) {
+            return self.track_native_event(original);
         }
         match Event::read(event).data {
             _ if self.stage == Stage::Finished => {}
@@ -123,6 +121,9 @@ impl Encoder {
             kind: String,
             #[serde(default)]
             index: u64,
+        }
+        if original.starts_with(b"event: content_block_delta\n") {
+            return;
         }
         let Some(data) = Event::read(original).data else { return };
         let Ok(native) = serde_json::from_slice::<NativeEvent>(&data) else { return };
@@ -279,7 +280,7 @@ fn write_stream_event(event: &StreamEvent<'_>, out: &mut Vec<u8>) {
 }
 
 fn write(name: &str, event: &impl Serialize, out: &mut Vec<u8>) {
-    out.extend_from_slice(format!("event: {name}\n").as_bytes());
+    ["event: ", name, "\n"].iter().for_each(|text| out.extend_from_slice(text.as_bytes()));
     sse::write_data(event, out);
     out.extend_from_slice(b"\n\n");
 }

@@ -5,12 +5,17 @@
 use crate::chat::request::builder::{Function, Tool, ToolChoice};
 use crate::chat::request::decode_tools::WebSearch;
 use crate::clients::unsupported_fields::ToolList;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::request_error::Untranslatable;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-pub(super) fn decode_tool<'a>(raw: &'a RawValue, tools: &mut ToolList<'a>) -> Result<(), Untranslatable> {
+pub(super) fn decode_tool<'a>(
+    root: Node<'a>,
+    raw: &'a RawValue,
+    tools: &mut ToolList<'a>,
+) -> Result<(), Untranslatable> {
     #[derive(Deserialize)]
     struct ToolDefinition<'a> {
         #[serde(rename = "type", default)]
@@ -28,7 +33,7 @@ pub(super) fn decode_tool<'a>(raw: &'a RawValue, tools: &mut ToolList<'a>) -> Re
     }
     let unreadable = |_| Untranslatable::Unreadable { field: "tools" };
     let ToolDefinition { kind, name, description, input_schema, strict, cache_control } =
-        serde_json::from_str(raw.get()).map_err(unreadable)?;
+        root.decode_inner(raw).map_err(unreadable)?;
     match kind.as_deref() {
         None | Some("custom") => {
             let parameters = input_schema.map(Cow::Borrowed);

@@ -6,9 +6,9 @@ use super::tools::{decode_tool_choice, decode_tools};
 use crate::chat::request::builder::RequestBuilder;
 use crate::clients::unsupported_fields::DecodedRequest;
 use crate::clients::url_model_and_stream::UrlParams;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use bytes::Bytes;
 
 /// The fields that only Gemini has, and without which the request would mean something else.
 const ESSENTIAL_FIELDS: [&str; 3] = ["cachedContent", "continuationToken", "modelArmorConfig"];
@@ -17,8 +17,11 @@ const ESSENTIAL_FIELDS: [&str; 3] = ["cachedContent", "continuationToken", "mode
 ///
 /// # Errors
 /// The request is malformed.
-pub(crate) fn decode(body: &Bytes, url_params: &UrlParams) -> Result<DecodedRequest, Untranslatable> {
-    let mut rest = ObjectReader::of(body)?.in_camel_case()?;
+pub(crate) fn decode<'a>(
+    root: Node<'a>,
+    url_params: &'a UrlParams,
+) -> Result<DecodedRequest<'a>, Untranslatable> {
+    let mut rest = ObjectReader::of_node(root)?.in_camel_case()?;
     let generation = GenerationConfig::of(rest.take("generationConfig")?.unwrap_or_default())?;
     let mut decoder = MessageDecoder::default();
     rest.take_raw("systemInstruction").map(|system| decoder.system(system)).transpose()?;
@@ -46,5 +49,5 @@ pub(crate) fn decode(body: &Bytes, url_params: &UrlParams) -> Result<DecodedRequ
     rest.take_raw("model");
     losses.add_remaining(&rest, &ESSENTIAL_FIELDS);
     losses.add_remaining(&generation.rest, &[]);
-    losses.finish(builder)
+    Ok(losses.finish(builder))
 }

@@ -35,9 +35,8 @@ pub(crate) struct Encoder {
 impl Encoder {
     /// Encodes one event of the internal stream.
     pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
-        if let Some(original) = attach_native_response::extract_event(event) {
+        if attach_native_response::extract_event(event, out).is_some() {
             self.is_native = true;
-            out.extend_from_slice(&original);
             return;
         }
         match Event::read(event).data {

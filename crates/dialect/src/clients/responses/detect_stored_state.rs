@@ -2,6 +2,7 @@
 //!
 //! Such state cannot be translated for another provider.
 
+use crate::wire::json_scan::borrowed_value::Node;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -35,19 +36,19 @@ struct Item<'a> {
 impl StoredState {
     /// Inspects a request. One that cannot be parsed, for example because of a duplicate field, is assumed to
     /// use stored context, because the provider may still accept it.
-    pub(crate) fn of(body: &[u8]) -> Self {
-        let Ok(request) = serde_json::from_slice::<RequestFields<'_>>(body) else {
+    pub(crate) fn of(root: Node<'_>) -> Self {
+        let Ok(request) = root.decode::<RequestFields<'_>>() else {
             return Self { field: None, uses_stored_context: true };
         };
         let is_background = request.background.is_some_and(|value| value.get() != "false");
         let continues = request.previous_response_id.map(|_| "previous_response_id");
-        let items = request.input.map(RawValue::get).filter(|input| input.starts_with('['));
+        let items = request.input.filter(|input| input.get().starts_with('['));
         let references_stored_reasoning = |item: &Item<'_>| {
             let has_content = item.encrypted_content.is_some_and(|content| content.get() != r#""""#);
             item.kind.as_deref() == Some("reasoning") && !has_content
         };
         let uses_stored_items = |items| {
-            serde_json::from_str::<Vec<Item<'_>>>(items)
+            root.decode_inner::<Vec<Item<'_>>>(items)
                 .map_or(true, |items| items.iter().any(references_stored_reasoning))
         };
         Self {
@@ -65,7 +66,7 @@ mod tests {
     fn previous_responses_and_reasoning_without_content_use_stored_context() {
         let detect = |fields: &str| {
             let StoredState { field, uses_stored_context } =
-                StoredState::of(format!(r#"{{"model":"m",{fields}}}"#).as_bytes());
+                StoredState::of(Node::of(format!(r#"{{"model":"m",{fields}}}"#).as_bytes()));
             (field, uses_stored_context)
         };
         assert_eq!(detect(r#""input":"Hi","previous_response_id":null,"background":false"#), (None, false));

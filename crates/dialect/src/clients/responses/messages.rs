@@ -4,6 +4,7 @@ use super::tools::{TOOL_SEARCH, decode_tools};
 use crate::chat::request::builder::{Call, Content, File, ImageUrl, Message, Part};
 use crate::chat::sealed_reasoning_state::is_token;
 use crate::clients::unsupported_fields::{Losses, ToolList};
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::json_scan::string_value;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
@@ -77,6 +78,8 @@ struct InputPart<'a> {
 /// A decoder for `input`.
 #[derive(Default)]
 pub(super) struct ItemDecoder<'a> {
+    /// The request.
+    pub(super) root: Node<'a>,
     pub(super) messages: Vec<Message<'a>>,
     /// The tools of the request, to which an item may add.
     pub(super) tools: ToolList<'a>,
@@ -91,8 +94,8 @@ impl<'a> ItemDecoder<'a> {
             return Ok(());
         }
         let unreadable = |_| Untranslatable::Unreadable { field: INPUT };
-        for raw in serde_json::from_str::<Vec<&RawValue>>(input.get()).map_err(unreadable)? {
-            self.item(raw, serde_json::from_str(raw.get()).map_err(unreadable)?)?;
+        for raw in self.root.decode_inner::<Vec<&RawValue>>(input).map_err(unreadable)? {
+            self.item(raw, self.root.decode_inner(raw).map_err(unreadable)?)?;
         }
         Ok(())
     }
@@ -162,8 +165,8 @@ impl<'a> ItemDecoder<'a> {
         }
         let unreadable = |_| Untranslatable::Unreadable { field: CONTENT };
         let mut parts = Vec::new();
-        for raw in serde_json::from_str::<Vec<&RawValue>>(content.get()).map_err(unreadable)? {
-            let known = part(serde_json::from_str(raw.get()).map_err(unreadable)?);
+        for raw in self.root.decode_inner::<Vec<&RawValue>>(content).map_err(unreadable)? {
+            let known = part(self.root.decode_inner(raw).map_err(unreadable)?);
             parts.push(known.unwrap_or_else(|| self.losses.native_part(raw, CONTENT)));
         }
         Ok(Content::of(parts))

@@ -4,9 +4,9 @@ use super::messages::ItemDecoder;
 use super::tools::{decode_tool_choice, decode_tools};
 use crate::chat::request::builder::{RequestBuilder, ResponseFormat, Schema};
 use crate::clients::unsupported_fields::DecodedRequest;
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::object_reader::ObjectReader;
 use crate::wire::request_error::Untranslatable;
-use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -36,9 +36,9 @@ const LOGPROBS: &str = "message.output_text.logprobs";
 ///
 /// # Errors
 /// The request is malformed.
-pub(crate) fn decode(body: &Bytes) -> Result<DecodedRequest, Untranslatable> {
-    let mut rest = ObjectReader::of(body)?;
-    let mut decoder = ItemDecoder::default();
+pub(crate) fn decode(root: Node<'_>) -> Result<DecodedRequest<'_>, Untranslatable> {
+    let mut rest = ObjectReader::of_node(root)?;
+    let mut decoder = ItemDecoder { root, ..ItemDecoder::default() };
     let (instructions, input) = (rest.take_raw("instructions"), rest.take_raw("input"));
     // The prompt may consist only of instructions, tools or state that the provider has stored.
     if instructions.or(input).is_none()
@@ -49,7 +49,7 @@ pub(crate) fn decode(body: &Bytes) -> Result<DecodedRequest, Untranslatable> {
     decode_tools(rest.take("tools")?.unwrap_or_default(), None, &mut decoder.tools)?;
     instructions.map(|instructions| decoder.decode(instructions, "system")).transpose()?;
     input.map(|input| decoder.decode(input, "user")).transpose()?;
-    let ItemDecoder { messages, mut tools, mut losses } = decoder;
+    let ItemDecoder { messages, mut tools, mut losses, .. } = decoder;
     let mut builder = RequestBuilder::default();
     builder.messages = messages;
     let choice =
@@ -85,7 +85,7 @@ pub(crate) fn decode(body: &Bytes) -> Result<DecodedRequest, Untranslatable> {
     rest.take::<String>("previous_response_id")?;
     losses.ignore_if(rest.take("store")? == Some(true), "store");
     losses.add_remaining(&rest, &ESSENTIAL_FIELDS);
-    losses.finish(builder)
+    Ok(losses.finish(builder))
 }
 
 #[derive(Default, Deserialize)]

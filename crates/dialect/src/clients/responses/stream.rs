@@ -15,9 +15,11 @@ use crate::chat::response::full_decode::{CalledTool, Chunk, ParsedDelta};
 use crate::chat::response::provider_error::ProviderError;
 use crate::wire::attach_native_response;
 use crate::wire::sse::{self, Event};
+use memchr::memmem::Finder;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::mem;
+use std::sync::LazyLock;
 
 /// The limit on buffered log probabilities: about ten thousand tokens with twenty alternatives each. They are
 /// kept until the end of the stream, where four events repeat them.
@@ -195,13 +197,19 @@ impl OpenItem {
     }
 }
 
+/// Returns the sequence number of a native delta, without parsing it. No text can hold an unescaped quote.
+fn number_of_delta(event: &[u8]) -> Option<u64> {
+    static FIELD: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(r#""sequence_number":"#));
+    sse::leading_type(event).filter(|kind| kind.ends_with(b".delta"))?;
+    let value = event[FIELD.find(event)? + FIELD.needle().len()..].trim_ascii_start();
+    std::str::from_utf8(value.split(|byte| !byte.is_ascii_digit()).next()?).ok()?.parse().ok()
+}
+
 impl Encoder {
     /// Encodes one event of the internal stream.
     pub(crate) fn encode(&mut self, event: &[u8], out: &mut Vec<u8>) {
-        if let Some(original) = attach_native_response::extract_event(event) {
-            self.track_native_event(&original);
-            out.extend_from_slice(&original);
-            return;
+        if let Some(original) = attach_native_response::extract_event(event, out) {
+            return self.track_native_event(original);
         }
         match Event::read(event).data {
             _ if self.stage == Stage::Finished => {}
@@ -226,6 +234,10 @@ impl Encoder {
             kind: String,
             #[serde(default)]
             sequence_number: u64,
+        }
+        if let Some(number) = number_of_delta(original) {
+            (self.n_events, self.stage) = (number.saturating_add(1), Stage::Started);
+            return;
         }
         let Some(data) = Event::read(original).data else { return };
         let Ok(native) = serde_json::from_slice::<NativeEvent>(&data) else { return };

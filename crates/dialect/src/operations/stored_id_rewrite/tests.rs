@@ -134,3 +134,10 @@ fn response_ids_are_sealed() {
     );
     assert_eq!(seal_ids(&Bytes::from_static(b"hello"), &PrefixSealer), "hello");
 }
+
+#[test]
+fn a_response_that_echoes_the_deepest_request_is_sealed() {
+    let schema = "[".repeat(128) + &"]".repeat(128);
+    let response = format!(r#"{{"response":{{"id":"resp_1","tools":[{{"parameters":{schema}}}]}}}}"#);
+    assert_eq!(seal_ids(&response.clone().into(), &PrefixSealer), response.replace("resp_1", "mine:resp_1"));
+}

@@ -6,13 +6,18 @@ use super::usage::Usage;
 use crate::chat::response::chunk_writer::{ChunkDelta, ChunkWriter, unreadable_event};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::wire::sse::{Event, write_event, write_keep_alive};
+use memchr::memmem::Finder;
 use serde::Deserialize;
+use std::sync::LazyLock;
 
 /// The state of a stream being decoded.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     chunks: ChunkWriter,
     usage: Usage,
+    /// Whether any text or thinking has arrived. Until then an empty delta differs from others: the gateway can
+    /// still fail over.
+    has_text: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -83,7 +88,20 @@ struct MessageDelta {
 
 impl Decoder {
     pub(crate) const fn new(metadata: ResponseMetadata) -> Self {
-        Self { chunks: ChunkWriter::new(metadata), usage: Usage::EMPTY }
+        Self { chunks: ChunkWriter::new(metadata), usage: Usage::EMPTY, has_text: false }
+    }
+
+    /// Checks, without parsing it, whether an event only continues a text, thinking or a call's arguments.
+    pub(crate) fn only_adds_output(&self, event: &[u8]) -> bool {
+        static KINDS: LazyLock<[Finder<'static>; 3]> = LazyLock::new(|| {
+            [r#""text_delta""#, r#""thinking_delta""#, r#""input_json_delta""#].map(Finder::new)
+        });
+        let Some(data) = event.strip_prefix(b"event: content_block_delta\n") else { return false };
+        let [text, thinking, arguments] = &*KINDS;
+        if self.chunks.is_in_arguments() {
+            return arguments.find(data).is_some();
+        }
+        self.has_text && (text.find(data).is_some() || thinking.find(data).is_some())
     }
 
     /// Decodes one event into chat chunks. An event without an equivalent becomes a keep-alive.
@@ -99,7 +117,7 @@ impl Decoder {
         match serde_json::from_slice(data) {
             Ok(event) => self.decode_event(event, out),
             // Skipping an unreadable event would make an incomplete response look complete.
-            Err(_) => out.extend_from_slice(&unreadable_event()),
+            Err(_) => out.extend_from_slice(unreadable_event()),
         }
     }
 
@@ -132,6 +150,8 @@ impl Decoder {
     }
 
     fn decode_delta(&mut self, delta: &Delta, out: &mut Vec<u8>) {
+        self.has_text |=
+            matches!(delta, Delta::Text { text } | Delta::Thinking { thinking: text } if !text.is_empty());
         let chunk_delta = match delta {
             Delta::Text { text } => ChunkDelta::text(text),
             Delta::Thinking { thinking } => ChunkDelta::thinking(thinking),

@@ -44,7 +44,7 @@ impl Decoder {
         if let Some(data) = &event.data {
             match serde_json::from_slice(data) {
                 Ok(response) => self.decode_event(response, out),
-                Err(_) => out.extend_from_slice(&unreadable_event()),
+                Err(_) => out.extend_from_slice(unreadable_event()),
             }
             if out.len() == before
                 && let Some(error) = error::decode(data)

@@ -2,14 +2,12 @@
 //!
 //! No client sees these chunks. They travel alongside the native events and report progress and usage.
 
+use crate::chat::response::chunk_writer::PROGRESS_CHUNK;
 use crate::chat::response::count_hosted_calls;
 use crate::chat::response::usage_extensions::ServerToolUse;
-use crate::wire::sse::{DONE, Event, write_event};
+use crate::wire::sse::{DONE, Event, leading_type, write_event};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-
-/// A placeholder chunk that stands for at least one output token.
-const PROGRESS_CHUNK: &[u8] = b"data: {\"choices\":[{\"index\":0,\"delta\":{\"content\":\".\"}}]}\n\n";
 
 /// The fields that are read from every event.
 #[derive(Deserialize)]
@@ -73,6 +71,11 @@ impl EventKind {
 pub(crate) struct Decoder;
 
 impl Decoder {
+    /// Checks, without parsing it, whether an event is a delta of the Responses API. Those have no id to seal.
+    pub(crate) fn only_adds_output(&self, event: &[u8]) -> bool {
+        leading_type(event).is_some_and(|kind| kind.starts_with(b"response.") && kind.ends_with(b".delta"))
+    }
+
     pub(crate) fn decode(&self, event: &Event<'_>, out: &mut Vec<u8>) {
         let Some(data) = &event.data else { return };
         let Ok(header) = serde_json::from_slice::<EventHeader<'_>>(data) else { return };

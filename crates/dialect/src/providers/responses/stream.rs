@@ -45,7 +45,7 @@ impl Decoder {
                 write_json_event(Json::object([("error", error)]).to_string().as_bytes(), out);
             }
             Ok(decoded) => self.decode_event(&decoded, out),
-            Err(_) => out.extend_from_slice(&unreadable_event()),
+            Err(_) => out.extend_from_slice(unreadable_event()),
         }
     }
 

@@ -1,57 +1,98 @@
 //! A borrowed JSON value that is inspected without decoding it.
 
-use super::{end_of_value, fields, span_of, text};
+use super::validate::{INDEXED_BYTES_MIN, Span};
+use super::{decode_string, end_of_string, end_of_value, span_of};
+use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
 
 /// One value of a text that is known to be valid JSON.
 ///
 /// Accessors never fail: a value of another type has no fields, no text and no number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Node<'a>(&'a str);
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Node<'a> {
+    raw: &'a str,
+    index: Option<Index<'a>>,
+}
+
+/// A value's place in the index of its body.
+#[derive(Clone, Copy, Debug)]
+struct Index<'a> {
+    /// The value's offset in the body.
+    offset: usize,
+    /// The long values inside it, perhaps among others.
+    spans: &'a [Span],
+}
+
+impl Default for Node<'_> {
+    fn default() -> Self {
+        Self::of_text("null")
+    }
+}
 
 impl<'a> Node<'a> {
     /// Wraps a whole body. A body that is not UTF-8 reads as `null`.
     pub(crate) fn of(body: &'a [u8]) -> Self {
-        Self(std::str::from_utf8(body).unwrap_or("null").trim_ascii())
+        Self::of_text(simdutf8::basic::from_utf8(body).unwrap_or("null").trim_ascii())
     }
 
     /// Wraps the text of a value.
-    pub(crate) const fn of_text(text: &'a str) -> Self {
-        Self(text)
+    pub(crate) const fn of_text(raw: &'a str) -> Self {
+        Self { raw, index: None }
+    }
+
+    pub(super) const fn indexed(self, offset: usize, spans: &'a [Span]) -> Self {
+        Self { index: Some(Index { offset, spans }), ..self }
+    }
+
+    pub(super) const fn is_indexed(self) -> bool {
+        self.index.is_some()
+    }
+
+    /// Wraps a value. It keeps this one's index if it was borrowed from this one.
+    pub(crate) fn inner(self, value: &'a RawValue) -> Self {
+        let raw = value.get();
+        let start = raw.as_ptr().addr().wrapping_sub(self.raw.as_ptr().addr());
+        let index = self.index.filter(|_| start < self.raw.len()).map(|Index { offset, spans }| Index {
+            offset: offset + start,
+            spans: if raw.len() < INDEXED_BYTES_MIN { &[] } else { spans },
+        });
+        Self { raw, index }
     }
 
     /// Returns the value as it is written.
     pub(crate) const fn raw(self) -> &'a str {
-        self.0
+        self.raw
     }
 
     /// Returns the byte range of the value in the body it was read from.
     pub(crate) fn span(self, body: &[u8]) -> Range<usize> {
-        span_of(self.0, body)
+        span_of(self.raw, body)
     }
 
     pub(crate) fn is_object(self) -> bool {
-        self.0.starts_with('{')
+        self.raw.starts_with('{')
     }
 
     pub(crate) fn is_list(self) -> bool {
-        self.0.starts_with('[')
+        self.raw.starts_with('[')
     }
 
     pub(crate) fn is_null(self) -> bool {
-        self.0 == "null"
+        self.raw == "null"
     }
 
     /// Checks whether the value switches something on: it is not `null`, `false` or an empty list.
     pub(crate) fn is_set(self) -> bool {
-        !self.is_null() && self.0 != "false" && self.items().next().is_some()
+        !self.is_null() && self.raw != "false" && self.items().next().is_some()
     }
 
     /// Returns the fields of an object in their order, duplicates included.
     pub(crate) fn fields(self) -> impl Iterator<Item = (Cow<'a, str>, Self)> {
-        let spans = if self.is_object() { fields(self.0.as_bytes()) } else { Vec::new() };
-        spans.into_iter().map(move |field| (text(self.0[field.name].as_bytes()), Self(&self.0[field.value])))
+        let mut children = if self.is_object() { self } else { Self::of_text("") }.children();
+        std::iter::from_fn(move || {
+            Some((decode_string(children.next_name()?.raw).unwrap_or_default(), children.next_value()?))
+        })
     }
 
     /// Returns every value of the field `name` that is not `null`.
@@ -69,20 +110,22 @@ impl<'a> Node<'a> {
 
     /// Returns the items of a list. Any other value but `null` counts as a list of one, as in Google's APIs.
     pub(crate) fn items(self) -> impl Iterator<Item = Self> {
-        let bytes = self.0.as_bytes();
-        let mut at = if self.is_null() { bytes.len() } else { usize::from(self.is_list()) };
-        std::iter::from_fn(move || {
-            let is_separator = |byte: &&u8| byte.is_ascii_whitespace() || **byte == b',';
-            let start = at + bytes.get(at..)?.iter().take_while(is_separator).count();
-            at = end_of_value(bytes, start);
-            (at > start).then(|| Self(&self.0[start..at]))
-        })
+        let (mut only, mut children) = if self.is_list() {
+            (None, self.children())
+        } else {
+            (Some(self).filter(|it| !it.is_null() && !it.raw.is_empty()), Self::of_text("").children())
+        };
+        std::iter::from_fn(move || only.take().or_else(|| children.next_value()))
+    }
+
+    /// Starts to read the content of a list or an object.
+    pub(super) const fn children(self) -> Children<'a> {
+        Children { parent: self, at: 1 }
     }
 
     /// Decodes a string.
     pub(crate) fn text(self) -> Option<Cow<'a, str>> {
-        let borrowed = serde_json::from_str(self.0).map(Cow::Borrowed);
-        borrowed.or_else(|_| serde_json::from_str(self.0).map(Cow::Owned)).ok()
+        decode_string(self.raw)
     }
 
     /// Decodes the string in the field `name`, under the conditions of [`Node::get`].
@@ -92,7 +135,62 @@ impl<'a> Node<'a> {
 
     /// Decodes a non-negative integer.
     pub(crate) fn count(self) -> Option<u64> {
-        self.0.parse().ok()
+        self.raw.parse().ok()
+    }
+}
+
+/// A cursor in a list or an object.
+pub(super) struct Children<'a> {
+    parent: Node<'a>,
+    at: usize,
+}
+
+impl<'a> Children<'a> {
+    /// Returns the name of the next field, as a JSON string.
+    #[inline]
+    pub(super) fn next_name(&mut self) -> Option<Node<'a>> {
+        let (start, bytes) = (self.next_start()?, self.parent.raw.as_bytes());
+        if bytes[start] != b'"' {
+            return None;
+        }
+        self.at = end_of_string(bytes, start) + 1;
+        self.parent.raw.get(start..self.at).map(Node::of_text)
+    }
+
+    /// Returns the next item, or the value of the field whose name was just read.
+    #[inline]
+    pub(super) fn next_value(&mut self) -> Option<Node<'a>> {
+        let start = self.next_start()?;
+        let (length, index) = match &mut self.parent.index {
+            None => (None, None),
+            Some(index) => {
+                let (offset, length) = (index.offset + start, index.advance_to(index.offset + start));
+                (length, Some(Index { offset, spans: index.spans }))
+            }
+        };
+        self.at = length.map_or_else(|| end_of_value(self.parent.raw.as_bytes(), start), |it| start + it);
+        let raw = self.parent.raw.get(start..self.at).filter(|raw| !raw.is_empty())?;
+        Some(Node { raw, index })
+    }
+
+    #[inline]
+    fn next_start(&self) -> Option<usize> {
+        let is_token = |byte: &u8| !matches!(byte, b',' | b':' | ..=b' ');
+        Some(self.at + self.parent.raw.as_bytes().get(self.at..)?.iter().position(is_token)?)
+    }
+}
+
+impl Index<'_> {
+    /// Drops the spans that start up to an offset. Returns the length of the one that starts there, if any.
+    #[inline]
+    fn advance_to(&mut self, offset: usize) -> Option<usize> {
+        let is_earlier = |span: &Span| (span.start as usize) < offset;
+        if self.spans.first().is_some_and(is_earlier) {
+            self.spans = &self.spans[self.spans.partition_point(is_earlier)..];
+        }
+        let (span, rest) = self.spans.split_first().filter(|(span, _)| span.start as usize == offset)?;
+        self.spans = rest;
+        Some((span.end - span.start) as usize)
     }
 }
 
@@ -118,9 +216,9 @@ mod tests {
     #[test]
     fn a_duplicate_field_has_no_single_value() {
         let node = Node::of(br#"{"a":1,"\u0061":2,"b":"\u0078","c":null}"#);
-        assert_eq!(node.get("a"), None);
+        assert!(node.get("a").is_none());
         assert_eq!(node.all("a").filter_map(Node::count).collect::<Vec<_>>(), [1, 2]);
         assert_eq!(node.text_at("b").as_deref(), Some("x"));
-        assert_eq!(node.get("c"), None);
+        assert!(node.get("c").is_none());
     }
 }

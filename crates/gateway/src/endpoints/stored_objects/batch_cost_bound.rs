@@ -12,6 +12,7 @@ use quorate_catalog::{ApiKey, Claim, Model, UnknownFields};
 use quorate_dialect::chat::BoundOptions;
 use quorate_dialect::operations::Batch;
 use quorate_dialect::wire::InvalidRequest;
+use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{BillingRules, Dialect, UrlParams, Vendor};
 use quorate_domain::{Amount, BudgetId, Name, ServiceTier, Subject, Unit};
 use quorate_wallet::Cost;
@@ -236,7 +237,7 @@ fn candidates(request: &DirectRequest, provider: &Name) -> Vec<Candidate> {
 
 /// Decodes a line, which the provider receives unchanged.
 fn decode_line(batch: &Batch, body: &Bytes) -> Result<Inference, RequestError> {
-    let input = (&HeaderMap::new(), body, &UrlParams::default());
+    let input = (&HeaderMap::new(), &JsonBody::new(body.clone()), &UrlParams::default());
     let (mut line, mut native) = Inference::decode(batch.surface, batch.operation, input)?;
     // These fields would stay in the line, and a provider that supports them would call other models.
     if line.preferences().is_some() {

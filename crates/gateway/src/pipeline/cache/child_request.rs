@@ -10,6 +10,7 @@ use crate::request::{Admitted, Client, Exchange, Inference, Kind};
 use axum::body::to_bytes;
 use bytes::Bytes;
 use http::HeaderMap;
+use quorate_dialect::wire::JsonBody;
 use quorate_dialect::{ClientApi, Operation, UrlParams};
 use quorate_domain::Name;
 use serde_json::Value;
@@ -50,7 +51,7 @@ impl ChildRequest<'_> {
         let route = services.node.catalog().route(self.route.as_str())?;
         self.body["model"] = self.route.as_str().into();
         let body = Bytes::from(self.body.to_string());
-        let input = (&HeaderMap::new(), &body, &UrlParams::default());
+        let input = (&HeaderMap::new(), &JsonBody::new(body.clone()), &UrlParams::default());
         let (inference, _) = Inference::decode(ClientApi::OpenAi, self.operation, input).ok()?;
         // Admission goes by the client's model, so its key need not be allowed this route.
         let model_override = Some(Name::parse(parent.model()).ok()?);

@@ -85,7 +85,7 @@ fn measure(
         }
         Strategy::LeastBusy => Some(targets.loads.in_flight(name)),
         Strategy::Cheapest => {
-            let prompt = Tokens::new((inference.body().len() / BYTES_PER_TOKEN) as u64);
+            let prompt = Tokens::new((inference.client_len() / BYTES_PER_TOKEN) as u64);
             let model = targets.models.complete(&targets.models.stored(name)?, request.wildcard_name())?;
             Some(inference.likely_cost(&model.spec, prompt, output).get())
         }

@@ -1,0 +1,166 @@
+//! Validates JSON in one pass, and notes where its long values end.
+//!
+//! It accepts what `serde_json` accepts when it ignores a value, up to a depth. It gives no reason for a
+//! refusal: callers get that from `serde_json`.
+
+use super::end_of_plain_string;
+use crate::wire::byte_masks::Block;
+
+/// A shorter value is scanned again faster than it is looked up.
+pub(super) const INDEXED_BYTES_MIN: usize = 64;
+
+/// The byte range of a long string, list or object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Span {
+    pub(super) start: u32,
+    pub(super) end: u32,
+}
+
+/// Returns the spans of the long values in the order of their starts, or `None` if the text is not valid.
+///
+/// A text of more than 4 GiB counts as not valid.
+pub(super) fn index(text: &str, depth_max: usize) -> Option<Vec<Span>> {
+    u32::try_from(text.len()).ok()?;
+    let mut scanner = Scanner { bytes: text.as_bytes(), spans: Vec::new() };
+    let end = scanner.value(scanner.after_space(0), depth_max)?;
+    (scanner.after_space(end) == text.len()).then_some(scanner.spans)
+}
+
+/// Each method takes the offset at which something starts, and returns the offset after it.
+struct Scanner<'a> {
+    bytes: &'a [u8],
+    spans: Vec<Span>,
+}
+
+impl Scanner<'_> {
+    #[inline]
+    fn value(&mut self, at: usize, depth_left: usize) -> Option<usize> {
+        match self.bytes.get(at)? {
+            b'"' => {
+                let end = string(self.bytes, at)?;
+                if end - at >= INDEXED_BYTES_MIN {
+                    self.spans.push(Span { start: at as u32, end: end as u32 });
+                }
+                Some(end)
+            }
+            b'{' => self.container(at, depth_left, b'}'),
+            b'[' => self.container(at, depth_left, b']'),
+            b't' => self.literal(at, b"true"),
+            b'f' => self.literal(at, b"false"),
+            b'n' => self.literal(at, b"null"),
+            _ => self.number(at),
+        }
+    }
+
+    fn container(&mut self, start: usize, depth_left: usize, close: u8) -> Option<usize> {
+        let depth_left = depth_left.checked_sub(1)?;
+        let slot = self.spans.len();
+        self.spans.push(Span { start: start as u32, end: 0 });
+        let mut at = self.after_space(start + 1);
+        while *self.bytes.get(at)? != close {
+            if close == b'}' {
+                at = self.name(at)?;
+            }
+            let end = self.value(at, depth_left)?;
+            at = self.after_space(end);
+            if *self.bytes.get(at)? != close {
+                at = self.after_space(self.literal(at, b",")?);
+                self.bytes.get(at).filter(|next| **next != close)?;
+            }
+        }
+        self.spans[slot].end = at as u32 + 1;
+        if at + 1 - start < INDEXED_BYTES_MIN {
+            self.spans.pop();
+        }
+        Some(at + 1)
+    }
+
+    /// Reads a field's name, its colon, and the space up to its value.
+    #[inline]
+    fn name(&self, at: usize) -> Option<usize> {
+        self.literal(at, b"\"")?;
+        let colon = self.after_space(string(self.bytes, at)?);
+        Some(self.after_space(self.literal(colon, b":")?))
+    }
+
+    #[inline]
+    fn literal<const N: usize>(&self, at: usize, text: &[u8; N]) -> Option<usize> {
+        (self.bytes.get(at..)?.first_chunk()? == text).then_some(at + N)
+    }
+
+    fn number(&self, at: usize) -> Option<usize> {
+        let digits = |from: usize| {
+            let count = self.bytes.get(from..)?.iter().take_while(|byte| byte.is_ascii_digit()).count();
+            (count > 0).then_some(from + count)
+        };
+        let at = self.literal(at, b"-").unwrap_or(at);
+        let mut at = self.literal(at, b"0").or_else(|| digits(at))?;
+        if let Some(fraction) = self.literal(at, b".") {
+            at = digits(fraction)?;
+        }
+        if matches!(self.bytes.get(at), Some(b'e' | b'E')) {
+            at = digits(at + 1 + usize::from(matches!(self.bytes.get(at + 1), Some(b'+' | b'-'))))?;
+        }
+        Some(at)
+    }
+
+    #[inline]
+    fn after_space(&self, mut at: usize) -> usize {
+        while matches!(self.bytes.get(at), Some(b' ' | b'\n' | b'\r' | b'\t')) {
+            at += 1;
+        }
+        at
+    }
+}
+
+#[inline]
+fn string(bytes: &[u8], open: usize) -> Option<usize> {
+    end_of_plain_string(bytes, open).or_else(|| end_of_long_string(bytes, open)).map(|quote| quote + 1)
+}
+
+/// Returns the offset of the closing quote, if all escapes before it are valid.
+fn end_of_long_string(bytes: &[u8], open: usize) -> Option<usize> {
+    let (mut at, mut starts_escaped) = (open + 1, 0);
+    loop {
+        let block: Block = Block::of(bytes.get(at..)?);
+        let (quotes, backslashes) = (block.equal(b'"'), block.equal(b'\\'));
+        let mut ends = quotes | block.within(&(0..=0x1F));
+        if backslashes | starts_escaped != 0 {
+            let escaped;
+            (escaped, starts_escaped) = escaped_bytes(backslashes, starts_escaped);
+            ends &= !(quotes & escaped);
+            let in_string = ends ^ ends.wrapping_sub(1);
+            let mut unusual = escaped & in_string & !(quotes | backslashes | block.equal(b'n'));
+            while unusual != 0 {
+                check_escape(bytes.get(at + unusual.trailing_zeros() as usize..)?)?;
+                unusual &= unusual - 1;
+            }
+        }
+        if ends != 0 {
+            let end = at + ends.trailing_zeros() as usize;
+            return (bytes[end] == b'"').then_some(end);
+        }
+        at += u64::BITS as usize;
+    }
+}
+
+/// Returns the mask of the bytes that a backslash escapes, and 1 if that includes the next block's first byte.
+///
+/// The subtraction borrows through each run of backslashes, which marks every second byte from the run's start
+/// (Langdale and Lemire, "Parsing gigabytes of JSON per second").
+#[inline]
+const fn escaped_bytes(backslashes: u64, starts_escaped: u64) -> (u64, u64) {
+    const ODD: u64 = 0xAAAA_AAAA_AAAA_AAAA;
+    let free = backslashes & !starts_escaped;
+    let alternating = (free << 1 | ODD).wrapping_sub(free) ^ ODD;
+    (alternating ^ (backslashes | starts_escaped), (alternating & backslashes) >> 63)
+}
+
+/// Checks the text after a backslash. Half a surrogate pair is valid.
+fn check_escape(text: &[u8]) -> Option<()> {
+    match text {
+        [b'/' | b'b' | b'f' | b'r' | b't', ..] => Some(()),
+        [b'u', code @ ..] => code.first_chunk::<4>()?.iter().all(u8::is_ascii_hexdigit).then_some(()),
+        _ => None,
+    }
+}
