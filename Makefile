@@ -404,7 +404,7 @@ bench: setup ## measure against nginx, a bare proxy and the last release (BASELI
 	@$(call install_missing,nginx-light)
 	cargo build --release --package quorate-cli --package quorate-bench
 	@$(if $(filter .released/%,$(BASELINE)),$(MAKE) --no-print-directory .released/ready)
-	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --baseline $(abspath $(BASELINE)) \
+	ulimit -n hard; $(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --baseline $(abspath $(BASELINE)) \
 	  --report $(TARGET)/bench.md $(BENCH_ARGS)
 	@sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/bench.md' docs/performance.md
 

@@ -16,6 +16,8 @@ pub(crate) struct Arguments {
 pub(crate) enum Role {
     /// The instant provider.
     Provider,
+    /// The provider with fixed responses.
+    Canned,
     /// The bare pass-through.
     Bare {
         /// The provider.
@@ -63,9 +65,9 @@ pub(crate) struct Plan {
     pub(crate) slice: Duration,
     /// Connections of the load.
     pub(crate) connections: usize,
-    /// Only bodies whose name begins so are sent.
+    /// Only workloads whose name begins so are sent.
     pub(crate) body: String,
-    /// Only targets whose name contains this are measured.
+    /// The one part to measure, or else a part of the names of the targets to measure.
     pub(crate) only: String,
 }
 
@@ -91,6 +93,7 @@ impl Arguments {
         while let Some(word) = words.next() {
             match word.as_str() {
                 "provider" => return Ok(Self { role: Role::Provider }),
+                "canned" => return Ok(Self { role: Role::Canned }),
                 "admission" => return Ok(Self { role: Role::Admission }),
                 _ => {}
             }

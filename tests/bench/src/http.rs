@@ -36,8 +36,24 @@ impl Connection {
 
     /// Sends a request and reads the whole answer. Returns its status; the answer stays in the buffer.
     pub(crate) async fn exchange(&mut self, request: &[u8]) -> Result<u16> {
-        self.socket.write_all(request).await?;
+        self.start(request).await?;
+        self.finish().await
+    }
+
+    /// Sends a request.
+    pub(crate) async fn send(&mut self, request: &[u8]) -> Result<()> {
         self.buffer.clear();
+        Ok(self.socket.write_all(request).await?)
+    }
+
+    /// Sends a request, and waits for the first bytes of its response.
+    pub(crate) async fn start(&mut self, request: &[u8]) -> Result<()> {
+        self.send(request).await?;
+        self.read().await
+    }
+
+    /// Reads the rest of a response, and returns its status.
+    pub(crate) async fn finish(&mut self) -> Result<u16> {
         let head = loop {
             if let Some(end) = memmem::find(&self.buffer, b"\r\n\r\n") {
                 break end + 4;
@@ -48,6 +64,11 @@ impl Connection {
             Framing::Length(length) => self.read_until(head + length).await?,
             Framing::Chunked => self.read_chunks(head).await?,
         }
+        self.status()
+    }
+
+    /// Returns the status of the response that has begun.
+    pub(crate) fn status(&self) -> Result<u16> {
         let status = self.buffer.get(9..12).context("an answer without a status")?;
         Ok(std::str::from_utf8(status)?.parse()?)
     }

@@ -2,7 +2,7 @@
 //!
 //! Absolute figures drift with the machine and its neighbours; ratios within one round do not. So every round
 //! measures every target once, and what is compared are medians of ratios. The same program also plays the
-//! instant provider (`provider`), the bare pass-through (`bare`) and a node that only agrees (`replica`), each as a
+//! providers (`provider`, `canned`), the bare pass-through (`bare`) and a node that only agrees (`replica`), each as a
 //! process of its own; `admission` times what needs no network, and `edge` the same while the windows of many keys end.
 #![expect(
     clippy::print_stdout,
@@ -15,13 +15,16 @@ mod admission;
 mod agreement;
 mod arguments;
 mod bare;
+mod canned;
 mod clock;
 mod content;
 mod edge;
 mod http;
+mod latency;
 mod load;
 mod local;
 mod machine;
+mod memory;
 mod pair;
 mod process;
 mod quality;
@@ -32,6 +35,7 @@ mod rounds;
 mod startup;
 mod statistics;
 mod target;
+mod workloads;
 mod writes;
 
 use anyhow::Result;
@@ -55,6 +59,7 @@ fn main() -> ExitCode {
 fn run() -> Result<()> {
     match Arguments::parse(std::env::args().skip(1))?.role {
         Role::Provider => serving()?.block_on(target::provide()),
+        Role::Canned => serving()?.block_on(canned::serve()),
         Role::Bare { upstream } => serving()?.block_on(bare::serve(upstream)),
         Role::Replica { folder, leader } => serving()?.block_on(agreement::play(folder, leader)),
         Role::Admission => serving()?.block_on(admission::measure()),

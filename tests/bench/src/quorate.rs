@@ -1,8 +1,9 @@
-//! Quorate as it is measured: authentication, budgets on key, team and organisation, durable settlement, all on.
+//! Quorate as it is measured: authentication, five budgets, durable settlement, records and labelled metrics.
 
 use crate::http::{Connection, request};
 use crate::process::{MEASURED_CORE, Running, poll};
 use crate::target::{Target, free_address};
+use crate::workloads::{CHAT_MODELS, MESSAGES_MODELS};
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -156,24 +157,35 @@ async fn leader(ready: &Ready) -> Result<Administrator> {
     }
 }
 
-/// Provider, model, route, an organisation with a team, and a key: each with a budget. Returns the key's secret.
+/// Creates a route for each model, and a key with five budgets on itself and its tenants. Returns its secret.
 async fn set_up(administrator: &mut Administrator, upstream: SocketAddr) -> Result<String> {
+    let names = || CHAT_MODELS.iter().chain(&MESSAGES_MODELS);
+    // The provider has its own name for each model, so every body is rewritten.
+    let model = |name: &&str| {
+        json!({
+            "name": format!("{name}-model"), "upstream_model": format!("upstream-{name}"),
+            "provider": if CHAT_MODELS.contains(name) { "instant" } else { "messages" },
+            "price": {"input": "1", "output": "2"}, "context_tokens": 2_000_000, "output_tokens_max": 4_096,
+        })
+    };
+    let route = |name| json!({"name": name, "targets": [{"model": format!("{name}-model")}]});
+    let url = format!("http://{upstream}/v1");
     let document = json!({
-        "providers": [{"name": "instant", "base_url": format!("http://{upstream}/v1")}],
-        "models": [{
-            "name": "bench-model", "provider": "instant", "upstream_model": "bench",
-            "price": {"input": "1", "output": "2"}, "context_tokens": 128_000, "output_tokens_max": 4_096,
-        }],
-        "routes": [{"name": "bench", "targets": [{"model": "bench-model"}]}],
+        "providers": [{"name": "instant", "base_url": url}, {"name": "messages", "base_url": url, "dialect": "anthropic"}],
+        "models": names().map(model).collect::<Value>(),
+        "routes": names().map(route).collect::<Value>(),
         "organisations": [{"name": "acme"}],
         "teams": [{"name": "search", "organisation": "acme"}],
     });
     administrator.call("POST", "/apply", &document).await?;
-    for subject in ["org:acme", "team:search"] {
-        let budget = json!({"subject": subject, "unit": "tokens", "limit": LIMIT});
+    let (tokens, dollars) =
+        (json!({"unit": "tokens", "limit": LIMIT}), json!({"unit": "usd", "limit": "100000000"}));
+    for (subject, budget) in [("org:acme", &tokens), ("team:search", &tokens), ("team:search", &dollars)] {
+        let mut budget = budget.clone();
+        budget["subject"] = subject.into();
         administrator.call("POST", "/budgets", &budget).await?;
     }
-    let key = json!({"owner": {"team": "search"}, "budgets": [{"unit": "tokens", "limit": LIMIT}]});
+    let key = json!({"owner": {"team": "search"}, "budgets": [tokens, dollars]});
     let created = administrator.call("POST", "/keys", &key).await?;
     created["secret"].as_str().map(str::to_owned).context("a new key without its secret")
 }

@@ -3,9 +3,10 @@
 use crate::admission::AdmissionTimes;
 use crate::agreement::{Point, Scheduling};
 use crate::arguments::Plan;
-use crate::rounds::{BODIES, Sample};
+use crate::rounds::Sample;
 use crate::startup::StartupCost;
 use crate::statistics::median;
+use crate::workloads::{NATIVE, PACED, SMALL, TRANSLATED, WORKLOADS};
 use crate::writes::WriteTimes;
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -16,6 +17,8 @@ pub(crate) struct Report<'a> {
     pub(crate) machine: String,
     pub(crate) plan: &'a Plan,
     pub(crate) samples: Vec<Sample>,
+    /// The table of the open loop.
+    pub(crate) latency: String,
     pub(crate) writes: Vec<(&'static str, WriteTimes)>,
     pub(crate) admission: AdmissionTimes,
     pub(crate) agreement: Vec<(Scheduling, Vec<Point>)>,
@@ -24,6 +27,8 @@ pub(crate) struct Report<'a> {
 
 /// The name of the build that is measured, as a single node.
 pub(crate) const ONE_NODE: &str = "quorate 1 node";
+/// The name of the same build as a cluster.
+pub(crate) const THREE_NODES: &str = "quorate 3 nodes";
 /// The name of the build that it is compared with.
 pub(crate) const BASELINE: &str = "baseline 1 node";
 
@@ -34,20 +39,20 @@ pub(crate) fn write(report: &Report<'_>) -> String {
     let (rounds, seconds, connections) =
         (report.plan.rounds, report.plan.slice.as_secs_f64(), report.plan.connections);
     line(&mut page, &format!("Run: {rounds} rounds of {seconds} s, {connections} connections."));
-    for (number, body) in BODIES.iter().enumerate() {
-        line(&mut page, &format!("\n### {}\n", body.name));
-        line(
-            &mut page,
-            "| target | requests/s | p50 ms | p99 ms | CPU s per 1,000 | CPU vs bare | CPU vs nginx | errors |",
-        );
-        line(&mut page, "|---|---|---|---|---|---|---|---|");
+    write_goals(&mut page, report);
+    line(&mut page, "\n### CPU per request\n");
+    line(&mut page, "| workload | target | requests/s | CPU µs | CPU vs bare | CPU vs nginx | errors |");
+    line(&mut page, "|---|---|---|---|---|---|---|");
+    for workload in
+        WORKLOADS.iter().filter(|it| report.samples.iter().any(|sample| sample.workload == it.name))
+    {
         for target in targets(&report.samples) {
-            line(&mut page, &row(&report.samples, number, target));
+            line(&mut page, &row(&report.samples, workload.name, target));
         }
     }
     write_comparison(&mut page, &report.samples);
+    line(&mut page, &format!("\n### Latency at half load\n\n{}", report.latency.trim_end()));
     write_startup(&mut page, &report.startup);
-    write_goals(&mut page, report);
     write_admission(&mut page, &report.admission);
     write_agreement(&mut page, &report.agreement);
     if !report.writes.is_empty() {
@@ -66,9 +71,9 @@ fn write_comparison(page: &mut String, samples: &[Sample]) {
         return;
     }
     line(page, "\n### CPU per request against the baseline\n");
-    line(page, "| body | median ratio | lower quartile | upper quartile |\n|---|---|---|---|");
-    for (number, body) in BODIES.iter().enumerate() {
-        let mut ratios = cpu_ratios(samples, number, ONE_NODE, BASELINE);
+    line(page, "| workload | median ratio | lower quartile | upper quartile |\n|---|---|---|---|");
+    for body in WORKLOADS {
+        let mut ratios = cpu_ratios(samples, body.name, ONE_NODE, BASELINE);
         ratios.sort_by(f64::total_cmp);
         let quarter = ratios.len() / 4;
         let (Some(&low), Some(&high)) = (ratios.get(quarter), ratios.iter().nth_back(quarter)) else {
@@ -90,12 +95,19 @@ fn write_goals(page: &mut String, report: &Report<'_>) {
     line(page, "\n### Goals\n\n| goal | limit | found | reached |\n|---|---|---|---|");
     let mut goal = |what: &str, limit: f64, found: f64| {
         let reached = if found <= limit { "yes" } else { "**no**" };
-        line(page, &format!("| {what} | {limit:.1} | {found:.2} | {reached} |"));
+        line(page, &format!("| {what} | {limit} | {found:.2} | {reached} |"));
     };
-    for target in targets(&report.samples).into_iter().filter(|name| name.starts_with("quorate")) {
-        let ratios = cpu_ratios(&report.samples, 0, target, "bare");
+    for (workload, target, to, limit) in [
+        (SMALL, ONE_NODE, "bare", 1.5),
+        (SMALL, ONE_NODE, "nginx", 2.0),
+        (NATIVE, ONE_NODE, "nginx", 4.0),
+        (TRANSLATED, ONE_NODE, "nginx", 7.0),
+        (PACED, ONE_NODE, "bare", 1.15),
+        (SMALL, THREE_NODES, ONE_NODE, 1.1),
+    ] {
+        let ratios = cpu_ratios(&report.samples, workload.name, target, to);
         if !ratios.is_empty() {
-            goal(&format!("CPU per small request, {target}, against bare"), 2.0, median(ratios));
+            goal(&format!("CPU, {}: {target} against {to}", workload.name), limit, median(ratios));
         }
     }
     goal("admission covered by a grant, p99, µs", 20.0, f64::from(report.admission.p99) / 1_000.0);
@@ -156,31 +168,29 @@ fn targets(samples: &[Sample]) -> Vec<&'static str> {
     names
 }
 
-fn row(samples: &[Sample], body: usize, target: &str) -> String {
-    let own: Vec<&Sample> = samples.iter().filter(|s| s.body == body && s.target == target).collect();
+fn row(samples: &[Sample], body: &str, target: &str) -> String {
+    let own: Vec<&Sample> = samples.iter().filter(|s| s.workload == body && s.target == target).collect();
     let of = |figure: fn(&Sample) -> f64| median(own.iter().map(|sample| figure(sample)));
     let errors: u64 = own.iter().map(|sample| sample.found.errors).sum();
     format!(
-        "| {target} | {:.0} | {:.2} | {:.2} | {:.3} | {:.2} | {:.2} | {errors} |",
+        "| {body} | {target} | {:.0} | {:.0} | {:.2} | {:.2} | {errors} |",
         of(|s| s.found.per_second),
-        of(|s| millis(s.found.p50)),
-        of(|s| millis(s.found.p99)),
-        of(|s| s.cpu),
+        of(|s| s.cpu * 1_000.0),
         cpu_ratio(samples, body, target, "bare"),
         cpu_ratio(samples, body, target, "nginx"),
     )
 }
 
 /// The median over the rounds of CPU to CPU within the round.
-fn cpu_ratio(samples: &[Sample], body: usize, target: &str, to: &str) -> f64 {
+fn cpu_ratio(samples: &[Sample], body: &str, target: &str, to: &str) -> f64 {
     median(cpu_ratios(samples, body, target, to))
 }
 
-fn cpu_ratios(samples: &[Sample], body: usize, target: &str, to: &str) -> Vec<f64> {
+fn cpu_ratios(samples: &[Sample], body: &str, target: &str, to: &str) -> Vec<f64> {
     let cpu = |round: usize, target: &str| {
-        samples.iter().find(|s| s.round == round && s.body == body && s.target == target).map(|s| s.cpu)
+        samples.iter().find(|s| s.round == round && s.workload == body && s.target == target).map(|s| s.cpu)
     };
-    let rounds = samples.iter().filter(|s| s.body == body && s.target == target).map(|s| s.round);
+    let rounds = samples.iter().filter(|s| s.workload == body && s.target == target).map(|s| s.round);
     rounds
         .filter_map(|round| Some(cpu(round, target)? / cpu(round, to)?))
         .filter(|ratio| ratio.is_finite())
@@ -198,11 +208,12 @@ mod tests {
 
     #[test]
     fn a_ratio_is_taken_within_its_round() {
-        let sample = |round, target, cpu| Sample { round, body: 0, target, found: Found::default(), cpu };
+        let sample =
+            |round, target, cpu| Sample { round, workload: "small", target, found: Found::default(), cpu };
         let slow_round = [sample(1, "bare", 1.0), sample(1, "quorate", 2.0)];
         let fast_round = [sample(2, "bare", 0.1), sample(2, "quorate", 0.2)];
         let samples: Vec<Sample> = slow_round.into_iter().chain(fast_round).collect();
-        assert!((cpu_ratio(&samples, 0, "quorate", "bare") - 2.0).abs() < 1e-9);
+        assert!((cpu_ratio(&samples, "small", "quorate", "bare") - 2.0).abs() < 1e-9);
         assert_eq!(targets(&samples), ["bare", "quorate"]);
     }
 }

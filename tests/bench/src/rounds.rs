@@ -3,19 +3,18 @@
 use crate::admission;
 use crate::agreement::{self, Scheduling};
 use crate::arguments::Plan;
-use crate::http::request;
 use crate::load::{self, Found};
 use crate::machine;
 use crate::process::{self, OTHER_CORE};
 use crate::quorate::{self, Cluster};
 use crate::records;
-use crate::report::{self, BASELINE, ONE_NODE, Report};
+use crate::report::{self, BASELINE, ONE_NODE, Report, THREE_NODES};
 use crate::startup;
 use crate::target::{self, Target};
+use crate::workloads::{WORKLOADS, Workload};
 use crate::writes;
-use crate::{access, content};
+use crate::{access, content, latency, memory};
 use anyhow::Result;
-use serde_json::json;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -24,26 +23,11 @@ use std::time::Duration;
 /// Before anything counts, each target has run this long with each body.
 const WARM_UP: Duration = Duration::from_millis(500);
 
-/// A request body and what the report calls it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Body {
-    pub(crate) name: &'static str,
-    prompt_bytes: usize,
-    stream: bool,
-}
-
-/// The bodies of the published comparisons.
-pub(crate) const BODIES: [Body; 3] = [
-    Body { name: "small: 300 B prompt, buffered", prompt_bytes: 300, stream: false },
-    Body { name: "large: 32 KiB prompt, buffered", prompt_bytes: 32 * 1024, stream: false },
-    Body { name: "stream: 300 B prompt, 30 chunks", prompt_bytes: 300, stream: true },
-];
-
 /// One target with one body in one round.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sample {
     pub(crate) round: usize,
-    pub(crate) body: usize,
+    pub(crate) workload: &'static str,
     pub(crate) target: &'static str,
     pub(crate) found: Found,
     /// CPU seconds of the target's processes per 1,000 answers.
@@ -56,47 +40,25 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
     process::stay_on(OTHER_CORE)?;
     let folder = tempfile::tempdir()?;
     let (upstream, _upstream) = target::upstream(folder.path()).await?;
-    if let Some(binary) = plan.quorate.as_deref().filter(|_| plan.only == "records") {
-        println!("{}", records::measure(plan, binary, upstream).await?);
-        return Ok(());
-    }
-    if let Some(binary) = plan.quorate.as_deref().filter(|_| plan.only == "content") {
-        println!("{}", content::measure(plan, binary, upstream).await?);
-        return Ok(());
-    }
-    if let Some(binary) = plan.quorate.as_deref().filter(|_| plan.only == "access") {
-        println!("{}", access::measure(plan, binary, upstream).await?);
-        return Ok(());
-    }
+    let (canned, _canned) = target::canned(folder.path()).await?;
     let binaries = [(BASELINE, &plan.baseline), (ONE_NODE, &plan.quorate)];
     let binaries: Vec<_> =
         binaries.into_iter().filter_map(|(name, path)| Some((name, path.as_deref()?))).collect();
-    let startup = startup::measure(&binaries, upstream).await?;
-    let mut clusters = start_clusters(plan, folder.path(), upstream).await?;
-    let mut times = Vec::new();
-    for cluster in &mut clusters {
-        times.push((cluster.target.name, writes::measure(&mut cluster.leader).await?));
-    }
-    let admission = admission::of_a_process()?;
-    let mut agreement = Vec::new();
-    for scheduling in Scheduling::allowed() {
-        agreement.push((scheduling, agreement::measure(folder.path(), scheduling).await?));
-    }
-    let mut targets = vec![
-        target::direct(folder.path()).await?,
-        target::nginx(folder.path(), upstream).await?,
-        target::bare(folder.path(), upstream).await?,
-    ];
-    targets.extend(clusters.into_iter().map(|cluster| cluster.target));
-    let samples = sample_all(plan, &targets).await?;
-    drop(targets);
-    let mut text =
-        report::write(&Report { machine, plan, samples, writes: times, admission, agreement, startup });
-    if let Some(binary) = plan.quorate.as_deref().filter(|_| plan.only.is_empty()) {
-        text += &records::measure(plan, binary, upstream).await?;
-        text += &content::measure(plan, binary, upstream).await?;
-        text += &access::measure(plan, binary, upstream).await?;
-    }
+    let text = match (plan.quorate.as_deref(), plan.only.as_str()) {
+        (Some(binary), "records") => records::measure(plan, binary, upstream).await?,
+        (Some(binary), "content") => content::measure(plan, binary, upstream).await?,
+        (Some(binary), "access") => access::measure(plan, binary, upstream).await?,
+        (_, "memory") => memory::measure(&binaries, canned).await?,
+        (Some(binary), "") => [
+            compare(plan, machine, &binaries, folder.path(), canned).await?,
+            format!("\n### Memory\n\n{}", memory::measure(&binaries, canned).await?),
+            records::measure(plan, binary, upstream).await?,
+            content::measure(plan, binary, upstream).await?,
+            access::measure(plan, binary, upstream).await?,
+        ]
+        .concat(),
+        (_, _) => compare(plan, machine, &binaries, folder.path(), canned).await?,
+    };
     match &plan.report {
         Some(path) => fs::write(path, text)?,
         None => println!("{text}"),
@@ -104,9 +66,49 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
     Ok(())
 }
 
+/// Measures the targets side by side.
+async fn compare(
+    plan: &Plan,
+    machine: String,
+    binaries: &[(&'static str, &Path)],
+    folder: &Path,
+    upstream: SocketAddr,
+) -> Result<String> {
+    let startup = startup::measure(binaries, upstream).await?;
+    let mut clusters = start_clusters(plan, folder, upstream).await?;
+    let mut times = Vec::new();
+    for cluster in &mut clusters {
+        times.push((cluster.target.name, writes::measure(&mut cluster.leader).await?));
+    }
+    let admission = admission::of_a_process()?;
+    let mut agreement = Vec::new();
+    for scheduling in Scheduling::allowed() {
+        agreement.push((scheduling, agreement::measure(folder, scheduling).await?));
+    }
+    let mut targets = vec![
+        target::direct(folder).await?,
+        target::nginx(folder, upstream).await?,
+        target::bare(folder, upstream).await?,
+    ];
+    targets.extend(clusters.into_iter().map(|cluster| cluster.target));
+    let samples = sample_all(plan, &targets).await?;
+    let single: Vec<_> = targets.iter().filter(|target| target.addresses.len() == 1).collect();
+    let latency = latency::measure(&single, &samples, plan.rounds, plan.slice)?;
+    Ok(report::write(&Report {
+        machine,
+        plan,
+        samples,
+        latency,
+        writes: times,
+        admission,
+        agreement,
+        startup,
+    }))
+}
+
 async fn start_clusters(plan: &Plan, folder: &Path, upstream: SocketAddr) -> Result<Vec<Cluster>> {
     let wanted =
-        [(BASELINE, 1, &plan.baseline), (ONE_NODE, 1, &plan.quorate), ("quorate 3 nodes", 3, &plan.quorate)];
+        [(BASELINE, 1, &plan.baseline), (ONE_NODE, 1, &plan.quorate), (THREE_NODES, 3, &plan.quorate)];
     let mut clusters = Vec::new();
     for (name, nodes, binary) in wanted {
         if let Some(binary) = binary {
@@ -119,12 +121,9 @@ async fn start_clusters(plan: &Plan, folder: &Path, upstream: SocketAddr) -> Res
 async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
     let mut samples = Vec::new();
     for round in 0..=plan.rounds {
-        for (number, body) in BODIES.iter().enumerate() {
-            if !body.name.starts_with(&plan.body) {
-                continue;
-            }
-            let mut order: Vec<_> =
-                targets.iter().filter(|target| target.name.contains(&plan.only)).collect();
+        for workload in WORKLOADS.iter().filter(|workload| workload.name.starts_with(&plan.body)) {
+            let is_wanted = |target: &&Target| plan.only == "traffic" || target.name.contains(&plan.only);
+            let mut order: Vec<_> = targets.iter().filter(is_wanted).collect();
             // Every other round runs backwards, so that no target always follows the same one.
             if round % 2 == 0 {
                 order.reverse();
@@ -132,9 +131,9 @@ async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
             for target in order {
                 // Round 0 warms up and does not count.
                 let slice = if round == 0 { WARM_UP } else { plan.slice };
-                let (found, cpu) = sample(target, body, plan.connections, slice).await?;
+                let (found, cpu) = sample(target, workload, plan.connections, slice).await?;
                 if round > 0 {
-                    samples.push(Sample { round, body: number, target: target.name, found, cpu });
+                    samples.push(Sample { round, workload: workload.name, target: target.name, found, cpu });
                 }
             }
         }
@@ -143,25 +142,17 @@ async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
     Ok(samples)
 }
 
-async fn sample(target: &Target, body: &Body, connections: usize, slice: Duration) -> Result<(Found, f64)> {
-    let bytes = request("POST", "/v1/chat/completions", &target.key, &body.text());
+async fn sample(
+    target: &Target,
+    workload: &Workload,
+    connections: usize,
+    slice: Duration,
+) -> Result<(Found, f64)> {
+    let bytes = workload.request(&target.key);
     let before = process::cpu_seconds(target.process.id());
     let found = load::run(&target.addresses, &bytes, connections, slice).await?;
     let used = process::cpu_seconds(target.process.id()) - before;
     #[expect(clippy::cast_precision_loss, reason = "nobody counts to 2^53 answers")]
     let thousands = found.answers.max(1) as f64 / 1_000.0;
     Ok((found, used / thousands))
-}
-
-impl Body {
-    pub(crate) fn text(&self) -> String {
-        let prompt =
-            "The quick brown fox reads budgets. ".chars().cycle().take(self.prompt_bytes).collect::<String>();
-        let mut body =
-            json!({"model": "bench", "messages": [{"role": "user", "content": prompt}], "max_tokens": 100});
-        if self.stream {
-            body["stream"] = json!(true);
-        }
-        body.to_string()
-    }
 }

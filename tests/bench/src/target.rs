@@ -35,9 +35,14 @@ pub(crate) async fn upstream(folder: &Path) -> Result<(SocketAddr, Running)> {
     part(&["provider"], OTHER_CORE, &folder.join("upstream.log")).await
 }
 
+/// The provider with fixed responses.
+pub(crate) async fn canned(folder: &Path) -> Result<(SocketAddr, Running)> {
+    part(&["canned"], OTHER_CORE, &folder.join("canned.log")).await
+}
+
 /// A provider of its own on the measured core: what no gateway can beat.
 pub(crate) async fn direct(folder: &Path) -> Result<Target> {
-    let (address, process) = part(&["provider"], MEASURED_CORE, &folder.join("direct.log")).await?;
+    let (address, process) = part(&["canned"], MEASURED_CORE, &folder.join("direct.log")).await?;
     Ok(Target { name: "direct", addresses: vec![address], key: bare::KEY.to_owned(), process })
 }
 
@@ -71,7 +76,7 @@ fn nginx_conf(address: SocketAddr, upstream: SocketAddr) -> String {
     let key = bare::KEY;
     format!(
         "daemon off;\nworker_processes 1;\npid nginx.pid;\nevents {{ worker_connections 4096; }}\n\
-         http {{\n  access_log off;\n  client_body_buffer_size 128k;\n  keepalive_requests 1000000000;\n\
+         http {{\n  access_log off;\n  client_body_buffer_size 8m;\n  client_max_body_size 8m;\n  keepalive_requests 1000000000;\n\
          client_body_temp_path body;\n  proxy_temp_path proxy;\n  fastcgi_temp_path fastcgi;\n\
          uwsgi_temp_path uwsgi;\n  scgi_temp_path scgi;\n\
          map $http_authorization $known {{ default 0; \"Bearer {key}\" 1; }}\n\

@@ -1,7 +1,7 @@
 //! Two equal nodes under load at once: one is sent an API key, and the other a JWT. Both have the same two budgets.
 
 use crate::arguments::Plan;
-use crate::rounds::BODIES;
+use crate::workloads::SMALL;
 use crate::{pair, quorate};
 use anyhow::{Context, Result};
 use base64::Engine;
@@ -37,7 +37,7 @@ pub(super) async fn measure(plan: &Plan, binary: &Path, upstream: SocketAddr) ->
     with_key.target.key = created["secret"].as_str().context("a new key without its secret")?.to_owned();
     with_jwt.target.key = token(&signer, &issuer);
 
-    let both = pair::measure(plan, [&with_key.target, &with_jwt.target], &BODIES[0].text()).await?;
+    let both = pair::measure(plan, [&with_key.target, &with_jwt.target], &SMALL.body()).await?;
     let ([key, jwt], bytes) = (both.map(|sums| sums.cpu() * 1_000.0), with_jwt.target.key.len());
     Ok(format!(
         "| credential | CPU µs per request | against the key |\n|---|---|---|\n| API key | {key:.1} | 1 |\n\

@@ -1,8 +1,8 @@
 //! The CPU of a small request with a content feature, against the same request without it.
 
 use crate::arguments::Plan;
-use crate::rounds::BODIES;
 use crate::statistics::median;
+use crate::workloads::SMALL;
 use crate::{pair, quorate};
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -64,7 +64,7 @@ async fn ratio(
     }
     let mut nodes = [&reference.target, &measured.target];
     nodes.rotate_left(is_reversed.into());
-    let mut sums = pair::measure(plan, nodes, &BODIES[0].text()).await?;
+    let mut sums = pair::measure(plan, nodes, &SMALL.body()).await?;
     sums.rotate_left(is_reversed.into());
     if *document == with_cache() {
         let hits = measured.leader.metric("quorate_cache_requests_total{result=\"hit\"}").await?;

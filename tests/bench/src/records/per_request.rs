@@ -1,10 +1,10 @@
 //! A node with records on, and one with an exporter whose target is down, each against a node with records off.
 
 use crate::arguments::Plan;
-use crate::rounds::BODIES;
 use crate::startup::resident_mib;
 use crate::statistics::median;
 use crate::target::free_address;
+use crate::workloads::SMALL;
 use crate::{pair, quorate};
 use anyhow::Result;
 use std::fmt::Write as _;
@@ -21,7 +21,7 @@ pub(super) async fn measure(plan: &Plan, binary: &Path, upstream: SocketAddr) ->
             let data = folder.path().join(format!("{pair}-{}", nodes.len()));
             nodes.push(quorate::start_alone(name, config, binary, &data, upstream).await?.target);
         }
-        let both = pair::measure(plan, [&nodes[0], &nodes[1]], &BODIES[0].text()).await?;
+        let both = pair::measure(plan, [&nodes[0], &nodes[1]], &SMALL.body()).await?;
         for (target, sums) in nodes.iter().zip(&both) {
             let (own, ratio, mib) =
                 (sums.cpu(), sums.cpu() / both[0].cpu(), resident_mib(target.process.id())?);

@@ -1,0 +1,132 @@
+//! A provider with fixed responses. It reads only the model's name, so it keeps up with every target.
+
+use anyhow::{Context, Result, bail};
+use memchr::memmem;
+use serde_json::{Value, json};
+use std::sync::LazyLock;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+
+/// The text deltas of a stream.
+const DELTAS: usize = 200;
+/// Between the events of a paced stream. Each then reaches the target in a read of its own.
+const PACE: Duration = Duration::from_millis(2);
+/// The model's name is within this many bytes of a body's start.
+const MODEL_WITHIN: usize = 200;
+const STREAM_HEAD: &str =
+    "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\ntransfer-encoding: chunked\r\n\r\n";
+const STREAM_END: &str = "0\r\n\r\n";
+
+static COMPLETION: LazyLock<String> = LazyLock::new(|| {
+    let message =
+        json!({ "role": "assistant", "content": "It reads them twice, and then it goes to sleep." });
+    let body =
+        chat("chat.completion", &json!([{ "index": 0, "message": message, "finish_reason": "stop" }]), true);
+    format!(
+        "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    )
+});
+
+static CHAT_STREAM: LazyLock<String> = LazyLock::new(|| {
+    let event = |choices: Value, has_usage| {
+        format!("data: {}\n\n", chat("chat.completion.chunk", &choices, has_usage))
+    };
+    let text =
+        event(json!([{ "index": 0, "delta": { "content": "a few words " }, "finish_reason": null }]), false);
+    let stop = event(json!([{ "index": 0, "delta": {}, "finish_reason": "stop" }]), false);
+    whole_stream(&[text.repeat(DELTAS), stop, event(json!([]), true), "data: [DONE]\n\n".to_owned()])
+});
+
+static MESSAGES_EVENTS: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let event =
+        |kind: &str, fields: &str| format!("event: {kind}\ndata: {{\"type\":\"{kind}\"{fields}}}\n\n");
+    let usage = json!({ "input_tokens": 50, "output_tokens": 1 });
+    let message = json!({ "id": "msg_1", "type": "message", "role": "assistant", "model": "claude", "content": [], "usage": usage });
+    let delta =
+        event("content_block_delta", r#","index":0,"delta":{"type":"text_delta","text":"a few words "}"#);
+    let mut events = vec![
+        event("message_start", &format!(r#","message":{message}"#)),
+        event("content_block_start", r#","index":0,"content_block":{"type":"text","text":""}"#),
+    ];
+    events.extend(std::iter::repeat_n(delta, DELTAS));
+    events.extend([
+        event("content_block_stop", r#","index":0"#),
+        event("message_delta", r#","delta":{"stop_reason":"end_turn"},"usage":{"output_tokens":600}"#),
+        event("message_stop", ""),
+    ]);
+    events
+});
+
+static MESSAGES_STREAM: LazyLock<String> = LazyLock::new(|| whole_stream(&MESSAGES_EVENTS));
+
+fn chat(object: &str, choices: &Value, has_usage: bool) -> String {
+    let usage =
+        has_usage.then(|| json!({ "prompt_tokens": 50, "completion_tokens": 12, "total_tokens": 62 }));
+    json!({ "id": "chatcmpl-1", "object": object, "created": 1, "model": "chat", "choices": choices, "usage": usage })
+        .to_string()
+}
+
+fn chunk(text: &str) -> String {
+    format!("{:x}\r\n{text}\r\n", text.len())
+}
+
+fn whole_stream(events: &[String]) -> String {
+    [STREAM_HEAD, &chunk(&events.concat()), STREAM_END].concat()
+}
+
+/// Prints its address and serves until it is ended.
+pub(crate) async fn serve() -> Result<()> {
+    let (listener, mut connections) = (TcpListener::bind("127.0.0.1:0").await?, JoinSet::new());
+    println!("{}", listener.local_addr()?);
+    loop {
+        connections.spawn(serve_connection(listener.accept().await?.0));
+        while connections.try_join_next().is_some() {}
+    }
+}
+
+async fn serve_connection(socket: TcpStream) -> Result<()> {
+    socket.set_nodelay(true)?;
+    let mut socket = BufReader::with_capacity(32 << 10, socket);
+    loop {
+        let model = read_request(&mut socket).await?;
+        match model.trim_start_matches("upstream-") {
+            "bench" => socket.write_all(COMPLETION.as_bytes()).await?,
+            "chat" => socket.write_all(CHAT_STREAM.as_bytes()).await?,
+            "claude" => socket.write_all(MESSAGES_STREAM.as_bytes()).await?,
+            "claude-paced" => {
+                socket.write_all(STREAM_HEAD.as_bytes()).await?;
+                for event in MESSAGES_EVENTS.iter() {
+                    socket.write_all(chunk(event).as_bytes()).await?;
+                    tokio::time::sleep(PACE).await;
+                }
+                socket.write_all(STREAM_END.as_bytes()).await?;
+            }
+            "claude-idle" => {
+                socket
+                    .write_all([STREAM_HEAD, &chunk(&MESSAGES_EVENTS[..3].concat())].concat().as_bytes())
+                    .await?;
+            }
+            "chat-held" | "claude-held" => {}
+            other => bail!("no response for the model {other}"),
+        }
+    }
+}
+
+/// Reads a request to its end, and returns its model.
+async fn read_request(socket: &mut BufReader<TcpStream>) -> Result<String> {
+    let (mut line, mut length) = (String::new(), 0);
+    while socket.read_line(&mut line).await? > 2 {
+        line.make_ascii_lowercase();
+        length = line.strip_prefix("content-length:").map_or(Ok(length), |it| it.trim().parse())?;
+        line.clear();
+    }
+    let mut start = vec![0; length.min(MODEL_WITHIN)];
+    socket.read_exact(&mut start).await?;
+    tokio::io::copy_buf(&mut socket.take((length - start.len()) as u64), &mut tokio::io::sink()).await?;
+    let field = br#""model":""#;
+    let name = &start[memmem::find(&start, field).context("a request without a model")? + field.len()..];
+    Ok(name.iter().take_while(|byte| **byte != b'"').map(|byte| char::from(*byte)).collect())
+}

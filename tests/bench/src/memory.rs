@@ -1,0 +1,66 @@
+//! The resident memory that open streams and requests in flight add to a new node.
+
+use crate::http::Connection;
+use crate::quorate::{self, Cluster};
+use crate::startup::resident_mib;
+use crate::workloads::Workload;
+use anyhow::{Result, ensure};
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+/// Each needs two of the node's file descriptors, which are often limited to 20,000 or fewer.
+const STREAMS: u32 = 4_000;
+/// Several times what a node needs to decode and forward 4 MB. The provider does not respond.
+const FORWARDED_AFTER: Duration = Duration::from_millis(200);
+const CASES: [(Workload, u32); 4] = [
+    (Workload::agent("idle stream of a small request", "claude-idle", 0), STREAMS),
+    (Workload::agent("idle stream of an agent", "claude-idle", 200_000), STREAMS / 4),
+    (Workload::agent("4 MB in flight, native", "claude-held", 4_000_000), 16),
+    (Workload::agent("4 MB in flight, translated", "chat-held", 4_000_000), 16),
+];
+
+pub(crate) async fn measure(binaries: &[(&'static str, &Path)], upstream: SocketAddr) -> Result<String> {
+    let mut table =
+        "| case | open | target | KiB each | times the body |\n|---|---|---|---|---|\n".to_owned();
+    for (workload, count) in CASES {
+        for (name, binary) in binaries {
+            let folder = tempfile::tempdir()?;
+            let node = quorate::start_alone(name, "", binary, folder.path(), upstream).await?;
+            // The first half pays for what a node allocates only once.
+            let _first = open(&node, &workload, count).await?;
+            let before = resident_mib(node.target.process.id())?;
+            let _second = open(&node, &workload, count).await?;
+            let bytes = (resident_mib(node.target.process.id())? - before) * 1_048_576.0 / f64::from(count);
+            let body = f64::from(u32::try_from(workload.body().len())?);
+            let times =
+                if workload.model == "claude-idle" { String::new() } else { format!("{:.1}", bytes / body) };
+            writeln!(
+                table,
+                "| {} | {} | {name} | {:.0} | {times} |",
+                workload.name,
+                2 * count,
+                bytes / 1_024.0
+            )?;
+        }
+    }
+    Ok(table)
+}
+
+/// Sends requests one by one, and returns their connections once the provider has all of them.
+async fn open(node: &Cluster, workload: &Workload, count: u32) -> Result<Vec<Connection>> {
+    let (request, mut connections) = (workload.request(&node.target.key), Vec::new());
+    for _ in 0..count {
+        let mut connection = Connection::open(node.target.addresses[0]).await?;
+        if workload.model == "claude-idle" {
+            connection.start(&request).await?;
+            ensure!(connection.status()? == 200, "a stream was refused");
+        } else {
+            connection.send(&request).await?;
+            tokio::time::sleep(FORWARDED_AFTER).await;
+        }
+        connections.push(connection);
+    }
+    Ok(connections)
+}
