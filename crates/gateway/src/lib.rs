@@ -15,7 +15,7 @@
 //! | `targets` | Models, providers and their health |
 //! | `admission` | Checks keys and finds a request's budgets |
 //! | `request` | Types that the stages share |
-//! | `node_context`, `telemetry`, `drain`, `request_caps_and_timeouts`, `error` | What every layer uses |
+//! | `node_context`, `telemetry`, `drain`, `memory_budget`, `request_caps_and_timeouts`, `error` | What every layer uses |
 //!
 //! The gateway reaches consensus only through the traits in [`replica`].
 
@@ -27,6 +27,7 @@ mod drain;
 mod endpoints;
 mod error;
 mod guardrails;
+mod memory_budget;
 mod node_context;
 mod pipeline;
 mod proxy_lifecycle;
@@ -44,6 +45,7 @@ pub use admin_listener::Operations;
 pub use axum::Router;
 pub use drain::CUT_LIMIT;
 pub use error::{ContentError, Denial, ErrorCode, NotExecuted, RequestError, Retry, Source};
+pub use memory_budget::memory_needed_for;
 pub use proxy_lifecycle::{Parts, Proxy};
 pub use quorate_gateway_admin as admin;
 pub use quorate_gateway_admin::time_zones;

@@ -1,6 +1,7 @@
 //! The handles to the node that every layer of the request path shares.
 
 use crate::drain::Drain;
+use crate::memory_budget::MemoryBudget;
 use crate::telemetry::Metrics;
 use parking_lot::RwLockReadGuard;
 use quorate_catalog::Catalog;
@@ -21,6 +22,7 @@ pub struct NodeContext {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) drain: Drain,
+    pub(crate) memory: Arc<MemoryBudget>,
     /// Empty if records are turned off.
     pub(crate) recording: OnceLock<Recording>,
     /// Empty unless clients may send JWTs.
@@ -50,6 +52,7 @@ impl NodeContext {
             clock,
             metrics,
             drain: Drain::default(),
+            memory: Arc::default(),
             recording: OnceLock::new(),
             client_tokens: OnceLock::new(),
             next_request: AtomicU64::new(0),

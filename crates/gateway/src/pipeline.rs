@@ -4,7 +4,7 @@
 //! | Stage | Produces | Job |
 //! |---|---|---|
 //! | [`accept`] | [`Accepted`] | Assigns an id, counts the request as in flight, checks for a drain |
-//! | [`authenticate`] | [`Authenticated`] | Checks the key, reads the body, checks the key again |
+//! | [`authenticate`] | [`Authenticated`] | Checks the key, claims memory, reads the body, checks the key again |
 //! | [`parse`] | [`Parsed`] | Decodes the options and the body, and expands the prompt template |
 //! | [`authorize`] | `Admitted` | Finds the route, the attribution and the budgets |
 //! | [`screen`] | `Screened` | Runs the input guardrails |
@@ -77,6 +77,8 @@ pub(crate) async fn serve_inference(
         Ok(Cached::Hit(response)) => (None, Some(response.into())),
         Err(error) => (None, Some(error.into())),
     };
+    // The semantic cache keeps the request until the response is stored.
+    let drops_body = exchange.is_stream && fill.is_none();
     responder.take_on(&services, (&mut exchange, &request.payer), guardrails, fill);
     if let Some(outcome) = early_outcome {
         return responder.respond(finish(exchange, outcome)).await;
@@ -90,6 +92,9 @@ pub(crate) async fn serve_inference(
             let record =
                 deduplicate(&services.deduplicator, &mut exchange, &mut request, &mut client).await?;
             let response = dispatch(&services, &mut exchange, request, &mut client).await;
+            if let (true, Some(memory)) = (drops_body, &mut exchange.memory) {
+                memory.release_body();
+            }
             Ok(relay(&services.relay(), &mut exchange, response, record, &mut client).await)
         };
         let (Ok(outcome) | Err(outcome)) = outcome.await;

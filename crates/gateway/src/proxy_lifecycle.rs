@@ -64,6 +64,11 @@ impl Proxy {
         self.services.cache.get_or_init(|| cache);
     }
 
+    /// Refuses requests beyond this much memory from now on. Until then there is no limit.
+    pub fn limit_memory(&self, bytes: usize) {
+        self.services.node.memory.set_limit(bytes);
+    }
+
     /// Accepts JWTs in place of keys from now on. Only the first call has an effect.
     pub fn accept_tokens(&self, tokens: ClientTokens) {
         self.services.node.client_tokens.get_or_init(|| tokens);
@@ -151,6 +156,7 @@ impl Proxy {
     pub(crate) fn observe(&self, gauges: &Gauges) {
         let Services { node, targets, .. } = &*self.services;
         gauges.read(&*node.replica, &node.funds, node.now());
+        gauges.read_memory(node.memory.usage());
         gauges.read_credentials(targets.providers.credential_states(&targets.health));
         gauges.read_providers(self.health_checker().results());
         if let Some(cache) = self.services.cache.get() {

@@ -37,8 +37,10 @@ const FIRST_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for the head of each later request, including idle time. It exceeds the minute for which load
 /// balancers keep idle connections, so that they never send a request on a connection that is closing.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
-/// The most concurrent connections. Each holds a file descriptor and about 16 KiB of buffers.
-const CONNECTIONS_MAX: usize = 16_384;
+/// The default limit on a port's connections. Each holds a file descriptor and about 16 KiB of buffers.
+pub const CONNECTIONS_MAX: usize = 16_384;
+/// The largest buffer of an HTTP/1 connection, and so the largest request head. It needs no key.
+const BUFFER_BYTES_MAX: usize = 64 << 10;
 /// The delay after `accept` fails, for example for lack of file descriptors. It prevents a busy loop.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -49,11 +51,13 @@ pub struct Listener {
     pub tcp: TcpListener,
     /// Its certificate.
     pub tls: Option<Arc<Tls>>,
+    /// The most open connections. Further ones wait in the kernel's queue.
+    pub connections_max: usize,
 }
 
 impl From<TcpListener> for Listener {
     fn from(tcp: TcpListener) -> Self {
-        Self { tcp, tls: None }
+        Self { tcp, tls: None, connections_max: CONNECTIONS_MAX }
     }
 }
 
@@ -124,7 +128,7 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
     grace: Duration,
 ) -> usize {
     let shutdown = CancellationToken::new();
-    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(listener.connections_max.min(Semaphore::MAX_PERMITS)));
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
@@ -196,7 +200,7 @@ async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> io::Result<
 
 fn builder() -> auto::Builder<TokioExecutor> {
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT).max_buf_size(BUFFER_BYTES_MAX);
     builder.http2().timer(TokioTimer::new());
     builder
 }

@@ -240,6 +240,10 @@ impl Default for Log {
 pub struct Limits {
     /// The largest request body, in bytes.
     pub body_bytes_max: usize,
+    /// The memory of all requests in flight, in bytes. 0 derives it from the node's memory.
+    pub in_flight_bytes_max: usize,
+    /// The most connections on the client port. 0 derives it from the limit on open files.
+    pub connections_max: usize,
     /// How long a request may wait for budget that others hold, in milliseconds.
     pub budget_wait_ms: u64,
     /// The shortest answer that is worth sending when a budget has no more left, in tokens.
@@ -275,6 +279,8 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             body_bytes_max: 32 * 1024 * 1024,
+            in_flight_bytes_max: 0,
+            connections_max: 0,
             budget_wait_ms: 2_000,
             output_tokens_min: 256,
             keep_alive_ms: 25_000,

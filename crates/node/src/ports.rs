@@ -21,10 +21,13 @@ pub(crate) async fn open(
     clock: &Arc<dyn Clock>,
 ) -> io::Result<(Listener, Tasks)> {
     let (security, mut tasks) = (&settings.security, Tasks::default());
-    let client_listener =
-        Listener { tcp: server::bind(settings.client_listen).await?, tls: security.client_tls.clone() };
+    let client_listener = Listener {
+        tcp: server::bind(settings.client_listen).await?,
+        tls: security.client_tls.clone(),
+        connections_max: settings.capacity.connections,
+    };
     let admin_listener =
-        Listener { tcp: server::bind(settings.admin_listen).await?, tls: security.admin_tls.clone() };
+        Listener { tls: security.admin_tls.clone(), ..server::bind(settings.admin_listen).await?.into() };
     for tls in security.client_tls.iter().chain(&security.admin_tls) {
         tasks.spawn_until_stop("certificates", Arc::clone(tls).reload(Arc::clone(clock)));
     }

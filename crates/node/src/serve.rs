@@ -11,7 +11,7 @@ use crate::security::bootstrap_secret;
 use crate::security::encryption::Encryption;
 use crate::stop::StopSignal;
 use crate::tally_file::TallyFile;
-use crate::tasks::{Ended, OnEnd, Tasks};
+use crate::tasks::{ClientThreads, Ended, OnEnd, Tasks};
 use crate::waiting_room::WaitingRoom;
 use crate::watchdog::{Watchdog, Watched};
 use crate::{Settings, SystemClock, alerts, cache, environment, log, peer_calls, refused, reserve, ticker};
@@ -216,7 +216,8 @@ impl Node {
         self.admin.attach_request_path(Arc::clone(&proxy));
         let work = Arc::downgrade(&proxy);
         peers.tell_requests(move || work.upgrade().map_or(0, |proxy| proxy.in_flight()));
-        let mut edge = Tasks::new(CancellationToken::new());
+        let client_threads = ClientThreads::start().context("cannot start the threads for clients")?;
+        let mut edge = client_threads.tasks();
         let (origins, grace) = (self.settings.cors_origins.clone(), self.settings.drain + CUT_LIMIT);
         let client_server =
             server::serve_clients(client_listener, self.client_routes(&proxy), origins, edge.stop(), grace);
@@ -414,6 +415,7 @@ impl Node {
         if let Some(tokens) = self.issuer.as_ref().and_then(ClientTokens::new) {
             proxy.accept_tokens(tokens);
         }
+        proxy.limit_memory(self.settings.capacity.in_flight_bytes);
         proxy.cache_in(Arc::clone(&self.cache));
         proxy
     }

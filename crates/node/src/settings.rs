@@ -1,5 +1,6 @@
 //! Settings: the configuration file, checked. Every problem is found before the first is reported.
 
+use crate::capacity::Capacity;
 use crate::declared::{self, Config, DEFAULT_ELECTION_MS};
 use crate::problems::Problems;
 use crate::{AlertSettings, Beginning, RecordSettings, SecuritySettings, environment, log, tally_file};
@@ -71,6 +72,8 @@ pub struct Settings {
     pub log_level: String,
     /// The largest request body, in bytes.
     pub body_bytes_max: usize,
+    /// The memory and connections that clients may use.
+    pub capacity: Capacity,
     /// How long a request may wait for budget that others hold.
     pub budget_wait: Duration,
     /// The shortest answer that is worth sending when a budget has no more left.
@@ -216,6 +219,7 @@ impl Settings {
             reserve_bytes: config.disk.reserve_bytes,
             log_level: config.log.level.clone(),
             body_bytes_max: config.limits.body_bytes_max,
+            capacity: Capacity::check(&config.limits, &mut problems),
             budget_wait: Duration::from_millis(config.limits.budget_wait_ms),
             output_tokens_min: Tokens::new(config.limits.output_tokens_min),
             keep_alive: limit(config.limits.keep_alive_ms),

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::time::Duration;
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -19,6 +20,31 @@ pub enum OnEnd {
 pub struct Tasks {
     running: JoinSet<Ended>,
     stop: CancellationToken,
+    /// The runtime of its tasks, if that is not the caller's.
+    runtime: Option<Handle>,
+}
+
+/// Worker threads for client traffic alone. However long their queues get, the operating system still runs the
+/// threads that send heartbeats, renew the lease and serve the admin API.
+#[derive(Debug)]
+pub(crate) struct ClientThreads(Option<Runtime>);
+
+impl ClientThreads {
+    pub(crate) fn start() -> std::io::Result<Self> {
+        Ok(Self(Some(Builder::new_multi_thread().thread_name("client").enable_all().build()?)))
+    }
+
+    /// Returns a group whose tasks, and all that they spawn, run on these threads.
+    pub(crate) fn tasks(&self) -> Tasks {
+        Tasks { runtime: self.0.as_ref().map(|runtime| runtime.handle().clone()), ..Tasks::default() }
+    }
+}
+
+impl Drop for ClientThreads {
+    fn drop(&mut self) {
+        // An ordinary drop blocks, which an asynchronous caller must not do.
+        self.0.take().into_iter().for_each(Runtime::shutdown_background);
+    }
 }
 
 /// How a task ended.
@@ -36,7 +62,7 @@ impl Tasks {
     /// A group that ends when `stop` is cancelled.
     #[must_use]
     pub fn new(stop: CancellationToken) -> Self {
-        Self { running: JoinSet::new(), stop }
+        Self { running: JoinSet::new(), stop, runtime: None }
     }
 
     /// The signal its tasks end at.
@@ -50,7 +76,8 @@ impl Tasks {
     where
         F: Future<Output = anyhow::Result<()>> + Send + 'static,
     {
-        self.running.spawn(async move { Ended { name, on_end, error: task.await.err() } });
+        let runtime = self.runtime.clone().unwrap_or_else(Handle::current);
+        self.running.spawn_on(async move { Ended { name, on_end, error: task.await.err() } }, &runtime);
     }
 
     /// Starts work that has nothing to finish, and is dropped when the group stops.

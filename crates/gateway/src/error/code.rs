@@ -111,6 +111,8 @@ pub enum ErrorCode {
     InvalidPromptVariable,
     /// The client accepts only a cached response, and there is none.
     NotCached,
+    /// The key's requests hold its share of the node's memory.
+    Overloaded,
 }
 
 impl ErrorCode {
@@ -172,6 +174,7 @@ impl ErrorCode {
             Self::PromptNotFound => "prompt_not_found",
             Self::InvalidPromptVariable => "invalid_prompt_variable",
             Self::NotCached => "not_cached",
+            Self::Overloaded => "overloaded",
         }
     }
 }

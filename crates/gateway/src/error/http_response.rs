@@ -22,15 +22,14 @@ impl RequestError {
         use Source::{Caller, Gateway, Provider};
         let caller = |status, code| (status, InvalidRequestError, code, Caller, Useless);
         let bad_request = |code| caller(StatusCode::BAD_REQUEST, code);
+        let not_found = |code| caller(StatusCode::NOT_FOUND, code);
         let unavailable = |code| (StatusCode::SERVICE_UNAVAILABLE, ServerError, code, Gateway, Safe);
         match self {
             Self::MissingKey => caller(StatusCode::UNAUTHORIZED, Code::MissingApiKey),
             Self::InvalidKey | Self::InvalidToken(_) => caller(StatusCode::UNAUTHORIZED, Code::InvalidApiKey),
             Self::ModelNotAllowed(_) => caller(StatusCode::FORBIDDEN, Code::ModelNotAllowed),
-            Self::ModelNotFound(_) | Self::ModelNotPriced(_) => {
-                caller(StatusCode::NOT_FOUND, Code::ModelNotFound)
-            }
-            Self::UnknownUrl => caller(StatusCode::NOT_FOUND, Code::UnknownUrl),
+            Self::ModelNotFound(_) | Self::ModelNotPriced(_) => not_found(Code::ModelNotFound),
+            Self::UnknownUrl => not_found(Code::UnknownUrl),
             Self::MethodNotSupported => caller(StatusCode::METHOD_NOT_ALLOWED, Code::MethodNotSupported),
             Self::TooLarge(_) => caller(StatusCode::PAYLOAD_TOO_LARGE, Code::RequestTooLarge),
             Self::UnreadableBody | Self::CorruptBody(_) => bad_request(Code::UnreadableBody),
@@ -48,11 +47,11 @@ impl RequestError {
             Self::Unbounded(_) | Self::UnboundedField { .. } => bad_request(Code::UnboundedCost),
             Self::ServiceTier(_) => bad_request(Code::UnsupportedServiceTier),
             Self::UnsupportedParameter { .. } => bad_request(Code::UnsupportedParameter),
-            Self::UnknownId(_) => caller(StatusCode::NOT_FOUND, Code::UnknownId),
+            Self::UnknownId(_) => not_found(Code::UnknownId),
             Self::PassthroughNotAllowed(_) => caller(StatusCode::FORBIDDEN, Code::PassthroughNotAllowed),
             Self::Denied(denial) => denial.classify(),
             Self::QuotaUnavailable => unavailable(Code::QuotaUnavailable),
-            Self::NoMatchingProvider => caller(StatusCode::NOT_FOUND, Code::NoMatchingProvider),
+            Self::NoMatchingProvider => not_found(Code::NoMatchingProvider),
             Self::MissingCapability(_) => bad_request(Code::MissingCapability),
             Self::NoUsableProvider => {
                 (StatusCode::BAD_GATEWAY, ServerError, Code::NoUsableProvider, Gateway, Safe)
@@ -79,6 +78,7 @@ impl RequestError {
                 (StatusCode::BAD_GATEWAY, ServerError, Code::ProviderBadAnswer, Provider, retry)
             }
             Self::NotReady | Self::TokenNotChecked(_) => unavailable(Code::NotReady),
+            Self::Overloaded => unavailable(Code::Overloaded),
             Self::CutOff => unavailable(Code::CutOff),
             Self::NotFresh => unavailable(Code::NotFresh),
             Self::NotExecuted(reason) => reason.classify(),
@@ -140,6 +140,7 @@ impl RequestError {
             | Self::ProviderBadAnswer(_)
             | Self::NotReady
             | Self::TokenNotChecked(_)
+            | Self::Overloaded
             | Self::CutOff
             | Self::NotFresh
             | Self::NotExecuted(_) => ErrorBody::new(kind, self.to_string()).with_code(code.as_str()),
@@ -160,6 +161,7 @@ impl RequestError {
             Self::QuotaUnavailable
             | Self::NotReady
             | Self::TokenNotChecked(_)
+            | Self::Overloaded
             | Self::CutOff
             | Self::NotFresh => Some(1),
             Self::CoolingDown(left) => Some(Span::of(*left).millis().div_ceil(1_000).max(1)),

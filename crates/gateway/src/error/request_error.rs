@@ -169,6 +169,9 @@ pub enum RequestError {
     /// The node is starting or stopping.
     #[error("this node is starting, stopping or overloaded; retry on another node")]
     NotReady,
+    /// The key's requests hold its share of the node's memory.
+    #[error("this node has no memory for another request of this API key; retry shortly, or on another node")]
+    Overloaded,
     /// The node's shutdown deadline passed before the request finished.
     #[error("this node is stopping, and the request did not finish in time; retry on another node")]
     CutOff,

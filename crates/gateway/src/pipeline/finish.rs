@@ -5,11 +5,13 @@ mod open_record;
 
 pub(super) use open_record::OpenRecord;
 
+use crate::memory_budget::MemoryClaim;
 use crate::node_context::NodeContext;
 use crate::request::{AttemptSummary, Ending, Exchange, Kind, Outcome};
 use crate::telemetry::{Metrics, RequestResult};
 use axum::response::Response;
 use build_record::FinishedRequest;
+use quorate_domain::KeyId;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -25,6 +27,8 @@ pub(crate) struct ExchangeGuard {
     is_reported: bool,
     /// Takes the record, if the connection's task still has work to do on the response.
     record_to: Option<oneshot::Sender<OpenRecord>>,
+    /// Set once the key is known.
+    pub(super) memory: Option<MemoryClaim>,
     _in_flight: TaskTrackerToken,
 }
 
@@ -35,8 +39,14 @@ impl ExchangeGuard {
             node: Arc::clone(node),
             is_reported: false,
             record_to: None,
+            memory: None,
             _in_flight: node.drain.track(),
         }
+    }
+
+    /// Starts to count the request's memory against a key.
+    pub(super) fn claim_memory(&mut self, key: KeyId) -> &mut MemoryClaim {
+        self.memory.insert(self.node.memory.claim(key))
     }
 
     /// Keeps the record open after [`finish`], for the holder of the receiver.

@@ -4,6 +4,7 @@ mod directives;
 mod render_prompt;
 
 use super::authenticate::Authenticated;
+use super::finish::ExchangeGuard;
 use crate::error::RequestError;
 use crate::node_context::NodeContext;
 use crate::request::{
@@ -45,7 +46,7 @@ pub(crate) fn parse(
     node: &NodeContext,
     limits: &Limits,
     endpoint: &Endpoint,
-    exchange: &mut crate::request::Exchange,
+    exchange: &mut ExchangeGuard,
     Authenticated { key, head, body }: Authenticated,
 ) -> Result<Parsed, RequestError> {
     let Endpoint { api, operation, format, .. } = *endpoint;
@@ -59,6 +60,10 @@ pub(crate) fn parse(
     let directives =
         directives::read(node, endpoint, exchange, (&head.headers, &mut body), limits.body_bytes_max)?;
     let body = JsonBody::new(body);
+    if let Some(memory) = &mut exchange.memory {
+        // A template may have made the body longer. Its index is copied with it, and counts if it is unusually large.
+        memory.cover(body.bytes().len().max(3 * body.index_bytes()))?;
+    }
     // Image generation has its own stream events, but its requests name files as chat requests do.
     let id_api = if operation == Operation::Images { ClientApi::OpenAi } else { api };
     let (body, stored_at) = stored_id_mapping::open_in_body(node, id_api, &key, body)?;

@@ -55,6 +55,8 @@ pub(crate) struct Gauges {
     queued: Gauge,
     is_open: Gauge,
     tolerance: Gauge,
+    in_flight_bytes: Gauge,
+    in_flight_limit: Gauge,
     lease_left: Gauge<f64, AtomicU64>,
     revocation_bound: Gauge<f64, AtomicU64>,
     authority_until: Gauge,
@@ -81,6 +83,8 @@ impl Gauges {
         registry.register("wallet_accounts", "Budget accounts in this node's wallet", gauges.accounts.clone());
         registry.register("wallet_line", "Requests on this node that are queued for a grant", gauges.queued.clone());
         registry.register("wallet_open", "1 while this node has a live ledger session", gauges.is_open.clone());
+        registry.register_with_unit("in_flight", "Memory that is counted for the requests in flight", Unit::Bytes, gauges.in_flight_bytes.clone());
+        registry.register_with_unit("in_flight_limit", "Memory for requests, of which one key may hold three quarters", Unit::Bytes, gauges.in_flight_limit.clone());
         registry.register("cluster_tolerance", "How many more voters may fail, as seen from this node. Draining nodes count as gone; below 0 there is no quorum without them", gauges.tolerance.clone());
         registry.register_with_unit("lease_left", "Time for which this node may still trust its copy of the keys, unless its lease is renewed", Unit::Seconds, gauges.lease_left.clone());
         registry.register_with_unit("revocation_bound", "Longest time for which a partitioned node may admit a revoked key", Unit::Seconds, gauges.revocation_bound.clone());
@@ -112,6 +116,12 @@ impl Gauges {
         self.accounts.set(count(wallet.as_ref().map(|wallet| wallet.accounts().len())));
         self.queued.set(count(wallet.as_ref().map(|wallet| wallet.line_length())));
         self.is_open.set(i64::from(funds.is_open()));
+    }
+
+    /// Records the memory that requests hold, and its limit.
+    pub(crate) fn read_memory(&self, (held, limit): (usize, usize)) {
+        self.in_flight_bytes.set(i64::try_from(held).unwrap_or(i64::MAX));
+        self.in_flight_limit.set(i64::try_from(limit).unwrap_or(i64::MAX));
     }
 
     /// Records which credentials are cooling down.

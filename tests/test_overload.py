@@ -1,0 +1,172 @@
+"""A node refuses what exceeds its memory and connections, and keeps serving other keys and its cluster."""
+
+import asyncio
+import gzip
+import json
+import re
+import resource
+import socket
+from collections import Counter
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+import httpx
+import pytest
+
+from support.command import run
+from support.gateway import echo_model, started
+from support.metrics import metric
+from support.scripted import ScriptedProvider
+from support.wait import eventually
+
+MIB = 1 << 20
+# One key's share is 12 MiB: one body of the largest size, and not two.
+LIMITS = "[limits]\nbody_bytes_max = '2 MiB'\nin_flight_bytes_max = '16 MiB'\n"
+IN_FLIGHT = "quorate_in_flight_bytes"
+
+
+@pytest.fixture(scope="module")
+def gateway(tmp_path_factory):
+    provider = ScriptedProvider(echo_model)
+    with started(tmp_path_factory.mktemp("overload"), LIMITS) as gateway:
+        gateway.admin.serve("chat", provider.url)
+        yield gateway
+    provider.stop()
+
+
+def head(key, framing):
+    return f"POST /v1/chat/completions HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {key}\r\n{framing}\r\n\r\n".encode()
+
+
+def body(size, model="chat"):
+    return json.dumps({"model": model, "max_tokens": 5, "messages": [{"role": "user", "content": "x" * size}]}).encode()
+
+
+def connect(url):
+    return socket.create_connection((httpx.URL(url).host, httpx.URL(url).port), timeout=60)
+
+
+def hold_upload(gateway, key):
+    """Returns a connection whose body of the largest size never arrives."""
+    eventually(lambda: metric(gateway, IN_FLIGHT) == 0, what="an idle node")
+    upload = connect(gateway.url)
+    upload.sendall(head(key, f"content-length: {2 * MIB}"))
+    eventually(lambda: metric(gateway, IN_FLIGHT) > 6 * MIB, what="the upload's claim")
+    return upload
+
+
+def test_a_key_past_its_share_is_refused_before_its_body_and_others_are_served(gateway):
+    greedy, other = (gateway.admin.key()["secret"] for _ in range(2))
+    with hold_upload(gateway, greedy), connect(gateway.url) as second:
+        second.sendall(head(greedy, f"content-length: {2 * MIB}"))
+        response = second.makefile("rb").read().decode()
+        assert response.startswith("HTTP/1.1 503") and "retry-after: 1" in response, response
+        assert json.loads(response.partition("\r\n\r\n")[2])["error"]["code"] == "overloaded"
+        assert [gateway.chat(key).status_code for key in (other, greedy)] == [200, 200]
+    eventually(lambda: metric(gateway, IN_FLIGHT) == 0, what="the release after a disconnect")
+    assert metric(gateway, "quorate_in_flight_limit_bytes") == 16 * MIB
+
+
+def test_a_compressed_or_chunked_body_counts_with_its_real_size(gateway):
+    key, text = gateway.admin.key()["secret"], body(2 * MIB - 100)
+    with hold_upload(gateway, key):
+        headers = {"authorization": f"Bearer {key}", "content-encoding": "gzip"}
+        response = httpx.post(f"{gateway.url}/v1/chat/completions", content=gzip.compress(text), headers=headers)
+        assert response.json()["error"]["code"] == "overloaded"
+        with connect(gateway.url) as chunked:
+            with suppress(ConnectionError):
+                chunked.sendall(head(key, "transfer-encoding: chunked") + b"%x\r\n%s\r\n" % (len(text), text))
+            assert chunked.recv(12) == b"HTTP/1.1 503"
+
+
+def test_a_deeply_nested_body_counts_with_its_index(gateway):
+    nested = ",".join(["[" * 100 + "]" * 100] * 5_000)
+    text = body(1)[:-1] + f',"extra":[{nested}]}}'.encode()
+    headers = {"authorization": f"Bearer {gateway.admin.key()['secret']}"}
+    response = httpx.post(f"{gateway.url}/v1/chat/completions", content=text, headers=headers, timeout=60)
+    assert len(text) < MIB and response.json()["error"]["code"] == "overloaded"
+
+
+def test_connections_past_the_limit_wait_while_the_admin_port_responds(tmp_path):
+    request = b"GET /v1/models HTTP/1.1\r\nhost: x\r\n\r\n"
+    with started(tmp_path, "[limits]\nconnections_max = 2\n") as gateway, ExitStack() as stack:
+        first, second, third = (stack.enter_context(connect(gateway.url)) for _ in range(3))
+        for connection in (third, first, second):
+            connection.sendall(request)
+        assert first.recv(12) == second.recv(12) == b"HTTP/1.1 401" and gateway.admin.is_ready()
+        third.settimeout(0.5)
+        with pytest.raises(TimeoutError):
+            third.recv(12)
+        first.close()
+        third.settimeout(60)
+        assert third.recv(12) == b"HTTP/1.1 401"
+
+
+def test_a_budget_that_cannot_admit_the_largest_body_is_refused(tmp_path):
+    (tmp_path / "node.toml").write_text("[limits]\nin_flight_bytes_max = '64 MiB'\n")
+    done = run("config", "validate", tmp_path / "node.toml")
+    assert done.returncode != 0 and "limits.in_flight_bytes_max: must be at least" in done.stderr, done.stderr
+
+
+async def upload_all_but_the_end(address, key, ends):
+    """Sends 31 MiB, unless the node refuses it. Returns the connection, which stays open."""
+    reader, writer = await asyncio.open_connection(*address)
+    writer.write(head(key, f"content-length: {31 * MIB + 1}"))
+    try:
+        ends[(await asyncio.wait_for(reader.readexactly(12), 10)).decode()] += 1
+    except TimeoutError:
+        writer.write(bytes(31 * MIB))
+        await writer.drain()
+        ends["held"] += 1
+    return writer
+
+
+async def send_until(stop, address, request, ends):
+    """Sends one request after another on one connection."""
+    reader, writer = await asyncio.open_connection(*address)
+    while not stop.is_set():
+        writer.write(request)
+        response = (await reader.readuntil(b"\r\n\r\n")).decode()
+        content = await reader.readexactly(int(re.search(r"content-length: (\d+)", response)[1]))
+        ends[json.loads(content).get("error", {}).get("code", "ok")] += 1
+    writer.close()
+
+
+@pytest.mark.campaign
+@pytest.mark.timeout(600)
+def test_a_node_under_unfinished_uploads_and_a_flood_keeps_its_lease_and_its_ledger(own_cluster):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    cluster, node, budgets = own_cluster, own_cluster.nodes[0], [{"unit": "tokens", "limit": 10**12}]
+    cluster.serve("chat")
+    keys = uploader, flooder, other = [cluster.admin.key(budgets=budgets) for _ in range(3)]
+    address, term = (httpx.URL(node.client_url).host, httpx.URL(node.client_url).port), cluster.admin.status()["term"]
+    uploads, flood, small = Counter(), Counter(), Counter()
+    # Many short values cost the node far more time than they cost this client. No route has the model.
+    costly = json.dumps({"model": "none", "messages": [{"role": "user", "content": [{"type": "text"}] * 3_000}]})
+
+    def request(key, text):
+        return head(key["secret"], f"content-length: {len(text)}") + text
+
+    async def load():
+        stop = asyncio.Event()
+        held = await asyncio.gather(*(upload_all_but_the_end(address, uploader["secret"], uploads) for _ in range(1_000)))
+        senders = [(request(flooder, text), flood) for text in (costly.encode(), body(10)) for _ in range(400)]
+        senders.append((request(other, body(10)), small))
+        asyncio.get_running_loop().call_later(20, stop.set)
+        await asyncio.gather(*(send_until(stop, address, *sender) for sender in senders))
+        for writer in held:
+            writer.close()
+
+    asyncio.run(load())
+    peak_mib = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.pid}/status").read_text())[1]) / 1024
+    print(f"uploads {dict(uploads)}, flood {dict(flood)}, other key {dict(small)}, peak {peak_mib:.0f} MiB")
+    assert set(uploads) == {"held", "HTTP/1.1 503"} and peak_mib < 1024
+    assert set(flood) <= {"ok", "model_not_found", "overloaded"} and set(small) == {"ok"}
+    assert cluster.admin.status()["term"] == term
+    cluster.provider.wait_until_idle()
+    billed = cluster.provider.billed_tokens()
+
+    def used():
+        return sum(cluster.admin.explain(cluster.admin.budget_of(key))["used"] for key in keys)
+
+    eventually(lambda: used() == billed, what="a ledger that equals the bill")
