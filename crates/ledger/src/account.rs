@@ -8,10 +8,10 @@
 use crate::central::{Call, Central, Holder};
 use crate::line::{Line, Place, Waiting};
 use crate::turn::Turns;
+use crate::vec_map::VecMap;
 use crate::{Ask, Holding, Mark, Shown, SpendingReport, Urgency};
 use quorate_domain::{Amount, Round, SessionId, Window};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// Part of the pool that one grant may take beyond its need: half, shared among the holders. Grants so shrink
 /// geometrically towards exhaustion (guided self-scheduling) instead of leaving everything with the first to ask.
@@ -42,7 +42,7 @@ pub struct Account {
     last_round: Round,
     /// How often it was changed: tells a newer view from an older one.
     version: u64,
-    holdings: BTreeMap<SessionId, Holding>,
+    holdings: VecMap<SessionId, Holding>,
     /// `Σ(granted − returned)` over the holdings plus `closed_used`: all that is not in the pool for good or for now.
     committed: Amount,
     /// Spent by sessions that are closed.
@@ -87,7 +87,7 @@ impl Account {
             line: Line::default(),
             last_round: Round::default(),
             version: 0,
-            holdings: BTreeMap::new(),
+            holdings: VecMap::new(),
             committed: Amount::ZERO,
             closed_used: Amount::ZERO,
             crash_charged: Amount::ZERO,

@@ -3,6 +3,7 @@
 use crate::account::Terms;
 use crate::bucket::{Leak, Measure};
 use crate::doubt::RESOLUTIONS_KEPT;
+use crate::vec_map::VecMap;
 use crate::zones::Zones;
 use crate::{Account, AutoResolve, Origin, Resolution};
 use quorate_domain::{
@@ -11,7 +12,7 @@ use quorate_domain::{
 };
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// When a budget starts anew.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -92,7 +93,7 @@ pub struct Budget {
     spec: BudgetSpec,
     revision: Revision,
     /// The open window, and earlier ones that are not settled yet, oldest first; never empty.
-    accounts: BTreeMap<WindowId, Account>,
+    accounts: VecMap<WindowId, Account>,
     /// What has leaked, if it is a bucket.
     leak: Option<Leak>,
     /// Doubt that was resolved, the latest last; so many as are kept.
@@ -110,7 +111,8 @@ impl Budget {
     /// A new budget, of which nothing is spent.
     pub(crate) fn new(spec: BudgetSpec, revision: Revision, at: LogTime, zones: &Zones) -> Self {
         let window = zones.window(&spec.kind, at);
-        let accounts = BTreeMap::from([(window.id, Account::new(window))]);
+        let mut accounts = VecMap::new();
+        accounts.insert(window.id, Account::new(window));
         let leak = spec.kind.refill().map(|refill| Leak::new(refill, at));
         Self { spec, revision, accounts, leak, resolutions: VecDeque::new(), next: None, origin: None }
     }
@@ -130,7 +132,7 @@ impl Budget {
     /// The account of the open window.
     #[must_use]
     pub fn current(&self) -> &Account {
-        self.accounts.last_key_value().expect("a budget has an open window from its creation on").1
+        self.accounts().next_back().expect("a budget has an open window from its creation on")
     }
 
     /// The account of one window, if it is still kept, or granted of ahead.
@@ -216,9 +218,9 @@ impl Budget {
         self.leak = Some(leak.at(at, self.measure()));
         let limit = self.limit();
         if limit > before
-            && let Some(mut current) = self.accounts.last_entry()
+            && let Some(current) = self.accounts.values_mut().next_back()
         {
-            current.get_mut().limit_changed(before, &Terms { limit, is_live });
+            current.limit_changed(before, &Terms { limit, is_live });
         }
     }
 
@@ -271,8 +273,8 @@ impl Budget {
         self.spec.reserve = spec.reserve;
         let terms = Terms { limit: self.limit(), is_live };
         self.revision = revision;
-        if let Some(mut current) = self.accounts.last_entry() {
-            current.get_mut().limit_changed(old, &terms);
+        if let Some(current) = self.accounts.values_mut().next_back() {
+            current.limit_changed(old, &terms);
         }
         if let Some(next) = &mut self.next {
             next.limit_changed(old, &terms);
@@ -289,8 +291,8 @@ impl Budget {
         while self.current().window().has_ended_at(at) {
             let ahead = self.next.take().map(|next| *next);
             let account = ahead.unwrap_or_else(|| Account::new(self.next_window(at, zones)));
-            if let Some(mut over) = self.accounts.last_entry() {
-                over.get_mut().end();
+            if let Some(over) = self.accounts.values_mut().next_back() {
+                over.end();
             }
             self.accounts.insert(account.window().id, account);
         }
@@ -329,7 +331,7 @@ impl Budget {
         let finished = self.accounts.len().saturating_sub(WINDOWS_TO_LOOK_AT);
         let over = self.accounts.iter().take(finished);
         let settled: Vec<_> = over.filter(|(_, a)| a.is_settled(is_live)).map(|(id, _)| *id).collect();
-        self.accounts.retain(|window, _| !settled.contains(window));
+        settled.iter().for_each(|window| drop(self.accounts.remove(window)));
         settled
     }
 }
@@ -338,7 +340,7 @@ impl Budget {
 const WINDOWS_TO_LOOK_AT: usize = 2;
 
 /// The stored name of a budget: one subject has one budget of each unit and kind.
-pub(crate) type Key = (Subject, Unit, Kind);
+pub(crate) type Key<'a> = (&'a Subject, Unit, &'a Kind);
 
 impl BudgetSpec {
     /// The rule by which its doubt ends, if it does not end with a window.
@@ -352,8 +354,8 @@ impl BudgetSpec {
         }
     }
 
-    pub(crate) fn key(&self) -> Key {
-        (self.subject.clone(), self.unit, self.kind.clone())
+    pub(crate) const fn key(&self) -> Key<'_> {
+        (&self.subject, self.unit, &self.kind)
     }
 }
 

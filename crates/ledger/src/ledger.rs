@@ -10,7 +10,8 @@ mod templates;
 pub use increases::Increases;
 
 use crate::account::{Proof, Terms};
-use crate::budget::{Key, next_id};
+use crate::budget::next_id;
+use crate::budget_table::BudgetTable;
 use crate::zones::Zones;
 use crate::{
     Account, Answer, Ask, Budget, BudgetSpec, Command, Expected, NodeRecord, OpenSession, Outcome, PutBudget,
@@ -21,7 +22,6 @@ use quorate_domain::{
     ZoneName,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// All budgets and sessions of the cluster. The same log gives the same ledger on every node (I9).
@@ -31,9 +31,7 @@ pub struct Ledger {
     revision: Revision,
     last_budget: BudgetId,
     last_session: SessionId,
-    budgets: BTreeMap<BudgetId, Budget>,
-    by_key: BTreeMap<Key, BudgetId>,
-    by_subject: BTreeMap<Subject, Vec<BudgetId>>,
+    budgets: BudgetTable,
     sessions: BTreeMap<SessionId, Session>,
     nodes: BTreeMap<NodeId, NodeRecord>,
     /// Budgets whose open window is handed out request by request: holders look here for what to return at once.
@@ -107,13 +105,18 @@ impl Ledger {
 
     /// All budgets.
     pub fn budgets(&self) -> impl Iterator<Item = (BudgetId, &Budget)> {
-        self.budgets.iter().map(|(id, budget)| (*id, budget))
+        self.budgets.range(..)
+    }
+
+    /// The budgets from an id on, for a reader that releases its lock between parts.
+    pub fn budgets_from(&self, first: BudgetId) -> impl Iterator<Item = (BudgetId, &Budget)> {
+        self.budgets.range(first..)
     }
 
     /// The budgets that limit a subject, in the order of their ids.
     #[must_use]
     pub fn budgets_of(&self, subject: &Subject) -> &[BudgetId] {
-        self.by_subject.get(subject).map_or(&[], Vec::as_slice)
+        self.budgets.of_subject(subject)
     }
 
     /// The window that follows the open one of a budget, once it may be asked for (see [`ASKED_AHEAD`]).
@@ -179,7 +182,7 @@ impl Ledger {
     /// # Errors
     /// The first invariant found broken.
     pub fn validate(&self) -> Result<(), Violation> {
-        for (id, budget) in &self.budgets {
+        for (id, budget) in self.budgets() {
             for account in budget.accounts().chain(budget.next()) {
                 if !account.is_balanced() {
                     return Err(Violation {
@@ -202,29 +205,26 @@ impl Ledger {
 
     fn put_budget(&mut self, put: PutBudget, end_users_max: Option<u32>) -> Result<Outcome, Rejection> {
         self.zones.check(&put.spec.kind)?;
-        let key = put.spec.key();
         let is_made = |id: &BudgetId| self.budgets.get(id).is_some_and(|found| found.origin().is_some());
-        let budget = match (self.by_key.get(&key).copied(), put.expected) {
+        let budget = match (self.budgets.find(put.spec.key()), put.expected) {
             // Nobody wrote it: whoever does so now begins with what is spent of it.
             (Some(made), Expected::Absent) if is_made(&made) => {
                 self.set_budget(made, &put.spec, Expected::Any)?
             }
             (Some(existing), Expected::Absent) => return Err(Rejection::BudgetExists(existing)),
             (None, Expected::Revision(_)) => return Err(Rejection::BudgetAbsent),
-            (None, Expected::Absent | Expected::Any) => self.create_budget(key, put.spec),
+            (None, Expected::Absent | Expected::Any) => self.create_budget(put.spec),
             (Some(existing), expected) => self.set_budget(existing, &put.spec, expected)?,
         };
         self.bound_template(budget, end_users_max);
         Ok(Outcome::BudgetStored { budget, revision: self.revision })
     }
 
-    fn create_budget(&mut self, key: Key, spec: BudgetSpec) -> BudgetId {
+    fn create_budget(&mut self, spec: BudgetSpec) -> BudgetId {
         let id = next_id(self.last_budget);
         self.last_budget = id;
         self.revision = self.revision.next();
-        self.by_key.insert(key, id);
-        self.by_subject.entry(spec.subject.clone()).or_default().push(id);
-        self.budgets.insert(id, Budget::new(spec, self.revision, self.time, &self.zones));
+        self.budgets.push(id, Budget::new(spec, self.revision, self.time, &self.zones));
         id
     }
 
@@ -266,14 +266,6 @@ impl Ledger {
     fn drop_budget(&mut self, id: BudgetId) {
         self.stands_for_itself(id);
         let Some(budget) = self.budgets.remove(&id) else { return };
-        let spec = budget.spec();
-        self.by_key.remove(&spec.key());
-        if let Entry::Occupied(mut siblings) = self.by_subject.entry(spec.subject.clone()) {
-            siblings.get_mut().retain(|sibling| *sibling != id);
-            if siblings.get().is_empty() {
-                siblings.remove();
-            }
-        }
         let accounts = budget.accounts().chain(budget.next());
         let windows: Vec<_> = accounts.map(|account| account.window().id).collect();
         windows.into_iter().for_each(|window| self.release_all(id, window));

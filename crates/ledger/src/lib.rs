@@ -9,6 +9,7 @@ mod account;
 mod begun;
 mod bucket;
 mod budget;
+mod budget_table;
 mod central;
 mod command;
 mod doubt;
@@ -21,6 +22,7 @@ mod report;
 mod session;
 mod template;
 mod turn;
+mod vec_map;
 mod zones;
 
 pub use account::{Account, Mode};

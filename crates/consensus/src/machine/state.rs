@@ -168,12 +168,15 @@ impl State {
         progress.leads = frozen.leads;
         progress.dedup = frozen.dedup;
         *self.membership.write() = frozen.members;
-        *self.catalog.write() = frozen.catalog;
+        // The old catalogue and ledger can be large, so they are dropped after their locks are released.
+        let _old_catalog = std::mem::replace(&mut *self.catalog.write(), frozen.catalog);
         *self.audit.write() = frozen.audit;
         *self.alerts.write() = frozen.alerts;
         // Both at once: by the sessions of one index and the records of another, what lives would look as if it were lost.
         let (mut ledger, mut records) = (self.ledger.write(), self.idempotency.write());
-        (*ledger, *records) = (frozen.ledger, frozen.idempotency);
+        let _old_ledger = std::mem::replace(&mut *ledger, frozen.ledger);
+        *records = frozen.idempotency;
+        drop((ledger, records));
     }
 
     /// The fingerprint of the state as it is now. Costs a copy of the state: for tests, audits and comparisons.

@@ -16,7 +16,7 @@ impl Ledger {
                 && !spent.is_zero()
             {
                 self.turn(budget);
-                let window = self.budgets[&budget].current().window().id;
+                let window = self.budgets.get(&budget).expect("it was just stored").current().window().id;
                 self.with_account(budget, window, |account, terms| account.use_at_least(spent, terms));
             }
         }

@@ -14,7 +14,7 @@ impl Ledger {
     /// Counts what a node has overspent in the window that is open now: the one it was spent in may be long forgotten. Of a budget
     /// that was removed nothing counts.
     pub(super) fn overspend(&mut self, node: NodeId, told: Overspent) {
-        let (Some(record), true) = (self.nodes.get_mut(&node), self.budgets.contains_key(&told.budget))
+        let (Some(record), true) = (self.nodes.get_mut(&node), self.budgets.get(&told.budget).is_some())
         else {
             return;
         };

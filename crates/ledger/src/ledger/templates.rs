@@ -19,12 +19,10 @@ impl Ledger {
     #[must_use]
     pub fn limits_end_users(&self, organisation: &Name) -> bool {
         let default = Subject::EndUserDefault(organisation.clone());
-        if self.by_subject.contains_key(&default) {
-            return true;
-        }
         let next =
-            self.by_subject.range(Subject::EndUser(organisation.clone(), EndUserId::first())..default).next();
-        next.is_some_and(|(subject, _)| matches!(subject, Subject::EndUser(of, _) if of == organisation))
+            self.budgets.first_subject_from(&Subject::EndUser(organisation.clone(), EndUserId::first()));
+        !self.budgets_of(&default).is_empty()
+            || matches!(next, Some(Subject::EndUser(of, _)) if of == organisation)
     }
 
     /// Templates by which an end user has no budget yet, neither made nor written.
@@ -63,7 +61,7 @@ impl Ledger {
     fn make(&mut self, template: BudgetId, subject: &Subject) {
         let Some(written) = self.budgets.get(&template) else { return };
         let spec = BudgetSpec { subject: subject.clone(), ..written.spec().clone() };
-        let made = self.create_budget(spec.key(), spec);
+        let made = self.create_budget(spec);
         let origin = Origin { template, since: self.time };
         self.budgets.get_mut(&made).into_iter().for_each(|budget| budget.set_origin(Some(origin)));
         self.templates.entry(template).and_modify(|it| it.made_one(made));
