@@ -4,6 +4,7 @@
 //! in-memory replica in tests.
 
 mod boxed_future;
+mod budget_scan;
 mod cluster_status;
 mod deprecated_rust_aliases;
 mod error;
@@ -11,6 +12,7 @@ mod replica_trait;
 mod watermark_journal;
 
 pub use boxed_future::BoxFuture;
+pub use budget_scan::for_each_budget;
 pub use cluster_status::{ClusterStatus, HistoryStatus, MemberStatus};
 #[doc(hidden)]
 pub use deprecated_rust_aliases::{Eventually, NotChanged, NotHandedOver};

@@ -8,8 +8,8 @@ use crate::state::{Admin, CONSENSUS_TIMEOUT};
 use quorate_alerts::{BudgetUsage, Command, Finding, Incident, Rules};
 use quorate_audit::Note;
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Unit, Window};
-use quorate_gateway_replica::{ClusterStatus, MemberStatus};
-use quorate_ledger::{Budget, BudgetSpec, Ledger};
+use quorate_gateway_replica::{ClusterStatus, MemberStatus, Replica, for_each_budget};
+use quorate_ledger::BudgetSpec;
 use quorate_membership::{Event, Fill, Membership, Standing, What};
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ impl Admin {
         if status.leader == Some(status.node) {
             let wall = self.clock.wall();
             incidents.extend(cluster_incidents(rules, &status, &replica.membership().read(), uptime, wall));
-            budgets = budgets_to_check(rules, &replica.ledger().read());
+            budgets = budgets_to_check(rules, &**replica);
         }
         // Incidents come first, so that they never wait behind many budgets.
         let incidents = incidents.into_iter().map(|incident| rules.incident(incident, now));
@@ -113,8 +113,9 @@ impl Admin {
 type Spending = (BudgetId, BudgetSpec, Amount, Window);
 
 /// Copies the budgets that may deserve an alert. It formats nothing, because the ledger is locked.
-fn budgets_to_check(rules: &Rules, ledger: &Ledger) -> Vec<Spending> {
-    let spending = |(id, budget): (BudgetId, &Budget)| {
+fn budgets_to_check(rules: &Rules, replica: &dyn Replica) -> Vec<Spending> {
+    let mut found = Vec::new();
+    for_each_budget(replica.ledger(), |ledger, id, budget| {
         let (spec, account) = (budget.spec(), budget.current());
         let (window, spent) = (account.window(), account.used().saturating_add(account.beyond_grants()));
         let is_long = |end: LogTime| end.since(window.id.start()).millis() >= WINDOW_MIN_MS;
@@ -122,9 +123,11 @@ fn budgets_to_check(rules: &Rules, ledger: &Ledger) -> Vec<Spending> {
             && spec.kind.refill().is_none()
             && budget.origin().is_none()
             && window.end.is_none_or(|end| end > ledger.time() && is_long(end));
-        (is_watched && rules.may_fire(spent, spec.limit)).then(|| (id, spec.clone(), spent, window))
-    };
-    ledger.budgets().filter_map(spending).collect()
+        found.extend(
+            (is_watched && rules.may_fire(spent, spec.limit)).then(|| (id, spec.clone(), spent, window)),
+        );
+    });
+    found
 }
 
 fn hard_usage((id, spec, spent, window): Spending) -> BudgetUsage {

@@ -20,8 +20,9 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use quorate_domain::{BudgetId, Subject, Unit};
+use quorate_gateway_replica::for_each_budget;
 use quorate_ledger::{
-    AutoResolve, BudgetReport, BudgetSpec, Command, Expected, Ledger, Outcome, Rejection, Reserve,
+    AutoResolve, Budget, BudgetReport, BudgetSpec, Command, Expected, Ledger, Outcome, Rejection, Reserve,
 };
 use serde_json::Value;
 use std::sync::Arc;
@@ -235,19 +236,23 @@ fn reports(
     has_unit: fn(Unit) -> bool,
 ) -> Result<Selection<BudgetReport>, AdminError> {
     let (replica, subject) = (admin.replica()?, subject_of(admin, listing)?);
-    let ledger = replica.ledger().read();
-    let found: Vec<_> = match &subject {
+    let mut found = Vec::new();
+    let mut add = |id: BudgetId, budget: &Budget| {
+        found.extend(has_unit(budget.spec().unit).then(|| (id.get(), (id, budget.spec().subject.clone()))));
+    };
+    match &subject {
         Some(subject) => {
-            ledger.budgets_of(subject).iter().filter_map(|id| Some((*id, ledger.budget(*id)?))).collect()
+            let ledger = replica.ledger().read();
+            let budgets = ledger.budgets_of(subject).iter().filter_map(|id| Some((*id, ledger.budget(*id)?)));
+            budgets.for_each(|(id, budget)| add(id, budget));
         }
         // Omit budgets created from a template: there may be thousands, and they identify end users.
-        None => ledger.budgets().filter(|(_, budget)| budget.origin().is_none()).collect(),
-    };
-    let found = found.into_iter().filter(|(_, budget)| has_unit(budget.spec().unit));
-    let mut found: Vec<_> =
-        found.map(|(id, budget)| (id.get(), (id, budget.spec().subject.clone()))).collect();
-    drop(ledger);
-    found.sort_by_key(|(id, _)| *id);
+        None => for_each_budget(replica.ledger(), |_, id, budget| {
+            if budget.origin().is_none() {
+                add(id, budget);
+            }
+        }),
+    }
     let visible = found
         .into_iter()
         .filter(|(_, (_, of))| listing.caller.rights.scope.contains(&replica.catalog().read(), of));

@@ -11,8 +11,8 @@ use crate::state::Admin;
 use axum::Json;
 use axum::extract::State;
 use quorate_domain::NodeId;
-use quorate_gateway_replica::{ClusterStatus, Replica};
-use quorate_ledger::{Ledger, SessionState};
+use quorate_gateway_replica::{ClusterStatus, Replica, for_each_budget};
+use quorate_ledger::SessionState;
 use quorate_membership::{Ballot, Drain, Membership, NodeRecord, Progress, Sight, Standing};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -55,7 +55,7 @@ pub(super) fn find(replica: &dyn Replica, text: &str) -> Result<NodeId, AdminErr
 async fn all_nodes_json(replica: &dyn Replica) -> Vec<Value> {
     let leader_view = replica.sight(LEADER_VIEW_TIMEOUT).await.ok();
     let status = replica.status();
-    let held = budgets_held(&replica.ledger().read());
+    let held = budgets_held(replica);
     let members = replica.membership().read();
     let render = |(id, record): (NodeId, &NodeRecord)| {
         let mut object = record_json(&members, id, record);
@@ -141,14 +141,14 @@ const fn phase(progress: Progress) -> (&'static str, Option<u64>) {
 pub(super) fn in_flight(replica: &dyn Replica, node: NodeId) -> Value {
     let members = replica.status().members;
     let requests = members.iter().find(|member| member.node == node).and_then(|member| member.requests);
-    let budgets = budgets_held(&replica.ledger().read()).get(&node).copied().unwrap_or(0);
+    let budgets = budgets_held(replica).get(&node).copied().unwrap_or(0);
     json!({ "requests": requests, "budgets": budgets })
 }
 
 /// Counts, for each node, the budgets in which it holds grants.
-fn budgets_held(ledger: &Ledger) -> BTreeMap<NodeId, u64> {
+fn budgets_held(replica: &dyn Replica) -> BTreeMap<NodeId, u64> {
     let mut held = BTreeMap::new();
-    for (_, budget) in ledger.budgets() {
+    for_each_budget(replica.ledger(), |ledger, _, budget| {
         for (session, holding) in budget.current().holdings() {
             let live = ledger.session(session).filter(|session| session.state == SessionState::Live);
             let node = live.filter(|_| holding.outstanding().get() > 0).map(|session| session.node);
@@ -156,6 +156,6 @@ fn budgets_held(ledger: &Ledger) -> BTreeMap<NodeId, u64> {
                 *held.entry(node).or_default() += 1;
             }
         }
-    }
+    });
     held
 }

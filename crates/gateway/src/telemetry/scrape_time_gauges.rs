@@ -6,8 +6,9 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_domain::{Amount, MonoTime, Name};
 use quorate_gateway_funds::Funds;
-use quorate_gateway_replica::Replica;
+use quorate_gateway_replica::{Replica, for_each_budget};
 use quorate_ledger::{Budget, Ledger, Reserve, SessionState};
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
@@ -104,6 +105,7 @@ impl Gauges {
         let until = replica.membership().read().authority().map(|authority| authority.signer().until);
         self.authority_until
             .set(until.map_or(0, |until| i64::try_from(until.millis() / 1_000).unwrap_or(i64::MAX)));
+        self.read_budgets(replica);
         self.read_ledger(&replica.ledger().read());
         let (records, bytes) = {
             let idempotency = replica.idempotency().read();
@@ -143,19 +145,25 @@ impl Gauges {
         }
     }
 
-    fn read_ledger(&self, ledger: &Ledger) {
-        let sums =
-            [&self.used, &self.outstanding, &self.crash_charged, &self.overrun, &self.overspend, &self.debt];
-        sums.iter().for_each(|sum| sum.clear());
-        let mut n_budgets = 0;
-        for (_, budget) in ledger.budgets() {
-            let label = ByUnit { unit: label(budget.spec().unit) };
-            for (sum, amount) in sums.iter().zip(amounts(budget, ledger)) {
-                sum.get_or_create(&label).inc_by(gauge_value(amount));
-            }
+    fn read_budgets(&self, replica: &dyn Replica) {
+        let (mut by_unit, mut n_budgets) = (BTreeMap::<_, [Amount; 6]>::new(), 0);
+        for_each_budget(replica.ledger(), |ledger, _, budget| {
+            let sums = by_unit.entry(budget.spec().unit).or_default();
+            sums.iter_mut().zip(amounts(budget, ledger)).for_each(|(sum, it)| *sum = sum.saturating_add(it));
             n_budgets += 1;
+        });
+        let gauges =
+            [&self.used, &self.outstanding, &self.crash_charged, &self.overrun, &self.overspend, &self.debt];
+        gauges.iter().for_each(|gauge| gauge.clear());
+        for (unit, sums) in by_unit {
+            for (gauge, sum) in gauges.iter().zip(sums) {
+                gauge.get_or_create(&ByUnit { unit: label(unit) }).set(gauge_value(sum));
+            }
         }
         self.budgets.set(n_budgets);
+    }
+
+    fn read_ledger(&self, ledger: &Ledger) {
         self.budgets_central.set(i64::try_from(ledger.central().len()).unwrap_or(i64::MAX));
         let live = ledger.sessions().filter(|(_, session)| session.state == SessionState::Live).count();
         self.sessions_live.set(i64::try_from(live).unwrap_or(i64::MAX));
