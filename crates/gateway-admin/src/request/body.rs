@@ -5,11 +5,15 @@ use axum::body::{Bytes, HttpBody, to_bytes};
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequest, Request};
 use http::StatusCode;
+use parking_lot::Mutex;
 use quorate_domain::Name;
 use quorate_input::{Document, Format, normalize, text};
-use schemars::JsonSchema;
+use schemars::{JsonSchema, Schema};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+use std::any::type_name;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 const SHORT_BYTES_MAX: usize = 64 << 10;
@@ -36,7 +40,7 @@ impl JsonBody {
     /// Returns the body with its values in the form that a type reads.
     pub(crate) fn normalized<T: JsonSchema>(self) -> Result<Value, AdminError> {
         let mut value = Value::Object(self.0);
-        let problems = normalize(&mut value, schemars::schema_for!(T).as_value());
+        let problems = normalize(&mut value, schema_of::<T>().as_value());
         problems.first().map_or(Ok(value), |problem| Err(AdminError::Body(problem.to_string())))
     }
 
@@ -55,6 +59,12 @@ impl JsonBody {
             Some(_) | None => Ok(self),
         }
     }
+}
+
+/// Returns a type's schema. Generating it takes longer than the rest of most calls.
+fn schema_of<T: JsonSchema>() -> Arc<Schema> {
+    static SCHEMAS: Mutex<BTreeMap<&str, Arc<Schema>>> = Mutex::new(BTreeMap::new());
+    Arc::clone(SCHEMAS.lock().entry(type_name::<T>()).or_insert_with(|| Arc::new(schemars::schema_for!(T))))
 }
 
 impl<S: Send + Sync> FromRequest<S> for JsonBody {
