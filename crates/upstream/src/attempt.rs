@@ -4,20 +4,18 @@ use crate::auth::Proof;
 use crate::deadlines::{Awaited, Deadlines};
 use crate::error::TransportError;
 use crate::permit::{self, Guarded};
-use crate::refused::was_refused_unread;
+use crate::pool::{OUR_USER_AGENT, SendError};
+use crate::provider::Address;
 use crate::response::{Asked, UpstreamResponse};
 use crate::{AddressRefused, AttemptError, Permit, Provider};
 use bytes::Bytes;
-use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderName, HeaderValue, Method};
+use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
 use quorate_dialect::{Operation, Seal, Translated, Translation, Untranslatable, Wording};
 use quorate_domain::MonoTime;
-use reqwest::{Body, Request, Response, Url};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// So often a request is sent again that a provider refused unread. As often as the HTTP client by itself would.
-const RESENDS_MAX: usize = 2;
 const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// A request to a provider.
@@ -94,7 +92,9 @@ impl Provider {
         }
         let deadlines = deadlines.sent(now);
         let (wait, over) = deadlines.left(Awaited::Answer, now);
-        let sending = self.execute(self.url(&path), &attempt, (body, proof), now);
+        let address =
+            self.address(&path).map_err(|error| self.not_answered(SendError::Unsent(error.into())))?;
+        let sending = self.pool.send(|| self.request(&address, &attempt, &body, proof.as_ref()), now);
         match tokio::time::timeout(wait, sending).await {
             Ok(Ok(response)) => Ok(UpstreamResponse::new(self, response, deadlines, &asked)),
             Ok(Err(error)) => Err(self.not_answered(error)),
@@ -139,52 +139,16 @@ impl Provider {
         })
     }
 
-    /// Sends the request. Over HTTP/2 it is sent again if the provider refused it unread, and moved to another
-    /// connection if its own has no stream left.
-    async fn execute(
-        &self,
-        url: Url,
-        attempt: &Attempt,
-        (body, proof): (Bytes, Option<Proof>),
-        mut now: MonoTime,
-    ) -> Result<Response, reqwest::Error> {
-        let mut resends = 0;
-        loop {
-            let (client, slot) = self.pool.acquire(&attempt.permit, now)?;
-            let Some(slot) = slot else {
-                return client
-                    .execute(self.request(url, attempt, (body, proof), Arc::clone(&attempt.permit)))
-                    .await;
-            };
-            let request = self.request(url.clone(), attempt, (body.clone(), proof.clone()), slot.clone());
-            tokio::select! {
-                biased;
-                sent = client.execute(request) => match sent {
-                    Ok(mut response) => {
-                        // The slot stays taken for as long as the response is read.
-                        response.extensions_mut().insert(slot);
-                        return Ok(response);
-                    }
-                    Err(error) if resends < RESENDS_MAX && was_refused_unread(&error) => resends += 1,
-                    Err(error) => return Err(error),
-                },
-                // The head of a withdrawn request may still be sent. Without a body that is the whole request.
-                streams = Box::pin(slot.blocked()), if !body.is_empty() => self.pool.learn(streams, self.clock.mono()),
-            }
-            now = self.clock.mono();
-        }
-    }
-
     fn request(
         &self,
-        url: Url,
+        address: &Address,
         attempt: &Attempt,
-        (body, proof): (Bytes, Option<Proof>),
-        permit: Arc<dyn Permit>,
-    ) -> Request {
+        body: &Bytes,
+        proof: Option<&Proof>,
+    ) -> Request<Guarded> {
         let own = &self.identity(attempt.credential).headers;
-        // Room for `host` and `content-length` too, so that the map never grows.
-        let mut headers = HeaderMap::with_capacity(attempt.headers.len() + own.len() + 2);
+        // Room for `accept`, `user-agent`, `host` and `content-length` too.
+        let mut headers = HeaderMap::with_capacity(attempt.headers.len() + own.len() + 4);
         for (name, value) in &attempt.headers {
             headers.append(name, value.clone());
         }
@@ -199,12 +163,15 @@ impl Provider {
             headers.insert(CONTENT_TYPE, content_type.clone());
         }
         if let Some(proof) = proof {
-            let pieces = std::iter::once(&body).chain(&attempt.wording.rest);
-            proof.add_to(&mut headers, (&attempt.method, &url), pieces, self.clock.wall());
+            let pieces = std::iter::once(body).chain(&attempt.wording.rest);
+            proof.add_to(&mut headers, (&attempt.method, &address.url), pieces, self.clock.wall());
         }
-        let mut request = Request::new(attempt.method.clone(), url);
+        headers.entry(ACCEPT).or_insert(const { HeaderValue::from_static("*/*") });
+        headers.entry(USER_AGENT).or_insert(const { HeaderValue::from_static(OUR_USER_AGENT) });
+        let mut request =
+            Request::new(Guarded::new(body.clone(), &attempt.wording.rest, Arc::clone(&attempt.permit)));
+        (*request.method_mut(), *request.uri_mut()) = (attempt.method.clone(), address.uri.clone());
         *request.headers_mut() = headers;
-        *request.body_mut() = Some(Body::wrap(Guarded::new(body, &attempt.wording.rest, permit)));
         request
     }
 
@@ -212,29 +179,19 @@ impl Provider {
         AttemptError::Untranslatable { provider: self.name.clone(), source }
     }
 
-    fn not_answered(&self, error: reqwest::Error) -> AttemptError {
+    fn not_answered(&self, error: SendError) -> AttemptError {
         let provider = self.name.clone();
-        if permit::was_withheld(&error) {
-            return AttemptError::Withheld { provider };
-        }
-        if let Some(source) = AddressRefused::in_causes_of(&error) {
-            return AttemptError::Misled { provider, source };
-        }
-        // A request that could not even be built, as with too long a header, was not sent either.
-        let nothing_sent = error.is_connect() || error.is_builder();
-        let source = TransportError::new(error);
-        if nothing_sent {
-            AttemptError::Connect { provider, source }
-        } else {
-            AttemptError::Broken { provider, source }
+        match error {
+            SendError::Broken(cause) if permit::was_withheld(&*cause) => AttemptError::Withheld { provider },
+            SendError::Connect(cause) | SendError::Unsent(cause) => {
+                match AddressRefused::in_causes_of(&*cause) {
+                    Some(source) => AttemptError::Misled { provider, source },
+                    None => AttemptError::Connect { provider, source: TransportError::of_connection(cause) },
+                }
+            }
+            SendError::Refused(cause) | SendError::Broken(cause) => {
+                AttemptError::Broken { provider, source: TransportError::of_connection(cause) }
+            }
         }
     }
-}
-
-/// Waits for the next piece of an answer.
-pub(crate) async fn next_piece(
-    response: &mut Response,
-    wait: Duration,
-) -> Option<Result<Option<Bytes>, reqwest::Error>> {
-    tokio::time::timeout(wait, response.chunk()).await.ok()
 }

@@ -134,15 +134,16 @@ impl Upstream {
         let identities = settings.identities(name, vendor, &self.surroundings)?;
         let tls =
             tls.read().map_err(|source| ProviderUnusable::Credential { provider: name.clone(), source })?;
-        let unusable = |error| ProviderUnusable::Client {
-            provider: name.clone(),
-            source: TransportError::of_tls(error),
-        };
-        let pool = connections.pool(&base_url, settings.timeouts.connect, *http, &tls).map_err(unusable)?;
+        let unusable = |source| ProviderUnusable::Client { provider: name.clone(), source };
+        let pool = connections.pool(&base_url, settings.timeouts.connect, *http, (&tls, clock));
+        let pool = pool.map_err(TransportError::of_connection).map_err(unusable)?;
         let connection = (pool, Arc::clone(connections), Arc::clone(clock));
         let mut provider = Provider::new(name.clone(), (settings, vendor), &base_url, identities, connection);
-        provider.socket_tls =
-            (!tls.is_empty()).then(|| tls.config(HttpVersion::Http1)).transpose().map_err(unusable)?;
+        provider.socket_tls = (!tls.is_empty())
+            .then(|| tls.config(HttpVersion::Http1))
+            .transpose()
+            .map_err(TransportError::of_tls)
+            .map_err(unusable)?;
         Ok(provider)
     }
 }

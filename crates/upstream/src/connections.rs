@@ -1,10 +1,12 @@
 //! Connections: one pool for each address. They lead where [`crate::guard`] lets them.
 
+use crate::error::BoxError;
 use crate::guard::{AddressRefused, Guard};
-use crate::pool::Pool;
+use crate::pool::{Connector, OUR_USER_AGENT, Pool};
 use crate::tls::TlsMaterial;
 use crate::{Egress, HttpVersion, PoolSettings};
 use parking_lot::RwLock;
+use quorate_domain::Clock;
 use reqwest::{Client, ClientBuilder, Url};
 use rustls::ClientConfig;
 use std::collections::BTreeMap;
@@ -82,8 +84,8 @@ impl Connections {
         url: &Url,
         connect_timeout: Duration,
         http: HttpVersion,
-        tls: &TlsMaterial,
-    ) -> Result<Arc<Pool>, rustls::Error> {
+        (tls, clock): (&TlsMaterial, &Arc<dyn Clock>),
+    ) -> Result<Arc<Pool>, BoxError> {
         let key = (
             Key { reach: Reach::Provider, origin: url.origin().ascii_serialization(), connect_timeout },
             http,
@@ -92,16 +94,9 @@ impl Connections {
         if let Some(pool) = self.pools.read().get(&key) {
             return Ok(Arc::clone(pool));
         }
-        let tls = (url.scheme() == "https").then(|| tls.config(http)).transpose()?;
-        let (settings, may_use_http2) = (self.pool, tls.is_some() && http == HttpVersion::Negotiated);
-        let builder = move || {
-            let builder = builder(settings, Reach::Provider, connect_timeout);
-            match &tls {
-                Some(tls) => builder.tls_backend_preconfigured(tls.clone()),
-                None => builder.tls_certs_only([]),
-            }
-        };
-        let pool = Arc::new(Pool::new(builder, may_use_http2));
+        let rules = (connect_timeout, self.pool.private_addresses);
+        let connector = Connector::new(key.0.origin.parse()?, rules, || tls.config(http))?;
+        let pool = Arc::new(Pool::new(connector, self.pool, Arc::clone(clock)));
         Ok(Arc::clone(self.pools.write().entry(key).or_insert(pool)))
     }
 
@@ -132,9 +127,8 @@ fn builder(pool: PoolSettings, reach: Reach, connect_timeout: Duration) -> Clien
         .connect_timeout(connect_timeout)
         .pool_max_idle_per_host(pool.idle_connections_max)
         .pool_idle_timeout(pool.idle_connection_time)
-        // What a provider refused unread is sent again by `attempt`, which asks for leave each time.
         .retry(reqwest::retry::never().max_retries_per_request(0))
-        .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")));
+        .user_agent(OUR_USER_AGENT);
     match reach {
         Reach::Provider => builder.dns_resolver(Arc::new(Guard(pool.private_addresses))),
         Reach::Socket => builder.http1_only().dns_resolver(Arc::new(Guard(pool.private_addresses))),

@@ -1,8 +1,10 @@
 //! The proxy for a node's requests to providers, token services, exporters and alert receivers.
 
+use http::Uri;
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use reqwest::{ClientBuilder, NoProxy, Proxy, Url};
 use std::fmt;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 /// A proxy would reach its own machine and its own cloud identity at these addresses.
 const ALWAYS_DIRECT: &str = "localhost,127.0.0.0/8,::1,169.254.0.0/16,fd00:ec2::/32,metadata.google.internal";
@@ -14,6 +16,8 @@ static INSTALLED: OnceLock<Egress> = OnceLock::new();
 #[derive(Clone, Default)]
 pub struct Egress {
     proxies: Vec<Proxy>,
+    /// The same rules, for the connections that `reqwest` does not make.
+    matcher: Option<Arc<Matcher>>,
     hosts: Vec<String>,
 }
 
@@ -24,10 +28,8 @@ impl Egress {
     /// A URL is invalid. The message does not repeat it, because it may hold a password.
     pub fn new(http: Option<&str>, https: Option<&str>, no_proxy: &str) -> Result<Self, &'static str> {
         const INVALID: &str = "write http://HOST:PORT or https://HOST:PORT, perhaps with USER:PASSWORD@; SOCKS is not supported";
-        let direct = NoProxy::from_string(&format!(
-            "{ALWAYS_DIRECT},{}",
-            no_proxy.replace("*.", ".").replace([' ', ';'], ",")
-        ));
+        let exceptions = format!("{ALWAYS_DIRECT},{}", no_proxy.replace("*.", ".").replace([' ', ';'], ","));
+        let (direct, mut matcher) = (NoProxy::from_string(&exceptions), Matcher::builder().no(exceptions));
         let mut egress = Self::default();
         for (text, is_for_https) in [(http, false), (https, true)] {
             let Some(text) = text else { continue };
@@ -38,10 +40,11 @@ impl Egress {
                 .and_then(|url| Url::parse(&url).ok())
                 .ok_or(INVALID)?;
             egress.hosts.extend(url.host_str().map(str::to_owned));
+            matcher = if is_for_https { matcher.https(url.as_str()) } else { matcher.http(url.as_str()) };
             let proxy = if is_for_https { Proxy::https(url) } else { Proxy::http(url) };
             egress.proxies.push(proxy.map_err(|_| INVALID)?.no_proxy(direct.clone()));
         }
-        Ok(egress)
+        Ok(Self { matcher: Some(Arc::new(matcher.build())), ..egress })
     }
 
     /// Makes it the process's. Only the first call counts.
@@ -59,6 +62,11 @@ impl Egress {
     pub fn client_builder() -> ClientBuilder {
         let proxies = INSTALLED.get().into_iter().flat_map(|egress| &egress.proxies);
         proxies.cloned().fold(ClientBuilder::new().no_proxy(), ClientBuilder::proxy)
+    }
+
+    /// Returns the installed proxy for an origin, unless that is reached directly.
+    pub(crate) fn proxy_for(origin: &Uri) -> Option<Intercept> {
+        INSTALLED.get()?.matcher.as_ref()?.intercept(origin)
     }
 
     pub(crate) fn is_proxy(host: &str) -> bool {

@@ -3,6 +3,7 @@
 use crate::{AddressRefused, AuthError, CredentialError};
 use quorate_dialect::Untranslatable;
 use quorate_domain::Name;
+use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -190,11 +191,26 @@ enum Failure {
     Socket(Box<tokio_tungstenite::tungstenite::Error>),
     #[error(transparent)]
     Tls(rustls::Error),
+    #[error(transparent)]
+    Connection(BoxError),
+}
+
+pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
+
+/// Returns an error and its causes, down to the first.
+pub(crate) fn causes<'e>(
+    error: &'e (dyn Error + 'static),
+) -> impl Iterator<Item = &'e (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |error| (*error).source())
 }
 
 impl TransportError {
     pub(crate) fn new(error: reqwest::Error) -> Self {
         Self(Failure::Http(error.without_url()))
+    }
+
+    pub(crate) fn of_connection(error: BoxError) -> Self {
+        Self(Failure::Connection(error))
     }
 
     pub(crate) const fn of_tls(error: rustls::Error) -> Self {

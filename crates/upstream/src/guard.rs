@@ -1,12 +1,16 @@
 //! Where providers may be. What operators write is a name; where it leads is for others to say, and may change at any time. So the
 //! address is judged, each time that a connection is made, and the connection goes to what was judged.
 
-use crate::refused::causes;
+use crate::error::{BoxError, causes};
+use futures_util::future::{BoxFuture, TryFutureExt};
+use hyper_util::client::legacy::connect::dns;
 use reqwest::Url;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use std::error::Error;
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::task::{Context, Poll};
+use std::{io, vec};
+use tower::Service;
 
 /// Whether providers may be in private networks and on this machine, as models of one's own are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,22 +50,37 @@ enum Place {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Guard(pub(crate) PrivateAddresses);
 
+impl Guard {
+    fn look_up(self, host: &str) -> BoxFuture<'static, Result<vec::IntoIter<SocketAddr>, BoxError>> {
+        let private = if crate::Egress::is_proxy(host) { PrivateAddresses::Allowed } else { self.0 };
+        let host = host.to_owned();
+        Box::pin(async move { Ok(private.allowed(tokio::net::lookup_host((host, 0)).await?)?.into_iter()) })
+    }
+}
+
 impl Resolve for Guard {
     fn resolve(&self, name: Name) -> Resolving {
-        let private = if crate::Egress::is_proxy(name.as_str()) { PrivateAddresses::Allowed } else { self.0 };
-        Box::pin(async move {
-            let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
-            Ok(Box::new(private.allowed(found)?.into_iter()) as Addrs)
-        })
+        Box::pin(self.look_up(name.as_str()).map_ok(|found| Box::new(found) as Addrs))
+    }
+}
+
+impl Service<dns::Name> for Guard {
+    type Response = vec::IntoIter<SocketAddr>;
+    type Error = BoxError;
+    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, name: dns::Name) -> Self::Future {
+        self.look_up(name.as_str())
     }
 }
 
 impl PrivateAddresses {
     /// Those where a provider may be.
-    fn allowed(
-        self,
-        found: impl Iterator<Item = SocketAddr>,
-    ) -> Result<Vec<SocketAddr>, Box<dyn Error + Send + Sync>> {
+    fn allowed(self, found: impl Iterator<Item = SocketAddr>) -> Result<Vec<SocketAddr>, BoxError> {
         let mut refused = None;
         let mut is_allowed = |address: &SocketAddr| match self.check(address.ip()) {
             Ok(()) => true,

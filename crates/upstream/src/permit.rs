@@ -4,7 +4,7 @@
 //! body in the same step in which it writes the head of an HTTP/1 request, so that a refusal leaves nothing on the
 //! wire; over HTTP/2 the head alone may leave, and is taken back.
 
-use crate::refused::causes;
+use crate::error::causes;
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use std::collections::VecDeque;
@@ -33,7 +33,7 @@ impl Permit for Unconditional {
 /// The request was not let go.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("the request was cancelled before it was sent")]
-struct Withheld;
+pub(crate) struct Withheld;
 
 /// The body of a request, given out only with leave.
 #[derive(Debug)]
@@ -49,6 +49,11 @@ impl Guarded {
     pub(crate) fn new(body: Bytes, rest: &[Bytes], permit: Arc<dyn Permit>) -> Self {
         let pieces = std::iter::once(body).chain(rest.iter().cloned()).collect();
         Self { pieces, permit, has_leave: false }
+    }
+
+    /// Asks the permit, and returns the whole body.
+    pub(crate) fn into_pieces(self) -> Result<VecDeque<Bytes>, Withheld> {
+        self.permit.holds().then_some(self.pieces).ok_or(Withheld)
     }
 }
 

@@ -4,6 +4,7 @@ use crate::connections::Connections;
 use crate::identity::{self, Identity};
 use crate::pool::Pool;
 use crate::{Auth, Naming, ProviderUnusable, TlsFiles};
+use http::uri::{InvalidUri, Uri};
 use quorate_dialect::{Dialect, Vendor};
 use quorate_domain::{Clock, CredentialId, MonoTime, Name, Secret, Subject};
 use reqwest::Url;
@@ -104,7 +105,19 @@ pub struct Provider {
     /// Ends with a slash.
     base_url: Url,
     /// The addresses of [`COMMON_PATHS`], so that most requests parse none.
-    common_urls: [Url; COMMON_PATHS.len()],
+    common_urls: [Option<Arc<Address>>; COMMON_PATHS.len()],
+}
+
+/// A request's address, for signatures and for the connection.
+pub(crate) struct Address {
+    pub(crate) url: Url,
+    pub(crate) uri: Uri,
+}
+
+impl Address {
+    fn of(url: Url) -> Result<Arc<Self>, InvalidUri> {
+        Ok(Arc::new(Self { uri: url.as_str().parse()?, url }))
+    }
 }
 
 const COMMON_PATHS: [&str; 3] = ["chat/completions", "messages", "responses"];
@@ -131,7 +144,7 @@ impl Provider {
             credentials: identities.iter().map(|identity| identity.id).collect(),
             identities,
             n_written: settings.credentials.len(),
-            common_urls: COMMON_PATHS.map(|path| joined(&base_url, path)),
+            common_urls: COMMON_PATHS.map(|path| Address::of(joined(&base_url, path)).ok()),
             base_url,
         }
     }
@@ -204,8 +217,13 @@ impl Provider {
 
     /// The address of a path, which may have a query.
     pub(crate) fn url(&self, path: &str) -> Url {
+        joined(&self.base_url, path)
+    }
+
+    /// The same for a request. It fails if the address is too long.
+    pub(crate) fn address(&self, path: &str) -> Result<Arc<Address>, InvalidUri> {
         let common = COMMON_PATHS.iter().zip(&self.common_urls).find(|(common, _)| **common == path);
-        common.map_or_else(|| joined(&self.base_url, path), |(_, url)| url.clone())
+        common.and_then(|(_, address)| address.clone()).map_or_else(|| Address::of(self.url(path)), Ok)
     }
 }
 

@@ -1,20 +1,23 @@
 //! A provider's answer: its head at once, its body piece by piece.
 
-use crate::attempt::next_piece;
 use crate::deadlines::{Awaited, Deadlines};
 use crate::error::TransportError;
+use crate::pool::ResponseBody;
 use crate::{AttemptError, Provider, headers};
 use bytes::{Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderValue, StatusCode};
+use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use quorate_dialect::{
     Dialect, EmbedContent, Heading, Operation, Seal, Translation, Translator, Words, sealed,
 };
 use quorate_domain::{Clock, Name, Tokens};
-use reqwest::Response;
 use std::fmt;
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Poll, ready};
 use std::time::Duration;
+use tokio::time::{Sleep, sleep};
 
 /// The beginning of an answer.
 #[derive(Debug)]
@@ -80,7 +83,9 @@ pub struct UpstreamBody {
     dialect: Dialect,
     rendering: Rendering,
     seal: Option<Arc<dyn Seal>>,
-    response: Response,
+    response: ResponseBody,
+    /// Created at the first wait. Moving a timer to a later time is much cheaper than a new one.
+    timer: Option<Pin<Box<Sleep>>>,
     deadlines: Deadlines,
     clock: Arc<dyn Clock>,
 }
@@ -165,7 +170,7 @@ fn input_tokens(dialect: Dialect, headers: &HeaderMap) -> Option<Tokens> {
 impl UpstreamResponse {
     pub(crate) fn new(
         provider: &Provider,
-        mut response: Response,
+        mut response: Response<ResponseBody>,
         deadlines: Deadlines,
         asked: &Asked,
     ) -> Self {
@@ -190,7 +195,8 @@ impl UpstreamResponse {
                 dialect: provider.dialect,
                 rendering,
                 seal: asked.seal.clone(),
-                response,
+                response: response.into_body(),
+                timer: None,
                 deadlines,
                 clock: Arc::clone(&provider.clock),
             },
@@ -274,13 +280,27 @@ impl UpstreamBody {
 
     async fn received(&mut self, awaited: Awaited) -> Result<Option<Bytes>, AttemptError> {
         let (left, over) = self.deadlines.left(awaited, self.clock.mono());
-        // A timer that is over would still take what is there at once, for ever.
-        let came = if left.is_zero() { None } else { next_piece(&mut self.response, left).await };
+        let Self { response, timer, .. } = self;
+        let mut is_timer_set = false;
+        let chunk_or_timeout = poll_fn(|context| {
+            if let Poll::Ready(chunk) = response.poll_chunk(context) {
+                return Poll::Ready(Some(chunk));
+            }
+            let timer = timer.get_or_insert_with(|| Box::pin(sleep(left)));
+            if !std::mem::replace(&mut is_timer_set, true) {
+                timer.as_mut().reset(sleep(left).deadline());
+            }
+            ready!(timer.as_mut().poll(context));
+            Poll::Ready(None)
+        });
+        // Past the deadline, chunks that are always ready must not keep the response going.
+        let came = if left.is_zero() { None } else { chunk_or_timeout.await };
         match came {
             Some(Ok(piece)) => Ok(piece),
-            Some(Err(error)) => {
-                Err(AttemptError::Cut { provider: self.provider.clone(), source: TransportError::new(error) })
-            }
+            Some(Err(error)) => Err(AttemptError::Cut {
+                provider: self.provider.clone(),
+                source: TransportError::of_connection(error),
+            }),
             None => Err(self.deadlines.missed(over, awaited, &self.provider)),
         }
     }

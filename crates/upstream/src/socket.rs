@@ -4,6 +4,7 @@ use crate::auth::Proof;
 use crate::connections::Reach;
 use crate::deadlines::Deadlines;
 use crate::error::TransportError;
+use crate::pool::ResponseBody;
 use crate::response::Asked;
 use crate::{AttemptError, Provider, Sent, Timeouts, UpstreamResponse};
 use bytes::Bytes;
@@ -91,6 +92,7 @@ impl Provider {
                 translation: None,
             };
             let deadlines = self.within(self.timeouts.idle);
+            let response = http::Response::from(response).map(ResponseBody::Reqwest);
             return Ok(Connected::Refused(Box::new(UpstreamResponse::new(
                 self, response, deadlines, &asked,
             ))));

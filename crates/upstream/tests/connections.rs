@@ -1,6 +1,11 @@
-//! Connections to an HTTPS provider: stream limits, renewal, and the choice of HTTP/1.1.
+//! Connections to a provider: stream limits, reuse, renewal, resends, and the choice of HTTP/1.1.
 //!
 //! The provider finishes no response until the test lets it, so nothing here depends on the machine's speed.
+
+#[path = "connections/http1.rs"]
+mod http1;
+#[path = "connections/resends.rs"]
+mod resends;
 
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -15,8 +20,8 @@ use parking_lot::Mutex;
 use quorate_dialect::{Dialect, Operation, Wording};
 use quorate_domain::{Clock, LogTime, MonoTime, Name, Revision, Secret};
 use quorate_upstream::{
-    Attempt, Credentials, HttpVersion, Naming, PoolSettings, Provider, ProviderSettings, ProviderSetup,
-    Timeouts, Unconditional, Upstream, UpstreamResponse,
+    Attempt, AttemptError, Credentials, HttpVersion, Naming, PoolSettings, Provider, ProviderSettings,
+    ProviderSetup, Timeouts, Unconditional, Upstream, UpstreamResponse,
 };
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
@@ -116,6 +121,11 @@ impl Fixture {
         });
         let mut server = JoinSet::new();
         server.spawn(serve(listener, (tls, streams_max), router, Arc::clone(&connections)));
+        Self { connections, requests, release, ..Self::at(base_url, http, server) }
+    }
+
+    /// A client of a server that the test runs itself.
+    fn at(base_url: String, http: HttpVersion, server: JoinSet<()>) -> Self {
         let settings = ProviderSettings {
             vendor: None,
             dialect: Dialect::OpenAi,
@@ -138,13 +148,17 @@ impl Fixture {
             _server: server,
             provider: provider.expect("it is usable"),
             clock,
-            connections,
-            requests,
-            release,
+            connections: Arc::default(),
+            requests: Arc::default(),
+            release: watch::Sender::new(false),
         }
     }
 
     async fn send(&self) -> UpstreamResponse {
+        self.try_send().await.expect("the request gets a stream while the others are open")
+    }
+
+    async fn try_send(&self) -> Result<UpstreamResponse, AttemptError> {
         let attempt = Attempt {
             method: Method::POST,
             operation: Operation::Chat,
@@ -155,7 +169,7 @@ impl Fixture {
             permit: Arc::new(Unconditional),
             seal: None,
         };
-        self.provider.send(attempt).await.expect("the request gets a stream while the others are open")
+        self.provider.send(attempt).await
     }
 
     async fn finish(&self, responses: Vec<UpstreamResponse>) {
@@ -241,4 +255,18 @@ async fn a_provider_set_to_http1_never_gets_http2() {
     let responses = join_all((0..3).map(|_| fixture.send())).await;
     fixture.finish(responses).await;
     assert_eq!(fixture.versions(), [Version::HTTP_11; 3]);
+}
+
+#[tokio::test]
+async fn a_provider_without_http2_gets_a_connection_for_each_request() {
+    let test = "a_provider_without_http2_gets_a_connection_for_each_request";
+    let Some(mut tls) = with_trusted_certificate(test) else { return };
+    tls.alpn_protocols = vec![b"http/1.1".into()];
+    let fixture = Fixture::start(tls, 100, HttpVersion::Negotiated).await;
+    for _ in 0..2 {
+        fixture.release.send_replace(false);
+        let responses = join_all((0..5).map(|_| fixture.send())).await;
+        fixture.finish(responses).await;
+    }
+    assert_eq!((fixture.versions(), fixture.connections()), (vec![Version::HTTP_11; 10], 5));
 }

@@ -1,7 +1,7 @@
 //! Why this node cannot prove to a provider who it is. Names the step that failed, never a secret.
 
 use crate::CredentialError;
-use crate::refused::causes;
+use crate::error::causes;
 use http::StatusCode;
 use std::fmt;
 use std::time::Duration;

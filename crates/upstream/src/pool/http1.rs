@@ -1,0 +1,141 @@
+//! An HTTP/1.1 connection that runs in the task of the request that uses it.
+//!
+//! hyper's pool gives each connection a task of its own. That costs two task switches per chunk, and closes a
+//! dropped connection only later.
+
+use super::connector::Socket;
+use super::{Pool, SendError};
+use crate::error::BoxError;
+use crate::permit::Guarded;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::task::AtomicWaker;
+use http::{Request, Response};
+use http_body::{Body as _, Frame};
+use hyper::body::Incoming;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use quorate_domain::MonoTime;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+
+/// A connection that wakes itself more often than this in one poll yields to other tasks.
+const ROUNDS_MAX: usize = 4;
+
+pub(super) struct Connection {
+    pub(super) created_at: MonoTime,
+    sender: http1::SendRequest<Guarded>,
+    /// `None` once it has ended. Dropping it fails the request or the body that still waits.
+    driver: Option<http1::Connection<TokioIo<Socket>, Guarded>>,
+    wakeups: Arc<Wakeups>,
+    /// The waker of `wakeups`.
+    waker: Waker,
+}
+
+/// Passes the socket's wake-ups to the task. Absorbs those that hyper's channels cause while the task polls both ends.
+#[derive(Default)]
+struct Wakeups {
+    state: AtomicU8,
+    task: AtomicWaker,
+}
+
+impl Wakeups {
+    const WOKEN: u8 = 0;
+    const POLLING: u8 = 1;
+    const WAITING: u8 = 2;
+}
+
+impl Wake for Wakeups {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        if self.state.swap(Self::WOKEN, Ordering::AcqRel) == Self::WAITING {
+            self.task.wake();
+        }
+    }
+}
+
+impl Connection {
+    pub(super) async fn open(socket: Socket, now: MonoTime) -> Result<Box<Self>, BoxError> {
+        let (sender, driver) = http1::handshake(TokioIo::new(socket)).await?;
+        let wakeups = Arc::<Wakeups>::default();
+        let waker = Waker::from(Arc::clone(&wakeups));
+        Ok(Box::new(Self { created_at: now, sender, driver: Some(driver), wakeups, waker }))
+    }
+
+    /// Sends a request. Dropping the body of its response returns the connection to `pool`, or closes it.
+    pub(super) async fn send(
+        mut self: Box<Self>,
+        request: Request<Guarded>,
+        pool: &Arc<Pool>,
+    ) -> Result<Response<Body>, SendError> {
+        let mut response = pin!(self.sender.try_send_request(request));
+        match poll_fn(|context| self.drive(context, |context| response.as_mut().poll(context))).await {
+            Ok(response) => {
+                Ok(response.map(|body| Body { open: Some((body, self)), pool: Arc::clone(pool) }))
+            }
+            Err(error) if error.message().is_some() => Err(SendError::Unsent(error.into_error().into())),
+            Err(error) => Err(SendError::Broken(error.into_error().into())),
+        }
+    }
+
+    /// Handles what has arrived, without waiting. Returns whether the connection can take a request.
+    pub(super) fn is_reusable(&mut self) -> bool {
+        let _pending = self.drive(&Context::from_waker(Waker::noop()), |_| Poll::<()>::Pending);
+        self.driver.is_some() && self.sender.is_ready()
+    }
+
+    /// Runs the connection until `awaited` is ready, or the socket is not.
+    fn drive<T>(
+        &mut self,
+        task: &Context<'_>,
+        mut awaited: impl FnMut(&mut Context<'_>) -> Poll<T>,
+    ) -> Poll<T> {
+        let (context, state) = (&mut Context::from_waker(&self.waker), &self.wakeups.state);
+        for _ in 0..ROUNDS_MAX {
+            state.swap(Wakeups::POLLING, Ordering::AcqRel);
+            if self.driver.as_mut().is_some_and(|driver| driver.poll_unpin(context).is_ready()) {
+                self.driver = None;
+            }
+            if let ready @ Poll::Ready(_) = awaited(context) {
+                return ready;
+            }
+            self.wakeups.task.register(task.waker());
+            let (from, to) = (Wakeups::POLLING, Wakeups::WAITING);
+            if state.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire).is_ok() {
+                return Poll::Pending;
+            }
+        }
+        task.waker().wake_by_ref();
+        Poll::Pending
+    }
+}
+
+/// A response's body, with its connection.
+pub(crate) struct Body {
+    /// Taken only when it is dropped.
+    open: Option<(Incoming, Box<Connection>)>,
+    pool: Arc<Pool>,
+}
+
+impl Body {
+    pub(super) fn poll_frame(&mut self, task: &Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        let Some((body, connection)) = &mut self.open else { return Poll::Ready(None) };
+        connection.drive(task, |context| Pin::new(&mut *body).poll_frame(context))
+    }
+}
+
+impl Drop for Body {
+    fn drop(&mut self) {
+        if let Some((body, connection)) = self.open.take() {
+            // hyper now skips the end of the body if that has arrived, and otherwise closes the connection.
+            drop(body);
+            self.pool.put_back(connection);
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! An HTTP/2 connection, which requests share up to the server's stream limit.
+
+use super::SendError;
+use super::connector::Socket;
+use crate::error::BoxError;
+use crate::permit::Guarded;
+use bytes::Bytes;
+use h2::client::SendRequest;
+use h2::{Ping, Reason, RecvStream};
+use http::header::{CONNECTION, CONTENT_LENGTH, TE, TRANSFER_ENCODING, UPGRADE};
+use http::{Method, Request, Response};
+use http_body::Body as _;
+use quorate_domain::MonoTime;
+use std::error::Error;
+use std::future::poll_fn;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// The smallest stream limit that RFC 9113 (section 6.5.2) recommends to servers. No connection gets more.
+pub(super) const STREAMS_MAX: usize = 100;
+/// How much a server may send ahead of the reader. These are hyper's defaults.
+const STREAM_WINDOW_BYTES: u32 = 2 << 20;
+const CONNECTION_WINDOW_BYTES: u32 = 5 << 20;
+const HEADER_BYTES_MAX: u32 = 16 << 10;
+
+/// A connection from the moment at which it is wanted. It closes once it and its responses are dropped.
+pub(super) struct Connection {
+    pub(super) created_at: MonoTime,
+    phase: watch::Sender<Phase>,
+    sender: OnceLock<SendRequest<Bytes>>,
+    n_slots: AtomicUsize,
+}
+
+#[derive(Clone)]
+pub(super) enum Phase {
+    Connecting,
+    /// The stream limit is not known yet, so only the first request may go.
+    Open,
+    Ready,
+    /// The connection could not be opened.
+    Failed(Arc<dyn Error + Send + Sync>),
+    /// It takes no more requests.
+    Closed,
+    /// The server chose HTTP/1.1.
+    Declined,
+}
+
+/// A request's place on a connection. It is held until the response has been read.
+pub(super) struct Slot {
+    connection: Arc<Connection>,
+    is_first: bool,
+    is_counted: bool,
+}
+
+impl Connection {
+    pub(super) fn new(now: MonoTime) -> Arc<Self> {
+        let phase = watch::Sender::new(Phase::Connecting);
+        Arc::new(Self { created_at: now, phase, sender: OnceLock::new(), n_slots: AtomicUsize::new(0) })
+    }
+
+    /// Moves on to a phase, unless the connection is gone or has ended.
+    pub(super) fn enter(connection: &Weak<Self>, phase: Phase) {
+        if let Some(connection) = connection.upgrade().filter(|it| !it.has_ended()) {
+            connection.phase.send_replace(phase);
+        }
+    }
+
+    /// Runs the connection to its end.
+    pub(super) async fn run(this: &Weak<Self>, socket: Socket, timeout: Duration) -> Result<(), BoxError> {
+        let (sender, mut driver) = h2::client::Builder::new()
+            .initial_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .max_header_list_size(HEADER_BYTES_MAX)
+            .enable_push(false)
+            .handshake(socket)
+            .await?;
+        let Some(_) = this.upgrade().map(|it| it.sender.set(sender)) else { return Ok(()) };
+        Self::enter(this, Phase::Open);
+        let mut pings = driver.ping_pong().expect("it is taken only here");
+        let settings = async {
+            // A server's first frame has its settings, so they have arrived before its reply to a ping.
+            drop(tokio::time::timeout(timeout, pings.ping(Ping::opaque())).await);
+            Self::enter(this, Phase::Ready);
+            std::future::pending::<()>().await;
+        };
+        // Each stream reports the connection's error itself.
+        tokio::select! {
+            biased;
+            _ended = driver => {}
+            () = settings => {}
+        }
+        Self::enter(this, Phase::Closed);
+        Ok(())
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        matches!(*self.phase.borrow(), Phase::Failed(_) | Phase::Closed | Phase::Declined)
+    }
+
+    pub(super) fn n_requests(&self) -> usize {
+        self.n_slots.load(Ordering::Acquire)
+    }
+
+    /// Returns the most requests that it takes at once, if that is known.
+    pub(super) fn streams_max(&self) -> Option<usize> {
+        let sender = self.sender.get().filter(|_| matches!(*self.phase.borrow(), Phase::Ready))?;
+        Some(sender.current_max_send_streams().min(STREAMS_MAX))
+    }
+
+    pub(super) fn take_slot(self: &Arc<Self>) -> Slot {
+        let is_first = self.n_slots.fetch_add(1, Ordering::AcqRel) == 0;
+        Slot { connection: Arc::clone(self), is_first, is_counted: true }
+    }
+}
+
+impl Slot {
+    /// Waits for the connection. Returns `false` if the request must go to another.
+    ///
+    /// # Errors
+    /// The connection could not be opened.
+    pub(super) async fn wait(&mut self) -> Result<bool, SendError> {
+        let (mut phases, is_first) = (self.connection.phase.subscribe(), self.is_first);
+        let is_decided = |phase: &Phase| match phase {
+            Phase::Connecting => false,
+            Phase::Open => is_first,
+            Phase::Ready | Phase::Failed(_) | Phase::Closed | Phase::Declined => true,
+        };
+        let phase = phases.wait_for(is_decided).await.expect("the slot keeps the sender").clone();
+        match phase {
+            Phase::Failed(error) if is_first => Err(SendError::Connect(Box::new(error))),
+            // One bad address of a provider must not fail every request that waited for it.
+            Phase::Failed(error) => Err(SendError::Unsent(Box::new(error))),
+            Phase::Declined => Ok(false),
+            Phase::Connecting | Phase::Open | Phase::Ready | Phase::Closed => {
+                // More requests may have been waiting than the server turns out to allow.
+                let limit =
+                    self.connection.streams_max().filter(|_| !is_first).map_or(usize::MAX, |it| it.max(1));
+                let leave = |n_slots: usize| (n_slots > limit).then(|| n_slots - 1);
+                self.is_counted =
+                    self.connection.n_slots.fetch_update(Ordering::AcqRel, Ordering::Acquire, leave).is_err();
+                Ok(self.is_counted)
+            }
+        }
+    }
+
+    /// Sends a request, once [`Slot::wait`] has allowed it.
+    pub(super) async fn send(self, request: Request<Guarded>) -> Result<Response<Body>, SendError> {
+        let closed = |error: h2::Error| {
+            Connection::enter(&Arc::downgrade(&self.connection), Phase::Closed);
+            SendError::Unsent(error.into())
+        };
+        let (head, body) = split(request);
+        let mut sender = self.connection.sender.get().expect("the connection was opened").clone();
+        poll_fn(|context| sender.poll_ready(context)).await.map_err(closed)?;
+        let take_pieces =
+            |body: Guarded| body.into_pieces().map_err(|withheld| SendError::Broken(withheld.into()));
+        let response = if body.size_hint().lower() == 0 {
+            // The head is the whole request, so the permit is asked before it.
+            take_pieces(body)?;
+            sender.send_request(head, true).map_err(closed)?.0
+        } else {
+            let (response, mut stream) = sender.send_request(head, false).map_err(closed)?;
+            // The stream may have to wait, and the permit must be asked after that.
+            poll_fn(|context| sender.poll_ready(context)).await.map_err(closed)?;
+            let mut pieces = take_pieces(body)?;
+            // If the server has reset the stream, the response says why.
+            while pieces.pop_front().is_some_and(|piece| stream.send_data(piece, pieces.is_empty()).is_ok()) {
+            }
+            response
+        };
+        let response = response.await.map_err(|error| {
+            if was_refused_unread(&error) {
+                SendError::Refused(error.into())
+            } else {
+                SendError::Broken(error.into())
+            }
+        })?;
+        Ok(response.map(|stream| Body { stream, _slot: self }))
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.connection.n_slots.fetch_sub(self.is_counted.into(), Ordering::AcqRel);
+    }
+}
+
+/// Returns the head in the form that HTTP/2 requires (RFC 9113, section 8.2.2), and the body.
+fn split(request: Request<Guarded>) -> (Request<()>, Guarded) {
+    let (mut head, body) = request.into_parts();
+    for name in [CONNECTION, TE, TRANSFER_ENCODING, UPGRADE] {
+        head.headers.remove(name);
+    }
+    for name in ["keep-alive", "proxy-connection"] {
+        head.headers.remove(name);
+    }
+    let length = body.size_hint().lower();
+    if length > 0 || ![Method::GET, Method::HEAD, Method::DELETE, Method::OPTIONS].contains(&head.method) {
+        head.headers.insert(CONTENT_LENGTH, length.into());
+    }
+    (Request::from_parts(head, ()), body)
+}
+
+/// Checks whether the server has read nothing of the request, so that sending it again bills nothing twice
+/// (RFC 9113, section 8.7).
+fn was_refused_unread(error: &h2::Error) -> bool {
+    let leaves = error.is_go_away() && error.reason() == Some(Reason::NO_ERROR);
+    let refuses = error.is_reset() && error.reason() == Some(Reason::REFUSED_STREAM);
+    error.is_remote() && (leaves || refuses)
+}
+
+/// A response's body. Dropping it resets its stream.
+pub(crate) struct Body {
+    stream: RecvStream,
+    _slot: Slot,
+}
+
+impl Body {
+    pub(super) fn poll_data(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<Bytes>, h2::Error>> {
+        Poll::Ready(match ready!(self.stream.poll_data(context)) {
+            Some(Ok(data)) => {
+                // It fails only for a stream that has ended.
+                drop(self.stream.flow_control().release_capacity(data.len()));
+                Ok(Some(data))
+            }
+            // A server that responds before it has read the request ends the stream like this (section 8.1).
+            Some(Err(error)) if error.is_reset() && error.reason() == Some(Reason::NO_ERROR) => Ok(None),
+            Some(Err(error)) => Err(error),
+            None => Ok(None),
+        })
+    }
+}
