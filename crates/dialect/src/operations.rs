@@ -21,6 +21,7 @@ pub use multipart_request::FormRequest;
 pub use non_chat_request::NonChatRequest;
 pub use split_embeddings::{SplitEmbeddings, WrongVectors};
 pub use stored_id_rewrite::{
-    IdSealer, UnsealError, may_reference_stored_objects, seal_ids, unseal_ids, unseal_ids_in,
+    IdSealer, UnsealError, may_reference_stored_objects, may_reference_stored_objects_in, seal_ids,
+    unseal_ids, unseal_ids_in,
 };
 pub use validate_and_rewrite_batch::{Batch, BatchLineError, add_batch_metadata, rewrite_batch_file};

@@ -4,6 +4,7 @@
 pub(crate) mod attach_native_response;
 pub(crate) mod aws_event_stream;
 pub mod byte_masks;
+pub(crate) mod chunk_buffer;
 pub(crate) mod editable_json;
 mod field_lookup;
 pub(crate) mod google_field_names;
@@ -29,3 +30,9 @@ pub use openai_error_body::{ErrorBody, ErrorKind};
 pub use request_error::InvalidRequest;
 pub use splice::replace_ranges;
 pub use sse::DONE;
+
+/// Panics unless the scanner reads these bytes as `serde_json` does.
+#[cfg(fuzzing)]
+pub fn compare_with_serde_json(bytes: &[u8]) {
+    json_scan::same_as_serde_json::check(bytes);
+}

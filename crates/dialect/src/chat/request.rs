@@ -47,7 +47,7 @@ use scan_top_level_fields::Fields;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::ops::Range;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 /// The most bytes that a legacy completion request grows by when it is converted to a chat request.
 const FRAMING_BYTES: usize = r#""messages":[{"role":"user","content":}]"#.len() - r#""prompt":"#.len();
@@ -88,6 +88,8 @@ pub struct ChatRequest {
     wraps_prompt: bool,
     media: MediaCounts,
     prediction_bytes: u64,
+    /// The bytes that normalisation can add to the body as the client sent it, and to its translation.
+    growth: [OnceLock<u64>; 2],
     /// `None` for a chat request that is plain text, which is not scanned.
     scanned: Option<Arc<Scanned>>,
     bound_options: BoundOptions,
@@ -95,7 +97,15 @@ pub struct ChatRequest {
     preferences: Option<Box<RoutingPreferences>>,
 }
 
-type DeferredBody = LazyLock<JsonBody, Box<dyn FnOnce() -> JsonBody + Send>>;
+type DeferredBody = LazyLock<InternalBody, Box<dyn FnOnce() -> InternalBody + Send>>;
+
+/// A request of another API in the internal format.
+#[derive(Debug)]
+struct InternalBody {
+    body: JsonBody,
+    /// The bytes of its images, audio and files.
+    media_bytes: u64,
+}
 
 /// How a request reaches its target.
 #[derive(Clone, Copy, Debug)]
@@ -119,13 +129,13 @@ impl Destination {
 #[derive(Debug)]
 struct Scanned {
     api: ClientApi,
-    body: Bytes,
+    body: JsonBody,
     features: Features,
 }
 
 impl Scanned {
     fn of(api: ClientApi, body: &JsonBody) -> Arc<Self> {
-        Arc::new(Self { api, body: body.bytes().clone(), features: Features::of(api, body) })
+        Arc::new(Self { api, body: body.clone(), features: Features::of(api, body) })
     }
 }
 
@@ -254,6 +264,7 @@ impl ChatRequest {
             wraps_prompt: false,
             media: fields.media,
             prediction_bytes: non_null(fields.prediction).map_or(0, |value| value.get().len() as u64),
+            growth: Default::default(),
             scanned: None,
             bound_options: BoundOptions::default(),
             destination: Destination::NATIVE,
@@ -292,7 +303,12 @@ impl ChatRequest {
     /// Returns the client's API and the body as the client sent it.
     fn native(&self) -> (ClientApi, &Bytes) {
         let internal = (self.operation.client_api(), self.body.bytes());
-        self.scanned.as_ref().map_or(internal, |scanned| (scanned.api, &scanned.body))
+        self.scanned.as_ref().map_or(internal, |scanned| (scanned.api, scanned.body.bytes()))
+    }
+
+    /// Returns `false` only if the client sent no field of this name, at any depth.
+    fn may_have_field(&self, name: &str) -> bool {
+        self.scanned.as_ref().map_or(&self.body, |scanned| &scanned.body).may_have_field(name)
     }
 
     /// Checks whether the provider receives a translation instead of the client's body.
@@ -303,7 +319,9 @@ impl ChatRequest {
     /// Returns how many bytes of text the provider receives.
     fn text_bytes(&self) -> u64 {
         let framing = if self.wraps_prompt { FRAMING_BYTES } else { 0 };
-        let media = if self.is_translated() { self.media.bytes } else { self.features().media_bytes() };
+        let internal_media =
+            || self.deferred.as_ref().map_or(self.media.bytes, |deferred| deferred.media_bytes);
+        let media = if self.is_translated() { internal_media() } else { self.features().media_bytes() };
         (self.native_len.unwrap_or_else(|| self.body().len() + framing) as u64).saturating_sub(media)
     }
 
@@ -335,7 +353,7 @@ impl ChatRequest {
     }
 
     fn whole_body(&self) -> &JsonBody {
-        self.deferred.as_deref().map_or(&self.body, LazyLock::force)
+        self.deferred.as_deref().map_or(&self.body, |deferred| &deferred.body)
     }
 
     /// Returns the length of the body as the client sent it.

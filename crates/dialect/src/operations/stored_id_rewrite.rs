@@ -8,6 +8,7 @@ use super::encrypted_reasoning_fingerprint::ENCRYPTED_CONTENT;
 use crate::api::client_api::ClientApi;
 use crate::wire::JsonBody;
 use crate::wire::json_scan::borrowed_value::Node;
+use crate::wire::json_scan::field_names::ANY_URL;
 use crate::wire::request_error::InvalidRequest;
 use crate::wire::splice::{Insert, apply_edits};
 use crate::wire::typed_fields::body_as_str;
@@ -118,6 +119,9 @@ const ID_PARENTS: [&str; 3] = ["", "response", "data"];
 const STORED_ID_PREFIXES: [&str; 4] = ["resp_", "file-", "file_", "batch_"];
 
 const ITEM_REFERENCE: &str = "item_reference";
+const SKILL_ID: &str = "skill_id";
+/// The fields whose value is the URL of an image or a file.
+const URL_FIELDS: [&str; 5] = ["image_url", "file_url", "file_data", "fileUri", "file_uri"];
 
 /// A string value and the field that holds it.
 struct StringValue<'a> {
@@ -143,6 +147,18 @@ pub fn may_reference_stored_objects(api: ClientApi, body: &[u8]) -> bool {
         ClientApi::OpenAiEvents => return false,
     };
     names.iter().any(|name| name.find(body).is_some()) || escape.find_iter(body).any(is_printable)
+}
+
+/// Does the same for a body that is already indexed. Most are ruled out by their field names, without a search.
+#[must_use]
+pub fn may_reference_stored_objects_in(api: ClientApi, body: &JsonBody) -> bool {
+    let has = |name: &&str| body.may_have_field(name);
+    let has_nested_url = || has(&"url") && ["source", ANY_URL].iter().any(has);
+    // The Responses API also references objects by the value of `type`.
+    let has_field = api == ClientApi::Responses
+        || IdFields::of(api).references.iter().chain(&URL_FIELDS).chain(&[SKILL_ID]).any(has)
+        || has_nested_url();
+    has_field && may_reference_stored_objects(api, body.bytes())
 }
 
 /// Replaces the sealed ids in a request with the provider's ids, which `unseal` returns.
@@ -205,7 +221,7 @@ impl StringValue<'_> {
     fn may_be_id(&self, id_fields: &IdFields) -> bool {
         let may_be_reference = || self.value.text().is_none_or(|text| text == ITEM_REFERENCE);
         (self.field == "type" && may_be_reference())
-            || self.field == "skill_id"
+            || self.field == SKILL_ID
             || id_fields.references.contains(&self.field)
     }
 
@@ -213,17 +229,14 @@ impl StringValue<'_> {
     fn is_id(&self, text: &str, id_fields: &IdFields) -> bool {
         let is_reference = self.field == "type" && text == ITEM_REFERENCE;
         // Anthropic's built-in skills are public and have plain names.
-        let is_skill = self.field == "skill_id" && text.starts_with("skill_");
+        let is_skill = self.field == SKILL_ID && text.starts_with("skill_");
         is_reference || is_skill || id_fields.references.contains(&self.field)
     }
 
     /// Checks whether the value is the URL of an image or a file.
     fn is_url(&self) -> bool {
-        match self.field {
-            "image_url" | "file_url" | "file_data" | "fileUri" | "file_uri" => true,
-            "url" => self.parent == "source" || self.parent.ends_with("_url"),
-            _ => false,
-        }
+        URL_FIELDS.contains(&self.field)
+            || (self.field == "url" && (self.parent == "source" || self.parent.ends_with(ANY_URL)))
     }
 }
 

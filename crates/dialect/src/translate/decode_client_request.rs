@@ -3,8 +3,8 @@
 use super::native_or_translated::NativeRequest;
 use super::strip_undecodable_conversation;
 use crate::api::client_api::ClientApi;
-use crate::chat::request::ChatRequest;
 use crate::chat::request::native_body_rewrite::NativeBody;
+use crate::chat::request::{ChatRequest, scan_top_level_fields};
 use crate::clients::responses::detect_stored_state::StoredState;
 use crate::clients::unsupported_fields::DecodedRequest;
 use crate::clients::url_model_and_stream::UrlParams;
@@ -54,7 +54,12 @@ impl ClientApi {
             expected: "as this API has it",
         };
         let stripped;
-        let (source, decoded, untranslatable) = match decode(body.root(), url_params) {
+        let first_try = decode(body.root(), url_params);
+        if first_try.is_err() && self != Self::Gemini {
+            // Content of unknown types may pass, but only in the usual shape.
+            scan_top_level_fields::read(body)?;
+        }
+        let (source, decoded, untranslatable) = match first_try {
             Ok(decoded) => (body, decoded, None),
             // The Messages API has no item without a known role.
             Err(error) if error.field() == "messages.role" => return Err(invalid(error)),

@@ -7,6 +7,7 @@ use crate::chat::response::chunk_writer::{PROGRESS_CHUNK, unreadable_event};
 use crate::chat::response::default_id_and_model::ResponseMetadata;
 use crate::operations::stored_id_rewrite::{self, IdSealer};
 use crate::providers::{anthropic, bedrock, cohere, gemini, openai_non_chat_streams, responses};
+use crate::wire::chunk_buffer::ChunkBuffer;
 use crate::wire::sse::{self, Event};
 use crate::wire::upstream_body::BodyFormat;
 use crate::wire::{attach_native_response, aws_event_stream};
@@ -28,6 +29,7 @@ pub struct EventTooLong {
 pub struct StreamDecoder {
     splitter: Splitter,
     buffer: BytesMut,
+    output: ChunkBuffer,
     decoder: DialectDecoder,
     format: BodyFormat,
     sealer: Option<Arc<dyn IdSealer>>,
@@ -133,7 +135,15 @@ impl StreamDecoder {
         } else {
             Splitter::Lines(sse::Splitter::default())
         };
-        Self { splitter, buffer: BytesMut::new(), decoder, format, sealer: None, restorer: None }
+        Self {
+            splitter,
+            buffer: BytesMut::new(),
+            output: ChunkBuffer::default(),
+            decoder,
+            format,
+            sealer: None,
+            restorer: None,
+        }
     }
 
     /// Sets the sealer for the ids in attached native events.
@@ -147,7 +157,7 @@ impl StreamDecoder {
     /// # Errors
     /// An incomplete event exceeds [`Self::EVENT_BYTES_MAX`].
     pub fn feed(&mut self, chunk: &[u8]) -> Result<Bytes, EventTooLong> {
-        let mut output = Vec::with_capacity(2 * chunk.len());
+        let mut output = self.output.start(2 * chunk.len());
         let mut rest = chunk;
         while let Some(end) = self.splitter.find_end(rest) {
             let joined = sse::join_buffered(&mut self.buffer, &rest[..end]);
@@ -163,7 +173,7 @@ impl StreamDecoder {
             return Err(EventTooLong { bytes_max: Self::EVENT_BYTES_MAX });
         }
         self.buffer.extend_from_slice(rest);
-        Ok(output.into())
+        Ok(self.output.finish(output))
     }
 
     /// Decodes an event that the client receives as it is. Most are not parsed, because only their number counts.

@@ -3,6 +3,7 @@
 use crate::api::client_api::ClientApi;
 use crate::clients::{anthropic, completions, gemini, responses};
 use crate::wire::attach_native_response;
+use crate::wire::chunk_buffer::ChunkBuffer;
 use crate::wire::sse::{Splitter, join_buffered};
 use bytes::{Bytes, BytesMut};
 
@@ -11,6 +12,7 @@ use bytes::{Bytes, BytesMut};
 pub struct StreamEncoder {
     splitter: Splitter,
     buffer: BytesMut,
+    output: ChunkBuffer,
     encoder: ApiEncoder,
 }
 
@@ -37,19 +39,29 @@ impl StreamEncoder {
             ClientApi::Anthropic => ApiEncoder::Anthropic(Box::default()),
             ClientApi::Gemini => ApiEncoder::Gemini(Box::default()),
         };
-        Some(Self { splitter: Splitter::default(), buffer: BytesMut::new(), encoder })
+        Some(Self {
+            splitter: Splitter::default(),
+            buffer: BytesMut::new(),
+            output: ChunkBuffer::default(),
+            encoder,
+        })
     }
 
     /// Creates an encoder that frames a stream of server-sent events as one JSON array.
     #[must_use]
     pub fn json_array() -> Self {
         let encoder = ApiEncoder::JsonArray(gemini::json_array_stream::JsonArray::default());
-        Self { splitter: Splitter::default(), buffer: BytesMut::new(), encoder }
+        Self {
+            splitter: Splitter::default(),
+            buffer: BytesMut::new(),
+            output: ChunkBuffer::default(),
+            encoder,
+        }
     }
 
     /// Consumes the next chunk of the internal stream and returns the bytes for the client.
     pub fn feed(&mut self, chunk: &[u8]) -> Bytes {
-        let mut output = Vec::with_capacity(chunk.len());
+        let mut output = self.output.start(chunk.len());
         let mut rest = chunk;
         while let Some(end) = self.splitter.find_end(rest) {
             let joined = join_buffered(&mut self.buffer, &rest[..end]);
@@ -65,7 +77,7 @@ impl StreamEncoder {
             rest = &rest[end..];
         }
         self.buffer.extend_from_slice(rest);
-        output.into()
+        self.output.finish(output)
     }
 
     /// Ends the stream and returns the remaining output: the end of a JSON array, or an event that ended with

@@ -4,10 +4,14 @@
 
 pub(crate) mod borrowed_value;
 mod deserializer;
+pub(crate) mod field_names;
 pub(crate) mod json_body;
+#[cfg(any(test, fuzzing))]
+pub(super) mod same_as_serde_json;
 mod validate;
 
 use super::byte_masks::{Block, positions};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
@@ -113,6 +117,11 @@ fn plain_text(value: &str) -> Option<&str> {
 fn decode_string(value: &str) -> Option<Cow<'_, str>> {
     let unescaped = || value.starts_with('"').then(|| serde_json::from_str(value).ok().map(Cow::Owned))?;
     plain_text(value).map(Cow::Borrowed).or_else(unescaped)
+}
+
+/// Decodes JSON as `serde_json` does. It checks the encoding once, where that checks it for each string.
+pub(crate) fn from_slice<'a, T: Deserialize<'a>>(json: &'a [u8]) -> serde_json::Result<T> {
+    simdutf8::basic::from_utf8(json).map_or_else(|_| serde_json::from_slice(json), serde_json::from_str)
 }
 
 /// Parses a token count, which may be written as `37.0`.

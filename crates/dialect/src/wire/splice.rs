@@ -1,7 +1,7 @@
 //! Replaces byte ranges of a body and leaves all other bytes unchanged.
 
 use bytes::Bytes;
-use std::io::Write;
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// Spare capacity for insertions and a longer model name, so that the body is copied only once.
@@ -44,38 +44,44 @@ pub(super) struct Moved {
 }
 
 /// Applies edits, which must not overlap. Without edits, the body is not copied.
-pub(crate) fn apply_edits(body: &Bytes, edits: Vec<Edit<'_>>) -> Bytes {
-    if edits.is_empty() { body.clone() } else { apply_and_track_edits(body, edits, drop) }
-}
-
-/// Applies edits, and reports each in the order of the body.
-pub(super) fn apply_and_track_edits(
-    body: &[u8],
-    mut edits: Vec<Edit<'_>>,
-    mut track: impl FnMut(Moved),
-) -> Bytes {
+pub(crate) fn apply_edits(body: &Bytes, mut edits: Vec<Edit<'_>>) -> Bytes {
+    if edits.is_empty() {
+        return body.clone();
+    }
     edits.sort_by_key(|(span, _)| span.start);
-    let mut spliced = Vec::with_capacity(body.len() + INSERTS_BYTES);
-    let mut at = 0;
+    let (mut spliced, mut at) = (Vec::with_capacity(body.len() + INSERTS_BYTES), 0);
     for (span, insert) in edits {
         spliced.extend_from_slice(&body[at..span.start]);
-        insert.write(&mut spliced);
+        spliced.extend_from_slice(insert.into_text().as_bytes());
         at = span.end;
-        track(Moved { old: span, new_end: spliced.len() });
     }
     spliced.extend_from_slice(&body[at..]);
     spliced.into()
 }
 
+/// Does the same for text, which then needs no new check of its encoding. Reports each edit in the order of the body.
+pub(super) fn apply_and_track_edits(body: &str, mut edits: Vec<Edit<'_>>) -> (String, Vec<Moved>) {
+    edits.sort_by_key(|(span, _)| span.start);
+    let (mut spliced, mut at) = (String::with_capacity(body.len() + INSERTS_BYTES), 0);
+    let mut moves = Vec::with_capacity(edits.len());
+    for (span, insert) in edits {
+        spliced.push_str(&body[at..span.start]);
+        spliced.push_str(&insert.into_text());
+        at = span.end;
+        moves.push(Moved { old: span, new_end: spliced.len() });
+    }
+    spliced.push_str(&body[at..]);
+    (spliced, moves)
+}
+
 impl Insert<'_> {
-    fn write(self, into: &mut Vec<u8>) {
+    fn into_text(self) -> Cow<'static, str> {
         match self {
-            Self::Text(text) => serde_json::to_writer(into, text).map_err(Into::into),
-            Self::Number(number) => write!(into, "{number}"),
-            Self::Field(field, number) => write!(into, r#""{field}":{number},"#),
-            Self::Literal(literal) => into.write_all(literal.as_bytes()),
-            Self::Owned(text) => into.write_all(text.as_bytes()),
+            Self::Text(text) => serde_json::to_string(text).expect("a string always serialises").into(),
+            Self::Number(number) => number.to_string().into(),
+            Self::Field(field, number) => format!(r#""{field}":{number},"#).into(),
+            Self::Literal(literal) => literal.into(),
+            Self::Owned(text) => text.into(),
         }
-        .expect("writing to memory does not fail");
     }
 }

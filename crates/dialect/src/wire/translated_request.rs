@@ -17,17 +17,18 @@ pub struct TranslatedRequest {
 }
 
 impl TranslatedRequest {
-    /// Serialises a request.
+    /// Serialises a request of about `n_bytes`.
     ///
     /// # Errors
     /// None in practice: strings, numbers and raw JSON always serialise.
     pub(crate) fn of(
         path: impl Into<Cow<'static, str>>,
-        request: &impl Serialize,
+        (request, n_bytes): (&impl Serialize, usize),
         ignored: Vec<String>,
     ) -> Result<Self, Untranslatable> {
-        let body =
-            serde_json::to_vec(request).map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
+        let mut body = Vec::with_capacity(n_bytes + n_bytes / 8 + 256);
+        serde_json::to_writer(&mut body, request)
+            .map_err(|_| Untranslatable::Unreadable { field: "messages" })?;
         Ok(Self { path: path.into(), body: body.into(), ignored })
     }
 }

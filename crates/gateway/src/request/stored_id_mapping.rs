@@ -9,7 +9,7 @@ use crate::error::{RequestError, excerpt};
 use crate::node_context::NodeContext;
 use quorate_catalog::{ApiKey, Deposit, DepositKind};
 use quorate_dialect::ClientApi;
-use quorate_dialect::operations::{IdSealer, UnsealError, may_reference_stored_objects, unseal_ids_in};
+use quorate_dialect::operations::{IdSealer, UnsealError, may_reference_stored_objects_in, unseal_ids_in};
 use quorate_dialect::wire::JsonBody;
 use quorate_domain::Name;
 use std::fmt;
@@ -26,7 +26,7 @@ pub(crate) fn open_in_body(
     key: &ApiKey,
     body: JsonBody,
 ) -> Result<(JsonBody, Option<Name>), RequestError> {
-    if !may_reference_stored_objects(api, body.bytes()) {
+    if !may_reference_stored_objects_in(api, &body) {
         return Ok((body, None));
     }
     let mut provider = None;

@@ -1,11 +1,11 @@
 //! Creates the internal form of a request that a client sent in another API.
 //!
-//! A provider of the client's own API needs no translation. So a conversation of plain text is only counted, and
+//! A provider of the client's own API needs no translation. So a conversation is only counted, and
 //! written in the internal format on first use.
 
-use super::builder::{Content, Part, RequestBuilder, Tool};
+use super::builder::RequestBuilder;
 use super::message_and_media_counts::MediaCounts;
-use super::{ChatRequest, DeferredBody, Scanned, n_choices, n_messages, scan_top_level_fields};
+use super::{ChatRequest, DeferredBody, InternalBody, Scanned, n_choices, n_messages, scan_top_level_fields};
 use crate::api::client_api::ClientApi;
 use crate::api::operation::Operation;
 use crate::wire::JsonBody;
@@ -24,17 +24,13 @@ impl ChatRequest {
         write_again: impl FnOnce() -> JsonBody + Send + 'static,
     ) -> Result<Self, InvalidRequest> {
         let scanned = Some(Scanned::of(api, native));
-        if !is_plain_text(&builder) {
+        let Some(media) = MediaCounts::of_builder(&builder) else {
             return Ok(Self { scanned, ..Self::of_internal(&builder.body(native.bytes().len()))? });
-        }
-        let (messages, tools) = (mem::take(&mut builder.messages), mem::take(&mut builder.tools));
-        let media = MediaCounts {
-            tool_calls: messages.iter().map(|message| message.tool_calls.len() as u64).sum(),
-            tool_results: messages.iter().filter(|message| message.tool_call_id.is_some()).count() as u64,
-            ..MediaCounts::default()
         };
+        let (messages, tools) = (mem::take(&mut builder.messages), mem::take(&mut builder.tools));
         let [n_messages, n_tools] = [messages.len(), tools.len()].map(|n| n.try_into().unwrap_or(u32::MAX));
-        let deferred = Some(Arc::new(DeferredBody::new(Box::new(write_again))));
+        let deferred =
+            Some(Arc::new(DeferredBody::new(Box::new(move || InternalBody::of(write_again(), media)))));
         Ok(Self { scanned, deferred, media, n_messages, n_tools, ..Self::of_internal(&builder.body(0))? })
     }
 
@@ -58,12 +54,14 @@ impl ChatRequest {
     }
 }
 
-/// Media and unknown types are counted by the size and shape that they have in the internal format.
-fn is_plain_text(builder: &RequestBuilder<'_>) -> bool {
-    let is_text = |content: &Content<'_>| match content {
-        Content::Empty | Content::Text(_) => true,
-        Content::Parts(parts) => parts.iter().all(|part| matches!(part, Part::Text { .. })),
-    };
-    builder.messages.iter().all(|message| is_text(&message.content))
-        && !builder.tools.iter().any(|tool| matches!(tool, Tool::Native(_)))
+impl InternalBody {
+    /// `counted` is what the request was found to have before it was written.
+    fn of(body: JsonBody, counted: MediaCounts) -> Self {
+        let kinds = |media: MediaCounts| [media.images, media.audios, media.files];
+        let written =
+            || scan_top_level_fields::read(&body).map(|(_, fields)| fields.media).unwrap_or_default();
+        debug_assert_eq!(kinds(written()), kinds(counted));
+        let media_bytes = if kinds(counted) == [0; 3] { 0 } else { written().bytes };
+        Self { body, media_bytes }
+    }
 }

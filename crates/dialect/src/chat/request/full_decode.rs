@@ -21,6 +21,8 @@ use std::collections::BTreeSet;
 pub(crate) struct ParsedRequest<'a> {
     pub(crate) model: Cow<'a, str>,
     pub(crate) is_stream: bool,
+    /// The length of the body, which that of its translation is close to.
+    pub(crate) n_bytes: usize,
     /// The output limit for each choice, in tokens.
     pub(crate) output_limit: Option<u64>,
     pub(crate) turns: Vec<Turn<'a>>,
@@ -148,6 +150,7 @@ impl<'a> ParsedRequest<'a> {
         let choice = rest.take("tool_choice")?.map(|choice| decode_tools::tool_choice(choice, &mut tools));
         Ok(Self {
             model: rest.take("model")?.ok_or(Untranslatable::Unreadable { field: "model" })?,
+            n_bytes: root.raw().len(),
             is_stream: rest.take("stream")?.unwrap_or(false),
             output_limit: limits.0.max(limits.1),
             turns: turns.collect::<Result<_, _>>()?,

@@ -15,6 +15,11 @@ pub(super) fn is_image_url(image_url: &str) -> bool {
     }
     let url = serde_json::from_str(image_url).map(|Image { url }| url);
     let Ok(url) = url.or_else(|_| serde_json::from_str::<Cow<'_, str>>(image_url)) else { return false };
+    points_to_image(&url)
+}
+
+/// Does the same for the decoded URL.
+pub(super) fn points_to_image(url: &str) -> bool {
     let url = url.trim_start();
     let has_prefix =
         |prefix: &str| url.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));

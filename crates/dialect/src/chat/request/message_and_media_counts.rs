@@ -1,6 +1,7 @@
 //! Counts a request's messages and tools, and the images, audio clips and files in them.
 
-use super::image_url_media_type::is_image_url;
+use super::builder::{Content, Part, RequestBuilder, Tool};
+use super::image_url_media_type::{is_image_url, points_to_image};
 use crate::wire::json_scan::borrowed_value::Node;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
@@ -21,10 +22,46 @@ pub(super) struct MediaCounts {
     pub(super) tool_results: u64,
 }
 
+impl MediaCounts {
+    /// Counts the messages and tools of a request that is not written yet. `bytes` and `unknown` stay incomplete.
+    ///
+    /// Returns `None` if a part or a tool has a shape that the written request is rejected for.
+    pub(super) fn of_builder(builder: &RequestBuilder<'_>) -> Option<Self> {
+        let mut media = Self::default();
+        for message in &builder.messages {
+            media.tool_calls += message.tool_calls.len() as u64;
+            media.tool_results += u64::from(message.tool_call_id.is_some());
+            let Content::Parts(parts) = &message.content else { continue };
+            for part in parts {
+                match part {
+                    Part::Text { .. } => {}
+                    Part::ImageUrl { image_url, .. } if points_to_image(&image_url.url) => media.images += 1,
+                    Part::ImageUrl { .. } | Part::File { .. } => media.files += 1,
+                    Part::InputAudio { .. } => media.audios += 1,
+                    Part::Native(raw) => media.add_entry(EntryKind::Part, raw)?,
+                }
+            }
+        }
+        for tool in &builder.tools {
+            if let Tool::Native(raw) = tool {
+                media.add_entry(EntryKind::Tool, raw)?;
+            }
+        }
+        Some(media)
+    }
+
+    fn add_entry(&mut self, entry_kind: EntryKind, entry: &RawValue) -> Option<()> {
+        let root = Node::of_text(entry.get());
+        root.decode_with(Entry { entry_kind, root, media: self }).ok()
+    }
+}
+
 /// The kind of a list's entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EntryKind {
     Message,
+    /// A message whose content is not looked at.
+    UnreadMessage,
     Part,
     Tool,
     Function,
@@ -114,6 +151,7 @@ impl<'a> DeserializeSeed<'a> for Entry<'a, '_> {
     fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
         match self.entry_kind {
             EntryKind::Part => deserializer.deserialize_any(self),
+            EntryKind::UnreadMessage => deserializer.deserialize_map(IgnoredAny).map(drop),
             EntryKind::Message | EntryKind::Tool | EntryKind::Function => deserializer.deserialize_map(self),
         }
     }
@@ -174,7 +212,7 @@ impl<'a> Entry<'a, '_> {
     fn count(self, kind: &str, bytes: u64) {
         let media = self.media;
         let counter = match (self.entry_kind, kind) {
-            (EntryKind::Message | EntryKind::Function, _)
+            (EntryKind::Message | EntryKind::UnreadMessage | EntryKind::Function, _)
             | (EntryKind::Part, r#""text""# | r#""refusal""# | r#""input_text""# | r#""output_text""#)
             | (EntryKind::Tool, r#""function""# | r#""custom""#) => return,
             (EntryKind::Part, r#""image_url""# | r#""input_image""# | r#""image""#) => &mut media.images,

@@ -56,7 +56,7 @@ impl NativeBody {
     /// # Errors
     /// The body is not a JSON object, has no model, or duplicates a field that decides route or cost.
     pub(crate) fn parse(api: ClientApi, body: &JsonBody) -> Result<Self, InvalidRequest> {
-        let (text, fields) = scan_top_level_fields::read(body)?;
+        let (text, fields) = scan_top_level_fields::read_without_content(body)?;
         let (stated, name) = if api == ClientApi::Responses {
             (fields.max_output_tokens, r#""max_output_tokens":"#)
         } else {

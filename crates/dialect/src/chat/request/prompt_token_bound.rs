@@ -7,7 +7,7 @@
 use super::ChatRequest;
 use super::unbounded_cost_reason::Unbounded;
 use crate::api::operation::Operation;
-use crate::wire::byte_masks::{Block, positions};
+use memchr::{memchr2_iter, memchr3_iter};
 use quorate_domain::Tokens;
 
 /// The most tokens that a vendor adds to describe a tool of its own that the client runs, such as `computer`.
@@ -82,7 +82,9 @@ impl ChatRequest {
 
     pub(super) fn text_bound(&self) -> Tokens {
         let sent = if self.is_translated() { self.body() } else { self.native().1 };
-        Tokens::new(self.text_bytes() + normalisation_growth(sent))
+        let growth =
+            self.growth[usize::from(self.is_translated())].get_or_init(|| normalisation_growth(sent));
+        Tokens::new(self.text_bytes() + growth)
     }
 
     /// Adds overhead, media and content of unknown size to the tokens of the text.
@@ -158,22 +160,38 @@ impl ChatRequest {
     }
 }
 
-/// Returns how many bytes a text can grow by under NFC normalisation.
+/// Returns how many bytes a UTF-8 text can grow by under NFC normalisation.
 ///
 /// Some providers, such as Cohere, normalise before tokenizing. A few characters then decompose into two or
 /// three (UAX 15, composition exclusions).
 pub(crate) fn normalisation_growth(body: &[u8]) -> u64 {
-    if body.is_ascii() {
-        return 0;
-    }
-    let Ok(text) = simdutf8::basic::from_utf8(body) else { return 2 * body.len() as u64 };
-    let growth = |character: char| match u32::from(character) {
-        0x1_D15E..=0x1_D164 | 0x1_D1BB..=0x1_D1C0 => 8,
-        0x0344 | 0x0958..=0x0A5E | 0x0B5C..=0x0B5D | 0x0F43..=0x0FB9 | 0x2ADC | 0xFB1D..=0xFB4E => 3,
-        _ => 0,
+    let growth = |at: usize| {
+        let character = body[at..body.len().min(at + 4)].utf8_chunks().next()?.valid().chars().next()?;
+        match u32::from(character) {
+            0x1_D15E..=0x1_D164 | 0x1_D1BB..=0x1_D1C0 => Some(8),
+            0x0344 | 0x0958..=0x0A5E | 0x0B5C..=0x0B5D | 0x0F43..=0x0FB9 | 0x2ADC | 0xFB1D..=0xFB4E => {
+                Some(3)
+            }
+            _ => None,
+        }
     };
-    // The first bytes of those characters.
-    let firsts =
-        |block: Block| [0xCD, 0xE0, 0xE2, 0xEF, 0xF0].iter().fold(0, |all, it| all | block.equal(*it));
-    positions(body, 0, firsts).filter_map(|at| text[at..].chars().next()).map(growth).sum()
+    // Those characters are found by their first byte. U+2ADC shares that with all arrows and quotation marks, and is
+    // found by its second.
+    let others = memchr2_iter(0xF0, 0xAB, body).filter_map(|at| {
+        if body[at] == 0xF0 { Some(at) } else { body[..at].ends_with(&[0xE2]).then(|| at - 1) }
+    });
+    memchr3_iter(0xCD, 0xE0, 0xEF, body).chain(others).filter_map(growth).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exactly_the_characters_that_decompose_add_to_the_bound() {
+        let all: String = ('\0'..='\u{20000}').collect();
+        let (by_three, by_eight) = (1 + 0x107 + 2 + 0x77 + 1 + 0x32, 7 + 6);
+        assert_eq!(normalisation_growth(all.as_bytes()), 3 * by_three + 8 * by_eight);
+        assert_eq!(["→ “ë”", "\u{2ADC}"].map(|it| normalisation_growth(it.as_bytes())), [0, 3]);
+    }
 }

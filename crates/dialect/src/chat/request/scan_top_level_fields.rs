@@ -45,6 +45,7 @@ pub(crate) struct Fields<'a> {
     pub(super) functions: Option<ListLength>,
     pub(super) media: MediaCounts,
     root: Node<'a>,
+    skips_content: bool,
     /// The field being read, which the error names if parsing fails.
     current: Option<FieldName>,
     rejection: Option<InvalidRequest>,
@@ -128,8 +129,17 @@ impl FieldName {
 
 /// Returns the text of a request body, and its fields.
 pub(crate) fn read(body: &JsonBody) -> Result<(&str, Fields<'_>), InvalidRequest> {
-    let (text, root) = (body_as_str(body.bytes())?, body.root());
-    let mut fields = Fields { root, ..Fields::default() };
+    read_fields(body, false)
+}
+
+/// Does the same, but neither counts nor checks the content of messages. It is for a caller that decodes them.
+pub(super) fn read_without_content(body: &JsonBody) -> Result<(&str, Fields<'_>), InvalidRequest> {
+    read_fields(body, true)
+}
+
+fn read_fields(body: &JsonBody, skips_content: bool) -> Result<(&str, Fields<'_>), InvalidRequest> {
+    let (text, root) = (text_of(body)?, body.root());
+    let mut fields = Fields { root, skips_content, ..Fields::default() };
     if body.is_valid() && root.decode_with(&mut fields).is_ok() {
         return Ok((text, fields));
     }
@@ -142,7 +152,7 @@ pub(crate) fn read(body: &JsonBody) -> Result<(&str, Fields<'_>), InvalidRequest
 
 /// Checks that a body is a JSON object, without requiring the field types of a chat request. Returns its text.
 pub(super) fn check_object(body: &JsonBody) -> Result<&str, InvalidRequest> {
-    let text = body_as_str(body.bytes())?;
+    let text = text_of(body)?;
     if !body.is_valid() {
         serde_json::from_str::<IgnoredAny>(text)
             .map_err(|error| InvalidRequest::NotJson { reason: error.to_string() })?;
@@ -151,6 +161,10 @@ pub(super) fn check_object(body: &JsonBody) -> Result<&str, InvalidRequest> {
         return Err(InvalidRequest::NotAnObject);
     }
     if body.is_valid() { Ok(text) } else { Err(InvalidRequest::TooDeep) }
+}
+
+fn text_of(body: &JsonBody) -> Result<&str, InvalidRequest> {
+    body.text().map_or_else(|| body_as_str(body.bytes()), Ok)
 }
 
 impl<'a> Fields<'a> {
@@ -205,8 +219,8 @@ impl<'a> Fields<'a> {
                 map.next_value::<IgnoredAny>().map(|_| ())
             }
             FieldName::Messages => {
-                let list =
-                    map.next_value_seed(ListCounter::new(EntryKind::Message, self.root, &mut self.media))?;
+                let kind = if self.skips_content { EntryKind::UnreadMessage } else { EntryKind::Message };
+                let list = map.next_value_seed(ListCounter::new(kind, self.root, &mut self.media))?;
                 let is_duplicate = self.messages.replace(list).is_some();
                 self.reject_duplicate(is_duplicate, field)
             }

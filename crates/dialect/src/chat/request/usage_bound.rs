@@ -180,7 +180,7 @@ impl ChatRequest {
             let code = &body[at + escape.needle().len()..];
             code.starts_with(b"31") || (code.starts_with(b"68") && body[..at].ends_with(b"1"))
         };
-        hour.find(body).is_some() || escape.find_iter(body).any(hides_hour)
+        self.may_have_field("ttl") && (hour.find(body).is_some() || escape.find_iter(body).any(hides_hour))
     }
 
     /// Returns the value of a field that some servers obey before the output limit, such as `n_predict`.

@@ -4,6 +4,7 @@ use super::decode_message_content::MessageContent;
 use super::provider_error::ProviderError;
 use crate::chat::request::decode_tools::CallForm;
 use crate::chat::sealed_reasoning_state::is_token;
+use crate::wire::json_scan;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
@@ -168,7 +169,7 @@ impl<'a> Chunk<'a> {
     /// # Errors
     /// The data is not a chunk, or reports that the response failed.
     pub(crate) fn read(data: &'a [u8]) -> Result<Self, ProviderError> {
-        let chunk: Self = serde_json::from_slice(data)
+        let chunk: Self = json_scan::from_slice(data)
             .map_err(|_| ProviderError::of_stream("the provider sent an event that cannot be read"))?;
         if let Some(error) =
             chunk.error.or_else(|| chunk.choices.iter().find_map(|choice| choice.error.as_deref()))

@@ -4,7 +4,7 @@ use super::count_hosted_calls;
 use super::parse_usage::{ReportedUsage, Usage, of_seconds, read_tier};
 use super::provider_error::ProviderError;
 use super::usage_extensions::ServerToolUse;
-use crate::wire::json_scan::token_count;
+use crate::wire::json_scan::{from_slice, token_count};
 use memchr::memmem::Finder;
 use quorate_domain::{BilledUnits, ServiceTier};
 use serde::Deserialize;
@@ -65,7 +65,7 @@ pub fn read_response(body: &[u8]) -> ResponseSummary {
 
 impl<'a> Envelope<'a> {
     pub(super) fn read(json: &'a [u8]) -> Option<Self> {
-        serde_json::from_slice(json).ok()
+        from_slice(json).ok()
     }
 
     pub(super) fn usage(&self) -> ReportedUsage {

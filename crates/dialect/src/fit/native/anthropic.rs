@@ -35,8 +35,8 @@ pub(super) fn fit(fit: &mut Fit<'_>, request: &mut Json<'_>) -> Result<(), Untra
         }
     }
     if !fit.rules.has(|rules| rules.billing_line)
-        && mentions(request, BILLING_LINE)
         && let Some(system) = request.get("system")
+        && mentions(system, BILLING_LINE)
     {
         system.retain(|block| !block.get("text").is_some_and(|text| text.raw().starts_with(BILLING_LINE)));
     }

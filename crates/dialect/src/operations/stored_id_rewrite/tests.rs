@@ -74,7 +74,7 @@ fn stored_object_references_are_rejected_in_other_client_apis() {
         ),
         (ClientApi::Gemini, r#"{"tools":[{"fileSearch":{"fileSearchStoreNames":["fileSearchStores/1"]}}]}"#),
     ] {
-        assert!(may_reference_stored_objects(api, body.as_bytes()), "{body}");
+        assert!(may_reference_stored_objects_in(api, &JsonBody::new(body.to_string().into())), "{body}");
         assert!(matches!(unseal_for(api, body), Err(UnsealError::Unknown(_))), "{body}");
     }
     for (api, body) in [
@@ -100,7 +100,7 @@ fn urls_of_private_storage_are_rejected() {
         r#"{"source":{"type":"url","url":"gs://bucket/a.pdf"}}"#,
     ] {
         for api in [ClientApi::OpenAi, ClientApi::Responses, ClientApi::Anthropic] {
-            assert!(may_reference_stored_objects(api, body.as_bytes()), "{body}");
+            assert!(may_reference_stored_objects_in(api, &JsonBody::new(body.to_string().into())), "{body}");
             let result = unseal_for(api, body);
             assert!(matches!(result, Err(UnsealError::Invalid(InvalidRequest::WrongType { .. }))), "{body}");
         }

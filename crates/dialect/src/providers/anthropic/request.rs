@@ -92,5 +92,5 @@ pub(crate) fn encode(mut parsed: ParsedRequest<'_>) -> Result<TranslatedRequest,
         metadata: parsed.end_user.map(|user_id| Metadata { user_id }),
         stream: parsed.is_stream,
     };
-    TranslatedRequest::of("messages", &request, ignored)
+    TranslatedRequest::of("messages", (&request, parsed.n_bytes), ignored)
 }

@@ -70,5 +70,5 @@ pub(crate) fn encode(
         ignored.into_iter().chain(hints).map(str::to_owned).chain(parsed.ignored_fields()).collect();
     let method = if parsed.is_stream { "converse-stream" } else { "converse" };
     let path = format!("model/{}/{method}", percent_encoding::encode_segment(&parsed.model));
-    TranslatedRequest::of(path, &request, ignored)
+    TranslatedRequest::of(path, (&request, parsed.n_bytes), ignored)
 }

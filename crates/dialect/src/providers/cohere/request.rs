@@ -89,5 +89,5 @@ pub(crate) fn encode(mut parsed: ParsedRequest<'_>) -> Result<TranslatedRequest,
     let dropped = parsed.ignored.iter().map(String::as_str);
     let ignored =
         ignored.into_iter().chain(hints).chain(dropped).chain(rest.remaining()).map(str::to_owned).collect();
-    TranslatedRequest::of("chat", &request, ignored)
+    TranslatedRequest::of("chat", (&request, parsed.n_bytes), ignored)
 }

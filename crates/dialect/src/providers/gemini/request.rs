@@ -72,7 +72,7 @@ pub(crate) fn encode(mut parsed: ParsedRequest<'_>) -> Result<TranslatedRequest,
         generation_config,
     };
     let method = if parsed.is_stream { "streamGenerateContent?alt=sse" } else { "generateContent" };
-    TranslatedRequest::of(method_path(&parsed.model, method), &request, ignored)
+    TranslatedRequest::of(method_path(&parsed.model, method), (&request, parsed.n_bytes), ignored)
 }
 
 fn take_google_options<'a>(rest: &mut ObjectReader<'a>) -> Result<GoogleOptions<'a>, Untranslatable> {

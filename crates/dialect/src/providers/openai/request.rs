@@ -110,7 +110,11 @@ pub(crate) fn encode(
         stream: parsed.is_stream,
         stream_options: parsed.is_stream.then(|| json!({ "include_usage": true })),
     };
-    TranslatedRequest::of("chat/completions", &request, parsed.ignored.into_iter().collect())
+    TranslatedRequest::of(
+        "chat/completions",
+        (&request, parsed.n_bytes),
+        parsed.ignored.into_iter().collect(),
+    )
 }
 
 fn encode_tool(tool: Tool<'_>) -> ToolDefinition<'_> {

@@ -136,7 +136,7 @@ pub(crate) fn encode(
         store: false,
         stream: parsed.is_stream,
     };
-    TranslatedRequest::of("responses", &request, ignored)
+    TranslatedRequest::of("responses", (&request, parsed.n_bytes), ignored)
 }
 
 fn encode_tool(tool: Tool<'_>) -> ToolDefinition<'_> {

@@ -1,15 +1,12 @@
 //! Compares validation, decoding and edits with `serde_json`, on random texts that are valid or nearly so.
 
+use super::DEPTH_MAX;
 use super::borrowed_value::Node;
 use super::json_body::JsonBody;
-use super::{DEPTH_MAX, nests_too_deep};
+use super::same_as_serde_json::{check, check_value};
 use crate::wire::splice::Insert;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use serde::de::IgnoredAny;
-use serde_json::Value;
-use serde_json::value::RawValue;
-use std::collections::BTreeMap;
 
 const STRING_PARTS: &[&str] = &[
     "a",
@@ -45,39 +42,6 @@ fn json() -> impl Strategy<Value = String> {
             prop::collection::vec(field, 0..5).prop_map(|fields| format!("{{\n{} }}", fields.join(","))),
         ]
     })
-}
-
-fn check(bytes: &[u8]) {
-    let (body, text) = (JsonBody::new(bytes.to_vec().into()), std::str::from_utf8(bytes));
-    let is_valid = text.is_ok_and(|it| serde_json::from_str::<IgnoredAny>(it).is_ok() && !nests_too_deep(it));
-    assert_eq!(body.is_valid(), is_valid, "{}", bytes.escape_ascii());
-    if is_valid {
-        check_value(body.root(), body.root());
-    }
-}
-
-fn check_value<'a>(root: Node<'a>, value: Node<'a>) {
-    fn same<'a, T: serde::Deserialize<'a> + std::fmt::Debug>(value: Node<'a>) {
-        let results =
-            [value.decode::<T>(), serde_json::from_str(value.raw())].map(|it| format!("{:?}", it.ok()));
-        assert_eq!(results[0], results[1], "{}", value.raw());
-    }
-    #[derive(Debug, serde::Deserialize)]
-    #[expect(dead_code, reason = "its debug text is compared")]
-    struct Typed<'a> {
-        #[serde(borrow)]
-        a: Option<&'a RawValue>,
-        model: Option<String>,
-    }
-    same::<Value>(value);
-    same::<Typed<'_>>(value);
-    same::<Vec<&RawValue>>(value);
-    same::<Option<BTreeMap<String, &RawValue>>>(value);
-    assert_eq!(value.text().map(String::from), serde_json::from_str(value.raw()).ok());
-    value.fields().for_each(|(_, inner)| check_value(root, inner));
-    for item in value.decode::<Vec<&RawValue>>().unwrap_or_default() {
-        check_value(root, root.inner(item));
-    }
 }
 
 fn all_values<'a>(value: Node<'a>, found: &mut Vec<Node<'a>>) {

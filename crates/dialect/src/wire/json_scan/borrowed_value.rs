@@ -6,6 +6,8 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::ops::Range;
 
+const NEAR_SPANS: usize = 8;
+
 /// One value of a text that is known to be valid JSON.
 ///
 /// Accessors never fail: a value of another type has no fields, no text and no number.
@@ -186,7 +188,9 @@ impl Index<'_> {
     fn advance_to(&mut self, offset: usize) -> Option<usize> {
         let is_earlier = |span: &Span| (span.start as usize) < offset;
         if self.spans.first().is_some_and(is_earlier) {
-            self.spans = &self.spans[self.spans.partition_point(is_earlier)..];
+            // Most values have few long ones inside, so a search of the whole index is the exception.
+            let near = self.spans.iter().take(NEAR_SPANS).position(|span| !is_earlier(span));
+            self.spans = &self.spans[near.unwrap_or_else(|| self.spans.partition_point(is_earlier))..];
         }
         let (span, rest) = self.spans.split_first().filter(|(span, _)| span.start as usize == offset)?;
         self.spans = rest;

@@ -2,16 +2,20 @@
 
 use super::DEPTH_MAX;
 use super::borrowed_value::Node;
-use super::validate::{self, Span};
-use crate::wire::splice::{Edit, Moved, apply_and_track_edits};
+use super::validate::{self, Index, Span};
+use crate::wire::splice::{Edit, Moved, apply_and_track_edits, apply_edits};
 use bytes::Bytes;
+use bytestring::ByteString;
 use std::sync::Arc;
 
 /// A request body, with an index of its long values if it is valid JSON. Cloning it copies neither.
 #[derive(Clone, Debug)]
-pub struct JsonBody {
-    bytes: Bytes,
-    spans: Option<Arc<[Span]>>,
+pub struct JsonBody(Content);
+
+#[derive(Clone, Debug)]
+enum Content {
+    Valid { text: ByteString, index: Arc<Index> },
+    Invalid(Bytes),
 }
 
 impl JsonBody {
@@ -27,42 +31,67 @@ impl JsonBody {
     }
 
     fn within_depth(bytes: Bytes, depth_max: usize) -> Self {
-        let spans = simdutf8::basic::from_utf8(&bytes).ok().and_then(|text| validate::index(text, depth_max));
-        Self { spans: spans.map(Arc::from), bytes }
+        let valid = |text: ByteString| {
+            Some(Content::Valid { index: validate::index(&text, depth_max)?.into(), text })
+        };
+        Self(ByteString::try_from(bytes.clone()).ok().and_then(valid).unwrap_or(Content::Invalid(bytes)))
     }
 
     /// Returns the body as it was given.
     #[must_use]
     pub const fn bytes(&self) -> &Bytes {
-        &self.bytes
+        match &self.0 {
+            Content::Valid { text, .. } => text.as_bytes(),
+            Content::Invalid(bytes) => bytes,
+        }
+    }
+
+    /// Returns the body as text, if it is valid.
+    pub(crate) fn text(&self) -> Option<&str> {
+        if let Content::Valid { text, .. } = &self.0 { Some(text) } else { None }
     }
 
     /// Returns the memory of the index. It is a small part of an ordinary body, and up to three times a nested one.
     #[must_use]
     pub fn index_bytes(&self) -> usize {
-        self.spans.as_deref().map_or(0, size_of_val)
+        if let Content::Valid { index, .. } = &self.0 { size_of_val(&*index.spans) } else { 0 }
     }
 
     /// Checks whether the body is JSON that does not nest too deeply.
     pub(crate) const fn is_valid(&self) -> bool {
-        self.spans.is_some()
+        matches!(self.0, Content::Valid { .. })
+    }
+
+    /// Returns `false` only if no object has a field of this name. Fields that edits have added do not count.
+    pub(crate) fn may_have_field(&self, name: &str) -> bool {
+        if let Content::Valid { index, .. } = &self.0 { index.names.may_have(name) } else { true }
     }
 
     /// Returns the outermost value.
     pub(crate) fn root(&self) -> Node<'_> {
-        let root = Node::of(&self.bytes);
-        self.spans.as_ref().map_or(root, |spans| root.indexed(root.span(&self.bytes).start, spans))
+        match &self.0 {
+            Content::Valid { text, index } => {
+                let root = Node::of_text(text.trim_ascii());
+                root.indexed(root.span(text.as_bytes()).start, &index.spans)
+            }
+            Content::Invalid(bytes) => Node::of(bytes),
+        }
     }
 
     /// Applies edits that keep the JSON valid, and moves the index along. Without edits, nothing is copied.
     pub(crate) fn edited(&self, edits: Vec<Edit<'_>>) -> Self {
-        if edits.is_empty() {
-            return self.clone();
+        match &self.0 {
+            _ if edits.is_empty() => self.clone(),
+            Content::Valid { text, index } => {
+                let (text, moves) = apply_and_track_edits(text, edits);
+                let spans = index.spans.iter().filter_map(|it| moved(*it, &moves)).collect();
+                Self(Content::Valid {
+                    text: text.into(),
+                    index: Arc::new(Index { spans, names: index.names.clone() }),
+                })
+            }
+            Content::Invalid(bytes) => Self(Content::Invalid(apply_edits(bytes, edits))),
         }
-        let mut moves = Vec::with_capacity(edits.len());
-        let bytes = apply_and_track_edits(&self.bytes, edits, |moved| moves.push(moved));
-        let spans = self.spans.as_ref().map(|all| all.iter().filter_map(|it| moved(*it, &moves)).collect());
-        Self { bytes, spans }
     }
 }
 

@@ -4,6 +4,7 @@
 //! refusal: callers get that from `serde_json`.
 
 use super::end_of_plain_string;
+use super::field_names::FieldNames;
 use crate::wire::byte_masks::Block;
 
 /// A shorter value is scanned again faster than it is looked up.
@@ -16,20 +17,30 @@ pub(super) struct Span {
     pub(super) end: u32,
 }
 
-/// Returns the spans of the long values in the order of their starts, or `None` if the text is not valid.
+/// What one pass has learned of a text.
+#[derive(Debug)]
+pub(super) struct Index {
+    /// The long values, in the order of their starts.
+    pub(super) spans: Box<[Span]>,
+    pub(super) names: FieldNames,
+}
+
+/// Returns the index, or `None` if the text is not valid.
 ///
 /// A text of more than 4 GiB counts as not valid.
-pub(super) fn index(text: &str, depth_max: usize) -> Option<Vec<Span>> {
+pub(super) fn index(text: &str, depth_max: usize) -> Option<Index> {
     u32::try_from(text.len()).ok()?;
-    let mut scanner = Scanner { bytes: text.as_bytes(), spans: Vec::new() };
+    let mut scanner = Scanner { bytes: text.as_bytes(), spans: Vec::new(), names: FieldNames::NONE };
     let end = scanner.value(scanner.after_space(0), depth_max)?;
-    (scanner.after_space(end) == text.len()).then_some(scanner.spans)
+    (scanner.after_space(end) == text.len())
+        .then(|| Index { spans: scanner.spans.into(), names: scanner.names })
 }
 
 /// Each method takes the offset at which something starts, and returns the offset after it.
 struct Scanner<'a> {
     bytes: &'a [u8],
     spans: Vec<Span>,
+    names: FieldNames,
 }
 
 impl Scanner<'_> {
@@ -77,9 +88,11 @@ impl Scanner<'_> {
 
     /// Reads a field's name, its colon, and the space up to its value.
     #[inline]
-    fn name(&self, at: usize) -> Option<usize> {
+    fn name(&mut self, at: usize) -> Option<usize> {
         self.literal(at, b"\"")?;
-        let colon = self.after_space(string(self.bytes, at)?);
+        let end = string(self.bytes, at)?;
+        self.names.add(&self.bytes[at + 1..end - 1]);
+        let colon = self.after_space(end);
         Some(self.after_space(self.literal(colon, b":")?))
     }
 
