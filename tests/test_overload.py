@@ -57,6 +57,7 @@ def hold_upload(gateway, key):
 
 def test_a_key_past_its_share_is_refused_before_its_body_and_others_are_served(gateway):
     greedy, other = (gateway.admin.key()["secret"] for _ in range(2))
+    refused = metric(gateway, "quorate_requests_overloaded_total")
     with hold_upload(gateway, greedy), connect(gateway.url) as second:
         second.sendall(head(greedy, f"content-length: {2 * MIB}"))
         response = second.makefile("rb").read().decode()
@@ -65,6 +66,7 @@ def test_a_key_past_its_share_is_refused_before_its_body_and_others_are_served(g
         assert [gateway.chat(key).status_code for key in (other, greedy)] == [200, 200]
     eventually(lambda: metric(gateway, IN_FLIGHT) == 0, what="the release after a disconnect")
     assert metric(gateway, "quorate_in_flight_limit_bytes") == 16 * MIB
+    assert metric(gateway, "quorate_requests_overloaded_total") == refused + 1
 
 
 def test_a_compressed_or_chunked_body_counts_with_its_real_size(gateway):

@@ -26,6 +26,7 @@ mod deprecated_rust_aliases;
 mod drain;
 mod endpoints;
 mod error;
+mod fair_turns;
 mod guardrails;
 mod memory_budget;
 mod node_context;

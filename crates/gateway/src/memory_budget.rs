@@ -16,6 +16,8 @@ const BODY_COPIES: usize = 3;
 /// A stream keeps no body, but a large one has grown its connection's buffers.
 const STREAM_BYTES_MAX: usize = 192 << 10;
 const SHARE: usize = 3;
+/// A key that holds more is busy: it has over 64 small requests in flight, or a few large ones.
+const BUSY_BYTES: usize = 64 * REQUEST_BYTES;
 
 /// Returns the smallest budget that admits a body of this size.
 #[must_use]
@@ -46,6 +48,8 @@ pub(crate) struct MemoryClaim {
     budget: Arc<MemoryBudget>,
     key: KeyId,
     bytes: usize,
+    /// Whether the key was busy with other requests when the claim last grew.
+    pub(crate) is_key_busy: bool,
 }
 
 impl Default for MemoryBudget {
@@ -67,7 +71,7 @@ impl MemoryBudget {
 
     /// Returns a claim that holds nothing yet.
     pub(crate) fn claim(self: &Arc<Self>, key: KeyId) -> MemoryClaim {
-        MemoryClaim { budget: Arc::clone(self), key, bytes: 0 }
+        MemoryClaim { budget: Arc::clone(self), key, bytes: 0, is_key_busy: false }
     }
 }
 
@@ -90,6 +94,7 @@ impl MemoryClaim {
         usage.by_key.insert(self.key, held);
         usage.total += more;
         self.bytes += more;
+        self.is_key_busy = held - self.bytes > BUSY_BYTES;
         Ok(())
     }
 
@@ -157,6 +162,14 @@ mod tests {
             second.extend(fill(2));
         }
         assert!(first.len().abs_diff(second.len()) <= 2, "{} and {}", first.len(), second.len());
+    }
+
+    #[test]
+    fn only_a_key_with_many_requests_in_flight_is_busy() {
+        let budget = budget(512 * MIB);
+        let claims: Vec<_> = (0..70).filter_map(|_| admit(&budget, 1, 0)).collect();
+        assert_eq!(claims.iter().position(|claim| claim.is_key_busy), Some(65));
+        assert!(!admit(&budget, 2, 31 * MIB).unwrap().is_key_busy);
     }
 
     #[test]

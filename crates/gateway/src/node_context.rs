@@ -1,6 +1,7 @@
 //! The handles to the node that every layer of the request path shares.
 
 use crate::drain::Drain;
+use crate::fair_turns::FairTurns;
 use crate::memory_budget::MemoryBudget;
 use crate::telemetry::Metrics;
 use parking_lot::RwLockReadGuard;
@@ -23,6 +24,7 @@ pub struct NodeContext {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) drain: Drain,
     pub(crate) memory: Arc<MemoryBudget>,
+    pub(crate) turns: FairTurns,
     /// Empty if records are turned off.
     pub(crate) recording: OnceLock<Recording>,
     /// Empty unless clients may send JWTs.
@@ -53,6 +55,7 @@ impl NodeContext {
             metrics,
             drain: Drain::default(),
             memory: Arc::default(),
+            turns: FairTurns::default(),
             recording: OnceLock::new(),
             client_tokens: OnceLock::new(),
             next_request: AtomicU64::new(0),

@@ -5,6 +5,7 @@ mod open_record;
 
 pub(super) use open_record::OpenRecord;
 
+use crate::error::ErrorCode;
 use crate::memory_budget::MemoryClaim;
 use crate::node_context::NodeContext;
 use crate::request::{AttemptSummary, Ending, Exchange, Kind, Outcome};
@@ -49,6 +50,13 @@ impl ExchangeGuard {
         self.memory.insert(self.node.memory.claim(key))
     }
 
+    /// Lets the requests of other keys go first, if this key is busy.
+    pub(super) async fn wait_for_turn(&self, key: KeyId) {
+        if self.memory.as_ref().is_some_and(|memory| memory.is_key_busy) {
+            self.node.turns.wait(key).await;
+        }
+    }
+
     /// Keeps the record open after [`finish`], for the holder of the receiver.
     pub(super) fn keep_record_open(&mut self) -> oneshot::Receiver<OpenRecord> {
         let (sender, receiver) = oneshot::channel();
@@ -62,6 +70,9 @@ impl ExchangeGuard {
         let status = outcome.response.status().as_u16();
         count(&self.node.metrics, &self.exchange, status, outcome.ending);
         let error = outcome.error_code().or(self.exchange.stream_error);
+        if error == Some(ErrorCode::Overloaded.as_str()) {
+            self.node.metrics.request_overloaded();
+        }
         log(&self.exchange, status, outcome.ending, error);
         if self.exchange.content.is_some() {
             let record = OpenRecord::new(&self.node, &mut self.exchange, status, error);

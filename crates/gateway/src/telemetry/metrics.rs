@@ -53,6 +53,7 @@ pub struct Metrics {
     cooldowns_received: Counter,
     streams_open: Gauge,
     streams_cut: Counter,
+    overloaded: Counter,
     prompts_counted: Counter,
     provider_counts: Counter,
     provider_counts_failed: Counter,
@@ -108,6 +109,7 @@ impl Metrics {
             cooldowns_received: Counter::default(),
             streams_open: Gauge::default(),
             streams_cut: Counter::default(),
+            overloaded: Counter::default(),
             prompts_counted: Counter::default(),
             provider_counts: Counter::default(),
             provider_counts_failed: Counter::default(),
@@ -158,6 +160,7 @@ impl Metrics {
         registry.register("hedges", "Hedged requests. The losing attempt is charged like a request whose client disconnected", self.hedges.clone());
         registry.register("notices_heard", "Provider cooldowns that this node received from other nodes", self.cooldowns_received.clone());
         registry.register("streams_open", "Streams being sent to clients", self.streams_open.clone());
+        registry.register("requests_overloaded", "Requests that were refused because their key had no share of memory left", self.overloaded.clone());
         registry.register("streams_cut", "Streams that broke, ended with an error, or were ended by key revocation after their first content", self.streams_cut.clone());
         registry.register("prompts_counted", "Prompts that were tokenized because local grants did not cover their bound by bytes", self.prompts_counted.clone());
         registry.register("provider_counts", "Calls to providers' token counting endpoints, made before limiting or rejecting a request", self.provider_counts.clone());
@@ -315,6 +318,10 @@ impl Metrics {
 
     pub(crate) fn stream_cut(&self) {
         self.streams_cut.inc();
+    }
+
+    pub(crate) fn request_overloaded(&self) {
+        self.overloaded.inc();
     }
 
     /// Counts a response without valid usage. Does nothing for one with usage.

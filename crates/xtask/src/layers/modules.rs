@@ -50,6 +50,7 @@ const GATEWAY: &[&str] = &[
     "node_context",
     "telemetry",
     "drain",
+    "fair_turns",
     "memory_budget",
     "request_caps_and_timeouts",
     "error",
