@@ -258,10 +258,18 @@ fn parse_decimal(text: &str, one: u64, decimals_max: usize) -> Result<u64, Parse
 }
 
 fn write_decimal(f: &mut fmt::Formatter<'_>, units: u64, one: u64, decimals: usize) -> fmt::Result {
-    let fraction = format!("{:0decimals$}", units % one);
-    match fraction.trim_end_matches('0') {
-        "" => f.pad(&(units / one).to_string()),
-        fraction => f.pad(&format!("{}.{fraction}", units / one)),
+    let (whole, mut fraction, mut decimals) = (units / one, units % one, decimals);
+    while decimals > 0 && fraction.is_multiple_of(10) {
+        (fraction, decimals) = (fraction / 10, decimals - 1);
+    }
+    let text = fmt::from_fn(|f| {
+        if decimals == 0 { write!(f, "{whole}") } else { write!(f, "{whole}.{fraction:0decimals$}") }
+    });
+    // Every response has amounts in its headers, and only padding needs a string.
+    if f.width().is_none() && f.precision().is_none() {
+        write!(f, "{text}")
+    } else {
+        f.pad(&text.to_string())
     }
 }
 

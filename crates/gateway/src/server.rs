@@ -147,7 +147,8 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
             request_seen.store(true, Ordering::Release);
             handle(request, peer)
         });
-        let shutdown = shutdown.clone();
+        // It is polled for every chunk, and a shared token has one lock.
+        let shutdown = shutdown.child_token();
         connections.spawn(async move {
             let served = async {
                 let stream = match tls {
@@ -158,6 +159,7 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
                     builder().serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned()
                 );
                 tokio::select! {
+                    biased;
                     ended = connection.as_mut() => return ended,
                     () = shutdown.cancelled() => connection.as_mut().graceful_shutdown(),
                 }

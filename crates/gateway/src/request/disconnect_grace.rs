@@ -54,6 +54,10 @@ impl DisconnectPolicy {
         cut_off.run_until_cancelled(grace_over).await;
     }
 
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.cut_off.is_cancelled()
+    }
+
     /// Resolves when the node cuts the attempt off.
     pub(crate) async fn cut_off(&self) {
         self.cut_off.cancelled().await;

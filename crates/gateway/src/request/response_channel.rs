@@ -96,6 +96,14 @@ impl StreamSender {
         }
     }
 
+    /// Sends a chunk if that needs no wait. Otherwise returns it, for [`StreamSender::send`].
+    pub(crate) fn try_send(&mut self, chunk: Bytes) -> Result<(), Bytes> {
+        if chunk.is_empty() || !self.is_connected {
+            return Ok(());
+        }
+        self.chunks.try_send(chunk).map_err(mpsc::error::TrySendError::into_inner)
+    }
+
     /// Ends the stream with this event, without waiting. The client does not get the chunks it has not read
     /// yet.
     pub(crate) fn end_now(mut self, last_event: Bytes) {

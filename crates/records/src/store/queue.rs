@@ -5,8 +5,9 @@
 use super::batch::encode_unnumbered;
 use crate::record::{Bodies, RequestRecord};
 use crate::spend::{Amounts, HOUR_MS, SpendKey, Totals, shares};
+use foldhash::HashMap;
 use quorate_domain::LogTime;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 /// Several seconds of a node's highest request rate.
 const RECORDS_MAX: usize = 1 << 16;

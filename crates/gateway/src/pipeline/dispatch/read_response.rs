@@ -39,7 +39,9 @@ pub(super) async fn receive(
         Reply::Answer if is_audio(&response) && state.request.idempotency_key.is_none() => {
             Box::pin(begin_audio(state, sent, response)).await
         }
-        Reply::Answer if is_event_stream(&response.headers) => begin_events(state, sent, response).await,
+        Reply::Answer if is_event_stream(&response.headers) => {
+            Box::pin(begin_events(state, sent, response)).await
+        }
         Reply::Answer => read_buffered(state, sent, response).await,
         Reply::CredentialsRefused | Reply::Refused | Reply::Unexpected => {
             Err(Box::pin(settle_failure::error_response(services, &sent.target, sent.reserved, response))

@@ -27,6 +27,11 @@ impl SentAttempt {
         }
     }
 
+    /// Returns `false` if [`SentAttempt::interrupted`] would not resolve now.
+    pub(in crate::pipeline) fn may_be_interrupted(&self) -> bool {
+        self.disconnect.is_cut_off() || (self.guard.cuts_streams() && self.guard.check().is_err())
+    }
+
     /// Logs a stream that broke or stalled after its first content.
     pub(in crate::pipeline) fn log_broken_stream(&self, error: &AttemptError) {
         let label = &self.target.label;

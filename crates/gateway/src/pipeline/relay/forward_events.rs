@@ -30,7 +30,7 @@ pub(super) async fn relay(
     let mut forwarder = Forwarder { stream: &mut stream, sender: &mut sender, record: record.as_deref_mut() };
     let stop = forwarder.run(&*services.node.clock).await.unwrap_or_else(Stop::Interrupted);
     exchange.skip_wait();
-    end(services, exchange, (stream, stop), record, sender).await;
+    Box::pin(end(services, exchange, (stream, stop), record, sender)).await;
     Outcome::streamed(status)
 }
 
@@ -91,6 +91,14 @@ impl Forwarder<'_> {
         if let Some(record) = &mut self.record {
             record.capture_chunk(&chunk);
         }
+        let sent =
+            if self.stream.attempt.may_be_interrupted() { Err(chunk) } else { self.sender.try_send(chunk) };
+        let Err(chunk) = sent else { return Ok(()) };
+        // Boxed, so that its timers do not enlarge every stream.
+        Box::pin(self.wait_and_send(chunk)).await
+    }
+
+    async fn wait_and_send(&mut self, chunk: Bytes) -> Result<(), RequestError> {
         let (time_left, timeout) = self.stream.body.time_left();
         tokio::select! {
             biased;
