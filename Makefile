@@ -10,6 +10,8 @@ TARGET := $(or $(CARGO_TARGET_DIR),$(CURDIR)/target)
 DEBIAN_PACKAGES := build-essential clang libclang-dev python3-venv pkg-config ca-certificates curl
 CARGO_DENY_VERSION := 0.20.2
 CARGO_DENY := $(CACHE)/cargo-deny-$(CARGO_DENY_VERSION)/bin/cargo-deny
+CARGO_FUZZ_VERSION := 0.13.2
+CARGO_FUZZ := $(CACHE)/cargo-fuzz-$(CARGO_FUZZ_VERSION)/bin/cargo-fuzz
 PYTEST_ARGS ?=
 # Tests against real processes wait more than they work. Workers have networks of their own, which root alone can make.
 WORKERS ?= $(if $(filter 0,$(shell id -u)),3,0)
@@ -213,7 +215,7 @@ test-end-to-end: gate-binaries test-tools ## only the quick tests against real p
 ifndef CAMPAIGN_SEED
 CAMPAIGN_SEED := $(shell date +%s)
 endif
-CAMPAIGN_PARTS ?= campaign-rust campaign-simulation fuzz campaign-end-to-end campaign-demo campaign-jepsen \
+CAMPAIGN_PARTS ?= campaign-rust campaign-simulation fuzz fuzz-scanner instructions campaign-end-to-end campaign-demo campaign-jepsen \
   failover cooling mutants mutants-cluster
 
 # One part at a time, because many of them measure time.
@@ -290,6 +292,19 @@ golden: ## write anew what the golden cases of dialects expect; read what change
 .PHONY: fuzz
 fuzz: ## put mistakes into the golden cases, ever new ones (SECONDS=600); prints what breaks as a case
 	QUORATE_FUZZ_SECONDS=$(or $(SECONDS),60) cargo test --profile simulation --package quorate-dialect --test golden mutated
+
+$(CARGO_FUZZ):
+	cargo install --locked --debug cargo-fuzz --version $(CARGO_FUZZ_VERSION) \
+	  --root $(CACHE)/cargo-fuzz-$(CARGO_FUZZ_VERSION) --target-dir $(CACHE)/cargo-fuzz-build
+	@rm -rf $(CACHE)/cargo-fuzz-build
+
+# The crate has no unsafe code, so it needs no sanitizer and no nightly compiler. The corpus is kept between runs.
+.PHONY: fuzz-scanner
+fuzz-scanner: $(CARGO_FUZZ) ## fuzz the JSON scanner and the splices with libFuzzer (SECONDS=120)
+	@mkdir -p $(TARGET)/fuzz/corpus
+	$(CARGO_FUZZ) run --fuzz-dir crates/dialect/fuzz --target-dir $(TARGET)/fuzz --sanitizer none --codegen-units 16 scanner \
+	  $(TARGET)/fuzz/corpus crates/dialect/fuzz/seeds -- -dict=crates/dialect/fuzz/json.dict -max_len=2048 -verbosity=0 \
+	  -print_final_stats=1 -max_total_time=$(or $(SECONDS),120) -artifact_prefix=$(TARGET)/fuzz/
 
 .PHONY: mutants
 mutants: ## put one mistake after the other into the quota protocol; the simulation must find each (long)
@@ -397,16 +412,29 @@ jepsen-planted: jepsen-ready ## plant one mistake after the other into the progr
 	cargo xtask planted
 
 BASELINE ?= .released/quorate
-BENCH_ARGS ?= --rounds 20 --seconds 1
+BENCH_ARGS ?= --rounds 5 --seconds 1
+# LiteLLM is measured if `make .venv-litellm/ready` has installed it. It gets a network of its own, which needs root.
+LITELLM ?= $(if $(filter 0,$(shell id -u)),$(wildcard $(CURDIR)/.venv-litellm/bin/litellm))
+LOOPBACK_ONLY := unshare --net sh -c 'ip link set lo up && exec "$$@"' sh
+
+.PHONY: bench-binaries
+bench-binaries: setup
+	cargo build --release --package quorate-cli --package quorate-bench
 
 .PHONY: bench
-bench: setup ## measure against nginx, a bare proxy and the last release (BASELINE=other/quorate); writes the tables of docs/performance.md
-	@$(call install_missing,nginx-light)
-	cargo build --release --package quorate-cli --package quorate-bench
+bench: bench-binaries ## measure against nginx, a bare proxy, LiteLLM and the last release (BASELINE=other/quorate); writes docs/performance.md
+	@$(call install_missing,nginx-light iproute2)
 	@$(if $(filter .released/%,$(BASELINE)),$(MAKE) --no-print-directory .released/ready)
-	ulimit -n hard; $(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --baseline $(abspath $(BASELINE)) \
-	  --report $(TARGET)/bench.md $(BENCH_ARGS)
-	@sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/bench.md' docs/performance.md
+	ulimit -n hard; $(if $(LITELLM),$(LOOPBACK_ONLY)) $(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate \
+	  $(if $(BASELINE),--baseline $(abspath $(BASELINE))) $(if $(LITELLM),--litellm $(LITELLM)) \
+	  $(if $(filter --only --body --keys-max,$(BENCH_ARGS)),,--report $(TARGET)/bench.md --plots docs) $(BENCH_ARGS)
+	@$(if $(filter --only --body --keys-max,$(BENCH_ARGS)),,\
+	  sed -i -e '/^<!-- table -->/,/^<!-- end of table -->/{/^<!--/!d}' -e '/^<!-- table -->/r $(TARGET)/bench.md' docs/performance.md)
+
+.PHONY: instructions
+instructions: bench-binaries ## count a node's instructions per request with callgrind; fails at 5 % over tests/bench/instructions.json
+	@$(call install_missing,valgrind)
+	$(TARGET)/release/quorate-bench --quorate $(TARGET)/release/quorate --instructions tests/bench/instructions.json
 
 .PHONY: quality
 quality: setup .venv/ready .conda-llama/ready .model-embedder/ready ## accuracy of the semantic cache and of `pii` (DATA=folder; docs/testing.md); needs root

@@ -24,7 +24,7 @@ use toml::Table;
 #[derive(Args)]
 pub(crate) struct Dev {
     /// Number of nodes.
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=7))]
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     nodes: u64,
     /// Directory for the nodes' data and logs. Reusing it restarts the same cluster.
     #[arg(long, default_value = "quorate-dev")]

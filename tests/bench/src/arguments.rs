@@ -47,7 +47,7 @@ pub(crate) enum Role {
         vectors: PathBuf,
     },
     /// The one who measures.
-    Measure(Plan),
+    Measure(Box<Plan>),
 }
 
 /// What is measured, and for how long.
@@ -57,6 +57,16 @@ pub(crate) struct Plan {
     pub(crate) quorate: Option<PathBuf>,
     /// Another build of the gateway, measured in the same rounds for comparison.
     pub(crate) baseline: Option<PathBuf>,
+    /// LiteLLM's program, if it is to be measured too.
+    pub(crate) litellm: Option<PathBuf>,
+    /// The folder for the plots; without it none is drawn.
+    pub(crate) plots: Option<PathBuf>,
+    /// The file of instruction counts to check, in place of all other measurements.
+    pub(crate) instructions: Option<PathBuf>,
+    /// The most keys that a node is given.
+    pub(crate) keys_max: u32,
+    /// The machine's cores.
+    pub(crate) cores: usize,
     /// Where the report goes; without it to the standard output.
     pub(crate) report: Option<PathBuf>,
     /// How often everything is measured.
@@ -76,6 +86,11 @@ impl Default for Plan {
         Self {
             quorate: None,
             baseline: None,
+            litellm: None,
+            plots: None,
+            instructions: None,
+            keys_max: u32::MAX,
+            cores: std::thread::available_parallelism().map_or(2, usize::from),
             report: None,
             rounds: 5,
             slice: Duration::from_secs(2),
@@ -114,6 +129,10 @@ impl Arguments {
                 }
                 "--quorate" => plan.quorate = Some(value.into()),
                 "--baseline" => plan.baseline = Some(value.into()),
+                "--litellm" => plan.litellm = Some(value.into()),
+                "--plots" => plan.plots = Some(value.into()),
+                "--instructions" => plan.instructions = Some(value.into()),
+                "--keys-max" => plan.keys_max = value.parse()?,
                 "--report" => plan.report = Some(value.into()),
                 "--rounds" => plan.rounds = value.parse()?,
                 "--seconds" => plan.slice = Duration::from_secs_f64(value.parse()?),
@@ -123,6 +142,6 @@ impl Arguments {
                 _ => bail!("unknown option {word}"),
             }
         }
-        Ok(Self { role: Role::Measure(plan) })
+        Ok(Self { role: Role::Measure(Box::new(plan)) })
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! No cluster, no journal, no routes. What Quorate costs beyond this is the price of what it promises.
 
-use crate::workloads::{CHAT_MODELS, MESSAGES_MODELS};
+use crate::workloads::models;
 use anyhow::Result;
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -72,7 +72,7 @@ pub(crate) async fn serve(upstream: SocketAddr) -> Result<()> {
         client: Client::builder(TokioExecutor::new()).build(connector),
         upstream,
         keys: HashMap::from([(KEY.to_owned(), Arc::new(AtomicI64::new(BUDGET)))]),
-        models: CHAT_MODELS.iter().chain(&MESSAGES_MODELS).map(|name| (*name).to_owned()).collect(),
+        models: models().map(|(name, _)| name).collect(),
     });
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("{}", listener.local_addr()?);

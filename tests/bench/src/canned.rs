@@ -1,6 +1,8 @@
 //! A provider with fixed responses. It reads only the model's name, so it keeps up with every target.
 
-use anyhow::{Context, Result, bail};
+use crate::clock;
+use crate::workloads::Deployment;
+use anyhow::{Context, Result};
 use memchr::memmem;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
@@ -13,6 +15,10 @@ use tokio::task::JoinSet;
 const DELTAS: usize = 200;
 /// Between the events of a paced stream. Each then reaches the target in a read of its own.
 const PACE: Duration = Duration::from_millis(2);
+/// Between the events of a deployment's stream.
+const SLOW_PACE: Duration = Duration::from_millis(50);
+/// The events after the last delta, in both APIs.
+const LAST_EVENTS: usize = 3;
 /// The model's name is within this many bytes of a body's start.
 const MODEL_WITHIN: usize = 200;
 const STREAM_HEAD: &str =
@@ -22,23 +28,38 @@ const STREAM_END: &str = "0\r\n\r\n";
 static COMPLETION: LazyLock<String> = LazyLock::new(|| {
     let message =
         json!({ "role": "assistant", "content": "It reads them twice, and then it goes to sleep." });
-    let body =
-        chat("chat.completion", &json!([{ "index": 0, "message": message, "finish_reason": "stop" }]), true);
-    format!(
-        "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
-        body.len()
-    )
+    buffered(&chat(
+        "chat.completion",
+        &json!([{ "index": 0, "message": message, "finish_reason": "stop" }]),
+        true,
+    ))
 });
 
-static CHAT_STREAM: LazyLock<String> = LazyLock::new(|| {
+static MESSAGE: LazyLock<String> = LazyLock::new(|| {
+    let (content, usage) = (
+        json!([{ "type": "text", "text": "It reads them twice." }]),
+        json!({ "input_tokens": 50, "output_tokens": 12 }),
+    );
+    let message = json!({
+        "id": "msg_1", "type": "message", "role": "assistant", "model": "claude",
+        "content": content, "stop_reason": "end_turn", "usage": usage,
+    });
+    buffered(&message.to_string())
+});
+
+static CHAT_EVENTS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let event = |choices: Value, has_usage| {
         format!("data: {}\n\n", chat("chat.completion.chunk", &choices, has_usage))
     };
     let text =
         event(json!([{ "index": 0, "delta": { "content": "a few words " }, "finish_reason": null }]), false);
     let stop = event(json!([{ "index": 0, "delta": {}, "finish_reason": "stop" }]), false);
-    whole_stream(&[text.repeat(DELTAS), stop, event(json!([]), true), "data: [DONE]\n\n".to_owned()])
+    std::iter::repeat_n(text, DELTAS)
+        .chain([stop, event(json!([]), true), "data: [DONE]\n\n".to_owned()])
+        .collect()
 });
+
+static CHAT_STREAM: LazyLock<String> = LazyLock::new(|| whole_stream(&CHAT_EVENTS));
 
 static MESSAGES_EVENTS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let event =
@@ -61,6 +82,19 @@ static MESSAGES_EVENTS: LazyLock<Vec<String>> = LazyLock::new(|| {
 });
 
 static MESSAGES_STREAM: LazyLock<String> = LazyLock::new(|| whole_stream(&MESSAGES_EVENTS));
+
+/// Ten times the deltas.
+static LONG_MESSAGES_STREAM: LazyLock<String> = LazyLock::new(|| {
+    let (first, rest) = MESSAGES_EVENTS.split_at(2);
+    whole_stream(&[first.concat(), rest[0].repeat(9 * DELTAS), rest.concat()])
+});
+
+fn buffered(body: &str) -> String {
+    format!(
+        "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    )
+}
 
 fn chat(object: &str, choices: &Value, has_usage: bool) -> String {
     let usage =
@@ -96,6 +130,7 @@ async fn serve_connection(socket: TcpStream) -> Result<()> {
             "bench" => socket.write_all(COMPLETION.as_bytes()).await?,
             "chat" => socket.write_all(CHAT_STREAM.as_bytes()).await?,
             "claude" => socket.write_all(MESSAGES_STREAM.as_bytes()).await?,
+            "claude-long" => socket.write_all(LONG_MESSAGES_STREAM.as_bytes()).await?,
             "claude-paced" => {
                 socket.write_all(STREAM_HEAD.as_bytes()).await?;
                 for event in MESSAGES_EVENTS.iter() {
@@ -110,14 +145,42 @@ async fn serve_connection(socket: TcpStream) -> Result<()> {
                     .await?;
             }
             "chat-held" | "claude-held" => {}
-            other => bail!("no response for the model {other}"),
+            other => {
+                respond_slowly(socket.get_mut(), Deployment::named(other).context("an unknown model")?)
+                    .await?
+            }
         }
     }
 }
 
-/// Reads a request to its end, and returns its model.
+/// Ends the response exactly when the deployment's time is over.
+async fn respond_slowly(socket: &mut TcpStream, deployment: Deployment) -> Result<()> {
+    let end = clock::now() + deployment.duration();
+    let left = move || end.saturating_duration_since(clock::now());
+    let (events, whole) =
+        if deployment.is_messages() { (&*MESSAGES_EVENTS, &*MESSAGE) } else { (&*CHAT_EVENTS, &*COMPLETION) };
+    let mut last = whole.clone();
+    if deployment.is_stream() {
+        let (early, late) = events.split_at(events.len() - LAST_EVENTS);
+        socket.write_all(STREAM_HEAD.as_bytes()).await?;
+        for event in early.iter().take_while(|_| left() > 2 * SLOW_PACE) {
+            socket.write_all(chunk(event).as_bytes()).await?;
+            tokio::time::sleep(SLOW_PACE).await;
+        }
+        last = chunk(&late.concat()) + STREAM_END;
+    }
+    // Tokio's timers are only exact to a millisecond.
+    tokio::time::sleep(left().saturating_sub(2 * PACE)).await;
+    tokio::task::spawn_blocking(move || std::thread::sleep(left())).await?;
+    Ok(socket.write_all(last.as_bytes()).await?)
+}
+
+/// Reads a request to its end. Returns its model, which is in the body unless the path has it before `/v1`.
 async fn read_request(socket: &mut BufReader<TcpStream>) -> Result<String> {
     let (mut line, mut length) = (String::new(), 0);
+    socket.read_line(&mut line).await?;
+    let in_path = line.split('/').nth(1).filter(|first| *first != "v1").map(str::to_owned);
+    line.clear();
     while socket.read_line(&mut line).await? > 2 {
         line.make_ascii_lowercase();
         length = line.strip_prefix("content-length:").map_or(Ok(length), |it| it.trim().parse())?;
@@ -126,6 +189,9 @@ async fn read_request(socket: &mut BufReader<TcpStream>) -> Result<String> {
     let mut start = vec![0; length.min(MODEL_WITHIN)];
     socket.read_exact(&mut start).await?;
     tokio::io::copy_buf(&mut socket.take((length - start.len()) as u64), &mut tokio::io::sink()).await?;
+    if let Some(model) = in_path {
+        return Ok(model);
+    }
     let field = br#""model":""#;
     let name = &start[memmem::find(&start, field).context("a request without a model")? + field.len()..];
     Ok(name.iter().take_while(|byte| **byte != b'"').map(|byte| char::from(*byte)).collect())

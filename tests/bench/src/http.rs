@@ -2,16 +2,22 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use memchr::memmem;
+use rustls::ClientConfig;
+use std::borrow::Cow;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
 
 const READ_BYTES: usize = 16 * 1024;
 
 /// One connection that is kept.
 #[derive(Debug)]
 pub(crate) struct Connection {
-    socket: TcpStream,
+    socket: Either<TcpStream, Box<TlsStream<TcpStream>>>,
     buffer: Vec<u8>,
 }
 
@@ -28,9 +34,20 @@ pub(crate) fn request(method: &str, path: &str, token: &str, body: &str) -> Vec<
 impl Connection {
     /// Connects.
     pub(crate) async fn open(address: SocketAddr) -> Result<Self> {
+        Self::open_with(address, None).await
+    }
+
+    /// Connects, with TLS if there are settings for it.
+    pub(crate) async fn open_with(address: SocketAddr, tls: Option<Arc<ClientConfig>>) -> Result<Self> {
         let socket =
             TcpStream::connect(address).await.with_context(|| format!("cannot connect to {address}"))?;
         socket.set_nodelay(true)?;
+        let socket = match tls {
+            None => Either::Left(socket),
+            Some(tls) => {
+                Either::Right(Box::new(TlsConnector::from(tls).connect(address.ip().into(), socket).await?))
+            }
+        };
         Ok(Self { socket, buffer: Vec::with_capacity(READ_BYTES) })
     }
 
@@ -43,7 +60,8 @@ impl Connection {
     /// Sends a request.
     pub(crate) async fn send(&mut self, request: &[u8]) -> Result<()> {
         self.buffer.clear();
-        Ok(self.socket.write_all(request).await?)
+        self.socket.write_all(request).await?;
+        Ok(self.socket.flush().await?)
     }
 
     /// Sends a request, and waits for the first bytes of its response.
@@ -71,6 +89,11 @@ impl Connection {
     pub(crate) fn status(&self) -> Result<u16> {
         let status = self.buffer.get(9..12).context("an answer without a status")?;
         Ok(std::str::from_utf8(status)?.parse()?)
+    }
+
+    /// Returns the head of the last response.
+    pub(crate) fn head(&self) -> Cow<'_, str> {
+        String::from_utf8_lossy(&self.buffer[..self.buffer.len() - self.body().len()])
     }
 
     /// The body of the last answer, if it came in one piece.

@@ -2,13 +2,15 @@
 //!
 //! A target that stalls is therefore charged for every request that it delays.
 
-use crate::clock;
-use crate::http::Connection;
+use crate::arguments::Plan;
+use crate::goals::Goals;
+use crate::plot::{self, Bar};
 use crate::report::ONE_NODE;
 use crate::rounds::Sample;
 use crate::statistics::{median, quantile};
 use crate::target::Target;
 use crate::workloads::{NATIVE, SMALL, Workload};
+use crate::{clock, nginx};
 use anyhow::{Result, anyhow, ensure};
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -22,11 +24,12 @@ type Times = [f64; 3];
 
 /// Loads each target with half of what one node sustained in `samples`. The first target is the provider itself.
 pub(crate) fn measure(
-    targets: &[&Target],
+    plan: &Plan,
+    targets: &[Target],
     samples: &[Sample],
-    rounds: usize,
-    slice: Duration,
+    goals: &mut Goals,
 ) -> Result<String> {
+    let (rounds, slice, mut bars) = (plan.rounds, 2 * plan.slice, Vec::new());
     let mut table =
         "| workload | requests/s | target | first byte p50 ms | p50 ms | p99 ms | p99 added, ms |\n\
         |---|---|---|---|---|---|---|\n"
@@ -43,13 +46,18 @@ pub(crate) fn measure(
             let [first, p50, p99] = [0, 1, 2].map(|at| median(all.iter().map(|it| it[index][at])) / 1_000.0);
             let added = median(all.iter().map(|it| it[index][2] - it[0][2])) / 1_000.0;
             let (name, target) = (workload.name, target.name);
+            bars.extend((index > 0).then_some(Bar { group: name, name: target, value: added }));
             writeln!(
                 table,
                 "| {name} | {rate:.0} | {target} | {first:.2} | {p50:.2} | {p99:.2} | {added:.2} |"
             )?;
         }
+        let added = |name| bars.iter().rfind(|bar: &&Bar| bar.name == name).map_or(f64::NAN, |bar| bar.value);
+        let what = format!("p99 added at half load, {}: {ONE_NODE} against nginx", workload.name);
+        goals.add(&what, 2.0, added(ONE_NODE) / added(nginx::PLAIN).max(0.0));
     }
-    Ok(table)
+    Ok(plot::save(plan.plots.as_deref(), "latency", "Latency added at p99 and half load, ms", &bars)?
+        + &table)
 }
 
 fn run(target: &Target, workload: &Workload, rate: f64, slice: Duration) -> Result<Times> {
@@ -70,7 +78,7 @@ fn run(target: &Target, workload: &Workload, rate: f64, slice: Duration) -> Resu
 /// Returns the microseconds until the first byte and until the end of each response.
 fn send(target: &Target, request: &[u8], schedule: impl Iterator<Item = Instant>) -> Result<Vec<(u32, u32)>> {
     tokio::runtime::Builder::new_current_thread().enable_io().build()?.block_on(async {
-        let (mut connection, mut times) = (Connection::open(target.addresses[0]).await?, Vec::new());
+        let (mut connection, mut times) = (target.connect(0).await?, Vec::new());
         for due in schedule {
             std::thread::sleep(due.saturating_duration_since(clock::now()));
             connection.start(request).await?;

@@ -3,8 +3,8 @@
 use crate::clock;
 use crate::http::Connection;
 use crate::statistics;
+use crate::target::Target;
 use anyhow::Result;
-use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
@@ -25,14 +25,14 @@ pub(crate) struct Found {
 
 /// Sends the same request on many connections, shared out among the addresses, for a while.
 pub(crate) async fn run(
-    addresses: &[SocketAddr],
+    target: &Target,
     request: &[u8],
     connections: usize,
     slice: Duration,
 ) -> Result<Found> {
     let mut opened = Vec::with_capacity(connections);
     for number in 0..connections {
-        opened.push(Connection::open(addresses[number % addresses.len()]).await?);
+        opened.push(target.connect(number).await?);
     }
     let start = clock::now();
     let mut tasks = JoinSet::new();

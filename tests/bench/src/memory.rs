@@ -1,7 +1,10 @@
 //! The resident memory that open streams and requests in flight add to a new node.
 
+use crate::goals::Goals;
 use crate::http::Connection;
 use crate::quorate::{self, Cluster};
+use crate::report::ONE_NODE;
+use crate::scale::GROWTH_MAX;
 use crate::startup::resident_mib;
 use crate::workloads::Workload;
 use anyhow::{Result, ensure};
@@ -14,17 +17,25 @@ use std::time::Duration;
 const STREAMS: u32 = 4_000;
 /// Several times what a node needs to decode and forward 4 MB. The provider does not respond.
 const FORWARDED_AFTER: Duration = Duration::from_millis(200);
-const CASES: [(Workload, u32); 4] = [
-    (Workload::agent("idle stream of a small request", "claude-idle", 0), STREAMS),
-    (Workload::agent("idle stream of an agent", "claude-idle", 200_000), STREAMS / 4),
-    (Workload::agent("4 MB in flight, native", "claude-held", 4_000_000), 16),
-    (Workload::agent("4 MB in flight, translated", "chat-held", 4_000_000), 16),
+/// Each case with its number of requests, and its goal: KiB for a stream, and otherwise times the body.
+const CASES: [(Workload, u32, f64); 5] = [
+    (Workload::agent("idle stream of a small request", "claude-idle", 0), STREAMS, 32.0),
+    (Workload::agent("idle stream of an agent", "claude-idle", 200_000), STREAMS / 4, 32.0),
+    (Workload::agent("400 kB in flight, native", "claude-held", 400_000), 80, 2.0),
+    (Workload::agent("4 MB in flight, native", "claude-held", 4_000_000), 16, 2.0),
+    (Workload::agent("4 MB in flight, translated", "chat-held", 4_000_000), 16, 4.0),
 ];
 
-pub(crate) async fn measure(binaries: &[(&'static str, &Path)], upstream: SocketAddr) -> Result<String> {
+pub(crate) async fn measure(
+    binaries: &[(&'static str, &Path)],
+    upstream: SocketAddr,
+    goals: &mut Goals,
+) -> Result<String> {
+    let mut own_bytes = Vec::new();
     let mut table =
-        "| case | open | target | KiB each | times the body |\n|---|---|---|---|---|\n".to_owned();
-    for (workload, count) in CASES {
+        "\n### Memory\n\n| case | open | target | KiB each | times the body |\n|---|---|---|---|---|\n"
+            .to_owned();
+    for (workload, count, limit) in CASES {
         for (name, binary) in binaries {
             let folder = tempfile::tempdir()?;
             let node = quorate::start_alone(name, "", binary, folder.path(), upstream).await?;
@@ -36,6 +47,11 @@ pub(crate) async fn measure(binaries: &[(&'static str, &Path)], upstream: Socket
             let body = f64::from(u32::try_from(workload.body().len())?);
             let times =
                 if workload.model == "claude-idle" { String::new() } else { format!("{:.1}", bytes / body) };
+            if *name == ONE_NODE {
+                let (unit, size) = if times.is_empty() { ("KiB", 1_024.0) } else { ("times the body", body) };
+                goals.add(&format!("memory, {}, {unit}", workload.name), limit, bytes / size);
+                own_bytes.push(bytes);
+            }
             writeln!(
                 table,
                 "| {} | {} | {name} | {:.0} | {times} |",
@@ -44,6 +60,9 @@ pub(crate) async fn measure(binaries: &[(&'static str, &Path)], upstream: Socket
                 bytes / 1_024.0
             )?;
         }
+    }
+    if let [_, _, small, large, _] = own_bytes[..] {
+        goals.add("memory, 4 MB against 400 kB in flight", GROWTH_MAX, large / small);
     }
     Ok(table)
 }

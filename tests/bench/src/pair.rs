@@ -49,7 +49,7 @@ pub(crate) async fn measure(plan: &Plan, nodes: [&Target; 2], body: &str) -> Res
 async fn sample(plan: &Plan, target: &Target, body: &str, sums: &mut Sums) -> Result<()> {
     let bytes = request("POST", "/v1/chat/completions", &target.key, body);
     let before = process::cpu_seconds(target.process.id());
-    let found = load::run(&target.addresses, &bytes, plan.connections, plan.slice * NODES).await?;
+    let found = load::run(target, &bytes, plan.connections, plan.slice * NODES).await?;
     ensure!(found.errors == 0, "{} requests failed on the node {:?}", found.errors, target.name);
     tokio::time::sleep(WRITER_DELAY).await;
     sums.cpu_seconds += process::cpu_seconds(target.process.id()) - before;

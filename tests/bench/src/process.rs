@@ -8,8 +8,8 @@ use std::time::Duration;
 
 /// The kernel counts CPU time in hundredths of a second on every machine we run on.
 const TICKS_PER_SECOND: f64 = 100.0;
-const PAUSE: Duration = Duration::from_millis(20);
-const READY_TRIES: usize = 3_000;
+const PAUSE: Duration = Duration::from_millis(2);
+const READY_TRIES: usize = 100_000;
 
 /// The core of what is measured; load and provider have the other.
 pub(crate) const MEASURED_CORE: &str = "0";
@@ -65,7 +65,7 @@ pub(crate) async fn poll<T>(what: &str, mut state: impl FnMut() -> Result<Option
         }
         tokio::time::sleep(PAUSE).await;
     }
-    anyhow::bail!("{what} did not come within a minute")
+    anyhow::bail!("{what} did not come within minutes")
 }
 
 /// Keeps this process, and what it starts without saying otherwise, on a core.
@@ -80,6 +80,16 @@ pub(crate) fn stay_on(core: &str) -> Result<()> {
 pub(crate) fn cpu_seconds(root: u32) -> f64 {
     let ticks: f64 = tree(root).into_iter().filter_map(|id| Some(stat(id)?.ticks)).sum();
     ticks / TICKS_PER_SECOND
+}
+
+/// Sums a memory figure of `/proc/ID/status`, such as `VmRSS`, over a process and all that it started.
+pub(crate) fn memory_mib(root: u32, field: &str) -> f64 {
+    let kib = |id: u32| {
+        let status = fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+        let line = status.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'))?;
+        line.trim().trim_end_matches(" kB").parse::<f64>().ok()
+    };
+    tree(root).into_iter().filter_map(kib).sum::<f64>() / 1_024.0
 }
 
 /// The processes under one, itself first.

@@ -3,16 +3,22 @@
 use crate::http::{Connection, request};
 use crate::process::{MEASURED_CORE, Running, poll};
 use crate::target::{Target, free_address};
-use crate::workloads::{CHAT_MODELS, MESSAGES_MODELS};
+use crate::tls::Certificate;
+use crate::workloads::models;
 use anyhow::{Context, Result, ensure};
+use futures_util::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::Arc;
 
 /// More than any run spends.
 const LIMIT: u64 = 1_000_000_000_000;
+
+/// The connections on which keys are created. The leader commits their writes together.
+const WRITERS: usize = 100;
 
 /// What `quorate dev` writes once it serves.
 #[derive(Debug, Deserialize)]
@@ -46,7 +52,10 @@ pub(crate) struct Administrator {
 impl Administrator {
     /// Connects.
     async fn open(address: SocketAddr, token: &str) -> Result<Self> {
-        Ok(Self { address, connection: Connection::open(address).await?, token: token.to_owned() })
+        let mut connection = Connection::open(address).await?;
+        // A node closes a new connection that sends nothing for ten seconds.
+        connection.exchange(&request("GET", "/readyz", token, "")).await?;
+        Ok(Self { address, connection, token: token.to_owned() })
     }
 
     /// Opens another connection to the same node.
@@ -60,6 +69,12 @@ impl Administrator {
         let text = String::from_utf8_lossy(self.connection.body());
         let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
         value.with_context(|| format!("there is no metric {series}"))
+    }
+
+    /// Creates a key, and returns its secret.
+    async fn create_key(&mut self, key: &Value) -> Result<String> {
+        let created = self.call("POST", "/keys", key).await?;
+        created["secret"].as_str().map(str::to_owned).context("a new key without its secret")
     }
 
     /// Sends a request and takes the answer apart.
@@ -77,10 +92,9 @@ impl Administrator {
     }
 }
 
-/// Starts that many nodes on the measured core, and creates what requests need.
+/// Starts that many nodes on those cores, and creates what requests need.
 pub(crate) async fn start(
-    name: &'static str,
-    nodes: usize,
+    (name, nodes, cores): (&'static str, usize, &str),
     binary: &Path,
     folder: &Path,
     upstream: SocketAddr,
@@ -92,7 +106,7 @@ pub(crate) async fn start(
     let mut command = vec![text(binary), "dev".to_owned(), "--nodes".to_owned(), nodes.to_string()];
     command.extend(["--data-dir".to_owned(), text(&folder.join("data"))]);
     command.extend(["--ready-file".to_owned(), text(&ready_file)]);
-    let mut process = Running::start(MEASURED_CORE, &command, &log)?;
+    let mut process = Running::start(cores, &command, &log)?;
     let written = || {
         process.check(&log)?;
         Ok(fs::read(&ready_file).ok())
@@ -101,7 +115,7 @@ pub(crate) async fn start(
     let mut leader = leader(&ready).await?;
     let key = set_up(&mut leader, upstream).await?;
     let addresses = ready.nodes.iter().map(|node| address(&node.client_url)).collect::<Result<_>>()?;
-    Ok(Cluster { target: Target { name, addresses, key, process }, leader })
+    Ok(Cluster { target: Target::new(name, addresses, &key, process), leader })
 }
 
 /// Starts one node with more configuration, and creates what requests need.
@@ -117,27 +131,85 @@ pub(crate) async fn start_alone(
     Ok(cluster)
 }
 
+/// Starts one node that serves TLS, and reaches its providers over TLS.
+pub(crate) async fn start_with_tls(
+    name: &'static str,
+    tls: &Certificate,
+    binary: &Path,
+    folder: &Path,
+    upstream: SocketAddr,
+) -> Result<Cluster> {
+    let config = format!("[tls.client]\ncertificate_file = '{}'\nkey_file = '{}'\n", tls.file, tls.key_file);
+    let mut cluster = serve(name, &config, binary, &folder.join("tls")).await?;
+    let provider = json!({"base_url": format!("https://{upstream}/v1"), "tls": {"ca_file": tls.file}});
+    cluster.target.key = set_up_at(&mut cluster.leader, &provider).await?;
+    cluster.target.tls = Some(Arc::clone(&tls.client));
+    Ok(cluster)
+}
+
 /// Starts one node on the data in the folder, without a client key.
 pub(crate) async fn serve(name: &'static str, config: &str, binary: &Path, folder: &Path) -> Result<Cluster> {
-    fs::create_dir_all(folder)?;
-    let (client, admin) = (free_address()?, free_address()?);
-    let (file, data, log) = (folder.join("node.toml"), folder.join("data"), folder.join("node.log"));
-    let node = format!(
-        "[node]\ndata_dir = '{}'\nclient_listen = '{client}'\nadmin_listen = '{admin}'\n",
-        data.display()
-    );
-    fs::write(&file, node + config)?;
-    let command = [binary, "serve".as_ref(), "--config".as_ref(), &file]
-        .map(|word| word.to_string_lossy().into_owned());
-    let mut process = Running::start(MEASURED_CORE, &command, &log)?;
-    let has_session = || {
-        process.check(&log)?;
-        Ok(fs::read_to_string(&log)?.contains("session opened").then_some(()))
+    Launch::new(binary, folder).serve(name, config).await
+}
+
+/// How one node is started.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Launch<'a> {
+    pub(crate) binary: &'a Path,
+    pub(crate) folder: &'a Path,
+    pub(crate) cores: &'a str,
+    /// The command that runs the binary, if any.
+    pub(crate) wrapper: &'a [&'a str],
+}
+
+impl<'a> Launch<'a> {
+    pub(crate) const fn new(binary: &'a Path, folder: &'a Path) -> Self {
+        Self { binary, folder, cores: MEASURED_CORE, wrapper: &[] }
+    }
+
+    /// Starts a node that founds its cluster, or has done so before.
+    pub(crate) async fn serve(self, name: &'static str, config: &str) -> Result<Cluster> {
+        let (target, admin) = self.start(name, config).await?;
+        let token = fs::read_to_string(self.folder.join("data/admin-token"))?;
+        Ok(Cluster { target, leader: Administrator::open(admin, token.trim()).await? })
+    }
+
+    /// Starts a node, and waits until it admits requests. Also returns its admin address.
+    pub(crate) async fn start(self, name: &'static str, config: &str) -> Result<(Target, SocketAddr)> {
+        fs::create_dir_all(self.folder)?;
+        let (client, admin) = (free_address()?, free_address()?);
+        let [file, data, log] = ["node.toml", "data", "node.log"].map(|name| self.folder.join(name));
+        let node = format!(
+            "[node]\ndata_dir = '{}'\nclient_listen = '{client}'\nadmin_listen = '{admin}'\n",
+            data.display()
+        );
+        fs::write(&file, node + config)?;
+        let own = [self.binary, "serve".as_ref(), "--config".as_ref(), &file]
+            .map(|word| word.display().to_string());
+        let command: Vec<_> = self.wrapper.iter().map(|word| (*word).to_owned()).chain(own).collect();
+        let mut process = Running::start(self.cores, &command, &log)?;
+        let has_session = || {
+            process.check(&log)?;
+            Ok(fs::read_to_string(&log)?.contains("session opened").then_some(()))
+        };
+        poll("a ledger session", has_session).await?;
+        Ok((Target::new(name, vec![client], "", process), admin))
+    }
+}
+
+/// Creates keys of the team, each with a monthly budget. Returns their secrets.
+pub(crate) async fn create_keys(leader: &Administrator, count: usize) -> Result<Vec<String>> {
+    let write = async |first: usize| {
+        let (mut connection, mut secrets) = (leader.connect_again().await?, Vec::new());
+        for number in (first..count).step_by(WRITERS) {
+            let budget = json!({"unit": "usd", "limit": "1000", "window": "month"});
+            let key =
+                json!({"label": format!("app-{number}"), "owner": {"team": "search"}, "budgets": [budget]});
+            secrets.push(connection.create_key(&key).await?);
+        }
+        anyhow::Ok(secrets)
     };
-    poll("a ledger session", has_session).await?;
-    let token = fs::read_to_string(data.join("admin-token"))?;
-    let leader = Administrator::open(admin, token.trim()).await?;
-    Ok(Cluster { target: Target { name, addresses: vec![client], key: String::new(), process }, leader })
+    Ok(try_join_all((0..WRITERS).map(write)).await?.concat())
 }
 
 fn address(url: &str) -> Result<SocketAddr> {
@@ -158,22 +230,30 @@ async fn leader(ready: &Ready) -> Result<Administrator> {
 }
 
 /// Creates a route for each model, and a key with five budgets on itself and its tenants. Returns its secret.
-async fn set_up(administrator: &mut Administrator, upstream: SocketAddr) -> Result<String> {
-    let names = || CHAT_MODELS.iter().chain(&MESSAGES_MODELS);
+pub(crate) async fn set_up(administrator: &mut Administrator, upstream: SocketAddr) -> Result<String> {
+    set_up_at(administrator, &json!({"base_url": format!("http://{upstream}/v1")})).await
+}
+
+/// Does the same with these settings for both providers.
+async fn set_up_at(administrator: &mut Administrator, settings: &Value) -> Result<String> {
     // The provider has its own name for each model, so every body is rewritten.
-    let model = |name: &&str| {
+    let model = |(name, is_messages): (String, bool)| {
         json!({
             "name": format!("{name}-model"), "upstream_model": format!("upstream-{name}"),
-            "provider": if CHAT_MODELS.contains(name) { "instant" } else { "messages" },
+            "provider": if is_messages { "messages" } else { "instant" },
             "price": {"input": "1", "output": "2"}, "context_tokens": 2_000_000, "output_tokens_max": 4_096,
         })
     };
-    let route = |name| json!({"name": name, "targets": [{"model": format!("{name}-model")}]});
-    let url = format!("http://{upstream}/v1");
+    let route = |(name, _)| json!({"name": name, "targets": [{"model": format!("{name}-model")}]});
+    let provider = |(name, dialect): (&str, &str)| {
+        let mut provider = settings.clone();
+        (provider["name"], provider["dialect"]) = (name.into(), dialect.into());
+        provider
+    };
     let document = json!({
-        "providers": [{"name": "instant", "base_url": url}, {"name": "messages", "base_url": url, "dialect": "anthropic"}],
-        "models": names().map(model).collect::<Value>(),
-        "routes": names().map(route).collect::<Value>(),
+        "providers": ([("instant", "openai"), ("messages", "anthropic")].map(provider)),
+        "models": models().map(model).collect::<Value>(),
+        "routes": models().map(route).collect::<Value>(),
         "organisations": [{"name": "acme"}],
         "teams": [{"name": "search", "organisation": "acme"}],
     });
@@ -186,6 +266,5 @@ async fn set_up(administrator: &mut Administrator, upstream: SocketAddr) -> Resu
         administrator.call("POST", "/budgets", &budget).await?;
     }
     let key = json!({"owner": {"team": "search"}, "budgets": [tokens, dollars]});
-    let created = administrator.call("POST", "/keys", &key).await?;
-    created["secret"].as_str().map(str::to_owned).context("a new key without its secret")
+    administrator.create_key(&key).await
 }

@@ -3,18 +3,21 @@
 use crate::admission::AdmissionTimes;
 use crate::agreement::{Point, Scheduling};
 use crate::arguments::Plan;
+use crate::goals::Goals;
+use crate::plot::{self, Bar};
 use crate::rounds::Sample;
 use crate::startup::StartupCost;
 use crate::statistics::median;
 use crate::workloads::{NATIVE, PACED, SMALL, TRANSLATED, WORKLOADS};
 use crate::writes::WriteTimes;
+use crate::{litellm, nginx};
+use anyhow::Result;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Everything that was found.
 #[derive(Debug)]
 pub(crate) struct Report<'a> {
-    pub(crate) machine: String,
     pub(crate) plan: &'a Plan,
     pub(crate) samples: Vec<Sample>,
     /// The table of the open loop.
@@ -29,18 +32,21 @@ pub(crate) struct Report<'a> {
 pub(crate) const ONE_NODE: &str = "quorate 1 node";
 /// The name of the same build as a cluster.
 pub(crate) const THREE_NODES: &str = "quorate 3 nodes";
+/// The name of the same build with TLS on both hops.
+pub(crate) const WITH_TLS: &str = "quorate 1 node, TLS";
 /// The name of the build that it is compared with.
 pub(crate) const BASELINE: &str = "baseline 1 node";
 
 /// Formats the tables.
-pub(crate) fn write(report: &Report<'_>) -> String {
-    let mut page = String::new();
-    line(&mut page, &format!("Machine: {}.", report.machine));
-    let (rounds, seconds, connections) =
-        (report.plan.rounds, report.plan.slice.as_secs_f64(), report.plan.connections);
-    line(&mut page, &format!("Run: {rounds} rounds of {seconds} s, {connections} connections."));
-    write_goals(&mut page, report);
-    line(&mut page, "\n### CPU per request\n");
+pub(crate) fn write(report: &Report<'_>, goals: &mut Goals) -> Result<String> {
+    add_goals(goals, report);
+    let bar = |group, name| Bar { group, name, value: cpu_ratio(&report.samples, group, name, nginx::PLAIN) };
+    let names = targets(&report.samples).into_iter().filter(|name| !["direct", BASELINE].contains(name));
+    let bars = WORKLOADS.iter().flat_map(|workload| names.clone().map(|name| bar(workload.name, name)));
+    let bars: Vec<_> = bars.filter(|bar| bar.value > 0.0).collect();
+    let plot =
+        plot::save(report.plan.plots.as_deref(), "cpu", "CPU per request, as a multiple of nginx's", &bars)?;
+    let mut page = format!("\n### CPU per request\n\n{plot}");
     line(&mut page, "| workload | target | requests/s | CPU µs | CPU vs bare | CPU vs nginx | errors |");
     line(&mut page, "|---|---|---|---|---|---|---|");
     for workload in
@@ -62,7 +68,7 @@ pub(crate) fn write(report: &Report<'_>) -> String {
             line(&mut page, &format!("| {name} | {:.2} | {:.2} |", millis(times.p50), millis(times.p99)));
         }
     }
-    page
+    Ok(page)
 }
 
 /// Compares CPU per request with the baseline. The quartiles show how much the machine's noise moves the ratio.
@@ -91,16 +97,13 @@ fn write_startup(page: &mut String, costs: &[StartupCost]) {
 }
 
 /// What the project wants of itself, and whether this run shows it.
-fn write_goals(page: &mut String, report: &Report<'_>) {
-    line(page, "\n### Goals\n\n| goal | limit | found | reached |\n|---|---|---|---|");
-    let mut goal = |what: &str, limit: f64, found: f64| {
-        let reached = if found <= limit { "yes" } else { "**no**" };
-        line(page, &format!("| {what} | {limit} | {found:.2} | {reached} |"));
-    };
+fn add_goals(goals: &mut Goals, report: &Report<'_>) {
+    let mut goal = |what: &str, limit, found| goals.add(what, limit, found);
     for (workload, target, to, limit) in [
         (SMALL, ONE_NODE, "bare", 1.5),
         (SMALL, ONE_NODE, "nginx", 2.0),
         (NATIVE, ONE_NODE, "nginx", 4.0),
+        (NATIVE, ONE_NODE, litellm::RUST_FRONT, 0.1),
         (TRANSLATED, ONE_NODE, "nginx", 7.0),
         (PACED, ONE_NODE, "bare", 1.15),
         (SMALL, THREE_NODES, ONE_NODE, 1.1),

@@ -3,17 +3,20 @@
 use crate::admission;
 use crate::agreement::{self, Scheduling};
 use crate::arguments::Plan;
+use crate::goals::Goals;
+use crate::litellm::{self, is_litellm};
 use crate::load::{self, Found};
 use crate::machine;
-use crate::process::{self, OTHER_CORE};
+use crate::process::{self, MEASURED_CORE, OTHER_CORE};
 use crate::quorate::{self, Cluster};
 use crate::records;
-use crate::report::{self, BASELINE, ONE_NODE, Report, THREE_NODES};
+use crate::report::{self, BASELINE, ONE_NODE, Report, THREE_NODES, WITH_TLS};
 use crate::startup;
 use crate::target::{self, Target};
+use crate::tls::Certificate;
 use crate::workloads::{WORKLOADS, Workload};
 use crate::writes;
-use crate::{access, content, latency, memory};
+use crate::{access, content, instructions, latency, memory, mixed_traffic, nginx, scale};
 use anyhow::Result;
 use std::fs;
 use std::net::SocketAddr;
@@ -22,6 +25,10 @@ use std::time::Duration;
 
 /// Before anything counts, each target has run this long with each body.
 const WARM_UP: Duration = Duration::from_millis(500);
+
+const PARTS: [&str; 7] = ["traffic", "mixed", "memory", "scale", "records", "content", "access"];
+/// LiteLLM takes a tenth of a second for an agent's request, so more connections would outlast the round.
+const LITELLM_CONNECTIONS: usize = 4;
 
 /// One target with one body in one round.
 #[derive(Clone, Copy, Debug)]
@@ -44,21 +51,27 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
     let binaries = [(BASELINE, &plan.baseline), (ONE_NODE, &plan.quorate)];
     let binaries: Vec<_> =
         binaries.into_iter().filter_map(|(name, path)| Some((name, path.as_deref()?))).collect();
-    let text = match (plan.quorate.as_deref(), plan.only.as_str()) {
-        (Some(binary), "records") => records::measure(plan, binary, upstream).await?,
-        (Some(binary), "content") => content::measure(plan, binary, upstream).await?,
-        (Some(binary), "access") => access::measure(plan, binary, upstream).await?,
-        (_, "memory") => memory::measure(&binaries, canned).await?,
-        (Some(binary), "") => [
-            compare(plan, machine, &binaries, folder.path(), canned).await?,
-            format!("\n### Memory\n\n{}", memory::measure(&binaries, canned).await?),
-            records::measure(plan, binary, upstream).await?,
-            content::measure(plan, binary, upstream).await?,
-            access::measure(plan, binary, upstream).await?,
-        ]
-        .concat(),
-        (_, _) => compare(plan, machine, &binaries, folder.path(), canned).await?,
-    };
+    if let (Some(binary), Some(counts)) = (&plan.quorate, &plan.instructions) {
+        return instructions::check(binary, counts, canned).await;
+    }
+    let (mut goals, mut sections) = (Goals::default(), String::new());
+    let only = if PARTS.contains(&plan.only.as_str()) { plan.only.as_str() } else { "traffic" };
+    for part in PARTS.into_iter().filter(|part| plan.only.is_empty() || *part == only) {
+        eprintln!("bench: {part}");
+        sections += &match (part, plan.quorate.as_deref()) {
+            ("traffic", _) => compare(plan, &binaries, folder.path(), canned, &mut goals).await?,
+            ("memory", Some(_)) => memory::measure(&binaries, canned, &mut goals).await?,
+            ("mixed", Some(binary)) => mixed_traffic::measure(plan, binary, canned).await?,
+            ("scale", Some(binary)) => scale::measure(plan, binary, canned, &mut goals).await?,
+            ("records", Some(binary)) => records::measure(plan, binary, upstream).await?,
+            ("content", Some(binary)) => content::measure(plan, binary, upstream).await?,
+            ("access", Some(binary)) => access::measure(plan, binary, upstream).await?,
+            (_, _) => String::new(),
+        };
+    }
+    let Plan { rounds, slice, connections, .. } = plan;
+    let run = format!("Machine: {machine}.\nRun: {rounds} rounds of {slice:?}, {connections} connections.\n");
+    let text = [run, goals.table(), sections].concat();
     match &plan.report {
         Some(path) => fs::write(path, text)?,
         None => println!("{text}"),
@@ -69,10 +82,10 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
 /// Measures the targets side by side.
 async fn compare(
     plan: &Plan,
-    machine: String,
     binaries: &[(&'static str, &Path)],
     folder: &Path,
     upstream: SocketAddr,
+    goals: &mut Goals,
 ) -> Result<String> {
     let startup = startup::measure(binaries, upstream).await?;
     let mut clusters = start_clusters(plan, folder, upstream).await?;
@@ -87,23 +100,26 @@ async fn compare(
     }
     let mut targets = vec![
         target::direct(folder).await?,
-        target::nginx(folder, upstream).await?,
+        nginx::proxy(folder, upstream, None).await?,
         target::bare(folder, upstream).await?,
     ];
     targets.extend(clusters.into_iter().map(|cluster| cluster.target));
+    let tls = Certificate::create(folder)?;
+    let (tls_upstream, _front) = nginx::tls_front(folder, upstream, &tls).await?;
+    targets.push(nginx::proxy(folder, tls_upstream, Some(&tls)).await?);
+    if let Some(binary) = &plan.quorate {
+        targets.push(quorate::start_with_tls(WITH_TLS, &tls, binary, folder, tls_upstream).await?.target);
+    }
+    if let Some(program) = &plan.litellm {
+        for name in [litellm::RUST_FRONT, litellm::PYTHON] {
+            targets.push(litellm::start(name, program, folder, upstream).await?);
+        }
+    }
     let samples = sample_all(plan, &targets).await?;
-    let single: Vec<_> = targets.iter().filter(|target| target.addresses.len() == 1).collect();
-    let latency = latency::measure(&single, &samples, plan.rounds, plan.slice)?;
-    Ok(report::write(&Report {
-        machine,
-        plan,
-        samples,
-        latency,
-        writes: times,
-        admission,
-        agreement,
-        startup,
-    }))
+    // The others could not keep up with the open loop, or would take the core from the target that is measured.
+    targets.retain(|target| target.addresses.len() == 1 && target.tls.is_none() && !is_litellm(target));
+    let latency = latency::measure(plan, &targets, &samples, goals)?;
+    report::write(&Report { plan, samples, latency, writes: times, admission, agreement, startup }, goals)
 }
 
 async fn start_clusters(plan: &Plan, folder: &Path, upstream: SocketAddr) -> Result<Vec<Cluster>> {
@@ -112,7 +128,7 @@ async fn start_clusters(plan: &Plan, folder: &Path, upstream: SocketAddr) -> Res
     let mut clusters = Vec::new();
     for (name, nodes, binary) in wanted {
         if let Some(binary) = binary {
-            clusters.push(quorate::start(name, nodes, binary, folder, upstream).await?);
+            clusters.push(quorate::start((name, nodes, MEASURED_CORE), binary, folder, upstream).await?);
         }
     }
     Ok(clusters)
@@ -131,7 +147,8 @@ async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
             for target in order {
                 // Round 0 warms up and does not count.
                 let slice = if round == 0 { WARM_UP } else { plan.slice };
-                let (found, cpu) = sample(target, workload, plan.connections, slice).await?;
+                let connections = if is_litellm(target) { LITELLM_CONNECTIONS } else { plan.connections };
+                let (found, cpu) = sample(target, workload, connections, slice).await?;
                 if round > 0 {
                     samples.push(Sample { round, workload: workload.name, target: target.name, found, cpu });
                 }
@@ -142,7 +159,8 @@ async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
     Ok(samples)
 }
 
-async fn sample(
+/// Runs a closed loop. Also returns the CPU seconds per 1,000 responses.
+pub(crate) async fn sample(
     target: &Target,
     workload: &Workload,
     connections: usize,
@@ -150,7 +168,7 @@ async fn sample(
 ) -> Result<(Found, f64)> {
     let bytes = workload.request(&target.key);
     let before = process::cpu_seconds(target.process.id());
-    let found = load::run(&target.addresses, &bytes, connections, slice).await?;
+    let found = load::run(target, &bytes, connections, slice).await?;
     let used = process::cpu_seconds(target.process.id()) - before;
     #[expect(clippy::cast_precision_loss, reason = "nobody counts to 2^53 answers")]
     let thousands = found.answers.max(1) as f64 / 1_000.0;

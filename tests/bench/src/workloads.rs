@@ -2,10 +2,11 @@
 
 use crate::http::request;
 use serde_json::{Value, json};
+use std::time::Duration;
 
-/// The models of the chat provider, and those of the Anthropic provider.
-pub(crate) const CHAT_MODELS: [&str; 3] = ["bench", "chat", "chat-held"];
-pub(crate) const MESSAGES_MODELS: [&str; 4] = ["claude", "claude-paced", "claude-held", "claude-idle"];
+const CHAT_MODELS: [&str; 3] = ["bench", "chat", "chat-held"];
+const MESSAGES_MODELS: [&str; 5] = ["claude", "claude-long", "claude-paced", "claude-held", "claude-idle"];
+pub(crate) const DEPLOYMENTS: u32 = 80;
 
 /// A file as a tool returns it: many escapes, a URL, and some text that is not ASCII.
 const SOURCE: &str = "/// See https://example.com/limits → quotas.\nfn check(key: &Key) -> Result<(), Error> {\n    \
@@ -56,6 +57,58 @@ impl Workload {
             }
         }
         format!(r#"{{"model":"{}",{}"#, self.model, &rest.to_string()[1..])
+    }
+}
+
+/// Returns each model's name, and whether its provider has the Messages API rather than chat completions.
+pub(crate) fn models() -> impl Iterator<Item = (String, bool)> {
+    let (chat, messages) =
+        (CHAT_MODELS.map(|it| (it.to_owned(), false)), MESSAGES_MODELS.map(|it| (it.to_owned(), true)));
+    chat.into_iter()
+        .chain(messages)
+        .chain((0..DEPLOYMENTS).map(Deployment).map(|it| (it.model(), it.is_messages())))
+}
+
+/// A model of LiteLLM's published workload. Its number decides how it is called, and how it responds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Deployment(pub(crate) u32);
+
+impl Deployment {
+    pub(crate) fn named(model: &str) -> Option<Self> {
+        model.strip_prefix("timed-")?.parse().ok().map(Self)
+    }
+
+    fn model(self) -> String {
+        format!("timed-{}", self.0)
+    }
+
+    pub(crate) const fn is_messages(self) -> bool {
+        self.0 % 2 == 1
+    }
+
+    pub(crate) const fn is_stream(self) -> bool {
+        self.0 % 4 >= 2
+    }
+
+    pub(crate) const fn path(self) -> &'static str {
+        if self.is_messages() { "/v1/messages" } else { "/v1/chat/completions" }
+    }
+
+    /// Returns the time from the request's arrival to the end of its response: one to five seconds.
+    pub(crate) fn duration(self) -> Duration {
+        Duration::from_secs(1) + Duration::from_secs(4) * self.0 / (DEPLOYMENTS - 1)
+    }
+
+    /// Returns a conversation of 40 to 200 kB, which is 10,000 to 50,000 tokens. Its size is unrelated to the duration.
+    pub(crate) fn body(self) -> String {
+        let bytes = 40_000 + 160_000 * (self.0 * 37 % DEPLOYMENTS) / (DEPLOYMENTS - 1);
+        let message = |number: usize| json!({ "role": (["user", "assistant"][number % 2]), "content": SOURCE.repeat(12) });
+        let messages: Value = (0..(bytes as usize / TURN_BYTES) | 1).map(message).collect();
+        format!(
+            r#"{{"model":"{}","max_tokens":1000,"stream":{},"messages":{messages}}}"#,
+            self.model(),
+            self.is_stream()
+        )
     }
 }
 

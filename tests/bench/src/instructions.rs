@@ -1,0 +1,82 @@
+//! Counts a node's instructions per request with callgrind, and compares them with the committed counts.
+//!
+//! Unlike times, the counts barely depend on the machine's load. They do depend on the compiler and the dependencies.
+
+use crate::http::Connection;
+use crate::quorate::{self, Launch};
+use crate::workloads::{NATIVE, SMALL, TRANSLATED, Workload};
+use anyhow::{Context, Result, ensure};
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Command;
+
+/// Each workload with its number of requests.
+const CASES: [(Workload, u64); 3] = [(SMALL, 2_048), (NATIVE, 128), (TRANSLATED, 128)];
+const GROWTH_PERCENT_MAX: u64 = 5;
+
+type Counts = BTreeMap<String, u64>;
+
+/// Prints the counts, and fails if one has grown too much. If `committed` does not exist, writes it.
+pub(crate) async fn check(binary: &Path, committed: &Path, upstream: SocketAddr) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let profiles = binary.with_file_name("callgrind.out");
+    let output = format!("--callgrind-out-file={}", profiles.display());
+    let wrapper = ["valgrind", "--quiet", "--tool=callgrind", "--fair-sched=yes", &output];
+    // A node that is fifty times slower must not lose its lease.
+    let config = "[limits]\nrevocation_bound_ms = 20000\nbudget_wait_ms = 60000\n";
+    let mut node =
+        Launch { wrapper: &wrapper, ..Launch::new(binary, folder.path()) }.serve("counted", config).await?;
+    let key = quorate::set_up(&mut node.leader, upstream).await?;
+    let (mut connection, mut counts) = (Connection::open(node.target.addresses[0]).await?, Counts::new());
+    for (dump, (workload, n_requests)) in (1..).zip(CASES) {
+        let request = workload.request(&key);
+        // The first round warms up.
+        for control in ["--zero", "--dump"] {
+            for _ in 0..n_requests {
+                ensure!(connection.exchange(&request).await? == 200, "a request failed");
+            }
+            let done = Command::new("callgrind_control")
+                .arg(control)
+                .arg(node.target.process.id().to_string())
+                .output()?;
+            ensure!(done.status.success(), "callgrind_control {control} failed");
+        }
+        let profile = fs::read_to_string(format!("{}.{dump}", profiles.display()))?;
+        let total = profile.lines().find_map(|line| line.strip_prefix("totals: ")).context("no totals")?;
+        counts.insert(workload.name.to_owned(), total.trim().parse::<u64>()? / n_requests);
+    }
+    if !committed.exists() {
+        fs::write(committed, serde_json::to_string_pretty(&counts)? + "\n")?;
+    }
+    let allowed: Counts = serde_json::from_slice(&fs::read(committed)?)?;
+    for (name, count) in &counts {
+        println!("instructions: {name}: {count}, committed {}", allowed.get(name).unwrap_or(&0));
+    }
+    let grown = grown(&counts, &allowed);
+    ensure!(
+        grown.is_empty(),
+        "over {GROWTH_PERCENT_MAX} % more instructions: {grown:?}; see {}.*",
+        profiles.display()
+    );
+    Ok(())
+}
+
+fn grown<'a>(counts: &'a Counts, committed: &Counts) -> Vec<&'a str> {
+    let limit = |name| committed.get(name).map_or(0, |count| count + count * GROWTH_PERCENT_MAX / 100);
+    counts.iter().filter(|(name, count)| **count > limit(*name)).map(|(name, _)| name.as_str()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn more_than_five_percent_or_an_unknown_workload_fails() {
+        let counts =
+            |all: &[(&str, u64)]| all.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
+        let found = counts(&[("at limit", 1_050), ("over", 1_051), ("new", 1)]);
+        assert_eq!(grown(&found, &counts(&[("at limit", 1_000), ("over", 1_000)])), ["new", "over"]);
+    }
+}
