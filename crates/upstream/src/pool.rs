@@ -201,9 +201,7 @@ impl Pool {
     async fn run_http2(pool: Weak<Self>, connector: Arc<Connector>, connection: Weak<http2::Connection>) {
         let run = async {
             match connector.connect().await? {
-                Negotiated::Http2(socket) => {
-                    http2::Connection::run(&connection, socket, connector.timeout).await
-                }
+                Negotiated::Http2(socket) => http2::Connection::run(&connection, socket).await,
                 Negotiated::Http1(socket) => {
                     if let Some(pool) = pool.upgrade() {
                         pool.put_back(http1::Connection::open(socket, pool.clock.mono()).await?);

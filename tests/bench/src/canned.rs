@@ -147,7 +147,7 @@ async fn serve_connection(socket: TcpStream) -> Result<()> {
             "chat-held" | "claude-held" => {}
             other => {
                 respond_slowly(socket.get_mut(), Deployment::named(other).context("an unknown model")?)
-                    .await?
+                    .await?;
             }
         }
     }

@@ -5,8 +5,9 @@ use super::connector::Socket;
 use crate::error::BoxError;
 use crate::permit::Guarded;
 use bytes::Bytes;
+use futures_util::FutureExt;
 use h2::client::SendRequest;
-use h2::{Ping, Reason, RecvStream};
+use h2::{Reason, RecvStream};
 use http::header::{CONNECTION, CONTENT_LENGTH, TE, TRANSFER_ENCODING, UPGRADE};
 use http::{Method, Request, Response};
 use http_body::Body as _;
@@ -16,11 +17,12 @@ use std::future::poll_fn;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 use tokio::sync::watch;
 
 /// The smallest stream limit that RFC 9113 (section 6.5.2) recommends to servers. No connection gets more.
 pub(super) const STREAMS_MAX: usize = 100;
+/// `h2` does not report that the settings have arrived. No server can announce this limit.
+const STREAMS_BEFORE_SETTINGS: usize = usize::MAX - 1;
 /// How much a server may send ahead of the reader. These are hyper's defaults.
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 5 << 20;
@@ -69,8 +71,9 @@ impl Connection {
     }
 
     /// Runs the connection to its end.
-    pub(super) async fn run(this: &Weak<Self>, socket: Socket, timeout: Duration) -> Result<(), BoxError> {
+    pub(super) async fn run(this: &Weak<Self>, socket: Socket) -> Result<(), BoxError> {
         let (sender, mut driver) = h2::client::Builder::new()
+            .initial_max_send_streams(STREAMS_BEFORE_SETTINGS)
             .initial_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_header_list_size(HEADER_BYTES_MAX)
@@ -79,19 +82,17 @@ impl Connection {
             .await?;
         let Some(_) = this.upgrade().map(|it| it.sender.set(sender)) else { return Ok(()) };
         Self::enter(this, Phase::Open);
-        let mut pings = driver.ping_pong().expect("it is taken only here");
-        let settings = async {
-            // A server's first frame has its settings, so they have arrived before its reply to a ping.
-            drop(tokio::time::timeout(timeout, pings.ping(Ping::opaque())).await);
-            Self::enter(this, Phase::Ready);
-            std::future::pending::<()>().await;
-        };
-        // Each stream reports the connection's error itself.
-        tokio::select! {
-            biased;
-            _ended = driver => {}
-            () = settings => {}
-        }
+        let mut has_settings = false;
+        poll_fn(|context| {
+            // Each stream reports the connection's error itself.
+            let ended = driver.poll_unpin(context).map(drop);
+            if !has_settings && driver.max_concurrent_send_streams() != STREAMS_BEFORE_SETTINGS {
+                has_settings = true;
+                Self::enter(this, Phase::Ready);
+            }
+            ended
+        })
+        .await;
         Self::enter(this, Phase::Closed);
         Ok(())
     }
