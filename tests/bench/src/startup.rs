@@ -2,7 +2,7 @@
 
 use crate::clock;
 use crate::http::{Connection, request};
-use crate::process::{MEASURED_CORE, Running};
+use crate::process::{MEASURED_CORE, Running, memory_mib};
 use crate::statistics::median;
 use crate::target::free_address;
 use anyhow::{Context, Result, ensure};
@@ -96,7 +96,5 @@ async fn is_ready(admin: SocketAddr) -> bool {
 }
 
 pub(crate) fn resident_mib(process: u32) -> Result<f64> {
-    let status = fs::read_to_string(format!("/proc/{process}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("no VmRSS in /proc")?;
-    Ok(line.trim().trim_end_matches(" kB").parse::<f64>()? / 1_024.0)
+    Some(memory_mib(process, "VmRSS")).filter(|mib| *mib > 0.0).context("the process has ended")
 }

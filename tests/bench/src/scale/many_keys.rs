@@ -7,6 +7,7 @@ use crate::goals::Goals;
 use crate::http::Connection;
 use crate::process::{self, poll};
 use crate::quorate::{self, Administrator, Cluster, Launch};
+use crate::startup::resident_mib;
 use crate::statistics::quantile;
 use crate::target::free_address;
 use crate::workloads::SMALL;
@@ -83,7 +84,7 @@ async fn figures(
         format!("[cluster]\npeer_listen = '{peer}'\nfound = true\nsnapshot_entries = {entries}\n")
     };
     let mut node = launch.serve("keys", &config(u32::MAX)).await?;
-    let empty_mib = process::memory_mib(node.target.process.id(), "VmRSS");
+    let empty_mib = resident_mib(node.target.process.id())?;
     quorate::set_up(&mut node.leader, upstream).await?;
     let started = clock::now();
     let mut keys = quorate::create_keys(&node.leader, n_keys as usize).await?;
@@ -104,7 +105,7 @@ async fn figures(
     ensure!(node.leader.metric("quorate_budgets").await? > f64::from(n_keys), "budgets are missing");
     let scrape = seconds_since(started) * 1e3;
     tokio::time::sleep(SETTLING).await;
-    let mib = process::memory_mib(node.target.process.id(), "VmRSS") - empty_mib;
+    let mib = resident_mib(node.target.process.id())? - empty_mib;
     let [snapshot, write, request] = cause_snapshot(&mut node, &keys[0], &snapshots).await?;
     let megabytes = node.leader.metric("quorate_snapshot_bytes").await? / 1e6;
     let peak = process::memory_mib(node.target.process.id(), "VmHWM");
