@@ -40,6 +40,19 @@ fn encoded_params(fields: &str) -> String {
 }
 
 #[test]
+fn only_the_ttl_field_selects_the_one_hour_cache() {
+    for (mark, is_long) in [
+        (r#"{"ttl":"1h"}"#, true),
+        (r#"{"ttl":"\u0031h"}"#, true),
+        (r#"{"duration":"1h"}"#, false),
+        (r#""1h""#, false),
+    ] {
+        let tool = format!(r#"{{"type":"function","function":{{"name":"f"}},"cache_control":{mark}}}"#);
+        assert_eq!(encoded_params(&format!(r#""tools":[{tool}]"#)).contains("1h"), is_long, "{mark}");
+    }
+}
+
+#[test]
 fn system_messages_are_separated_turns_alternate_and_cache_points_follow_their_content() {
     check_request(
         r#""messages":[{"role":"system","content":[{"type":"text","text":"Be brief.","cache_control":{"type":"ephemeral","ttl":"1h"}}]},

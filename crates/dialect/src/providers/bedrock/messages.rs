@@ -3,6 +3,7 @@
 
 use crate::chat::request::decode_content_parts::{Part, Source};
 use crate::chat::request::full_decode::{self, Assistant, Call, Turn};
+use crate::wire::json_scan::borrowed_value::Node;
 use crate::wire::lazy_json_string::Text;
 use crate::wire::request_error::Untranslatable;
 use serde::{Deserialize, Serialize};
@@ -257,9 +258,9 @@ pub(super) struct CachePoint {
 }
 
 impl CachePoint {
-    /// Converts Anthropic's `cache_control` marker.
+    /// Converts Anthropic's `cache_control` marker. Only `ttl` selects the hour, as the request's bound assumes.
     pub(super) fn of(cache_control: &RawValue) -> Self {
-        let is_long = cache_control.get().contains(r#""1h""#);
+        let is_long = Node::of_text(cache_control.get()).text_at("ttl").is_some_and(|ttl| ttl == "1h");
         Self { kind: "default", ttl: is_long.then_some("1h") }
     }
 }
