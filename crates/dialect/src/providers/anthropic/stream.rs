@@ -93,11 +93,15 @@ impl Decoder {
 
     /// Checks, without parsing it, whether an event only continues a text, thinking or a call's arguments.
     pub(crate) fn only_adds_output(&self, event: &[u8]) -> bool {
-        static KINDS: LazyLock<[Finder<'static>; 3]> = LazyLock::new(|| {
-            [r#""text_delta""#, r#""thinking_delta""#, r#""input_json_delta""#].map(Finder::new)
+        static FINDERS: LazyLock<[Finder<'static>; 4]> = LazyLock::new(|| {
+            [r#""text_delta""#, r#""thinking_delta""#, r#""input_json_delta""#, r#""""#].map(Finder::new)
         });
         let Some(data) = event.strip_prefix(b"event: content_block_delta\n") else { return false };
-        let [text, thinking, arguments] = &*KINDS;
+        let [text, thinking, arguments, empty] = &*FINDERS;
+        // An empty delta must not count as a token.
+        if empty.find(data).is_some() {
+            return false;
+        }
         if self.chunks.is_in_arguments() {
             return arguments.find(data).is_some();
         }
@@ -160,5 +164,22 @@ impl Decoder {
             Delta::Other => return,
         };
         self.chunks.write_delta(chunk_delta, out);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_delta_is_not_counted_as_output() {
+        let decoder = Decoder { has_text: true, ..Decoder::new(ResponseMetadata::default()) };
+        for kind in ["text", "thinking"] {
+            let adds_output = |text| {
+                let data = format!(r#"{{"delta":{{"type":"{kind}_delta","{kind}": "{text}"}}}}"#);
+                decoder.only_adds_output(format!("event: content_block_delta\ndata: {data}\n\n").as_bytes())
+            };
+            assert_eq!(["a", ""].map(adds_output), [true, false]);
+        }
     }
 }
