@@ -28,11 +28,12 @@ pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(),
         }
         let Some(wallet) = shared.wallet.load_full() else { continue };
         flush(shared, &wallet).await?;
+        let request_queued = shared.request_queued.notified();
         if wallet.has_line() {
             // Requests that are still queued need a grant.
             shared.wake_ledger_sync.notify_one();
         } else {
-            tokio::time::sleep(WRITE_INTERVAL).await;
+            drop(tokio::time::timeout(WRITE_INTERVAL, request_queued).await);
         }
     }
 }

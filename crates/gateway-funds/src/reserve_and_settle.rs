@@ -46,6 +46,7 @@ impl Funds {
             tally_store: OnceLock::new(),
             waiters: Waiters::new(MAX_QUEUED_REQUESTS),
             wake_journal_writer: Notify::new(),
+            request_queued: Notify::new(),
             wake_ledger_sync: Notify::new(),
             overdrafts: Mutex::new(None),
             reachability: Mutex::default(),
@@ -162,6 +163,7 @@ impl Funds {
         let now = shared.clock.mono();
         let request = QueuedRequest { budgets, need, now, deadline: now.plus(Span::of(wait_timeout)) };
         let waiter = shared.waiters.queue(&wallet, &request).ok_or(Refusal::Unavailable)?;
+        shared.request_queued.notify_waiters();
         shared.wake_journal_writer.notify_one();
         shared.wake_ledger_sync.notify_one();
         waiter.wait().await

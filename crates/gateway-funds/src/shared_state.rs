@@ -24,6 +24,8 @@ pub(crate) struct Shared {
     pub(crate) tally_store: OnceLock<Arc<dyn TallyStore>>,
     pub(crate) waiters: Waiters,
     pub(crate) wake_journal_writer: Notify,
+    /// Ends the journal writer's delay between two writes.
+    pub(crate) request_queued: Notify,
     pub(crate) wake_ledger_sync: Notify,
     /// This node's overspend, which outlives sessions. `None` before the first session opens.
     pub(crate) overdrafts: Mutex<Option<Arc<Overdrafts>>>,

@@ -435,6 +435,22 @@ async fn without_the_ledger_only_requests_covered_by_a_grant_are_served() {
     fixture.close().await;
 }
 
+/// The clock is paused, and a journal write takes one of its ticks.
+#[tokio::test(start_paused = true)]
+async fn a_request_that_queues_just_after_a_journal_write_waits_only_for_its_own() {
+    let fixture = Fixture::with_budget(1_000_000).await;
+    let funds = &fixture.nodes[0];
+    let budgets = funds.budgets_of(&[Subject::Team("search".parse().unwrap())]).unwrap();
+    let need = |tokens| Cost { tokens: Tokens::new(tokens), money: NanoUsd::ZERO }.into();
+    let first = funds.reserve(&budgets, &need(100), WAIT_TIMEOUT).await.unwrap();
+    let clock = TestClock::start();
+    // Within the grant, but above the watermark.
+    let second = funds.reserve(&budgets, &need(2_000), WAIT_TIMEOUT).await.unwrap();
+    assert_eq!(clock.since_start(), Duration::from_millis(1));
+    [first, second].into_iter().for_each(|reservation| funds.cancel(reservation));
+    fixture.close().await;
+}
+
 /// The node has lost its disk, and its previous session's last sync is in flight while the new session opens.
 #[tokio::test(start_paused = true)]
 async fn a_new_session_restores_all_overspend_reported_before_it_opened() {
