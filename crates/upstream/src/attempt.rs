@@ -7,16 +7,16 @@ use crate::permit::{self, Guarded};
 use crate::pool::{OUR_USER_AGENT, SendError};
 use crate::provider::Address;
 use crate::response::{Asked, UpstreamResponse};
+use crate::shared_body::share;
 use crate::{AddressRefused, AttemptError, Permit, Provider};
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
 use quorate_dialect::{Operation, Seal, Translated, Translation, Untranslatable, Wording};
 use quorate_domain::MonoTime;
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
-
-const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// A request to a provider.
 #[derive(Clone, Debug)]
@@ -68,22 +68,39 @@ impl Provider {
         attempt: Attempt,
         translation: Option<Arc<Translation>>,
     ) -> Result<impl Future<Output = Result<UpstreamResponse, AttemptError>>, AttemptError> {
-        let told = self.told(&attempt)?;
-        Ok(self.send_as(told, attempt, translation))
+        self.prepare_sharing(attempt, translation, None)
     }
 
+    /// The same for a body that was made from `original`, which the caller keeps anyway. The part that both have in
+    /// common is held in memory only once.
+    ///
+    /// # Errors
+    /// As [`Provider::translate`].
+    pub fn prepare_sharing<'p>(
+        &'p self,
+        mut attempt: Attempt,
+        translation: Option<Arc<Translation>>,
+        original: Option<&Bytes>,
+    ) -> Result<impl Future<Output = Result<UpstreamResponse, AttemptError>> + use<'p>, AttemptError> {
+        let Translated { path, body, ignored } = self.told(&attempt)?;
+        let asked = Asked::new(&attempt, self.dialect, ignored, translation);
+        attempt.wording.body = match original.and_then(|original| share(&body, original)) {
+            Some([head, shared, tail]) => {
+                attempt.wording.rest.splice(..0, [shared, tail]);
+                head
+            }
+            None => body,
+        };
+        Ok(self.send_as(path, attempt, asked))
+    }
+
+    /// Sends the attempt's body as it is.
     async fn send_as(
         &self,
-        told: Translated,
+        path: Cow<'static, str>,
         attempt: Attempt,
-        translation: Option<Arc<Translation>>,
+        asked: Asked,
     ) -> Result<UpstreamResponse, AttemptError> {
-        let Translated { path, body, ignored } = told;
-        let Wording { body: asked, .. } = &attempt.wording;
-        let (operation, words) = (attempt.operation, attempt.wording.format());
-        let id = attempt.headers.get(X_REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or_default();
-        let (id, seal) = (id.to_owned(), attempt.seal.clone());
-        let asked = Asked { operation, id, body: asked.clone(), words, ignored, seal, translation };
         let deadlines = Deadlines::new(self.timeouts, self.clock.mono(), attempt.deadline);
         let proof = self.proof(attempt.credential, &deadlines).await?;
         let now = self.clock.mono();
@@ -94,7 +111,7 @@ impl Provider {
         let (wait, over) = deadlines.left(Awaited::Answer, now);
         let address =
             self.address(&path).map_err(|error| self.not_answered(SendError::Unsent(error.into())))?;
-        let sending = self.pool.send(|| self.request(&address, &attempt, &body, proof.as_ref()), now);
+        let sending = self.pool.send(|| self.request(&address, &attempt, proof.as_ref()), now);
         match tokio::time::timeout(wait, sending).await {
             Ok(Ok(response)) => Ok(UpstreamResponse::new(self, response, deadlines, &asked)),
             Ok(Err(error)) => Err(self.not_answered(error)),
@@ -139,14 +156,8 @@ impl Provider {
         })
     }
 
-    fn request(
-        &self,
-        address: &Address,
-        attempt: &Attempt,
-        body: &Bytes,
-        proof: Option<&Proof>,
-    ) -> Request<Guarded> {
-        let own = &self.identity(attempt.credential).headers;
+    fn request(&self, address: &Address, attempt: &Attempt, proof: Option<&Proof>) -> Request<Guarded> {
+        let (own, body) = (&self.identity(attempt.credential).headers, &attempt.wording.body);
         // Room for `accept`, `user-agent`, `host` and `content-length` too.
         let mut headers = HeaderMap::with_capacity(attempt.headers.len() + own.len() + 4);
         for (name, value) in &attempt.headers {

@@ -18,6 +18,7 @@ mod permit;
 mod pool;
 mod provider;
 mod response;
+mod shared_body;
 mod socket;
 mod tls;
 

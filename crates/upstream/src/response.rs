@@ -3,10 +3,10 @@
 use crate::deadlines::{Awaited, Deadlines};
 use crate::error::TransportError;
 use crate::pool::ResponseBody;
-use crate::{AttemptError, Provider, headers};
+use crate::{Attempt, AttemptError, Provider, headers};
 use bytes::{Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderValue, Response, StatusCode};
+use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
 use quorate_dialect::{
     Dialect, EmbedContent, Heading, Operation, Seal, Translation, Translator, Words, sealed,
 };
@@ -18,6 +18,8 @@ use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
 use tokio::time::{Sleep, sleep};
+
+const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// The beginning of an answer.
 #[derive(Debug)]
@@ -37,7 +39,9 @@ pub(crate) struct Asked {
     pub(crate) operation: Operation,
     /// What the request is called.
     pub(crate) id: String,
-    /// In OpenAI's dialect, but for words that client and provider have in common.
+    /// The provider's name for the model, if the response's decoder needs it.
+    pub(crate) model: String,
+    /// The request, if it is for embeddings or a ranking, whose decoders read it.
     pub(crate) body: Bytes,
     /// Which the client wants its answer in.
     pub(crate) words: Words,
@@ -46,6 +50,36 @@ pub(crate) struct Asked {
     pub(crate) seal: Option<Arc<dyn Seal>>,
     /// Decodes the response, if the body is a finished translation.
     pub(crate) translation: Option<Arc<Translation>>,
+}
+
+impl Asked {
+    /// Keeps no reference to a chat request's body, which can then be freed before the response arrives.
+    pub(crate) fn new(
+        attempt: &Attempt,
+        dialect: Dialect,
+        ignored: Vec<String>,
+        translation: Option<Arc<Translation>>,
+    ) -> Self {
+        let (operation, words, body) = (attempt.operation, attempt.wording.format(), &attempt.wording.body);
+        let id = attempt.headers.get(X_REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or_default();
+        let (model, body) = if translation.is_some() || needs_no_decoding(dialect, words) {
+            (String::new(), Bytes::new())
+        } else if matches!(operation, Operation::Embeddings | Operation::Rerank) {
+            (String::new(), body.clone())
+        } else {
+            (Heading::of(body, String::new(), 0).model, Bytes::new())
+        };
+        Self {
+            operation,
+            id: id.to_owned(),
+            model,
+            body,
+            words,
+            ignored,
+            seal: attempt.seal.clone(),
+            translation,
+        }
+    }
 }
 
 /// A refusal, read whole.
@@ -122,7 +156,7 @@ impl Rendering {
                 (true, true) => Self::Events(Box::new(Translator::of_translation(translation, metadata))),
             };
         }
-        if dialect.is_openai() && asked.words == Words::OpenAis || asked.words == Words::Unread {
+        if needs_no_decoding(dialect, asked.words) {
             return Self::AsItIs;
         }
         if !status.is_success() {
@@ -144,7 +178,7 @@ impl Rendering {
             | Operation::ImageEdits
             | Operation::ImageVariations => {}
         }
-        let heading = Heading::of(&asked.body, format!("chatcmpl-{}", asked.id), created);
+        let heading = Heading { id: format!("chatcmpl-{}", asked.id), model: asked.model.clone(), created };
         let translator = if is_stream(dialect, headers) {
             let translator = Translator::new(dialect, asked.words, heading.clone());
             translator.map(|translator| translator.with_sealer(asked.seal.clone()))
@@ -156,6 +190,10 @@ impl Rendering {
             None => Self::Answer(dialect, asked.words, heading),
         }
     }
+}
+
+fn needs_no_decoding(dialect: Dialect, words: Words) -> bool {
+    dialect.is_openai() && words == Words::OpenAis || words == Words::Unread
 }
 
 fn is_stream(dialect: Dialect, headers: &HeaderMap) -> bool {

@@ -85,6 +85,7 @@ impl Provider {
             let asked = Asked {
                 operation: Operation::Chat,
                 id: String::new(),
+                model: String::new(),
                 body: Bytes::new(),
                 words: Words::OpenAis,
                 ignored: Vec::new(),

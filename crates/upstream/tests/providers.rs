@@ -135,6 +135,19 @@ async fn a_request_arrives_as_it_was_sent_and_the_answer_comes_back() {
 }
 
 #[tokio::test]
+async fn an_edited_body_arrives_whole_and_its_copy_is_freed_before_it_is_sent() {
+    let fixture = Fixture::serve(at_chat(|body: Bytes| async { body })).await;
+    let (provider, text) = (fixture.prepare(1).unwrap(), format!("{:?}", Vec::from_iter(0..20_000)));
+    let body = |model, limit| Bytes::from(format!(r#"{{"model":"{model}","input":{text},"n":{limit}}}"#));
+    for edited in [body("upstream-m", 100), body("m", 7), body("upstream-m", 7)] {
+        let attempt = Attempt { wording: Wording::internal(edited.clone()), ..attempt() };
+        let sending = provider.prepare_sharing(attempt, None, Some(&body("m", 100))).unwrap();
+        assert!(edited.is_unique());
+        assert_eq!(sending.await.unwrap().body.whole(1 << 20).await.unwrap(), edited);
+    }
+}
+
+#[tokio::test]
 async fn pieces_are_handed_on_as_they_come() {
     let fixture = Fixture::serve(at_chat(|| async { body(&["data: a\n\n", "data: b\n\n"], None) })).await;
     let mut answer = fixture.send().await.unwrap().body;

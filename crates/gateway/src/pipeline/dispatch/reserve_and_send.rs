@@ -41,9 +41,11 @@ pub(super) async fn send(
 
     let guard = SendGuard::new(&services.admission.keys, &state.request.payer);
     let (provider, lowered_limit) = (Arc::clone(&target.provider), reserved.lowered_limit);
-    let call = upstream_call(state, &target, lowered_limit, &guard);
-    let sending = match call.and_then(|(call, translation)| provider.prepare(call, translation).map(Box::pin))
-    {
+    let prepared = upstream_call(state, &target, lowered_limit, &guard).and_then(|(call, translation)| {
+        let original = translation.is_none().then(|| state.request.client_body());
+        provider.prepare_sharing(call, translation, original).map(Box::pin)
+    });
+    let sending = match prepared {
         Ok(sending) => sending,
         Err(error) => return Err(settle_failure::no_response(services, &target, reserved, &error).await),
     };
