@@ -6,7 +6,8 @@ pub(crate) struct Goals(Vec<String>);
 
 impl Goals {
     pub(crate) fn add(&mut self, what: &str, limit: f64, found: f64) {
-        let reached = if found <= limit { "yes" } else { "**no**" };
+        // A difference or a ratio that is not positive comes from noise or a failed measurement.
+        let reached = if found > 0.0 && found <= limit { "yes" } else { "**no**" };
         self.0.push(format!("| {what} | {limit} | {found:.2} | {reached} |\n"));
     }
 
@@ -15,5 +16,20 @@ impl Goals {
             return String::new();
         }
         format!("\n### Goals\n\n| goal | limit | found | reached |\n|---|---|---|---|\n{}", self.0.concat())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_positive_figure_within_its_limit_reaches_a_goal() {
+        for (found, is_reached) in [(2.0, true), (2.1, false), (0.0, false), (-1.0, false), (f64::NAN, false)]
+        {
+            let mut goals = Goals::default();
+            goals.add("ratio", 2.0, found);
+            assert_eq!(goals.table().contains("| yes |"), is_reached, "{found}");
+        }
     }
 }

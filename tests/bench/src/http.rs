@@ -13,6 +13,8 @@ use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
 const READ_BYTES: usize = 16 * 1024;
+/// Enough for the last events of a stream.
+const TAIL_BYTES: usize = 512;
 
 /// One connection that is kept.
 #[derive(Debug)]
@@ -82,6 +84,7 @@ impl Connection {
             Framing::Length(length) => self.read_until(head + length).await?,
             Framing::Chunked => self.read_chunks(head).await?,
         }
+        ensure!(!is_broken_stream(self.buffer.split_at(head)), "a stream ended without its final event");
         self.status()
     }
 
@@ -132,6 +135,14 @@ impl Connection {
     }
 }
 
+/// A stream that fails after its head still has the status 200.
+fn is_broken_stream((head, body): (&[u8], &[u8])) -> bool {
+    let has = |text: &[u8], part: &str| memmem::find(text, part.as_bytes()).is_some();
+    let tail = &body[body.len().saturating_sub(TAIL_BYTES)..];
+    has(head, "text/event-stream")
+        && (has(tail, r#""error""#) || !(has(tail, "message_stop") || has(tail, "[DONE]")))
+}
+
 #[derive(Debug, PartialEq, Eq)]
 enum Framing {
     Length(usize),
@@ -154,6 +165,14 @@ fn framing(head: &[u8]) -> Result<Framing> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stream_must_end_with_its_final_event() {
+        let is_broken = |body: &str| is_broken_stream((b"content-type: text/event-stream", body.as_bytes()));
+        assert!(!is_broken("data: [DONE]") && !is_broken("event: message_stop"));
+        assert!(is_broken("data: {}") && is_broken("data: {\"error\":{}}\n\ndata: [DONE]"));
+        assert!(!is_broken_stream((b"content-type: application/json", b"{}")));
+    }
 
     #[test]
     fn both_framings_are_understood() {

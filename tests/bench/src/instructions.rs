@@ -5,7 +5,7 @@
 use crate::http::Connection;
 use crate::quorate::{self, Launch};
 use crate::workloads::{NATIVE, SMALL, TRANSLATED, Workload};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ const GROWTH_PERCENT_MAX: u64 = 5;
 
 type Counts = BTreeMap<String, u64>;
 
-/// Prints the counts, and fails if one has grown too much. If `committed` does not exist, writes it.
+/// Prints the counts, and fails if one is out of range. If `committed` does not exist, writes it and fails.
 pub(crate) async fn check(binary: &Path, committed: &Path, upstream: SocketAddr) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let profiles = binary.with_file_name("callgrind.out");
@@ -49,23 +49,29 @@ pub(crate) async fn check(binary: &Path, committed: &Path, upstream: SocketAddr)
     }
     if !committed.exists() {
         fs::write(committed, serde_json::to_string_pretty(&counts)? + "\n")?;
+        bail!("there were no counts to compare with: commit the new {}", committed.display());
     }
     let allowed: Counts = serde_json::from_slice(&fs::read(committed)?)?;
     for (name, count) in &counts {
         println!("instructions: {name}: {count}, committed {}", allowed.get(name).unwrap_or(&0));
     }
-    let grown = grown(&counts, &allowed);
+    let changed = out_of_range(&counts, &allowed);
     ensure!(
-        grown.is_empty(),
-        "over {GROWTH_PERCENT_MAX} % more instructions: {grown:?}; see {}.*",
+        changed.is_empty(),
+        "over {GROWTH_PERCENT_MAX} % more instructions, or under half: {changed:?}; see {}.*",
         profiles.display()
     );
     Ok(())
 }
 
-fn grown<'a>(counts: &'a Counts, committed: &Counts) -> Vec<&'a str> {
-    let limit = |name| committed.get(name).map_or(0, |count| count + count * GROWTH_PERCENT_MAX / 100);
-    counts.iter().filter(|(name, count)| **count > limit(*name)).map(|(name, _)| name.as_str()).collect()
+/// A count under half of the committed one measures something else, or leaves the guard too much slack.
+fn out_of_range<'a>(counts: &'a Counts, committed: &Counts) -> Vec<&'a str> {
+    let range = |name| committed.get(name).map(|count| count / 2..=count + count * GROWTH_PERCENT_MAX / 100);
+    counts
+        .iter()
+        .filter(|(name, count)| range(*name).is_none_or(|it| !it.contains(*count)))
+        .map(|(name, _)| name.as_str())
+        .collect()
 }
 
 #[cfg(test)]
@@ -73,10 +79,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn more_than_five_percent_or_an_unknown_workload_fails() {
+    fn more_than_five_percent_under_half_or_an_unknown_workload_fails() {
         let counts =
             |all: &[(&str, u64)]| all.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
-        let found = counts(&[("at limit", 1_050), ("over", 1_051), ("new", 1)]);
-        assert_eq!(grown(&found, &counts(&[("at limit", 1_000), ("over", 1_000)])), ["new", "over"]);
+        let found = counts(&[("at limit", 1_050), ("over", 1_051), ("new", 1), ("under", 499)]);
+        let committed = counts(&[("at limit", 1_000), ("over", 1_000), ("under", 1_000)]);
+        assert_eq!(out_of_range(&found, &committed), ["new", "over", "under"]);
     }
 }

@@ -15,14 +15,15 @@ use std::time::Duration;
 
 /// Each needs two of the node's file descriptors, which are often limited to 20,000 or fewer.
 const STREAMS: u32 = 4_000;
-/// Several times what a node needs to decode and forward 4 MB. The provider does not respond.
-const FORWARDED_AFTER: Duration = Duration::from_millis(200);
+/// Several times what a node needs to decode and forward a byte. The provider does not respond.
+const TIME_PER_BYTE: Duration = Duration::from_nanos(80);
 /// Each case with its number of requests, and its goal: KiB for a stream, and otherwise times the body.
-const CASES: [(Workload, u32, f64); 5] = [
+const CASES: [(Workload, u32, f64); 6] = [
     (Workload::agent("idle stream of a small request", "claude-idle", 0), STREAMS, 32.0),
     (Workload::agent("idle stream of an agent", "claude-idle", 200_000), STREAMS / 4, 32.0),
     (Workload::agent("400 kB in flight, native", "claude-held", 400_000), 80, 2.0),
     (Workload::agent("4 MB in flight, native", "claude-held", 4_000_000), 16, 2.0),
+    (Workload::agent("400 kB in flight, translated", "chat-held", 400_000), 80, 4.0),
     (Workload::agent("4 MB in flight, translated", "chat-held", 4_000_000), 16, 4.0),
 ];
 
@@ -31,11 +32,11 @@ pub(crate) async fn measure(
     upstream: SocketAddr,
     goals: &mut Goals,
 ) -> Result<String> {
-    let mut own_bytes = Vec::new();
+    let mut own_bytes = [f64::NAN; CASES.len()];
     let mut table =
         "\n### Memory\n\n| case | open | target | KiB each | times the body |\n|---|---|---|---|---|\n"
             .to_owned();
-    for (workload, count, limit) in CASES {
+    for ((workload, count, limit), own) in CASES.into_iter().zip(&mut own_bytes) {
         for (name, binary) in binaries {
             let folder = tempfile::tempdir()?;
             let node = quorate::start_alone(name, "", binary, folder.path(), upstream).await?;
@@ -49,8 +50,12 @@ pub(crate) async fn measure(
                 if workload.model == "claude-idle" { String::new() } else { format!("{:.1}", bytes / body) };
             if *name == ONE_NODE {
                 let (unit, size) = if times.is_empty() { ("KiB", 1_024.0) } else { ("times the body", body) };
-                goals.add(&format!("memory, {}, {unit}", workload.name), limit, bytes / size);
-                own_bytes.push(bytes);
+                goals.add(
+                    &format!("memory, {}, {} open, {unit}", workload.name, 2 * count),
+                    limit,
+                    bytes / size,
+                );
+                *own = bytes;
             }
             writeln!(
                 table,
@@ -61,9 +66,9 @@ pub(crate) async fn measure(
             )?;
         }
     }
-    if let [_, _, small, large, _] = own_bytes[..] {
-        goals.add("memory, 4 MB against 400 kB in flight", GROWTH_MAX, large / small);
-    }
+    let [_, _, native, large_native, translated, large_translated] = own_bytes;
+    goals.add("memory, 4 MB against 400 kB, native", GROWTH_MAX, large_native / native);
+    goals.add("memory, 4 MB against 400 kB, translated", GROWTH_MAX, large_translated / translated);
     Ok(table)
 }
 
@@ -77,7 +82,8 @@ async fn open(node: &Cluster, workload: &Workload, count: u32) -> Result<Vec<Con
             ensure!(connection.status()? == 200, "a stream was refused");
         } else {
             connection.send(&request).await?;
-            tokio::time::sleep(FORWARDED_AFTER).await;
+            let wait = TIME_PER_BYTE * u32::try_from(request.len())?;
+            ensure!(tokio::time::timeout(wait, connection.finish()).await.is_err(), "a request was refused");
         }
         connections.push(connection);
     }

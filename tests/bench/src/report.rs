@@ -108,8 +108,10 @@ fn add_goals(goals: &mut Goals, report: &Report<'_>) {
         (PACED, ONE_NODE, "bare", 1.15),
         (SMALL, THREE_NODES, ONE_NODE, 1.1),
     ] {
-        let ratios = cpu_ratios(&report.samples, workload.name, target, to);
-        if !ratios.is_empty() {
+        let has_run =
+            |name| report.samples.iter().any(|it| it.workload == workload.name && it.target == name);
+        if has_run(target) && has_run(to) {
+            let ratios = cpu_ratios(&report.samples, workload.name, target, to);
             goal(&format!("CPU, {}: {target} against {to}", workload.name), limit, median(ratios));
         }
     }
@@ -191,7 +193,9 @@ fn cpu_ratio(samples: &[Sample], body: &str, target: &str, to: &str) -> f64 {
 
 fn cpu_ratios(samples: &[Sample], body: &str, target: &str, to: &str) -> Vec<f64> {
     let cpu = |round: usize, target: &str| {
-        samples.iter().find(|s| s.round == round && s.workload == body && s.target == target).map(|s| s.cpu)
+        let sample = samples.iter().find(|s| s.round == round && s.workload == body && s.target == target)?;
+        // Failed requests use CPU too, which would be charged to the others.
+        (sample.found.errors == 0).then_some(sample.cpu)
     };
     let rounds = samples.iter().filter(|s| s.workload == body && s.target == target).map(|s| s.round);
     rounds
@@ -218,5 +222,7 @@ mod tests {
         let samples: Vec<Sample> = slow_round.into_iter().chain(fast_round).collect();
         assert!((cpu_ratio(&samples, "small", "quorate", "bare") - 2.0).abs() < 1e-9);
         assert_eq!(targets(&samples), ["bare", "quorate"]);
+        let failed = Sample { found: Found { errors: 1, ..Found::default() }, ..slow_round[0] };
+        assert!(cpu_ratios(&[failed, slow_round[1]], "small", "quorate", "bare").is_empty());
     }
 }

@@ -14,10 +14,10 @@ use crate::report::{self, BASELINE, ONE_NODE, Report, THREE_NODES, WITH_TLS};
 use crate::startup;
 use crate::target::{self, Target};
 use crate::tls::Certificate;
-use crate::workloads::{WORKLOADS, Workload};
+use crate::workloads::{HUGE, WORKLOADS, Workload};
 use crate::writes;
 use crate::{access, content, instructions, latency, memory, mixed_traffic, nginx, scale};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -27,8 +27,8 @@ use std::time::Duration;
 const WARM_UP: Duration = Duration::from_millis(500);
 
 const PARTS: [&str; 7] = ["traffic", "mixed", "memory", "scale", "records", "content", "access"];
-/// LiteLLM takes a tenth of a second for an agent's request, so more connections would outlast the round.
-const LITELLM_CONNECTIONS: usize = 4;
+/// For LiteLLM and for 4 MB bodies. A request can take a tenth of a second, so more would outlast the round.
+const FEW_CONNECTIONS: usize = 4;
 
 /// One target with one body in one round.
 #[derive(Clone, Copy, Debug)]
@@ -54,28 +54,38 @@ pub(crate) async fn measure(plan: &Plan) -> Result<()> {
     if let (Some(binary), Some(counts)) = (&plan.quorate, &plan.instructions) {
         return instructions::check(binary, counts, canned).await;
     }
-    let (mut goals, mut sections) = (Goals::default(), String::new());
+    let Plan { rounds, slice, connections, .. } = plan;
+    let run = format!("Machine: {machine}.\nRun: {rounds} rounds of {slice:?}, {connections} connections.\n");
+    let (mut goals, mut sections, mut failed) = (Goals::default(), String::new(), Vec::new());
     let only = if PARTS.contains(&plan.only.as_str()) { plan.only.as_str() } else { "traffic" };
     for part in PARTS.into_iter().filter(|part| plan.only.is_empty() || *part == only) {
         eprintln!("bench: {part}");
-        sections += &match (part, plan.quorate.as_deref()) {
-            ("traffic", _) => compare(plan, &binaries, folder.path(), canned, &mut goals).await?,
-            ("memory", Some(_)) => memory::measure(&binaries, canned, &mut goals).await?,
-            ("mixed", Some(binary)) => mixed_traffic::measure(plan, binary, canned).await?,
-            ("scale", Some(binary)) => scale::measure(plan, binary, canned, &mut goals).await?,
-            ("records", Some(binary)) => records::measure(plan, binary, upstream).await?,
-            ("content", Some(binary)) => content::measure(plan, binary, upstream).await?,
-            ("access", Some(binary)) => access::measure(plan, binary, upstream).await?,
-            (_, _) => String::new(),
+        let section = match (part, plan.quorate.as_deref()) {
+            ("traffic", _) => compare(plan, &binaries, folder.path(), canned, &mut goals).await,
+            ("memory", Some(_)) => memory::measure(&binaries, canned, &mut goals).await,
+            ("mixed", Some(binary)) => mixed_traffic::measure(plan, binary, canned).await,
+            ("scale", Some(binary)) => scale::measure(plan, binary, canned, &mut goals).await,
+            ("records", Some(binary)) => records::measure(plan, binary, upstream).await,
+            ("content", Some(binary)) => content::measure(plan, binary, upstream).await,
+            ("access", Some(binary)) => access::measure(plan, binary, upstream).await,
+            (_, _) => Ok(String::new()),
         };
+        match section {
+            Ok(section) => sections += &section,
+            Err(error) => {
+                eprintln!("bench: {part} failed: {error:#}");
+                failed.push(part);
+            }
+        }
+        // Saved after each part, so that an interrupted run keeps what it has measured.
+        if let Some(path) = &plan.report {
+            fs::write(path, format!("{run}{}{sections}", goals.table()))?;
+        }
     }
-    let Plan { rounds, slice, connections, .. } = plan;
-    let run = format!("Machine: {machine}.\nRun: {rounds} rounds of {slice:?}, {connections} connections.\n");
-    let text = [run, goals.table(), sections].concat();
-    match &plan.report {
-        Some(path) => fs::write(path, text)?,
-        None => println!("{text}"),
+    if plan.report.is_none() {
+        println!("{run}{}{sections}", goals.table());
     }
+    ensure!(failed.is_empty(), "these parts failed: {}", failed.join(", "));
     Ok(())
 }
 
@@ -117,7 +127,9 @@ async fn compare(
     }
     let samples = sample_all(plan, &targets).await?;
     // The others could not keep up with the open loop, or would take the core from the target that is measured.
-    targets.retain(|target| target.addresses.len() == 1 && target.tls.is_none() && !is_litellm(target));
+    targets.retain(|target| {
+        target.addresses.len() == 1 && target.tls.is_none() && !is_litellm(target) && target.name != BASELINE
+    });
     let latency = latency::measure(plan, &targets, &samples, goals)?;
     report::write(&Report { plan, samples, latency, writes: times, admission, agreement, startup }, goals)
 }
@@ -147,7 +159,8 @@ async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
             for target in order {
                 // Round 0 warms up and does not count.
                 let slice = if round == 0 { WARM_UP } else { plan.slice };
-                let connections = if is_litellm(target) { LITELLM_CONNECTIONS } else { plan.connections };
+                let is_slow = is_litellm(target) || workload.name == HUGE.name;
+                let connections = if is_slow { FEW_CONNECTIONS } else { plan.connections };
                 let (found, cpu) = sample(target, workload, connections, slice).await?;
                 if round > 0 {
                     samples.push(Sample { round, workload: workload.name, target: target.name, found, cpu });

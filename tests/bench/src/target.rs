@@ -4,8 +4,10 @@ use crate::bare;
 use crate::http::Connection;
 use crate::process::{MEASURED_CORE, OTHER_CORE, Running, poll};
 use anyhow::Result;
+use parking_lot::Mutex;
 use quorate_fake_provider::{Behaviour, FakeProvider};
 use rustls::ClientConfig;
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
@@ -71,7 +73,14 @@ pub(crate) async fn bare(folder: &Path, upstream: SocketAddr) -> Result<Target> 
 
 /// An address that was free a moment ago: nginx cannot say which one it was given.
 pub(crate) fn free_address() -> Result<SocketAddr> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
+    // The kernel may offer a port again before the process that was given it has bound it.
+    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    loop {
+        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        if GIVEN.lock().insert(address.port()) {
+            return Ok(address);
+        }
+    }
 }
 
 /// This program in another part; it prints its address first.

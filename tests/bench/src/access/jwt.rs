@@ -1,4 +1,4 @@
-//! Two equal nodes under load at once: one is sent an API key, and the other a JWT. Both have the same two budgets.
+//! Two equal nodes under load at once: one is sent an API key, and the other a JWT. Both have the same budgets.
 
 use crate::arguments::Plan;
 use crate::workloads::SMALL;

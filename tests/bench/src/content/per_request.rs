@@ -32,7 +32,7 @@ pub(super) async fn measure(plan: &Plan, binary: &Path, upstream: SocketAddr) ->
     ];
     let baseline = plan.baseline.as_deref();
     cases.extend(
-        baseline.map(|it| ("all features off, against the baseline", it, Value::Null, BASELINE_PAIRS)),
+        baseline.map(|it| ("no cache or guardrail, against the baseline", it, Value::Null, BASELINE_PAIRS)),
     );
     let mut table = "| small request | CPU ratio | each pair |\n|---|---|---|\n".to_owned();
     for (name, reference, document, n_pairs) in cases {
