@@ -2,10 +2,12 @@
 
 import asyncio
 import gzip
+import itertools
 import json
 import re
 import resource
 import socket
+import time
 from collections import Counter
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -81,12 +83,35 @@ def test_a_compressed_or_chunked_body_counts_with_its_real_size(gateway):
             assert chunked.recv(12) == b"HTTP/1.1 503"
 
 
-def test_a_deeply_nested_body_counts_with_its_index(gateway):
-    nested = ",".join(["[" * 100 + "]" * 100] * 5_000)
-    text = body(1)[:-1] + f',"extra":[{nested}]}}'.encode()
-    headers = {"authorization": f"Bearer {gateway.admin.key()['secret']}"}
-    response = httpx.post(f"{gateway.url}/v1/chat/completions", content=text, headers=headers, timeout=60)
-    assert len(text) < MIB and response.json()["error"]["code"] == "overloaded"
+def post_with(gateway, key, values, field="extra"):
+    text = body(1)[:-1] + f',"{field}":[{",".join(values)}]}}'.encode()
+    assert len(text) < MIB
+    headers = {"authorization": f"Bearer {key}"}
+    return httpx.post(f"{gateway.url}/v1/chat/completions", content=text, headers=headers, timeout=60)
+
+
+def test_a_short_body_counts_with_its_many_values(gateway):
+    key = gateway.admin.key()["secret"]
+    assert post_with(gateway, key, ["{}"] * 12_000).status_code == 200
+    with hold_upload(gateway, key):
+        assert post_with(gateway, key, ["{}"] * 12_000).json()["error"]["code"] == "overloaded"
+
+
+@pytest.mark.parametrize(("value", "count"), [("[" * 100 + "]" * 100, 5_000), ("0", 200_000)], ids=["nested", "flat"])
+def test_a_body_whose_values_can_never_fit_is_too_large(gateway, value, count):
+    response = post_with(gateway, gateway.admin.key()["secret"], [value] * count)
+    error = response.json()["error"]
+    assert (response.status_code, error["code"]) == (413, "request_too_large")
+    assert "too many JSON values" in error["message"] and "retry-after" not in response.headers
+
+
+def test_values_are_counted_before_the_gateways_own_fields_are_decoded(gateway):
+    guardrail = {"name": "words", "kind": "words", "action": "block", "words": ["zzz"]}
+    gateway.admin.call("POST", "/apply", {"guardrails": [guardrail]})
+    key = gateway.admin.key()["secret"]
+    assert [post_with(gateway, key, ["[]"] * count, "guardrails").status_code for count in (1, 50_000)] == [400, 413]
+    too_deep = post_with(gateway, key, ["[" * 500 + "]" * 500], "guardrails")
+    assert too_deep.json()["error"]["code"] == "json_too_deep"
 
 
 def test_connections_past_the_limit_wait_while_the_admin_port_responds(tmp_path):
@@ -99,6 +124,7 @@ def test_connections_past_the_limit_wait_while_the_admin_port_responds(tmp_path)
         third.settimeout(0.5)
         with pytest.raises(TimeoutError):
             third.recv(12)
+        eventually(lambda: "connection limit is reached" in (tmp_path / "node.log").read_text(), what="a warning")
         first.close()
         third.settimeout(60)
         assert third.recv(12) == b"HTTP/1.1 401"
@@ -107,7 +133,7 @@ def test_connections_past_the_limit_wait_while_the_admin_port_responds(tmp_path)
 def test_a_budget_that_cannot_admit_the_largest_body_is_refused(tmp_path):
     (tmp_path / "node.toml").write_text("[limits]\nin_flight_bytes_max = '64 MiB'\n")
     done = run("config", "validate", tmp_path / "node.toml")
-    assert done.returncode != 0 and "limits.in_flight_bytes_max: must be at least" in done.stderr, done.stderr
+    assert done.returncode != 0 and "limits.in_flight_bytes_max: must be at least 129 MiB" in done.stderr, done.stderr
 
 
 async def upload_all_but_the_end(address, key, ends):
@@ -123,15 +149,44 @@ async def upload_all_but_the_end(address, key, ends):
     return writer
 
 
-async def send_until(stop, address, request, ends):
-    """Sends one request after another on one connection."""
-    reader, writer = await asyncio.open_connection(*address)
-    while not stop.is_set():
-        writer.write(request)
-        response = (await reader.readuntil(b"\r\n\r\n")).decode()
-        content = await reader.readexactly(int(re.search(r"content-length: (\d+)", response)[1]))
-        ends[json.loads(content).get("error", {}).get("code", "ok")] += 1
-    writer.close()
+class Clients:
+    """Sends requests on connections that it keeps, and counts the responses by their error code."""
+
+    def __init__(self, address, *requests):
+        self.address, self.requests, self.idle, self.ends = address, itertools.cycle(requests), [], Counter()
+        self.connections = asyncio.Semaphore(4_000)
+
+    async def send(self):
+        async with self.connections:
+            reader, writer = self.idle.pop() if self.idle else await asyncio.open_connection(*self.address)
+            writer.write(next(self.requests))
+            response = (await reader.readuntil(b"\r\n\r\n")).decode()
+            content = await reader.readexactly(int(re.search(r"content-length: (\d+)", response)[1]))
+            self.ends[json.loads(content).get("error", {}).get("code", "ok")] += 1
+            self.idle.append((reader, writer))
+
+    async def closed_loop(self, seconds):
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            await self.send()
+
+    async def open_loop(self, seconds, rate):
+        """Starts each request when it is due, however many are still waiting."""
+        start = time.monotonic()
+        async with asyncio.TaskGroup() as group:
+            for number in range(int(seconds * rate)):
+                if (early := start + number / rate - time.monotonic()) > 0:
+                    await asyncio.sleep(early)
+                group.create_task(self.send())
+
+
+def least_lease_left(node, seconds):
+    """Also shows that the admin port responds."""
+    end, samples = time.monotonic() + seconds, []
+    while time.monotonic() < end:
+        samples.append(metric(node, "quorate_lease_left_seconds"))
+        time.sleep(0.2)
+    return min(samples)
 
 
 @pytest.mark.campaign
@@ -142,28 +197,34 @@ def test_a_node_under_unfinished_uploads_and_a_flood_keeps_its_lease_and_its_led
     cluster.serve("chat")
     keys = uploader, flooder, other = [cluster.admin.key(budgets=budgets) for _ in range(3)]
     address, term = (httpx.URL(node.client_url).host, httpx.URL(node.client_url).port), cluster.admin.status()["term"]
-    uploads, flood, small = Counter(), Counter(), Counter()
     # Many short values cost the node far more time than they cost this client. No route has the model.
     costly = json.dumps({"model": "none", "messages": [{"role": "user", "content": [{"type": "text"}] * 3_000}]})
 
     def request(key, text):
         return head(key["secret"], f"content-length: {len(text)}") + text
 
-    async def load():
-        stop = asyncio.Event()
-        held = await asyncio.gather(*(upload_all_but_the_end(address, uploader["secret"], uploads) for _ in range(1_000)))
-        senders = [(request(flooder, text), flood) for text in (costly.encode(), body(10)) for _ in range(400)]
-        senders.append((request(other, body(10)), small))
-        asyncio.get_running_loop().call_later(20, stop.set)
-        await asyncio.gather(*(send_until(stop, address, *sender) for sender in senders))
-        for writer in held:
-            writer.close()
+    flood = Clients(address, request(flooder, costly.encode()), request(flooder, body(10)))
+    uploads, small = Counter(), Clients(address, request(other, body(10)))
 
-    asyncio.run(load())
+    async def load():
+        await asyncio.gather(*(flood.closed_loop(5) for _ in range(16)))
+        sustained = flood.ends.total() / 5
+        flood.ends.clear()
+        held = await asyncio.gather(*(upload_all_but_the_end(address, uploader["secret"], uploads) for _ in range(1_000)))
+        lease = asyncio.to_thread(least_lease_left, node, 20)
+        lease_left, *_ = await asyncio.gather(lease, flood.open_loop(20, 2 * sustained), small.closed_loop(20))
+        for writer in held + [writer for _, writer in flood.idle + small.idle]:
+            writer.close()
+        return sustained, lease_left
+
+    sustained, lease_left = asyncio.run(load())
     peak_mib = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.pid}/status").read_text())[1]) / 1024
-    print(f"uploads {dict(uploads)}, flood {dict(flood)}, other key {dict(small)}, peak {peak_mib:.0f} MiB")
-    assert set(uploads) == {"held", "HTTP/1.1 503"} and peak_mib < 1024
-    assert set(flood) <= {"ok", "model_not_found", "overloaded"} and set(small) == {"ok"}
+    print(f"sustained {sustained:.0f}/s, uploads {dict(uploads)}, flood {dict(flood.ends)}, other key {dict(small.ends)}")
+    print(f"peak {peak_mib:.0f} MiB, least lease left {lease_left:.2f} s")
+    assert set(uploads) == {"held", "HTTP/1.1 503"} and peak_mib < 1024 and lease_left > 0
+    assert set(flood.ends) <= {"ok", "model_not_found", "overloaded"} and set(small.ends) == {"ok"}
+    # Behind the flood's queue, it would get one response for each thousand of the flood's.
+    assert small.ends["ok"] > (flood.ends.total() - flood.ends["overloaded"]) / 100
     assert cluster.admin.status()["term"] == term
     cluster.provider.wait_until_idle()
     billed = cluster.provider.billed_tokens()

@@ -292,3 +292,11 @@ fn an_error_event_has_the_openai_format() {
         json!({"type": "insufficient_quota", "message": "spent", "param": null, "code": "credit_balance_exhausted", "event_id": "mine"})
     );
 }
+
+#[test]
+fn an_event_with_too_many_values_is_refused() {
+    let event =
+        |count| format!(r#"{{"type":"session.update","session":{{}},"x":[{}0]}}"#, "{},".repeat(count));
+    assert!(strict().on_client_event(&event(40_000)).is_ok());
+    assert!(strict().on_client_event(&event(50_000)).unwrap_err().to_string().contains("fewer JSON values"));
+}

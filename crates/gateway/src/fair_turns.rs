@@ -5,25 +5,39 @@
 //! outside its queue. On a node with spare CPU a round takes microseconds.
 
 use quorate_domain::KeyId;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 const STARTS_PER_ROUND: usize = 4;
 /// Busy keys that fall into the same queue share its turns.
 const QUEUES: usize = 61;
 
+/// A limit on what each key does at once. A key past it waits without delaying the others.
 #[derive(Debug)]
-pub(crate) struct FairTurns([Semaphore; QUEUES]);
+pub(crate) struct KeyPermits<const PERMITS: usize>([Semaphore; QUEUES]);
+
+impl<const PERMITS: usize> KeyPermits<PERMITS> {
+    pub(crate) const fn new() -> Self {
+        Self([const { Semaphore::const_new(PERMITS) }; QUEUES])
+    }
+
+    pub(crate) async fn acquire(&self, key: KeyId) -> SemaphorePermit<'_> {
+        self.0[(key.get() % QUEUES as u64) as usize].acquire().await.expect("the semaphore is never closed")
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct FairTurns(KeyPermits<STARTS_PER_ROUND>);
 
 impl Default for FairTurns {
     fn default() -> Self {
-        Self(std::array::from_fn(|_| Semaphore::new(STARTS_PER_ROUND)))
+        Self(KeyPermits::new())
     }
 }
 
 impl FairTurns {
     /// Waits for the turn of a busy key's request.
     pub(crate) async fn wait(&self, key: KeyId) {
-        let _turn = self.0[(key.get() % QUEUES as u64) as usize].acquire().await;
+        let _turn = self.0.acquire(key).await;
         tokio::task::yield_now().await;
     }
 }

@@ -5,6 +5,7 @@
 
 use crate::error::RequestError;
 use parking_lot::Mutex;
+use quorate_dialect::wire::JsonBody;
 use quorate_domain::KeyId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,7 +47,7 @@ struct Usage {
 #[derive(Debug)]
 pub(crate) struct MemoryClaim {
     budget: Arc<MemoryBudget>,
-    key: KeyId,
+    pub(crate) key: KeyId,
     bytes: usize,
     /// Whether the key was busy with other requests when the claim last grew.
     pub(crate) is_key_busy: bool,
@@ -89,13 +90,23 @@ impl MemoryClaim {
         let free = usage.limit.saturating_sub(usage.total).saturating_sub(more);
         let held = usage.by_key.get(&self.key).map_or(more, |held| held.saturating_add(more));
         if held > free.saturating_mul(SHARE) {
-            return Err(RequestError::Overloaded);
+            let may_fit_later = memory_needed_for(body_bytes) <= usage.limit;
+            return Err(if may_fit_later {
+                RequestError::Overloaded
+            } else {
+                RequestError::ExceedsMemory(counted(body_bytes))
+            });
         }
         usage.by_key.insert(self.key, held);
         usage.total += more;
         self.bytes += more;
         self.is_key_busy = held - self.bytes > BUSY_BYTES;
         Ok(())
+    }
+
+    /// Does the same for JSON. Short values take more memory when decoded than their text does.
+    pub(crate) fn cover_json(&mut self, body: &JsonBody) -> Result<(), RequestError> {
+        self.cover(body.bytes().len().max(body.tree_bytes() / BODY_COPIES))
     }
 
     /// Releases the part for the body, which a stream does not keep.

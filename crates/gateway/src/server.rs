@@ -28,6 +28,7 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
+use tokio::time::MissedTickBehavior;
 use tokio_util::either::Either::{Left as Plain, Right as Secure};
 use tokio_util::sync::CancellationToken;
 
@@ -43,6 +44,8 @@ pub const CONNECTIONS_MAX: usize = 16_384;
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 /// The delay after `accept` fails, for example for lack of file descriptors. It prevents a busy loop.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+/// The least time between two warnings that a port is full.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A port, with or without TLS.
 #[derive(Debug)]
@@ -130,9 +133,16 @@ async fn serve_with<F: Future<Output = Result<Response, Infallible>> + Send + 's
     let shutdown = CancellationToken::new();
     let permits = Arc::new(Semaphore::new(listener.connections_max.min(Semaphore::MAX_PERMITS)));
     let mut connections = JoinSet::new();
+    let mut warnings = tokio::time::interval(WARNING_INTERVAL);
+    warnings.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let accepted = tokio::select! {
             accepted = accept(&listener.tcp, &permits) => accepted,
+            _ = warnings.tick(), if permits.available_permits() == 0 => {
+                let connections_max = listener.connections_max;
+                tracing::warn!(connections_max, "the connection limit is reached: new connections wait");
+                continue;
+            }
             () = stop.cancelled() => break,
         };
         let Ok((stream, address, permit)) = accepted else {

@@ -28,7 +28,10 @@ impl Capacity {
         if (1..needed).contains(&limits.in_flight_bytes_max) {
             problems.add(
                 "limits.in_flight_bytes_max",
-                format!("must be at least {needed} to admit a body of limits.body_bytes_max; or lower that"),
+                format!(
+                    "must be at least {} MiB to admit a body of limits.body_bytes_max; or lower that",
+                    needed.div_ceil(1 << 20)
+                ),
             );
         }
         let stated = |value: usize| Some(value).filter(|value| *value > 0);

@@ -4,6 +4,7 @@ use super::text_fields::{is_string, parse};
 use crate::api::client_api::ClientApi;
 use crate::wire::editable_json::Json;
 use crate::wire::json_scan::borrowed_value::Node;
+use crate::wire::json_scan::nests_too_deep;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
@@ -26,7 +27,9 @@ impl<'a> RequestEditor<'a> {
     #[must_use]
     pub fn for_fields(body: &'a [u8], names: &[&str]) -> Option<Self> {
         let is_named = |name: &&str| memchr::memmem::find(body, format!("\"{name}\"").as_bytes()).is_some();
-        (names.iter().any(is_named) && parse(body)?.is_object()).then(|| Self(Json::of(body)))
+        // A body that nests too deeply has no estimate of its memory, and its decoder rejects it.
+        let is_editable = || parse(body).is_some_and(|root| root.is_object() && !nests_too_deep(root.raw()));
+        (names.iter().any(is_named) && is_editable()).then(|| Self(Json::of(body)))
     }
 
     /// Returns the JSON text of a field, unless it is missing or `null`.

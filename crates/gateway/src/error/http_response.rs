@@ -1,6 +1,6 @@
 //! Converts a [`RequestError`] to an HTTP response.
 
-use super::code::ErrorCode;
+use super::code::ErrorCode as Code;
 use super::request_error::RequestError;
 use super::source_and_retry_headers::{Classification, Retry, Source};
 use axum::response::{IntoResponse, Response};
@@ -16,13 +16,13 @@ impl RequestError {
     /// The match has no wildcard arm, so that every new variant must be classified.
     #[must_use]
     pub fn classify(&self) -> Classification {
-        use ErrorCode as Code;
         use ErrorKind::{InsufficientQuota, InvalidRequestError, ServerError, TimeoutError};
         use Retry::{Safe, Useless};
         use Source::{Caller, Gateway, Provider};
         let caller = |status, code| (status, InvalidRequestError, code, Caller, Useless);
         let bad_request = |code| caller(StatusCode::BAD_REQUEST, code);
         let not_found = |code| caller(StatusCode::NOT_FOUND, code);
+        let too_large = |code| caller(StatusCode::PAYLOAD_TOO_LARGE, code);
         let unavailable = |code| (StatusCode::SERVICE_UNAVAILABLE, ServerError, code, Gateway, Safe);
         match self {
             Self::MissingKey => caller(StatusCode::UNAUTHORIZED, Code::MissingApiKey),
@@ -31,7 +31,7 @@ impl RequestError {
             Self::ModelNotFound(_) | Self::ModelNotPriced(_) => not_found(Code::ModelNotFound),
             Self::UnknownUrl => not_found(Code::UnknownUrl),
             Self::MethodNotSupported => caller(StatusCode::METHOD_NOT_ALLOWED, Code::MethodNotSupported),
-            Self::TooLarge(_) => caller(StatusCode::PAYLOAD_TOO_LARGE, Code::RequestTooLarge),
+            Self::TooLarge(_) | Self::ExceedsMemory(_) => too_large(Code::RequestTooLarge),
             Self::UnreadableBody | Self::CorruptBody(_) => bad_request(Code::UnreadableBody),
             Self::UnsupportedEncoding(_) => {
                 caller(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::UnsupportedContentEncoding)
@@ -117,6 +117,7 @@ impl RequestError {
             | Self::UnknownUrl
             | Self::MethodNotSupported
             | Self::TooLarge(_)
+            | Self::ExceedsMemory(_)
             | Self::UnreadableBody
             | Self::UnsupportedEncoding(_)
             | Self::CorruptBody(_)
@@ -175,6 +176,7 @@ impl RequestError {
             | Self::UnknownUrl
             | Self::MethodNotSupported
             | Self::TooLarge(_)
+            | Self::ExceedsMemory(_)
             | Self::UnreadableBody
             | Self::UnsupportedEncoding(_)
             | Self::CorruptBody(_)

@@ -45,6 +45,11 @@ pub enum RequestError {
     /// The body is larger than allowed.
     #[error("the request body is larger than {0} bytes")]
     TooLarge(usize),
+    /// The request needs more than a key's share of memory, even on an idle node.
+    #[error(
+        "the request body has too many JSON values: it needs {0} bytes of memory, more than a key's share of limits.in_flight_bytes_max"
+    )]
+    ExceedsMemory(usize),
     /// The body could not be read completely.
     #[error("the request body could not be read completely")]
     UnreadableBody,

@@ -57,16 +57,15 @@ pub(crate) fn parse(
     } else {
         body
     };
+    let mut json = index(exchange, &body)?;
     let directives =
         directives::read(node, endpoint, exchange, (&head.headers, &mut body), limits.body_bytes_max)?;
-    let body = JsonBody::new(body);
-    if let Some(memory) = &mut exchange.memory {
-        // A template may have made the body longer. Its index is copied with it, and counts if it is unusually large.
-        memory.cover(body.bytes().len().max(3 * body.index_bytes()))?;
+    if directives.as_ref().is_some_and(|it| it.original_body.is_some()) {
+        json = index(exchange, &body)?;
     }
     // Image generation has its own stream events, but its requests name files as chat requests do.
     let id_api = if operation == Operation::Images { ClientApi::OpenAi } else { api };
-    let (body, stored_at) = stored_id_mapping::open_in_body(node, id_api, &key, body)?;
+    let (body, stored_at) = stored_id_mapping::open_in_body(node, id_api, &key, json)?;
     let (inference, native, native_call) = decode(endpoint, &head.headers, &body)?;
     if native_call.is_some() {
         // These endpoints take no output limit, so the whole output must be covered.
@@ -75,6 +74,15 @@ pub(crate) fn parse(
     exchange.is_stream = inference.is_stream();
     let body = body.bytes().clone();
     Ok(Parsed { key, head, body, options, directives, inference, native, native_call, stored_at })
+}
+
+/// Validates a body, and claims the memory for decoding it.
+fn index(exchange: &mut ExchangeGuard, body: &Bytes) -> Result<JsonBody, RequestError> {
+    let json = JsonBody::new(body.clone());
+    if let Some(memory) = &mut exchange.memory {
+        memory.cover_json(&json)?;
+    }
+    Ok(json)
 }
 
 /// Replaces the body of a request that a guardrail or the cache has edited.

@@ -4,8 +4,10 @@ use super::EventHeader;
 use super::audio_input_settings::{audio_input, disable_auto_response};
 use super::session_state::{Conversation, ResponseRequest, UnboundedPolicy};
 use crate::chat::request::unbounded_cost_reason::Unbounded;
+use crate::wire::JsonBody;
 use crate::wire::json_scan::nests_too_deep;
 use crate::wire::request_error::InvalidRequest;
+use bytes::Bytes;
 use quorate_domain::Tokens;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
@@ -35,6 +37,9 @@ const SESSION: &str = "session";
 const RESPONSE: &str = "response";
 
 const ITEM: &str = "item";
+
+/// The most memory for a decoded event's values. The node's memory budget does not count events.
+const TREE_BYTES_MAX: usize = 32 << 20;
 
 impl Conversation {
     /// Validates a client event and updates the prompt bound.
@@ -213,6 +218,13 @@ fn limit(settings: &Value, field: &'static str) -> Result<Option<Tokens>, Client
 fn read(event: &str) -> Result<Value, ClientEventError> {
     if nests_too_deep(event) {
         return Err(InvalidRequest::TooDeep.into());
+    }
+    if JsonBody::new(Bytes::copy_from_slice(event.as_bytes())).tree_bytes() > TREE_BYTES_MAX {
+        return Err(InvalidRequest::WrongType {
+            field: "event",
+            expected: "an object with fewer JSON values",
+        }
+        .into());
     }
     serde_json::from_str(event).map_err(not_json)
 }

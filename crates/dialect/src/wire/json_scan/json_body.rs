@@ -51,10 +51,10 @@ impl JsonBody {
         if let Content::Valid { text, .. } = &self.0 { Some(text) } else { None }
     }
 
-    /// Returns the memory of the index. It is a small part of an ordinary body, and up to three times a nested one.
+    /// Estimates the memory of the body's values as a tree, without their text. Edits do not count.
     #[must_use]
-    pub fn index_bytes(&self) -> usize {
-        if let Content::Valid { index, .. } = &self.0 { size_of_val(&*index.spans) } else { 0 }
+    pub fn tree_bytes(&self) -> usize {
+        if let Content::Valid { index, .. } = &self.0 { index.tree_bytes } else { 0 }
     }
 
     /// Checks whether the body is JSON that does not nest too deeply.
@@ -87,7 +87,7 @@ impl JsonBody {
                 let spans = index.spans.iter().filter_map(|it| moved(*it, &moves)).collect();
                 Self(Content::Valid {
                     text: text.into(),
-                    index: Arc::new(Index { spans, names: index.names.clone() }),
+                    index: Arc::new(Index { spans, names: index.names.clone(), ..**index }),
                 })
             }
             Content::Invalid(bytes) => Self(Content::Invalid(apply_edits(bytes, edits))),

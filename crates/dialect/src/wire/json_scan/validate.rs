@@ -9,6 +9,10 @@ use crate::wire::byte_masks::Block;
 
 /// A shorter value is scanned again faster than it is looked up.
 pub(super) const INDEXED_BYTES_MIN: usize = 64;
+/// The memory of a decoded value, however short its text is.
+const VALUE_BYTES: usize = 128;
+/// The first allocation of a decoded list or object, such as a B-tree's node.
+const CONTAINER_BYTES: usize = 640;
 
 /// The byte range of a long string, list or object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +27,8 @@ pub(super) struct Index {
     /// The long values, in the order of their starts.
     pub(super) spans: Box<[Span]>,
     pub(super) names: FieldNames,
+    /// The memory that the values would take if all were decoded.
+    pub(super) tree_bytes: usize,
 }
 
 /// Returns the index, or `None` if the text is not valid.
@@ -30,10 +36,14 @@ pub(super) struct Index {
 /// A text of more than 4 GiB counts as not valid.
 pub(super) fn index(text: &str, depth_max: usize) -> Option<Index> {
     u32::try_from(text.len()).ok()?;
-    let mut scanner = Scanner { bytes: text.as_bytes(), spans: Vec::new(), names: FieldNames::NONE };
+    let mut scanner =
+        Scanner { bytes: text.as_bytes(), spans: Vec::new(), names: FieldNames::NONE, tree_bytes: 0 };
     let end = scanner.value(scanner.after_space(0), depth_max)?;
-    (scanner.after_space(end) == text.len())
-        .then(|| Index { spans: scanner.spans.into(), names: scanner.names })
+    (scanner.after_space(end) == text.len()).then(|| Index {
+        spans: scanner.spans.into(),
+        names: scanner.names,
+        tree_bytes: scanner.tree_bytes,
+    })
 }
 
 /// Each method takes the offset at which something starts, and returns the offset after it.
@@ -41,11 +51,13 @@ struct Scanner<'a> {
     bytes: &'a [u8],
     spans: Vec<Span>,
     names: FieldNames,
+    tree_bytes: usize,
 }
 
 impl Scanner<'_> {
     #[inline]
     fn value(&mut self, at: usize, depth_left: usize) -> Option<usize> {
+        self.tree_bytes += VALUE_BYTES;
         match self.bytes.get(at)? {
             b'"' => {
                 let end = string(self.bytes, at)?;
@@ -65,6 +77,7 @@ impl Scanner<'_> {
 
     fn container(&mut self, start: usize, depth_left: usize, close: u8) -> Option<usize> {
         let depth_left = depth_left.checked_sub(1)?;
+        self.tree_bytes += CONTAINER_BYTES;
         let slot = self.spans.len();
         self.spans.push(Span { start: start as u32, end: 0 });
         let mut at = self.after_space(start + 1);

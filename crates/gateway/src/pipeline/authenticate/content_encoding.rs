@@ -1,10 +1,12 @@
 //! Compressed request bodies. The size limit applies to the decoded body, and decoding stops at that limit.
 
 use crate::error::{RequestError, excerpt};
+use crate::fair_turns::KeyPermits;
 use bytes::Bytes;
 use flate2::bufread::GzDecoder;
 use http::HeaderMap;
 use http::header::CONTENT_ENCODING;
+use quorate_domain::KeyId;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::io::Read;
@@ -12,6 +14,8 @@ use tokio::sync::Semaphore;
 
 /// Limits the bodies being decoded at once. A few kilobytes can expand to the size limit.
 static DECODERS: Semaphore = Semaphore::const_new(4);
+/// One key cannot occupy all decoders, or fill their queue.
+static DECODERS_BY_KEY: KeyPermits<3> = KeyPermits::new();
 /// The most that one zstd block decodes to (RFC 8878, section 3.1.1.2.4).
 const ZSTD_BLOCK_BYTES_MAX: usize = 128 << 10;
 /// The most gzip members or zstd frames in a body. Each costs a new decoder, even if it is empty.
@@ -49,13 +53,18 @@ impl Compression {
     ///
     /// # Errors
     /// The body is corrupt, or decodes to more than `bytes_max`.
-    pub(crate) async fn decode(self, body: Bytes, bytes_max: usize) -> Result<Bytes, RequestError> {
+    pub(crate) async fn decode(
+        self,
+        key: KeyId,
+        body: Bytes,
+        bytes_max: usize,
+    ) -> Result<Bytes, RequestError> {
         if body.is_empty() {
             return Ok(body);
         }
-        let permit = DECODERS.acquire().await;
+        let permits = (DECODERS_BY_KEY.acquire(key).await, DECODERS.acquire().await);
         let decoding = tokio::task::spawn_blocking(move || {
-            let _permit = permit;
+            let _permits = permits;
             match self {
                 Self::Gzip => gunzip(&body, bytes_max),
                 Self::Zstd => unzstd(&body, bytes_max),
@@ -125,8 +134,10 @@ fn unzstd(mut body: &[u8], bytes_max: usize) -> Result<Vec<u8>, RequestError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::FutureExt;
     use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
+    const KEY: KeyId = KeyId::new(1);
     const BOTH: [Compression; 2] = [Compression::Gzip, Compression::Zstd];
 
     fn compress(compression: Compression, plain: &[u8]) -> Vec<u8> {
@@ -161,18 +172,31 @@ mod tests {
             let body = Bytes::from(
                 [compress(compression, &[b'a'; 600]), compress(compression, &[b'b'; 400])].concat(),
             );
-            let decoded = compression.decode(body.clone(), 1_000).await.unwrap();
+            let decoded = compression.decode(KEY, body.clone(), 1_000).await.unwrap();
             assert_eq!(decoded, [[b'a'; 600].as_slice(), &[b'b'; 400]].concat());
-            assert_eq!(compression.decode(body, 999).await, Err(RequestError::TooLarge(999)));
+            assert_eq!(compression.decode(KEY, body, 999).await, Err(RequestError::TooLarge(999)));
         }
+    }
+
+    /// The busy key's requests are never polled again, so any that queued for a decoder would block it for ever.
+    #[tokio::test]
+    async fn a_busy_key_leaves_a_decoder_for_the_others() {
+        let body = Bytes::from(compress(Compression::Gzip, b"a"));
+        let decode = |key| Box::pin(Compression::Gzip.decode(KeyId::new(key), body.clone(), 1));
+        let all = DECODERS.acquire_many(4).await.unwrap();
+        let mut busy: Vec<_> = (0..20).map(|_| decode(2)).collect();
+        assert!(busy.iter_mut().all(|request| request.now_or_never().is_none()));
+        drop(all);
+        let other = tokio::time::timeout(std::time::Duration::from_secs(60), decode(3)).await;
+        assert_eq!(other.unwrap().unwrap(), "a");
     }
 
     #[tokio::test]
     async fn the_number_of_frames_is_limited() {
         for compression in BOTH {
             let frames = |count| Bytes::from(compress(compression, b"a").repeat(count));
-            assert_eq!(compression.decode(frames(FRAMES_MAX), 1 << 20).await.unwrap().len(), FRAMES_MAX);
-            let result = compression.decode(frames(FRAMES_MAX + 1), 1 << 20).await;
+            assert_eq!(compression.decode(KEY, frames(FRAMES_MAX), 1 << 20).await.unwrap().len(), FRAMES_MAX);
+            let result = compression.decode(KEY, frames(FRAMES_MAX + 1), 1 << 20).await;
             assert!(matches!(result, Err(RequestError::CorruptBody(_))), "{compression:?}");
         }
     }
@@ -193,7 +217,7 @@ mod tests {
             let mut altered = intact.clone();
             *altered.last_mut().unwrap() ^= 1;
             for body in [intact[..intact.len() - 5].to_vec(), altered, b"{}".to_vec()] {
-                let decoded = compression.decode(body.into(), 1_000).await;
+                let decoded = compression.decode(KEY, body.into(), 1_000).await;
                 assert!(matches!(decoded, Err(RequestError::CorruptBody(_))), "{compression:?}: {decoded:?}");
             }
         }

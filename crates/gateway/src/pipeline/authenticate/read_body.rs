@@ -49,7 +49,7 @@ pub(super) async fn read(
     let collected = tokio::time::timeout(BODY_TIMEOUT, collect(body, declared, bytes_max, memory)).await;
     let body = collected.map_err(|_elapsed| RequestError::UnreadableBody)??;
     let Some(compression) = compression else { return Ok(body) };
-    let body = compression.decode(body, bytes_max).await?;
+    let body = compression.decode(memory.key, body, bytes_max).await?;
     memory.cover(body.len())?;
     Ok(body)
 }
