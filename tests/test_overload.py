@@ -125,6 +125,9 @@ def test_connections_past_the_limit_wait_while_the_admin_port_responds(tmp_path)
         with pytest.raises(TimeoutError):
             third.recv(12)
         eventually(lambda: "connection limit is reached" in (tmp_path / "node.log").read_text(), what="a warning")
+        # More than the usual backlog of 128, past which `connect` would time out.
+        for _ in range(300):
+            stack.enter_context(connect(gateway.url))
         first.close()
         third.settimeout(60)
         assert third.recv(12) == b"HTTP/1.1 401"

@@ -25,7 +25,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
@@ -42,6 +42,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 pub const CONNECTIONS_MAX: usize = 16_384;
 /// The largest buffer of an HTTP/1 connection, and so the largest request head. It needs no key.
 const BUFFER_BYTES_MAX: usize = 64 << 10;
+/// The connections that may wait to be accepted. The kernel lowers it to `net.core.somaxconn`. A burst overflows
+/// Tokio's default of 128, and its clients then see timeouts and resets instead of a response.
+const BACKLOG: u32 = 65_535;
 /// The delay after `accept` fails, for example for lack of file descriptors. It prevents a busy loop.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// The least time between two warnings that a port is full.
@@ -69,7 +72,13 @@ impl From<TcpListener> for Listener {
 /// # Errors
 /// The address is in use, is not local, or needs privileges that the process lacks.
 pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
-    TcpListener::bind(address).await.map_err(|cause| {
+    let listen = || {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        socket.listen(BACKLOG)
+    };
+    listen().map_err(|cause| {
         let hint = if cause.kind() == io::ErrorKind::AddrInUse {
             "; another process is listening on it: stop that process or choose another port"
         } else if cause.kind() == io::ErrorKind::PermissionDenied {
