@@ -129,10 +129,12 @@ def test_a_node_killed_in_the_middle_neither_overspends_nor_loses_more_than_it_h
 
     async def load():
         clients = [node.async_sdk(key) for node in own_cluster.nodes]
+        early = asyncio.create_task(spread(clients[:-1], "crash", 2, retrying(one), max_tokens=TOKENS_OUT))
+        await asyncio.to_thread(eventually, lambda: own_cluster.provider.stats()["requests"] >= 2)
         running = asyncio.create_task(spread(clients, "crash", COUNT, max_tokens=TOKENS_OUT))
         await asyncio.to_thread(eventually, lambda: own_cluster.provider.stats()["requests"] >= 5)
         await asyncio.to_thread(victim.kill)
-        return await running
+        return await early + await running
 
     ends = asyncio.run(load())
     assert "ok" in ends, ends
