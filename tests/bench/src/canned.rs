@@ -51,10 +51,15 @@ static CHAT_EVENTS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let event = |choices: Value, has_usage| {
         format!("data: {}\n\n", chat("chat.completion.chunk", &choices, has_usage))
     };
-    let text =
-        event(json!([{ "index": 0, "delta": { "content": "a few words " }, "finish_reason": null }]), false);
+    // LiteLLM ends a stream with an error after 100 equal chunks.
+    let texts = ["a few words ", "and so more "].map(|text| {
+        event(json!([{ "index": 0, "delta": { "content": text }, "finish_reason": null }]), false)
+    });
     let stop = event(json!([{ "index": 0, "delta": {}, "finish_reason": "stop" }]), false);
-    std::iter::repeat_n(text, DELTAS)
+    texts
+        .into_iter()
+        .cycle()
+        .take(DELTAS)
         .chain([stop, event(json!([]), true), "data: [DONE]\n\n".to_owned()])
         .collect()
 });
