@@ -48,7 +48,7 @@ pub(crate) use outcome::{Ending, Outcome};
 pub use payer::Payer;
 pub(crate) use realtime_turn::Turn;
 pub(crate) use requested_output::{OutputExtent, longest_output};
-pub(crate) use response_channel::{Client, StreamSender, is_event_stream, response_from};
+pub(crate) use response_channel::{Client, StreamSender, is_event_stream, response_from, streamed_body};
 pub(crate) use routing_attributes::Attributes;
 pub(crate) use routing_preferences::{EncryptedInput, Preferences};
 pub(crate) use trace_context::Trace;

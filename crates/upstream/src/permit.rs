@@ -46,8 +46,14 @@ pub(crate) struct Guarded {
 }
 
 impl Guarded {
+    /// Drops empty chunks. HTTP/2 would send each as a frame, and a server closes a connection that has too many.
     pub(crate) fn new(body: Bytes, rest: &[Bytes], permit: Arc<dyn Permit>) -> Self {
-        let pieces = std::iter::once(body).chain(rest.iter().cloned()).collect();
+        let mut pieces: VecDeque<_> = std::iter::once(body).chain(rest.iter().cloned()).collect();
+        pieces.retain(|piece| !piece.is_empty());
+        if pieces.is_empty() {
+            // The permit is checked with the first chunk.
+            pieces.push_back(Bytes::new());
+        }
         Self { pieces, permit, has_leave: false }
     }
 

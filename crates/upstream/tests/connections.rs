@@ -159,12 +159,16 @@ impl Fixture {
     }
 
     async fn try_send(&self) -> Result<UpstreamResponse, AttemptError> {
+        self.send_body(Wording::internal(Bytes::from_static(b"{}"))).await
+    }
+
+    async fn send_body(&self, wording: Wording) -> Result<UpstreamResponse, AttemptError> {
         let attempt = Attempt {
             method: Method::POST,
             operation: Operation::Chat,
             credential: 0,
             headers: HeaderMap::new(),
-            wording: Wording::internal(Bytes::from_static(b"{}")),
+            wording,
             deadline: MonoTime::NEVER,
             permit: Arc::new(Unconditional),
             seal: None,
@@ -232,6 +236,19 @@ async fn a_connection_is_filled_before_the_next_is_opened_and_is_then_reused() {
         fixture.finish(vec![fixture.send().await]).await;
     }
     assert_eq!(fixture.connections(), 2);
+}
+
+/// The server closes a connection at its 101st empty frame.
+#[tokio::test]
+async fn empty_chunks_of_a_body_are_not_sent() {
+    let Some(tls) = with_trusted_certificate("empty_chunks_of_a_body_are_not_sent") else { return };
+    let fixture = Fixture::start(tls, 100, HttpVersion::Negotiated).await;
+    let mut body = Wording::internal(Bytes::new());
+    body.rest = ["{", "", "}", ""].map(Bytes::from).into();
+    for _ in 0..101 {
+        fixture.finish(vec![fixture.send_body(body.clone()).await.unwrap()]).await;
+    }
+    assert_eq!((fixture.versions(), fixture.connections()), (vec![Version::HTTP_2; 101], 1));
 }
 
 #[tokio::test]

@@ -1,8 +1,10 @@
 //! The channel from a request's task to its client: one response, and perhaps a stream of chunks.
 
+use axum::BoxError;
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
+use futures_util::{TryStream, TryStreamExt as _};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, StatusCode};
 use http_body::{Body as HttpBody, Frame};
@@ -185,6 +187,13 @@ pub(crate) fn response_from(status: StatusCode, headers: HeaderMap, body: Body) 
     response
 }
 
+/// Drops empty chunks. HTTP/2 would send each as a frame, and a client closes a connection that has too many.
+pub(crate) fn streamed_body(
+    chunks: impl TryStream<Ok = Bytes, Error: Into<BoxError>> + Send + 'static,
+) -> Body {
+    Body::from_stream(chunks.try_filter(|chunk| std::future::ready(!chunk.is_empty())))
+}
+
 /// Returns whether the headers declare server-sent events.
 pub(crate) fn is_event_stream(headers: &HeaderMap) -> bool {
     const MEDIA_TYPE: &[u8] = b"text/event-stream";
@@ -220,6 +229,14 @@ mod tests {
         let (sender, body) = stream_of(&["a", "b"]).await;
         sender.end_now(Bytes::from_static(b"revoked"));
         assert_eq!(text(body).await, "revoked");
+    }
+
+    #[tokio::test]
+    async fn a_streamed_body_drops_empty_chunks_and_keeps_errors() {
+        let chunks = [Ok(""), Ok("a"), Ok(""), Err("cut")].map(|chunk| chunk.map(Bytes::from));
+        let mut body = streamed_body(futures_util::stream::iter(chunks));
+        assert_eq!(body.frame().await.unwrap().unwrap().into_data().unwrap(), "a");
+        assert!(body.frame().await.unwrap().is_err());
     }
 
     #[tokio::test]

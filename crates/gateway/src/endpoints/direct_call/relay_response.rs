@@ -3,8 +3,7 @@
 use crate::error::{RequestError, attempt_error, mark_as_providers};
 use crate::pipeline::dispatch::settle_failure::ERROR_BYTES_MAX;
 use crate::pipeline::respond::client_format;
-use crate::request::response_from;
-use axum::body::Body;
+use crate::request::{response_from, streamed_body};
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::try_unfold;
@@ -65,7 +64,7 @@ impl DirectResponse {
         let chunks = try_unfold(body, async |mut body| {
             Ok::<_, quorate_upstream::AttemptError>(body.piece().await?.map(|chunk| (chunk, body)))
         });
-        Ok(response_from(status, headers, Body::from_stream(chunks)))
+        Ok(response_from(status, headers, streamed_body(chunks)))
     }
 
     /// Buffers the body of a successful response.

@@ -1,7 +1,7 @@
 //! Puts the client's own values back in place of the placeholders in a response.
 
-use crate::request::is_event_stream;
-use axum::body::{Body, to_bytes};
+use crate::request::{is_event_stream, streamed_body};
+use axum::body::to_bytes;
 use axum::response::Response;
 use futures_util::StreamExt as _;
 use futures_util::stream::unfold;
@@ -34,5 +34,5 @@ pub(super) async fn restore(api: ClientApi, placeholders: Placeholders, response
             None => Some((Ok(rewriter.close(&mut restorer)), None)),
         }
     });
-    Response::from_parts(head, Body::from_stream(chunks.fuse()))
+    Response::from_parts(head, streamed_body(chunks.fuse()))
 }
