@@ -109,6 +109,9 @@ async fn figures(
     let [snapshot, write, request] = cause_snapshot(&mut node, &keys[0], &snapshots).await?;
     let megabytes = node.leader.metric("quorate_snapshot_bytes").await? / 1e6;
     let peak = process::memory_mib(node.target.process.id(), "VmHWM");
+    // The writes during a long snapshot start another, and the joining node would have to install both.
+    tokio::time::sleep(SETTLING).await;
+    poll("the last snapshot's end", || Ok((!has_file(&snapshots, "tmp")?).then_some(()))).await?;
     let join = join(&mut node.leader, launch).await?;
     let per_key = mib * 1_048_576.0 / f64::from(n_keys);
     Ok([
