@@ -17,6 +17,7 @@ import pytest
 
 from support.command import run
 from support.gateway import echo_model, started
+from support.memory_cap import restarted_under_cap
 from support.metrics import metric
 from support.scripted import ScriptedProvider
 from support.wait import eventually
@@ -192,11 +193,22 @@ def least_lease_left(node, seconds):
     return min(samples)
 
 
+@pytest.fixture(params=["leader", "capped follower"])
+def loaded_node(request, own_cluster, tmp_path):
+    if request.param == "leader":
+        yield own_cluster.leader()
+        return
+    node = own_cluster.followers()[0]
+    with restarted_under_cap(node, 1024 * MIB, tmp_path / "capped.log"):
+        assert metric(node, "quorate_in_flight_limit_bytes") == 512 * MIB
+        yield node
+
+
 @pytest.mark.campaign
 @pytest.mark.timeout(600)
-def test_a_node_under_unfinished_uploads_and_a_flood_keeps_its_lease_and_its_ledger(own_cluster):
+def test_a_node_under_unfinished_uploads_and_a_flood_keeps_its_lease_and_its_ledger(own_cluster, loaded_node):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    cluster, node, budgets = own_cluster, own_cluster.nodes[0], [{"unit": "tokens", "limit": 10**12}]
+    cluster, node, budgets = own_cluster, loaded_node, [{"unit": "tokens", "limit": 10**12}]
     cluster.serve("chat")
     keys = uploader, flooder, other = [cluster.admin.key(budgets=budgets) for _ in range(3)]
     address, term = (httpx.URL(node.client_url).host, httpx.URL(node.client_url).port), cluster.admin.status()["term"]
