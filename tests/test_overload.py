@@ -4,11 +4,13 @@ import asyncio
 import gzip
 import itertools
 import json
+import multiprocessing
 import re
 import resource
 import socket
 import time
 from collections import Counter
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -169,6 +171,10 @@ class Clients:
             self.ends[json.loads(content).get("error", {}).get("code", "ok")] += 1
             self.idle.append((reader, writer))
 
+    def close(self):
+        for _, writer in self.idle:
+            writer.close()
+
     async def closed_loop(self, seconds):
         end = time.monotonic() + seconds
         while time.monotonic() < end:
@@ -182,6 +188,18 @@ class Clients:
                 if (early := start + number / rate - time.monotonic()) > 0:
                     await asyncio.sleep(early)
                 group.create_task(self.send())
+
+
+def send_in_sequence(address, request, seconds):
+    """Runs in a process of its own, so that it waits for the node and not for the flood's event loop."""
+
+    async def send():
+        client = Clients(address, request)
+        await client.closed_loop(seconds)
+        client.close()
+        return client.ends
+
+    return asyncio.run(send())
 
 
 def least_lease_left(node, seconds):
@@ -219,27 +237,31 @@ def test_a_node_under_unfinished_uploads_and_a_flood_keeps_its_lease_and_its_led
         return head(key["secret"], f"content-length: {len(text)}") + text
 
     flood = Clients(address, request(flooder, costly.encode()), request(flooder, body(10)))
-    uploads, small = Counter(), Clients(address, request(other, body(10)))
+    uploads, small = Counter(), request(other, body(10))
 
-    async def load():
+    async def load(process):
         await asyncio.gather(*(flood.closed_loop(5) for _ in range(16)))
         sustained = flood.ends.total() / 5
         flood.ends.clear()
         held = await asyncio.gather(*(upload_all_but_the_end(address, uploader["secret"], uploads) for _ in range(1_000)))
         lease = asyncio.to_thread(least_lease_left, node, 20)
-        lease_left, *_ = await asyncio.gather(lease, flood.open_loop(20, 2 * sustained), small.closed_loop(20))
-        for writer in held + [writer for _, writer in flood.idle + small.idle]:
-            writer.close()
-        return sustained, lease_left
+        other_key = asyncio.wrap_future(process.submit(send_in_sequence, address, small, 20))
+        lease_left, served, _ = await asyncio.gather(lease, other_key, flood.open_loop(20, 2 * sustained))
+        for client in (*held, flood):
+            client.close()
+        return sustained, lease_left, served
 
-    sustained, lease_left = asyncio.run(load())
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        # Starts the process now: if it started after the flood, its last requests would meet an idle node.
+        process.submit(send_in_sequence, address, small, 0).result()
+        sustained, lease_left, served = asyncio.run(load(process))
     peak_mib = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.pid}/status").read_text())[1]) / 1024
-    print(f"sustained {sustained:.0f}/s, uploads {dict(uploads)}, flood {dict(flood.ends)}, other key {dict(small.ends)}")
+    print(f"sustained {sustained:.0f}/s, uploads {dict(uploads)}, flood {dict(flood.ends)}, other key {dict(served)}")
     print(f"peak {peak_mib:.0f} MiB, least lease left {lease_left:.2f} s")
     assert set(uploads) == {"held", "HTTP/1.1 503"} and peak_mib < 1024 and lease_left > 0
-    assert set(flood.ends) <= {"ok", "model_not_found", "overloaded"} and set(small.ends) == {"ok"}
+    assert set(flood.ends) <= {"ok", "model_not_found", "overloaded"} and set(served) == {"ok"}
     # Behind the flood's queue, it would get one response for each thousand of the flood's.
-    assert small.ends["ok"] > (flood.ends.total() - flood.ends["overloaded"]) / 100
+    assert served["ok"] > (flood.ends.total() - flood.ends["overloaded"]) / 100
     assert cluster.admin.status()["term"] == term
     cluster.provider.wait_until_idle()
     billed = cluster.provider.billed_tokens()
