@@ -30,7 +30,10 @@ pub(crate) async fn run(shared: &Shared, stop: &CancellationToken) -> Result<(),
         flush(shared, &wallet).await?;
         let request_queued = shared.request_queued.notified();
         if wallet.has_line() {
-            // Requests that are still queued need a grant.
+            // Requests that are still queued need a higher watermark at their next budget, or a grant.
+            if wallet.needs_flush() {
+                shared.wake_journal_writer.notify_one();
+            }
             shared.wake_ledger_sync.notify_one();
         } else {
             drop(tokio::time::timeout(WRITE_INTERVAL, request_queued).await);

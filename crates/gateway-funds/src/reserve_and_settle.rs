@@ -162,7 +162,10 @@ impl Funds {
         let wallet = shared.wallet.load_full().ok_or(Refusal::Unavailable)?;
         let now = shared.clock.mono();
         let request = QueuedRequest { budgets, need, now, deadline: now.plus(Span::of(wait_timeout)) };
-        let waiter = shared.waiters.queue(&wallet, &request).ok_or(Refusal::Unavailable)?;
+        let waiter = shared
+            .waiters
+            .queue(&wallet, &request, &shared.wake_journal_writer)
+            .ok_or(Refusal::Unavailable)?;
         shared.request_queued.notify_waiters();
         shared.wake_journal_writer.notify_one();
         shared.wake_ledger_sync.notify_one();

@@ -5,7 +5,7 @@ use quorate_domain::{MonoTime, PlaceId, SessionId};
 use quorate_wallet::{Charge, Need, Refusal, Reservation, Wallet};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 /// The channels that wake queued requests. The queue itself is in the [`Wallet`].
 pub(crate) struct Waiters {
@@ -33,6 +33,7 @@ impl Drop for ReservationGuard {
 /// A request's place in the queue. Dropping it removes the request from the queue.
 pub(crate) struct Waiter<'a> {
     waiters: &'a Waiters,
+    wake_journal_writer: &'a Notify,
     wallet: Arc<Wallet>,
     id: PlaceId,
     receiver: oneshot::Receiver<WaitResult>,
@@ -48,6 +49,7 @@ impl Waiters {
         &'a self,
         wallet: &Arc<Wallet>,
         request: &QueuedRequest<'_>,
+        wake_journal_writer: &'a Notify,
     ) -> Option<Waiter<'a>> {
         let mut senders = self.senders.lock();
         // A request that queued after `reject_all` would never be woken.
@@ -58,7 +60,7 @@ impl Waiters {
         // Queue under the lock, so that the request cannot be woken before its sender is registered.
         let id = wallet.queue(request.budgets.into(), *request.need, request.now, request.deadline);
         senders.insert((wallet.session(), id), sender);
-        Some(Waiter { waiters: self, wallet: Arc::clone(wallet), id, receiver })
+        Some(Waiter { waiters: self, wake_journal_writer, wallet: Arc::clone(wallet), id, receiver })
     }
 
     /// Wakes each request that the wallet can now serve.
@@ -116,6 +118,10 @@ impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         self.wallet.leave(self.id);
         self.waiters.senders.lock().remove(&(self.wallet.session(), self.id));
+        if self.wallet.has_line() {
+            // It may now be the turn of a request behind this one.
+            self.wake_journal_writer.notify_one();
+        }
     }
 }
 

@@ -61,9 +61,10 @@ struct MemoryJournal {
 }
 
 impl MemoryJournal {
-    /// Returns the last watermark written.
+    /// Returns the last watermark written for [`BUDGET`].
     fn watermark(&self) -> Amount {
-        self.marks.lock().last().map(|mark| mark.spent_bound).unwrap_or_default()
+        let marks = self.marks.lock();
+        marks.iter().rfind(|mark| mark.budget == BUDGET).map(|mark| mark.spent_bound).unwrap_or_default()
     }
 }
 
@@ -448,6 +449,52 @@ async fn a_request_that_queues_just_after_a_journal_write_waits_only_for_its_own
     let second = funds.reserve(&budgets, &need(2_000), WAIT_TIMEOUT).await.unwrap();
     assert_eq!(clock.since_start(), Duration::from_millis(1));
     [first, second].into_iter().for_each(|reservation| funds.cancel(reservation));
+    fixture.close().await;
+}
+
+/// No other request and no message to the ledger wakes the journal writer here.
+#[tokio::test(start_paused = true)]
+async fn a_large_request_on_a_quiet_node_waits_for_one_journal_write_per_budget() {
+    let fixture = Fixture::with_budget(1_000_000).await;
+    let subjects = ["search", "ads", "mail", "maps", "news"].map(|name| Subject::Team(name.parse().unwrap()));
+    for subject in &subjects[1..] {
+        let mut ledger = fixture.cluster.ledger.write();
+        let spec = BudgetSpec { subject: subject.clone(), ..ledger.budget(BUDGET).unwrap().spec().clone() };
+        ledger.apply(
+            LogTime::from_millis(1),
+            Command::PutBudget(PutBudget { spec, expected: Expected::Absent }),
+        );
+    }
+    let funds = &fixture.nodes[0];
+    let budgets = funds.budgets_of(&subjects).unwrap();
+    let need = |tokens| Cost { tokens: Tokens::new(tokens), money: NanoUsd::ZERO }.into();
+    funds.cancel(funds.reserve(&budgets, &need(100), WAIT_TIMEOUT).await.unwrap());
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let clock = TestClock::start();
+    // Within each grant, but above each watermark.
+    funds.cancel(funds.reserve(&budgets, &need(1_000), WAIT_TIMEOUT).await.unwrap());
+    assert_eq!(clock.since_start(), Duration::from_millis(5));
+    fixture.close().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_covered_request_is_served_as_soon_as_the_one_ahead_of_it_leaves_the_queue() {
+    let fixture = Fixture::with_budget(1_000_000).await;
+    let funds = &fixture.nodes[0];
+    let budgets = funds.budgets_of(&[Subject::Team("search".parse().unwrap())]).unwrap();
+    let [small, large] =
+        [100, 100_000].map(|tokens| Cost { tokens: Tokens::new(tokens), money: NanoUsd::ZERO }.into());
+    funds.cancel(funds.reserve(&budgets, &small, WAIT_TIMEOUT).await.unwrap());
+    fixture.cluster.is_cut_off.store(true, Ordering::Release);
+    let (clock, client_timeout) = (TestClock::start(), Duration::from_millis(100));
+    let (abandoned, served) = tokio::join!(
+        tokio::time::timeout(client_timeout, funds.reserve(&budgets, &large, WAIT_TIMEOUT)),
+        funds.reserve(&budgets, &small, WAIT_TIMEOUT)
+    );
+    assert!(abandoned.is_err());
+    assert_eq!(clock.since_start(), client_timeout);
+    funds.cancel(served.unwrap());
+    fixture.cluster.is_cut_off.store(false, Ordering::Release);
     fixture.close().await;
 }
 

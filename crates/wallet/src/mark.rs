@@ -126,9 +126,9 @@ impl Wallet {
         windows
     }
 
-    /// Whether a watermark should be looked at, or somebody in line was let pass who may have all it needs now.
+    /// Whether a watermark should be looked at, or a queued request has passed a budget.
     #[must_use]
     pub fn needs_flush(&self) -> bool {
-        !self.low.is_empty() || self.waits_to_begin() || self.lets_pass.swap(false, Ordering::AcqRel)
+        !self.low.is_empty() || self.waits_to_begin() || self.has_advanced.swap(false, Ordering::AcqRel)
     }
 }

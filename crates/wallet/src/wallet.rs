@@ -82,8 +82,8 @@ pub struct Wallet {
     pub(crate) low: SegQueue<Arc<Account>>,
     pub(crate) ahead: Ahead,
     pub(crate) overdrafts: Arc<Overdrafts>,
-    /// A budget that somebody waited for is gone.
-    pub(crate) lets_pass: AtomicBool,
+    /// A queued request has passed a budget. The watermark of its next one may have to be raised.
+    pub(crate) has_advanced: AtomicBool,
 }
 
 impl Wallet {
@@ -112,7 +112,7 @@ impl Wallet {
             low: SegQueue::new(),
             ahead: Ahead::default(),
             overdrafts,
-            lets_pass: AtomicBool::new(false),
+            has_advanced: AtomicBool::new(false),
         }
     }
 
@@ -281,9 +281,13 @@ impl Wallet {
         let mut touched = line.budgets();
         let mut held_up = BTreeSet::new();
         for ticket in &mut line.tickets {
+            let before = ticket.waits_at();
             while let Some(charge) = ticket.waits_at()
                 && self.take_in_turn(ticket, charge, &mut held_up, now)
             {}
+            if ticket.waits_at().is_some_and(|charge| Some(charge) != before) {
+                self.has_advanced.store(true, Ordering::Release);
+            }
         }
         let (served, left) = std::mem::take(&mut line.tickets)
             .into_iter()
@@ -438,7 +442,7 @@ impl Wallet {
     pub(crate) fn let_pass(&self, budget: BudgetId, now: MonoTime) {
         for ticket in self.line.lock().tickets.iter_mut().filter(|ticket| ticket.is_at(budget)) {
             ticket.pass(now);
-            self.lets_pass.store(true, Ordering::Release);
+            self.has_advanced.store(true, Ordering::Release);
         }
     }
 
