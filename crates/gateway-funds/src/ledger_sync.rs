@@ -69,9 +69,6 @@ async fn sync_once(shared: &Shared, wallet: &Wallet) {
         };
         with_queue_checks(shared, wallet, call).await
     };
-    if message.is_some() {
-        shared.wake_journal_writer.notify_one();
-    }
     if result == SyncResult::Unreachable {
         tokio::time::sleep(SYNC_RETRY_DELAY).await;
     }
@@ -147,10 +144,10 @@ enum SyncResult {
 }
 
 async fn send_if_any(shared: &Shared, wallet: &Wallet, message: Option<&Speech>) -> SyncResult {
-    match message {
-        Some(message) => send(shared, wallet, message).await,
-        None => SyncResult::Accepted,
-    }
+    let Some(message) = message else { return SyncResult::Accepted };
+    let result = send(shared, wallet, message).await;
+    shared.wake_journal_writer.notify_one();
+    result
 }
 
 /// Sends one sync message and applies the ledger's response to the wallet.

@@ -118,8 +118,11 @@ impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         self.wallet.leave(self.id);
         self.waiters.senders.lock().remove(&(self.wallet.session(), self.id));
+        // Cancel a reservation that was never received, before the journal writer looks at what is free.
+        self.receiver.close();
+        drop(self.receiver.try_recv());
         if self.wallet.has_line() {
-            // It may now be the turn of a request behind this one.
+            // It may now be another request's turn, or this one may have taken the headroom raised for another.
             self.wake_journal_writer.notify_one();
         }
     }

@@ -452,7 +452,7 @@ async fn a_request_that_queues_just_after_a_journal_write_waits_only_for_its_own
     fixture.close().await;
 }
 
-/// No other request and no message to the ledger wakes the journal writer here.
+/// No other request wakes the journal writer, and the ledger sync is stuck in a report. A write takes 1 ms.
 #[tokio::test(start_paused = true)]
 async fn a_large_request_on_a_quiet_node_waits_for_one_journal_write_per_budget() {
     let fixture = Fixture::with_budget(1_000_000).await;
@@ -468,12 +468,15 @@ async fn a_large_request_on_a_quiet_node_waits_for_one_journal_write_per_budget(
     let funds = &fixture.nodes[0];
     let budgets = funds.budgets_of(&subjects).unwrap();
     let need = |tokens| Cost { tokens: Tokens::new(tokens), money: NanoUsd::ZERO }.into();
-    funds.cancel(funds.reserve(&budgets, &need(100), WAIT_TIMEOUT).await.unwrap());
+    let first = funds.reserve(&budgets, &need(100), WAIT_TIMEOUT).await.unwrap();
+    fixture.cluster.is_cut_off.store(true, Ordering::Release);
+    funds.charge_in_full(first).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     let clock = TestClock::start();
     // Within each grant, but above each watermark.
     funds.cancel(funds.reserve(&budgets, &need(1_000), WAIT_TIMEOUT).await.unwrap());
     assert_eq!(clock.since_start(), Duration::from_millis(5));
+    fixture.cluster.is_cut_off.store(false, Ordering::Release);
     fixture.close().await;
 }
 
@@ -487,12 +490,12 @@ async fn a_covered_request_is_served_as_soon_as_the_one_ahead_of_it_leaves_the_q
     funds.cancel(funds.reserve(&budgets, &small, WAIT_TIMEOUT).await.unwrap());
     fixture.cluster.is_cut_off.store(true, Ordering::Release);
     let (clock, client_timeout) = (TestClock::start(), Duration::from_millis(100));
-    let (abandoned, served) = tokio::join!(
+    let (abandoned, (served, waited)) = tokio::join!(
         tokio::time::timeout(client_timeout, funds.reserve(&budgets, &large, WAIT_TIMEOUT)),
-        funds.reserve(&budgets, &small, WAIT_TIMEOUT)
+        async { (funds.reserve(&budgets, &small, WAIT_TIMEOUT).await, clock.since_start()) }
     );
     assert!(abandoned.is_err());
-    assert_eq!(clock.since_start(), client_timeout);
+    assert_eq!(waited, client_timeout);
     funds.cancel(served.unwrap());
     fixture.cluster.is_cut_off.store(false, Ordering::Release);
     fixture.close().await;
