@@ -84,12 +84,21 @@ pub struct Findings<S: Ord> {
     pub coverage: Coverage<S>,
     /// What happened.
     pub counts: Counts,
+    /// The wrapping sum of all runs' traces. It does not depend on the order in which the runs end.
+    pub trace: u64,
 }
 
 impl<S: Ord> Default for Findings<S> {
     fn default() -> Self {
         let (broken, unstable) = (Vec::new(), Vec::new());
-        Self { seeds: 0, broken, unstable, coverage: Coverage::default(), counts: Counts::default() }
+        Self {
+            seeds: 0,
+            broken,
+            unstable,
+            coverage: Coverage::default(),
+            counts: Counts::default(),
+            trace: 0,
+        }
     }
 }
 
@@ -148,6 +157,7 @@ impl<S: Reachable> Findings<S> {
         self.seeds += 1;
         self.coverage.add(&outcome.coverage);
         self.counts += outcome.counts;
+        self.trace = self.trace.wrapping_add(outcome.trace);
         self.broken.extend(outcome.violation.map(|violation| (seed, violation)));
         if !is_stable {
             self.unstable.push(seed);
@@ -200,6 +210,7 @@ impl<S: Reachable> fmt::Display for Findings<S> {
         for seed in &self.unstable {
             writeln!(f, "UNSTABLE: seed {seed} gave another run the second time")?;
         }
+        writeln!(f, "trace of all seeds: {:016x}", self.trace)?;
         let Counts { admitted, denied, entries, simulated_ms } = self.counts;
         let (seeds, seconds, broken) = (self.seeds, simulated_ms / 1_000, self.broken.len());
         writeln!(
@@ -244,6 +255,13 @@ mod tests {
         let said = findings.to_string();
         let end = "2 promises broken\nBROKEN G1 by seed 5: too much by 5\npromises are broken by the seeds 7, too\n";
         assert!(said.ends_with(end), "{said}");
+    }
+
+    #[test]
+    fn the_combined_trace_depends_on_every_run_and_not_on_the_number_of_workers() {
+        let trace = |campaign: Campaign| campaign.run(&odd_seeds_break, &|_| ()).trace;
+        assert_eq!(trace(campaign(4, 5)), trace(Campaign { workers: 1, ..campaign(4, 5) }));
+        assert_ne!(trace(campaign(4, 5)), trace(campaign(4, 4)));
     }
 
     #[test]

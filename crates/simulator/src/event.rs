@@ -2,11 +2,12 @@
 
 use crate::plan::Direction;
 use quorate_ledger::{Command, Outcome};
+use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// Something that happens.
-#[derive(Clone, Debug)]
+/// A simulated event. The trace hashes its bincode form, so the order of variants and fields matters.
+#[derive(Clone, Debug, Serialize)]
 pub(crate) enum Event {
     Arrives(usize),
     Leaves(usize),

@@ -23,7 +23,6 @@ use quorate_ledger::{Budget, BudgetSpec, Command, Expected, Kind, Ledger, Outcom
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
-use std::fmt::Write;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// After the last request and the last fault, so long is given to come to rest.
@@ -78,8 +77,8 @@ pub(crate) struct World {
     pub(crate) oracle: Oracle,
     pub(crate) coverage: Coverage<Reached>,
     trace: DefaultHasher,
-    /// The event that happens, in words.
-    line: String,
+    /// A buffer for the encoding of the current event.
+    encoded_event: Vec<u8>,
     story: Option<Vec<String>>,
     lines: Lines,
     pub(crate) promptness: Promptness,
@@ -132,7 +131,7 @@ impl World {
             oracle: Oracle::default(),
             coverage: Coverage::default(),
             trace: DefaultHasher::new(),
-            line: String::new(),
+            encoded_event: Vec::new(),
             story: tells.then(Vec::new),
             lines: Lines::default(),
             promptness: Promptness::default(),
@@ -187,12 +186,17 @@ impl World {
     fn next_event(&mut self, end: u64) -> Option<Event> {
         let (at, event) = self.queue.next().filter(|(at, _)| *at <= end)?;
         self.now = at;
-        self.line.clear();
-        // Writing to a text does not fail.
-        let _written = write!(self.line, "{at} {event:?}");
-        self.line.hash(&mut self.trace);
+        // Bincode encodes no names, so renaming a type, field or variant leaves the trace unchanged.
+        self.encoded_event.clear();
+        bincode::serde::encode_into_std_write(
+            (at, &event),
+            &mut self.encoded_event,
+            bincode::config::standard(),
+        )
+        .expect("an event is plain data, and a vector accepts every write");
+        self.encoded_event.hash(&mut self.trace);
         if let Some(story) = &mut self.story {
-            story.push(self.line.clone());
+            story.push(format!("{at} {event:?}"));
         }
         Some(event)
     }

@@ -197,7 +197,7 @@ const IMPURE: &[&str] = &[
 /// External crates that only the listed crates may use, so that each is easy to replace.
 const OWNERS: &[(&str, &[&str])] = &[
     ("axum", &["console", "gateway", "gateway-admin", "litellm"]),
-    ("bincode", &["consensus"]),
+    ("bincode", &["consensus", "simulator"]),
     ("bpe-openai", &["tokenizer"]),
     ("clap", &["cli", "jepsen"]),
     ("h2", &["upstream"]),
@@ -348,7 +348,7 @@ mod tests {
 
     #[test]
     fn an_owned_crate_is_used_by_its_owner_alone() {
-        assert_eq!(found("gateway", &["bincode"], &[]), ["gateway must not use bincode: only consensus may"]);
+        assert_eq!(found("gateway", &["h2"], &[]), ["gateway must not use h2: only upstream may"]);
     }
 
     #[test]
