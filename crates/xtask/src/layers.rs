@@ -13,18 +13,15 @@ pub(crate) fn check() -> Result<()> {
     let metadata = Metadata::load()?;
     let root = &metadata.workspace_root;
     let mut findings = crates::findings(&metadata);
-    for (name, order) in modules::CHECKED {
-        let folder = format!("crates/{name}/src");
+    for package in metadata.members() {
+        let folder = format!("{}/src", package.folder()?.strip_prefix(root)?.display());
+        let order = modules::ORDERS.iter().find(|(name, _)| package.name == format!("quorate-{name}"));
         let mut files = modules::Files::new();
         read_rust_files(root, &root.join(&folder), &mut files)?;
-        findings.extend(modules::findings(&folder, &files, *order)?);
+        findings.extend(modules::findings(&folder, &files, order.map(|(_, order)| *order))?);
     }
     if findings.is_empty() {
-        println!(
-            "layers: checked the dependencies of {} crates and the modules of {}",
-            metadata.members().count(),
-            modules::CHECKED.len()
-        );
+        println!("layers: checked the dependencies and modules of {} crates", metadata.members().count());
         return Ok(());
     }
     for finding in &findings {

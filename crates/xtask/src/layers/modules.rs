@@ -3,7 +3,7 @@
 //! 1. The modules of a folder form no cycle. A module's whole subtree counts as that module.
 //! 2. The parent file counts as one more sibling. A parent that uses a child therefore cannot also define an
 //!    item that this child uses. The parent's `mod` lines and its re-exports of children are not uses.
-//! 3. Where [`CHECKED`] gives an order, a top-level module uses only the modules after it.
+//! 3. Where [`ORDERS`] gives an order, a top-level module uses only the modules after it.
 //!
 //! An import counts against the file that defines the item, so a re-export hides nothing. The check reads
 //! paths and infers no types: `impl Foo` uses `Foo`, but a method call does not use the file of its `impl`.
@@ -17,19 +17,12 @@ use anyhow::Result;
 use resolve::Edge;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The checked crates, each with the order of its top-level modules if it has one.
-pub(super) const CHECKED: &[(&str, Option<&[&str]>)] = &[
-    ("gateway", Some(GATEWAY)),
-    ("gateway-admin", None),
-    ("gateway-funds", None),
-    ("gateway-replica", None),
-    ("dialect", Some(DIALECT)),
-    ("records", Some(&["cluster", "store", "query", "format", "spend", "record", "text"])),
-    ("export", None),
-    ("cache", Some(&["lookup", "cluster", "shard", "protocol", "semantic", "entry"])),
-    ("guardrails", None),
-    ("access", None),
-    ("identity", None),
+/// The crates whose top-level modules have a fixed order.
+pub(super) const ORDERS: &[(&str, &[&str])] = &[
+    ("gateway", GATEWAY),
+    ("dialect", DIALECT),
+    ("records", &["cluster", "store", "query", "format", "spend", "record", "text"]),
+    ("cache", &["lookup", "cluster", "shard", "protocol", "semantic", "entry"]),
 ];
 
 /// The top-level modules of `gateway`, highest first.
@@ -80,7 +73,7 @@ type Graph<'a> = BTreeMap<&'a str, BTreeMap<&'a str, &'a Edge<'a>>>;
 /// The name of the parent file in a [`Graph`].
 const PARENT: &str = "(parent)";
 
-/// Returns the findings for the crate whose root is `lib.rs` in `folder`.
+/// Returns the findings for the crate whose root is `lib.rs` or `main.rs` in `folder`.
 ///
 /// Fails if the file of a declared module is missing or is not valid Rust.
 pub(super) fn findings(folder: &str, files: &Files, order: Option<&[&str]>) -> Result<Vec<String>> {

@@ -45,12 +45,13 @@ pub(super) enum Kind {
     ReExport,
 }
 
-/// Parses `lib.rs` in `folder` and every file that its `mod` lines reach.
+/// Parses `lib.rs` in `folder`, or else `main.rs`, and every file that its `mod` lines reach.
 pub(super) fn modules(folder: &str, files: &Files) -> Result<Modules> {
     let mut modules = Modules::new();
+    let root = if files.contains_key(&format!("{folder}/lib.rs")) { "lib" } else { "main" };
     let mut pending = vec![Vec::new()];
     while let Some(path) = pending.pop() {
-        let stem = if path.is_empty() { "lib".to_owned() } else { path.join("/") };
+        let stem = if path.is_empty() { root.to_owned() } else { path.join("/") };
         let (file, text) = files
             .get_key_value(&format!("{folder}/{stem}.rs"))
             .or_else(|| files.get_key_value(&format!("{folder}/{stem}/mod.rs")))
