@@ -4,31 +4,31 @@
 //! renews it ahead of its end. A [`Proof`] is put into each request at the last moment.
 
 mod aws;
+mod aws_sigv4;
+mod credential_refresher;
 mod entra;
+mod env_files_and_http;
 mod error;
 mod google;
 mod jwt;
-mod keeper;
+mod oauth_token;
 mod s3_signer;
-mod signature;
-mod surroundings;
-mod token;
 
 use aws::{Aws, session_name};
+use aws_sigv4::{AwsKeys, BodyDigest, Scope};
 use bytes::Bytes;
+pub(crate) use credential_refresher::Keeper;
 use entra::Entra;
+pub(crate) use env_files_and_http::Surroundings;
 pub use error::AuthError;
 use google::Google;
 use http::header::{AUTHORIZATION, HeaderValue};
 use http::{HeaderMap, Method};
-pub(crate) use keeper::Keeper;
 use quorate_domain::{LogTime, Name, Secret};
 use reqwest::Url;
 pub use s3_signer::S3Signer;
-use signature::{AwsKeys, BodyDigest, Scope};
 use std::sync::Arc;
 use std::time::Duration;
-pub(crate) use surroundings::Surroundings;
 
 /// How a provider is told who we are, where its `credential` is not simply what it wants to see.
 #[derive(Clone, Debug, PartialEq, Eq)]

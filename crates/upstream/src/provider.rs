@@ -1,8 +1,8 @@
 //! One provider, prepared: its URLs parsed, its headers made, its connections pooled.
 
-use crate::connections::Connections;
-use crate::identity::{self, Identity};
-use crate::pool::Pool;
+use crate::connection_pool::Pool;
+use crate::http_client_cache::Connections;
+use crate::provider_credentials::{self, Identity};
 use crate::{Auth, Naming, ProviderUnusable, TlsFiles};
 use http::uri::{InvalidUri, Uri};
 use quorate_dialect::{Dialect, Vendor};
@@ -186,7 +186,7 @@ impl Provider {
     /// What people call the credential at this place of [`Provider::credentials`]: `2 of 3`.
     #[must_use]
     pub fn credential_shown(&self, place: usize) -> String {
-        identity::shown(self.identity(place).place, self.n_written)
+        provider_credentials::shown(self.identity(place).place, self.n_written)
     }
 
     /// Whose budgets limit the credential at this place of [`Provider::credentials`]. The same on all nodes, whichever others they lack.

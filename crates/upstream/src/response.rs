@@ -1,9 +1,9 @@
 //! A provider's answer: its head at once, its body piece by piece.
 
-use crate::deadlines::{Awaited, Deadlines};
+use crate::attempt_deadlines::{Awaited, Deadlines};
+use crate::connection_pool::ResponseBody;
 use crate::error::TransportError;
-use crate::pool::ResponseBody;
-use crate::{Attempt, AttemptError, Provider, headers};
+use crate::{Attempt, AttemptError, Provider, header_forwarding};
 use bytes::{Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
@@ -217,13 +217,14 @@ impl UpstreamResponse {
         let now = provider.clock.wall();
         let created = now.millis() / 1_000;
         let rendering = Rendering::of(provider.dialect, status, &headers, created, asked);
-        let retry_after = if status.is_success() { None } else { headers::retry_after(&headers, now) };
-        let mut headers = headers::passed_back(headers);
+        let retry_after =
+            if status.is_success() { None } else { header_forwarding::retry_after(&headers, now) };
+        let mut headers = header_forwarding::passed_back(headers);
         if matches!(rendering, Rendering::Events(_)) {
             // Whatever they were before, events are told as lines from here on.
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
         }
-        headers::tell_ignored(&mut headers, &asked.ignored);
+        header_forwarding::tell_ignored(&mut headers, &asked.ignored);
         Self {
             status,
             retry_after,

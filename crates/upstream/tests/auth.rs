@@ -9,7 +9,7 @@
 mod auth {
     mod aws;
     mod entra;
+    mod fixture;
     mod google;
-    mod machine;
-    mod renewal;
+    mod token_renewal;
 }

@@ -2,10 +2,10 @@
 //!
 //! The provider finishes no response until the test lets it, so nothing here depends on the machine's speed.
 
-#[path = "connections/http1.rs"]
-mod http1;
-#[path = "connections/resends.rs"]
-mod resends;
+#[path = "connections/http1_reuse.rs"]
+mod http1_reuse;
+#[path = "connections/http2_resends.rs"]
+mod http2_resends;
 
 use axum::Router;
 use axum::body::{Body, Bytes};

@@ -4,9 +4,9 @@
 
 mod profile;
 
+use super::aws_sigv4::{AwsKeys, BodyDigest, Scope};
+use super::env_files_and_http::{Surroundings, form, request};
 use super::error::{AuthError, Fault, element};
-use super::signature::{AwsKeys, BodyDigest, Scope};
-use super::surroundings::{Surroundings, form, request};
 use super::{AwsRole, Issued, Proof};
 use http::Method;
 use profile::Profiles;

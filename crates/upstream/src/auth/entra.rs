@@ -2,9 +2,9 @@
 //! the machine.
 
 use super::Issued;
+use super::env_files_and_http::{Surroundings, form, pairs, request};
 use super::error::{AuthError, Fault};
-use super::surroundings::{Surroundings, form, pairs, request};
-use super::token::Granted;
+use super::oauth_token::Granted;
 use http::Method;
 use quorate_domain::Secret;
 

@@ -1,10 +1,10 @@
 //! Google's access tokens: for a service account, for a workload that somebody else vouches for, for a user, or for the machine.
 
+use super::env_files_and_http::{Surroundings, form, request};
 use super::error::{AuthError, Fault};
-use super::surroundings::{Surroundings, form, request};
-use super::token::{Granted, token};
+use super::oauth_token::{Granted, token};
 use super::{Issued, Proof, jwt};
-use crate::connections::Reach;
+use crate::http_client_cache::Reach;
 use http::Method;
 use http::header::CONTENT_TYPE;
 use quorate_domain::Secret;

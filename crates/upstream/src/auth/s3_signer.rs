@@ -1,6 +1,6 @@
 //! Signs requests to S3-compatible storage with fixed keys.
 
-use super::signature::{AwsKeys, BodyDigest, Scope};
+use super::aws_sigv4::{AwsKeys, BodyDigest, Scope};
 use http::{HeaderMap, HeaderValue, Method};
 use quorate_domain::{LogTime, Secret};
 use reqwest::Url;

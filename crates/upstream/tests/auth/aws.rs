@@ -1,6 +1,6 @@
 //! Keys of AWS, from wherever a machine has them.
 
-use super::machine::{Asked, Machine};
+use super::fixture::{Asked, Machine};
 use quorate_upstream::{Auth, AwsRole};
 use serde_json::json;
 

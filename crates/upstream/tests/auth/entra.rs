@@ -1,6 +1,6 @@
 //! Access tokens of Microsoft Entra.
 
-use super::machine::{Asked, Machine};
+use super::fixture::{Asked, Machine};
 use quorate_upstream::Auth;
 use serde_json::json;
 

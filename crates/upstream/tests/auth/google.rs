@@ -1,6 +1,6 @@
 //! Access tokens of Google.
 
-use super::machine::{Asked, Machine};
+use super::fixture::{Asked, Machine};
 use quorate_upstream::Auth;
 use serde_json::json;
 use std::path::Path;

@@ -3,8 +3,8 @@
 //! `aws-config` would bring the SDK's runtime and a second HTTP client, outside the node's proxy and address rules.
 
 use super::{Aws, Lent, container, of_container, of_environment, of_machine, read};
+use crate::auth::aws_sigv4::AwsKeys;
 use crate::auth::error::{AuthError, Fault};
-use crate::auth::signature::AwsKeys;
 use crate::auth::{AwsRole, Surroundings};
 use quorate_domain::Secret;
 use std::collections::BTreeMap;

@@ -1,8 +1,8 @@
 //! What issuers need of this node: its environment, its files, its clock, and a way to ask others.
 
+use super::aws_sigv4::IN_QUERY;
 use super::error::{AuthError, Fault, Said};
-use super::signature::IN_QUERY;
-use crate::connections::{Connections, Reach};
+use crate::http_client_cache::{Connections, Reach};
 use crate::{CredentialError, Credentials};
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Method, StatusCode};

@@ -1,9 +1,9 @@
-//! Connections: one pool for each address. They lead where [`crate::guard`] lets them.
+//! Connections: one pool for each address. They lead where [`crate::address_filter`] lets them.
 
+use crate::address_filter::{AddressRefused, Guard};
+use crate::connection_pool::{Connector, OUR_USER_AGENT, Pool};
 use crate::error::BoxError;
-use crate::guard::{AddressRefused, Guard};
-use crate::pool::{Connector, OUR_USER_AGENT, Pool};
-use crate::tls::TlsMaterial;
+use crate::tls_config::TlsMaterial;
 use crate::{Egress, HttpVersion, PoolSettings};
 use parking_lot::RwLock;
 use quorate_domain::Clock;

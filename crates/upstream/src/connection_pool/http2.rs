@@ -3,7 +3,7 @@
 use super::SendError;
 use super::connector::Socket;
 use crate::error::BoxError;
-use crate::permit::Guarded;
+use crate::send_guard::Guarded;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use h2::client::SendRequest;

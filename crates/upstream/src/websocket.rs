@@ -1,10 +1,10 @@
 //! A WebSocket to a provider, on the connections and with the credentials of every other request.
 
+use crate::attempt_deadlines::Deadlines;
 use crate::auth::Proof;
-use crate::connections::Reach;
-use crate::deadlines::Deadlines;
+use crate::connection_pool::ResponseBody;
 use crate::error::TransportError;
-use crate::pool::ResponseBody;
+use crate::http_client_cache::Reach;
 use crate::response::Asked;
 use crate::{AttemptError, Provider, Sent, Timeouts, UpstreamResponse};
 use bytes::Bytes;

@@ -1,6 +1,6 @@
 //! Proofs are asked for once, renewed ahead of their end, and used while they hold.
 
-use super::machine::Machine;
+use super::fixture::Machine;
 use quorate_upstream::{Auth, Sent};
 use serde_json::json;
 

@@ -6,7 +6,7 @@
 use super::connector::Socket;
 use super::{Pool, SendError};
 use crate::error::BoxError;
-use crate::permit::Guarded;
+use crate::send_guard::Guarded;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::task::AtomicWaker;

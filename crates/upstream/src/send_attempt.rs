@@ -1,13 +1,13 @@
 //! One attempt: a request sent to one provider, and the beginning of its answer.
 
+use crate::attempt_deadlines::{Awaited, Deadlines};
 use crate::auth::Proof;
-use crate::deadlines::{Awaited, Deadlines};
+use crate::connection_pool::{OUR_USER_AGENT, SendError};
 use crate::error::TransportError;
-use crate::permit::{self, Guarded};
-use crate::pool::{OUR_USER_AGENT, SendError};
 use crate::provider::Address;
 use crate::response::{Asked, UpstreamResponse};
-use crate::shared_body::share;
+use crate::send_guard::{self, Guarded};
+use crate::share_request_body::share;
 use crate::{AddressRefused, AttemptError, Permit, Provider};
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
@@ -193,7 +193,9 @@ impl Provider {
     fn not_answered(&self, error: SendError) -> AttemptError {
         let provider = self.name.clone();
         match error {
-            SendError::Broken(cause) if permit::was_withheld(&*cause) => AttemptError::Withheld { provider },
+            SendError::Broken(cause) if send_guard::was_withheld(&*cause) => {
+                AttemptError::Withheld { provider }
+            }
             SendError::Connect(cause) | SendError::Unsent(cause) => {
                 match AddressRefused::in_causes_of(&*cause) {
                     Some(source) => AttemptError::Misled { provider, source },

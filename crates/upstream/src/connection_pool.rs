@@ -3,17 +3,17 @@
 //! No request waits for another to end. It takes an idle HTTP/1.1 connection or a free HTTP/2 stream, or else opens a
 //! connection.
 
-mod body;
 mod connector;
 mod http1;
 mod http2;
+mod response_body;
 
-pub(crate) use body::ResponseBody;
 pub(crate) use connector::{Connector, OUR_USER_AGENT};
+pub(crate) use response_body::ResponseBody;
 
 use crate::PoolSettings;
 use crate::error::BoxError;
-use crate::permit::Guarded;
+use crate::send_guard::Guarded;
 use connector::Negotiated;
 use http::header::{HOST, PROXY_AUTHORIZATION};
 use http::{HeaderValue, Request, Response, Uri};

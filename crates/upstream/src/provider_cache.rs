@@ -1,8 +1,8 @@
 //! All providers of a node, prepared once for each version.
 
 use crate::auth::Surroundings;
-use crate::connections::Connections;
 use crate::error::TransportError;
+use crate::http_client_cache::Connections;
 use crate::{Credentials, HttpVersion, PrivateAddresses, Provider, ProviderSetup, ProviderUnusable};
 use parking_lot::RwLock;
 use quorate_domain::{Clock, Name, Revision};

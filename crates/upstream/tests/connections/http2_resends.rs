@@ -48,7 +48,7 @@ async fn start(tls: ServerConfig, script: &[Action]) -> Fixture {
 
 #[tokio::test]
 async fn a_refused_stream_is_sent_twice_more_and_another_reset_never() {
-    let test = "resends::a_refused_stream_is_sent_twice_more_and_another_reset_never";
+    let test = "http2_resends::a_refused_stream_is_sent_twice_more_and_another_reset_never";
     let Some(tls) = with_trusted_certificate(test) else { return };
     let (refuse, fail) = (Action::Reset(Reason::REFUSED_STREAM), Action::Reset(Reason::INTERNAL_ERROR));
     let fixture = start(tls, &[refuse, refuse, Action::Respond, refuse, refuse, refuse, fail]).await;
@@ -61,7 +61,7 @@ async fn a_refused_stream_is_sent_twice_more_and_another_reset_never() {
 
 #[tokio::test]
 async fn a_provider_that_closes_each_connection_gets_each_request_once() {
-    let test = "resends::a_provider_that_closes_each_connection_gets_each_request_once";
+    let test = "http2_resends::a_provider_that_closes_each_connection_gets_each_request_once";
     let Some(tls) = with_trusted_certificate(test) else { return };
     let fixture = start(tls, &[Action::RespondAndGoAway; 10]).await;
     for _ in 0..10 {
@@ -72,7 +72,7 @@ async fn a_provider_that_closes_each_connection_gets_each_request_once() {
 
 #[tokio::test]
 async fn a_connection_that_cannot_be_opened_fails_only_the_request_that_began_it() {
-    let test = "resends::a_connection_that_cannot_be_opened_fails_only_the_request_that_began_it";
+    let test = "http2_resends::a_connection_that_cannot_be_opened_fails_only_the_request_that_began_it";
     let Some(tls) = with_trusted_certificate(test) else { return };
     let fixture = start(tls, &[&[Action::Disconnect], &[Action::Respond; 9][..]].concat()).await;
     let results = join_all((0..10).map(|_| fixture.try_send())).await;

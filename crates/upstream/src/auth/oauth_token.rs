@@ -1,7 +1,7 @@
 //! Access tokens, as Google and Entra grant them (RFC 6749, section 5.1).
 
+use super::env_files_and_http::Surroundings;
 use super::error::{AuthError, Fault};
-use super::surroundings::Surroundings;
 use super::{Issued, Proof};
 use http::HeaderValue;
 use quorate_domain::Secret;
