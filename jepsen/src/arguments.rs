@@ -1,12 +1,12 @@
 //! The command line.
 
-use crate::hosts::enclosure::FOLDER;
-use crate::hosts::machine::Faults;
+use crate::hosts::namespaces::FOLDER;
+use crate::hosts::preload_faults::Faults;
 use crate::nemeses::Nemesis;
-use crate::run::Order;
+use crate::run_environment::Programs;
+use crate::single_run::Order;
 use crate::soak::Soak;
-use crate::stage::Programs;
-use crate::trials::Manner;
+use crate::suite_runner::Manner;
 use crate::workloads;
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};

@@ -1,9 +1,9 @@
 //! A history: everything that clients asked and heard, nemeses broke and providers billed, in the order of one clock. Its form is described
 //! in jepsen/README.md; it is Jepsen's.
 
-pub(crate) mod edn;
+pub(crate) mod edn_export;
+pub(crate) mod event_values;
 pub(crate) mod operations;
-pub(crate) mod values;
 
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};

@@ -5,15 +5,15 @@
 
 use std::fmt;
 
-pub(crate) mod command;
-pub(crate) mod disk;
-pub(crate) mod enclosure;
-pub(crate) mod machine;
-pub(crate) mod network;
-pub(crate) mod node;
-pub(crate) mod process;
-pub(crate) mod provider;
-pub(crate) mod wires;
+pub(crate) mod fake_provider;
+pub(crate) mod link_faults;
+pub(crate) mod loop_disk;
+pub(crate) mod namespaces;
+pub(crate) mod preload_faults;
+pub(crate) mod process_supervisor;
+pub(crate) mod quorate_node;
+pub(crate) mod setup_commands;
+pub(crate) mod virtual_switch;
 
 /// Context of errors that say what this machine lacks: that is skipped, by name. Whatever else is not done was seen, and another run does not make up for it.
 #[derive(Clone, Copy, Debug)]

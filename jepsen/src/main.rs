@@ -5,27 +5,27 @@
     reason = "a command-line tool talks on its standard streams"
 )]
 
+mod admin_client;
 mod arguments;
-mod checks;
-mod clock;
-mod cluster;
+mod checkers;
 mod history;
+mod history_recorder;
 mod hosts;
-mod http;
+mod http_client;
 mod nemeses;
-mod recorder;
 mod report;
-mod run;
+mod run_clock;
+mod run_environment;
+mod single_run;
 mod soak;
-mod stage;
-mod trials;
+mod suite_runner;
 mod workloads;
 
 use anyhow::Result;
 use arguments::{Arguments, Command};
-use checks::{Finding, Verdict};
+use checkers::{Finding, Verdict};
 use clap::{Parser, ValueEnum};
-use hosts::enclosure;
+use hosts::namespaces;
 use std::process::ExitCode;
 
 #[tokio::main]
@@ -33,29 +33,29 @@ async fn main() -> ExitCode {
     let done = match Arguments::parse() {
         Arguments { command: Command::List, .. } => list(),
         Arguments { command: Command::Check { folder }, .. } => {
-            run::judge(&folder).map(|findings| ExitCode::from(tell(&findings)))
+            single_run::judge(&folder).map(|findings| ExitCode::from(tell(&findings)))
         }
         Arguments { command: Command::Round { seed, several }, .. } => {
-            trials::round(&several.manner(), seed).await.map(code).map(ExitCode::from)
+            suite_runner::round(&several.manner(), seed).await.map(code).map(ExitCode::from)
         }
         Arguments { command: Command::Soak(wanted), .. } => {
             soak::soak(&wanted.soak()).await.map(code).map(ExitCode::from)
         }
         Arguments { command: Command::Run(wanted), inside: true } => play(wanted.order()).await,
-        Arguments { command: Command::Run(_), inside: false } => enclosure::enter().await,
+        Arguments { command: Command::Run(_), inside: false } => namespaces::enter().await,
     };
     done.unwrap_or_else(|error| {
         eprintln!("error: {error:#}");
-        ExitCode::from(enclosure::NO_VERDICT)
+        ExitCode::from(namespaces::NO_VERDICT)
     })
 }
 
-async fn play(order: Result<run::Order>) -> Result<ExitCode> {
+async fn play(order: Result<single_run::Order>) -> Result<ExitCode> {
     let order = order?;
-    enclosure::settle().await?;
-    let findings = run::run(&order).await?;
+    namespaces::settle().await?;
+    let findings = single_run::run(&order).await?;
     println!("report: {}", order.out.join("report.html").display());
-    Ok(ExitCode::from(enclosure::JUDGED + tell(&findings)))
+    Ok(ExitCode::from(namespaces::JUDGED + tell(&findings)))
 }
 
 /// 0 if all promises were kept, 1 if one was broken, 2 if the run did not show enough.
@@ -63,14 +63,14 @@ fn tell(findings: &[Finding]) -> u8 {
     for finding in findings {
         println!("{} {}: {}", finding.verdict.word(), finding.check.name(), finding.what);
     }
-    code(checks::overall(findings))
+    code(checkers::overall(findings))
 }
 
 const fn code(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Valid => 0,
         Verdict::Invalid => 1,
-        Verdict::Unknown => enclosure::NO_VERDICT,
+        Verdict::Unknown => namespaces::NO_VERDICT,
     }
 }
 

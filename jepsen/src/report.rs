@@ -1,18 +1,18 @@
 //! What people and machines read after a run: `report.html`, which needs no other file, `summary.json`, and `history.edn` for other checkers.
 
-mod page;
-mod plots;
-mod seen;
+mod html_page;
+mod svg_plots;
+mod timeline;
 
-use crate::checks::{self, Finding, Verdict};
-use crate::history::values::Plan;
-use crate::history::{History, edn, operations};
+use crate::checkers::{self, Finding, Verdict};
+use crate::history::event_values::Plan;
+use crate::history::{History, edn_export, operations};
 use anyhow::{Context, Result};
-use seen::Seen;
 use serde::Serialize;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::Path;
+use timeline::Seen;
 
 /// One run in a few numbers, for tables.
 #[derive(Debug, Serialize)]
@@ -30,8 +30,8 @@ pub(crate) fn write(history: &History, findings: &[Finding], folder: &Path) -> R
     // Whatever is wrong with a history is a finding; the rest of it is shown all the same.
     let plans: Vec<(usize, Plan)> = operations::notes(history, "plan").unwrap_or_default();
     let plan = plans.into_iter().map(|(_, plan)| plan).next().unwrap_or_default();
-    let summary = Summary { verdict: checks::overall(findings), plan: &plan, findings };
-    let page = page::page(&summary, history, &Seen::of(history));
+    let summary = Summary { verdict: checkers::overall(findings), plan: &plan, findings };
+    let page = html_page::page(&summary, history, &Seen::of(history));
     let put = |name: &str, text: &[u8]| {
         let path = folder.join(name);
         fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))
@@ -39,14 +39,14 @@ pub(crate) fn write(history: &History, findings: &[Finding], folder: &Path) -> R
     put("summary.json", &serde_json::to_vec_pretty(&summary)?)?;
     put("report.html", page.as_bytes())?;
     let mut file = BufWriter::new(File::create(folder.join("history.edn"))?);
-    edn::write(history, &mut file)?;
+    edn_export::write(history, &mut file)?;
     Ok(file.flush()?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::Expectations;
+    use crate::checkers::Expectations;
     use std::collections::BTreeMap;
 
     const RUN: &str = r#"
@@ -61,7 +61,8 @@ mod tests {
     fn report() -> BTreeMap<String, String> {
         let history = History::read(RUN.trim_start().as_bytes()).expect("events");
         let folder = tempfile::tempdir().expect("a folder");
-        write(&history, &checks::judge(&history, &Expectations::default()), folder.path()).expect("written");
+        write(&history, &checkers::judge(&history, &Expectations::default()), folder.path())
+            .expect("written");
         let files = fs::read_dir(folder.path()).expect("a folder").map(|entry| entry.expect("a file"));
         let read = |path| fs::read_to_string(path).expect("text");
         files.map(|file| (file.file_name().to_string_lossy().into_owned(), read(file.path()))).collect()

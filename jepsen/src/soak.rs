@@ -1,9 +1,9 @@
 //! Run after run until time is over, each workload with each nemesis and with several at once. What came of each is a line in a file that grows from
 //! soak to soak; a table adds it up.
 
-use crate::checks::{Verdict, faults_of};
-use crate::nemeses::{Nemesis, plan};
-use crate::trials::{self, Manner, Outcome, Trial};
+use crate::checkers::{Verdict, faults_of};
+use crate::nemeses::{Nemesis, fault_schedule};
+use crate::suite_runner::{self, Manner, Outcome, Trial};
 use crate::workloads::Kind;
 use anyhow::{Context, Result};
 use clap::ValueEnum;
@@ -50,7 +50,7 @@ pub(crate) async fn soak(soak: &Soak) -> Result<Verdict> {
     let done: BTreeSet<Trial> = outcomes.iter().map(|outcome| outcome.trial.clone()).collect();
     #[expect(clippy::disallowed_methods, reason = "a soak ends by the clock")]
     let trials = missing(done).take_while(|_| Instant::now() < ends);
-    let mut played = pin!(trials::play(&soak.manner, trials)?);
+    let mut played = pin!(suite_runner::play(&soak.manner, trials)?);
     let mut file = OpenOptions::new().create(true).append(true).open(&soak.runs)?;
     if let Some(folder) = soak.table.parent() {
         fs::create_dir_all(folder)?;
@@ -68,7 +68,7 @@ pub(crate) async fn soak(soak: &Soak) -> Result<Verdict> {
         outcomes.push(outcome);
         fs::write(&soak.table, table(&outcomes))?;
     }
-    Ok(trials::overall(verdicts))
+    Ok(suite_runner::overall(verdicts))
 }
 
 /// Those that have not been played, whichever they are: rows without runs come first.
@@ -199,7 +199,7 @@ fn faults(outcomes: &[Outcome]) -> String {
                 _ => format!("{kind} (**never**)"),
             }
         };
-        let counts: Vec<_> = plan::kinds(*nemesis).into_iter().map(count).collect();
+        let counts: Vec<_> = fault_schedule::kinds(*nemesis).into_iter().map(count).collect();
         format!("| {} | {} |\n", nemesis.name(), counts.join(", "))
     };
     let rows: String = Nemesis::value_variants().iter().map(row).collect();
@@ -308,9 +308,9 @@ mod tests {
         for nemesis in Nemesis::value_variants() {
             let is_with = |trial: &Trial| trial.nemeses.split(',').any(|name| name == nemesis.name());
             let trials = trials().take(n_in_a_pass()).filter(is_with);
-            let strokes = trials.flat_map(|trial| plan::plan(trial.seed, &[*nemesis], 5, 20_000));
+            let strokes = trials.flat_map(|trial| fault_schedule::plan(trial.seed, &[*nemesis], 5, 20_000));
             let planned: BTreeSet<_> = strokes.map(|stroke| stroke.blow.kind(5)).collect();
-            assert_eq!(planned, plan::kinds(*nemesis), "{nemesis:?}");
+            assert_eq!(planned, fault_schedule::kinds(*nemesis), "{nemesis:?}");
         }
     }
 

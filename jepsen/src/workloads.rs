@@ -1,11 +1,11 @@
 //! What clients do while hosts break: each workload makes what it needs, and says what one client does next.
 
-mod budgets;
+mod budget_operations;
+pub(crate) mod chat_request;
 pub(crate) mod client;
 mod grants;
 mod idempotency;
 mod keys;
-pub(crate) mod model;
 mod permits;
 mod quota;
 mod rates;
@@ -24,8 +24,8 @@ pub(crate) use registers::Registers;
 pub(crate) use revocation::Revocation;
 pub(crate) use teams::Teams;
 
-use crate::checks::Check;
-use crate::stage::Stage;
+use crate::checkers::Check;
+use crate::run_environment::Stage;
 use anyhow::Result;
 use clap::ValueEnum;
 

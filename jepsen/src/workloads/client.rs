@@ -1,8 +1,8 @@
 //! One client: it does one thing at a time, and notes it.
 
 use crate::history::{Kind, Process};
-use crate::recorder::Who;
-use crate::stage::{Phase, Stage};
+use crate::history_recorder::Who;
+use crate::run_environment::{Phase, Stage};
 use anyhow::Result;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -1,12 +1,12 @@
 //! What grants cover is served, quorum or not: at each node a key of its own, which may do without a quorum and has plenty.
 
-use super::budgets::{Made, lifetime, make};
-use super::model::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{Made, lifetime, make};
+use super::chat_request::{Ask, Key, Wish, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
+use crate::checkers::Check;
 use crate::history::Kind;
-use crate::history::values::Unit;
-use crate::stage::Stage;
+use crate::history::event_values::Unit;
+use crate::run_environment::Stage;
 use anyhow::Result;
 use rand::RngExt as _;
 use serde_json::json;

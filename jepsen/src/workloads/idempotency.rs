@@ -1,9 +1,9 @@
 //! Requests that are repeated under one idempotency key, by several clients, at several nodes, at once and later.
 
-use super::model::{Ask, Key, Wish, make_key, serve};
+use super::chat_request::{Ask, Key, Wish, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
-use crate::stage::Stage;
+use crate::checkers::Check;
+use crate::run_environment::Stage;
 use anyhow::Result;
 use rand::RngExt;
 use serde_json::json;

@@ -1,12 +1,12 @@
 //! The set of API keys: made, listed and read one by one at all nodes.
 
-use super::model::{Key, make_key, serve};
+use super::chat_request::{Key, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
-use crate::cluster::outcome;
+use crate::admin_client::outcome;
+use crate::checkers::Check;
 use crate::history::Kind;
-use crate::history::values::{Element, Elements};
-use crate::stage::Stage;
+use crate::history::event_values::{Element, Elements};
+use crate::run_environment::Stage;
 use anyhow::Result;
 use hyper::Method;
 use parking_lot::Mutex;

@@ -1,12 +1,12 @@
 //! More requests than there are permits, all the time: providers see how many run at once. In the end, when nobody else asks, as many as there are permits
 //! run side by side for longer than anybody waits for one: if one was lost on the way, somebody is denied.
 
-use super::budgets::{Made, lifetime, make};
-use super::model::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{Made, lifetime, make};
+use super::chat_request::{Ask, Key, Wish, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
-use crate::history::values::Unit;
-use crate::stage::Stage;
+use crate::checkers::Check;
+use crate::history::event_values::Unit;
+use crate::run_environment::Stage;
 use anyhow::Result;
 use futures_util::future::try_join_all;
 use rand::RngExt;

@@ -1,13 +1,13 @@
 //! Budgets that are spent to the last unit: of two teams and their organisation, whose limits are raised again and again; and of keys by themselves, one after
 //! the other, whose limits stay.
 
-use super::budgets::{Made, lifetime, make};
-use super::model::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{Made, lifetime, make};
+use super::chat_request::{Ask, Key, Wish, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
+use crate::checkers::Check;
 use crate::history::Kind;
-use crate::history::values::Unit;
-use crate::stage::{Phase, Stage};
+use crate::history::event_values::Unit;
+use crate::run_environment::{Phase, Stage};
 use anyhow::Result;
 use rand::RngExt;
 use serde_json::json;

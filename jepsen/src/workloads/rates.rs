@@ -1,11 +1,11 @@
 //! Rates: a bucket out of which requests leak, and a budget that begins anew each minute.
 
-use super::budgets::{Made, make};
-use super::model::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{Made, make};
+use super::chat_request::{Ask, Key, Wish, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
-use crate::history::values::{Budget, Span, Unit};
-use crate::stage::Stage;
+use crate::checkers::Check;
+use crate::history::event_values::{Budget, Span, Unit};
+use crate::run_environment::Stage;
 use anyhow::{Result, bail};
 use rand::RngExt;
 use serde_json::json;

@@ -1,14 +1,14 @@
 //! Registers with compare-and-set: descriptions of organisations, which hold numbers, read and changed at all nodes.
 
-use super::model::{Key, make_key, serve};
+use super::chat_request::{Key, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
-use crate::cluster::outcome;
-use crate::history::values::{Register, Swap};
+use crate::admin_client::outcome;
+use crate::checkers::Check;
+use crate::history::event_values::{Register, Swap};
 use crate::history::{Kind, Process};
-use crate::http::{Reply, Silence};
-use crate::recorder::Who;
-use crate::stage::Stage;
+use crate::history_recorder::Who;
+use crate::http_client::{Reply, Silence};
+use crate::run_environment::Stage;
 use anyhow::Result;
 use hyper::Method;
 use rand::RngExt;

@@ -1,11 +1,11 @@
 //! Keys are revoked one after the other while everybody uses them, and is turned away by them, at all nodes.
 
-use super::model::{Ask, Key, Wish, make_key, serve};
+use super::chat_request::{Ask, Key, Wish, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
-use crate::cluster::outcome;
-use crate::history::values::Revocation as Revoked;
-use crate::stage::{Phase, Stage};
+use crate::admin_client::outcome;
+use crate::checkers::Check;
+use crate::history::event_values::Revocation as Revoked;
+use crate::run_environment::{Phase, Stage};
 use anyhow::Result;
 use hyper::Method;
 use rand::RngExt;

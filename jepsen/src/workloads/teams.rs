@@ -1,12 +1,12 @@
 //! Teams of one organisation, between which limits are moved, as money between accounts of a bank: whatever moves, the teams' books are those of the whole.
 
-use super::budgets::{Made, lifetime, make};
-use super::model::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{Made, lifetime, make};
+use super::chat_request::{Ask, Key, Wish, make_key, serve};
 use super::{Client, Workload};
-use crate::checks::Check;
+use crate::checkers::Check;
 use crate::history::Kind;
-use crate::history::values::Unit;
-use crate::stage::Stage;
+use crate::history::event_values::Unit;
+use crate::run_environment::Stage;
 use anyhow::Result;
 use parking_lot::Mutex;
 use rand::RngExt;

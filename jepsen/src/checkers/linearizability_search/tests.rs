@@ -1,0 +1,304 @@
+//! The search, the sweeps over intervals and a checker that others wrote must agree about thousands of small histories, good and bad.
+
+use super::super::linearizable_budgets::{self, Spending};
+use super::super::linearizable_registers::{self, Access};
+use super::super::test_history::Script;
+use super::super::{Check, Verdict};
+use super::*;
+use crate::history::Kind;
+use crate::history::event_values::{Answer, Span, Unit};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
+use std::collections::BTreeSet;
+
+const HISTORIES: u64 = 4_000;
+const STEPS: u64 = 1_000_000;
+const LIMIT: u64 = 6;
+
+/// An operation of a thread. At no instant does more than one thing happen.
+type Threaded<O> = (u64, Timed<O>);
+
+/// Up to nine operations of three threads, the last one of each perhaps without an end. `ask` draws what is done, in the order in which it takes effect.
+fn history<O>(random: &mut ChaCha8Rng, mut ask: impl FnMut(&mut ChaCha8Rng) -> O) -> Vec<Threaded<O>> {
+    let mut spans = Vec::new();
+    for thread in 0..3 {
+        let mut free = 0;
+        for _ in 0..random.random_range(1..=3) {
+            let began = free + random.random_range(1..40);
+            let ended = began + random.random_range(2..60);
+            spans.push((random.random_range(began..=ended), thread, began, ended));
+            free = ended;
+        }
+    }
+    spans.sort_unstable();
+    let lasts = spans.iter().fold([0; 3], |mut lasts, (_, thread, _, ended)| {
+        lasts[*thread as usize] = lasts[*thread as usize].max(*ended);
+        lasts
+    });
+    let unclear = random.random_bool(0.3);
+    let timed = spans.into_iter().map(|(_, thread, began, ended)| {
+        let is_last = lasts[thread as usize] == ended;
+        // Threads never share an instant.
+        let (began, ended) =
+            (began * 3 + thread, if unclear && is_last { u64::MAX } else { ended * 3 + thread });
+        (thread, Timed { operation: ask(random), began, ended })
+    });
+    timed.collect()
+}
+
+/// What the other checker says: operations without an end stay in flight.
+fn is_explained<S>(object: S, history: &[Threaded<S::Op>], said: impl Fn(&S::Op) -> S::Ret) -> bool
+where
+    S: SequentialSpec + Clone,
+    S::Op: Clone + std::fmt::Debug,
+    S::Ret: Clone + std::fmt::Debug,
+{
+    let mut steps = Vec::new();
+    for (thread, timed) in history {
+        steps.push((timed.began, 1, *thread, &timed.operation));
+        if timed.ended < u64::MAX {
+            // A thread's next operation may begin when the one before ends.
+            steps.push((timed.ended, 0, *thread, &timed.operation));
+        }
+    }
+    steps.sort_by_key(|(time, order, ..)| (*time, *order));
+    let mut tester = LinearizabilityTester::new(object);
+    for (_, order, thread, operation) in steps {
+        let step = match order {
+            1 => tester.on_invoke(thread, operation.clone()).map(|_| ()),
+            _ => tester.on_return(thread, said(operation)).map(|_| ()),
+        };
+        step.expect("each thread does one thing at a time");
+    }
+    tester.is_consistent()
+}
+
+fn is_ordered<O: Clone + Deed, S: Clone + Eq + Hash>(
+    history: &[Threaded<O>],
+    start: &S,
+    step: impl Fn(&S, &O) -> Option<S>,
+) -> bool {
+    let timed: Vec<_> = history.iter().map(|(_, timed)| timed.clone()).collect();
+    let found = order(&timed, start, step, STEPS);
+    assert_ne!(found, Order::TooLong);
+    found == Order::Found
+}
+
+/// A model of ours as the other checker wants it: whether what was seen can be so is what it returns.
+#[derive(Clone)]
+struct Model<S, O>(S, fn(&S, &O) -> Option<S>);
+
+impl<S: Clone, O> SequentialSpec for Model<S, O> {
+    type Op = O;
+    type Ret = bool;
+
+    fn invoke(&mut self, operation: &O) -> bool {
+        let next = (self.1)(&self.0, operation);
+        let fits = next.is_some();
+        self.0 = next.unwrap_or_else(|| self.0.clone());
+        fits
+    }
+}
+
+/// Both verdicts must be there in numbers, or the comparison says little.
+fn assert_mixed(n_good: u64) {
+    assert!((HISTORIES / 10..HISTORIES * 9 / 10).contains(&n_good), "{n_good} good histories");
+}
+
+#[test]
+fn the_search_and_another_checker_agree_about_registers() {
+    let mut random = ChaCha8Rng::seed_from_u64(1);
+    let mut n_good = 0;
+    for _ in 0..HISTORIES {
+        let mut has = None;
+        let history = history(&mut random, |random| {
+            let number = random.random_range(0..3);
+            let access = match random.random_range(0..4) {
+                0 => Access::Write(number),
+                // Most see what is there, so that many histories are good.
+                1 if random.random_bool(0.2) => Access::Swap { there: number, instead: 1 },
+                1 => has.map_or(Access::Read(None), |there| Access::Swap { there, instead: number }),
+                _ if random.random_bool(0.1) => Access::Read(Some(number)),
+                _ => Access::Read(has),
+            };
+            has = linearizable_registers::step(&has, &access).unwrap_or(has);
+            access
+        });
+        let good = is_ordered(&history, &None, linearizable_registers::step);
+        assert_eq!(
+            good,
+            is_explained(Model(None, linearizable_registers::step), &history, |_| true),
+            "{history:?}"
+        );
+        // What others saw of unclear writes says as much.
+        let mut settled: Vec<_> =
+            history.iter().map(|(thread, timed)| (timed.clone(), *thread as usize)).collect();
+        linearizable_registers::settle(&mut settled);
+        let settled: Vec<_> = settled.into_iter().map(|(timed, thread)| (thread as u64, timed)).collect();
+        assert_eq!(good, is_ordered(&settled, &None, linearizable_registers::step), "{history:?}");
+        n_good += u64::from(good);
+    }
+    assert_mixed(n_good);
+}
+
+fn spend(spent: &u64, spending: &Spending) -> Option<u64> {
+    linearizable_budgets::step(*spent, *spending, LIMIT, 0)
+}
+
+/// Requests that are let in or denied as a counter would do it, but for a few.
+fn spendings(random: &mut ChaCha8Rng) -> Vec<Threaded<Spending>> {
+    let (mut spent, mistakes) = (0, if random.random_bool(0.5) { 0.3 } else { 0.0 });
+    history(random, |random| {
+        let amount = random.random_range(1..=3);
+        let fits = (spent + amount <= LIMIT) != random.random_bool(mistakes);
+        let spending = if fits { Spending::Let(amount) } else { Spending::Denied(amount) };
+        spent += if fits { amount } else { 0 };
+        spending
+    })
+}
+
+#[test]
+fn the_search_and_another_checker_agree_about_budgets() {
+    let mut random = ChaCha8Rng::seed_from_u64(2);
+    let mut n_good = 0;
+    for _ in 0..HISTORIES {
+        let history = spendings(&mut random);
+        let good = is_ordered(&history, &0, spend);
+        assert_eq!(good, is_explained(Model(0, spend), &history, |_| true), "{history:?}");
+        n_good += u64::from(good);
+    }
+    assert_mixed(n_good);
+}
+
+/// The same history for the checks that sweep over intervals.
+fn script(history: &[Threaded<Spending>]) -> Script {
+    let mut script = Script::new();
+    script.budget("a", Unit::Tokens, Span::Lifetime, LIMIT);
+    for (number, (_, timed)) in history.iter().enumerate() {
+        let id = format!("r{number}");
+        let when = timed.began..timed.ended.min(9_999);
+        match timed.operation {
+            // Whoever was let in was so before it reached the provider.
+            Spending::Let(amount) if timed.ended < u64::MAX => {
+                script.bill(&id, when.end..when.end, amount);
+                script.request(&id, when, &[("a", amount)], (Kind::Ok, Answer::default()));
+            }
+            Spending::Let(amount) => script.lost(&id, when, &[("a", amount)]),
+            Spending::Denied(_) if timed.ended == u64::MAX => {}
+            Spending::Denied(amount) => script.refused(&id, when, &[("a", amount)], "budget_held"),
+        }
+    }
+    script
+}
+
+#[test]
+fn the_sweep_of_bills_finds_all_that_the_search_finds_and_no_more() {
+    let mut random = ChaCha8Rng::seed_from_u64(3);
+    let mut n_good = 0;
+    for _ in 0..HISTORIES {
+        // Denials are the other sweep's.
+        let history: Vec<_> = spendings(&mut random)
+            .into_iter()
+            .map(|(thread, timed)| {
+                let (Spending::Let(amount) | Spending::Denied(amount)) = timed.operation;
+                (thread, Timed { operation: Spending::Let(amount.min(2)), ..timed })
+            })
+            .collect();
+        let good = is_ordered(&history, &0, spend);
+        let swept = script(&history).verdict(Check::NeverOver) != Verdict::Invalid;
+        assert_eq!(good, swept, "{history:?}");
+        n_good += u64::from(good);
+    }
+    assert_mixed(n_good);
+}
+
+#[test]
+fn the_sweep_of_denials_accuses_nobody_whom_the_search_excuses() {
+    let mut random = ChaCha8Rng::seed_from_u64(4);
+    let (mut n_good, mut n_found, mut n_false) = (0, 0, 0);
+    for _ in 0..HISTORIES {
+        let history = spendings(&mut random);
+        let is_false = script(&history).verdict(Check::NoFalseDenial) == Verdict::Invalid;
+        let is_over = script(&history).verdict(Check::NeverOver) == Verdict::Invalid;
+        let good = is_ordered(&history, &0, spend);
+        assert!(!good || !is_false && !is_over, "{history:?}");
+        n_good += u64::from(good);
+        n_false += u64::from(!good && !is_over);
+        n_found += u64::from(!good && !is_over && is_false);
+    }
+    assert_mixed(n_good);
+    // The rest needs an order, which a sweep does not look for.
+    assert!(n_found * 10 > n_false * 8, "{n_found} of {n_false} found");
+}
+
+#[test]
+fn the_rules_for_a_set_and_the_search_agree() {
+    #[derive(Clone, Debug, PartialEq)]
+    enum Keys {
+        Add(u64),
+        List(BTreeSet<u64>),
+    }
+    impl Deed for Keys {
+        fn only_looks(&self) -> bool {
+            matches!(self, Self::List(_))
+        }
+    }
+    let step = |keys: &BTreeSet<u64>, operation: &Keys| match operation {
+        Keys::Add(key) => Some(keys.iter().copied().chain([*key]).collect()),
+        Keys::List(seen) => (seen == keys).then(|| keys.clone()),
+    };
+    let mut random = ChaCha8Rng::seed_from_u64(5);
+    let mut n_good = 0;
+    for _ in 0..HISTORIES {
+        let (mut keys, mut next) = (BTreeSet::new(), 0);
+        let mistakes = if random.random_bool(0.5) { 0.3 } else { 0.0 };
+        let history = history(&mut random, |random| {
+            if random.random_bool(0.5) {
+                next += 1;
+                keys.insert(next);
+                return Keys::Add(next);
+            }
+            let seen = keys.iter().copied().filter(|_| !random.random_bool(mistakes));
+            Keys::List(seen.collect())
+        });
+        let mut script = Script::new();
+        for (_, timed) in &history {
+            let kind = if timed.ended < u64::MAX { Kind::Ok } else { Kind::Info };
+            let when = timed.began..timed.ended.min(9_999);
+            match &timed.operation {
+                Keys::Add(key) => script.call("add", when, key, (kind, key)),
+                Keys::List(seen) => script.call("list", when, (), (kind, seen)),
+            }
+        }
+        let good = is_ordered(&history, &BTreeSet::new(), step);
+        assert_eq!(good, script.verdict(Check::KeySet) != Verdict::Invalid, "{history:?}");
+        n_good += u64::from(good);
+    }
+    assert_mixed(n_good);
+}
+
+#[test]
+fn a_search_gives_up_after_so_many_steps() {
+    let read = |number| Timed { operation: Access::Read(Some(number)), began: 0, ended: 9 };
+    let writes = (0..20).map(|number| Timed { operation: Access::Write(number), began: 0, ended: 9 });
+    let history: Vec<_> = writes.chain([read(99)]).collect();
+    assert_eq!(order(&history, &None, linearizable_registers::step, 1_000), Order::TooLong);
+}
+
+#[test]
+fn thousands_of_operations_by_many_clients_are_no_matter() {
+    let counted = |mistaken: u64| {
+        // Ten at a time, each with one before and one after it.
+        let spending = |number: u64| {
+            let fits = number < 1_000 && number != mistaken;
+            let operation = if fits { Spending::Let(1) } else { Spending::Denied(1) };
+            let ended = if fits && number.is_multiple_of(50) { u64::MAX } else { number + 10 };
+            Timed { operation, began: number, ended }
+        };
+        let history: Vec<_> = (0..2_000).map(spending).collect();
+        order(&history, &0, |spent, spending| linearizable_budgets::step(*spent, *spending, 1_000, 0), STEPS)
+    };
+    assert_eq!(counted(u64::MAX), Order::Found);
+    assert_eq!(counted(500), Order::Impossible { stuck: 500 });
+}

@@ -1,0 +1,290 @@
+//! G1 and I12: no budget was ever billed more than its limit. The judge is the providers' bill.
+//!
+//! A request was admitted at some time between its beginning and its arrival at the provider. Whatever lies wholly between two instants was admitted between
+//! them, so it must fit into what the budget allowed between them; and if that is so for all pairs of instants, the bill can be explained.
+
+use super::indexed_history::{Case, Limited};
+use super::{Check, Finding, MILLISECOND};
+use crate::history::event_values::{Span, Unit};
+use std::ops::RangeInclusive;
+
+/// Nodes are granted of a window so long before it begins, at most.
+const AHEAD: u64 = 30_000 * MILLISECOND;
+/// Below this part of what it allows a budget was not put to the test.
+const PRESSED_PERCENT: f64 = 90.0;
+
+/// What one attempt was billed, and when it can have been admitted.
+#[derive(Clone, Copy, Debug)]
+struct Charge {
+    earliest: u64,
+    latest: u64,
+    amount: u64,
+    place: usize,
+}
+
+/// Where a budget was nearest to its limit, or furthest beyond.
+#[derive(Clone, Copy, Debug, Default)]
+struct Peak {
+    billed: u64,
+    allowed: u64,
+    at: u64,
+    place: usize,
+}
+
+impl Peak {
+    fn percent(&self) -> f64 {
+        if self.billed == 0 { 0.0 } else { self.billed as f64 * 100.0 / self.allowed as f64 }
+    }
+
+    const fn is_over(&self) -> bool {
+        self.billed > self.allowed
+    }
+}
+
+pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
+    let spent = case.budgets.iter().filter(|(_, budget)| budget.spec.unit != Unit::Permits);
+    let peaks: Vec<_> = spent.map(|(name, budget)| (name, peak(case, budget))).collect();
+    let (name, worst) = peaks.iter().max_by(|one, other| one.1.percent().total_cmp(&other.1.percent()))?;
+    let first_over = peaks.iter().filter(|(_, peak)| peak.is_over()).min_by_key(|(_, peak)| peak.at);
+    let finding = if let Some((name, Peak { billed, allowed, at, place })) = first_over {
+        let seconds = *at as f64 / 1e9;
+        let what =
+            format!("G1: {billed} of {name} were billed until {seconds:.3} s, and {allowed} were allowed");
+        Finding::invalid(Check::NeverOver, what, vec![*place])
+    } else if worst.percent() < PRESSED_PERCENT {
+        let what = format!("no budget came near its limit; {name} was spent to {:.0} %", worst.percent());
+        Finding::unknown(Check::NeverOver, what)
+    } else {
+        let what = format!(
+            "{} budgets were billed no more than they allow; {name} was spent to {:.2} %",
+            peaks.len(),
+            worst.percent()
+        );
+        Finding::valid(Check::NeverOver, what)
+    };
+    Some(finding.measured("budgets", peaks.len() as f64).measured("spent_percent", worst.percent()))
+}
+
+fn peak(case: &Case<'_>, budget: &Limited) -> Peak {
+    let mut charges = charges(case, budget);
+    charges.sort_by_key(|charge| charge.latest);
+    let mut beginnings: Vec<u64> = charges.iter().map(|charge| charge.earliest).collect();
+    beginnings.sort_unstable();
+    beginnings.dedup();
+    let peaks = beginnings.into_iter().filter_map(|from| peak_from(case, budget, &charges, from));
+    let peaks: Vec<Peak> = peaks.collect();
+    // What went over first explains the rest.
+    let first_over = peaks.iter().filter(|peak| peak.is_over()).min_by_key(|peak| peak.at);
+    let highest = || peaks.iter().max_by(|one, other| one.percent().total_cmp(&other.percent()));
+    first_over.or_else(highest).copied().unwrap_or_default()
+}
+
+/// Of what was admitted after an instant, however one looks at it.
+fn peak_from(case: &Case<'_>, budget: &Limited, charges: &[Charge], from: u64) -> Option<Peak> {
+    let mut billed = 0;
+    let mut highest: Option<Peak> = None;
+    for charge in charges.iter().filter(|charge| charge.earliest >= from) {
+        billed += charge.amount;
+        let allowed = allowed(case, budget, from, charge.latest);
+        let peak = Peak { billed, allowed, at: charge.latest, place: charge.place };
+        if peak.is_over() {
+            return Some(peak);
+        }
+        if highest.is_none_or(|highest| peak.percent() > highest.percent()) {
+            highest = Some(peak);
+        }
+    }
+    highest
+}
+
+fn charges(case: &Case<'_>, budget: &Limited) -> Vec<Charge> {
+    let name = &budget.spec.budget;
+    let attempts = case.limited_by(name).flat_map(|(sent, need)| {
+        let charge = move |(from, amount): (u64, u64)| {
+            let (earliest, latest) = admitted(case, budget.spec.span, sent.call.began, from);
+            Charge { earliest, latest, amount: amount.min(need), place: sent.call.place }
+        };
+        sent.bills.iter().map(|bill| (bill.from, bill.amount(budget.spec.unit))).map(charge)
+    });
+    attempts.collect()
+}
+
+/// Between which instants a charge counts as admitted, for a budget of this kind.
+fn admitted(case: &Case<'_>, span: Span, began: u64, arrived: u64) -> (u64, u64) {
+    match span {
+        // Everything counts, whenever it was.
+        Span::Lifetime => (0, arrived),
+        Span::BucketMs(_) => (began, arrived),
+        Span::WindowMs(length) => {
+            let windows = case.windows(length, began, arrived);
+            (case.window_begins(length, *windows.start()), case.window_begins(length, *windows.end() + 1) - 1)
+        }
+    }
+}
+
+/// How much of a budget can have been admitted between two instants.
+fn allowed(case: &Case<'_>, budget: &Limited, from: u64, to: u64) -> u64 {
+    match budget.spec.span {
+        Span::Lifetime => allowed_for_ever(budget, to),
+        Span::WindowMs(length) => {
+            let windows = case.window_at(length, from)..=case.window_at(length, to);
+            let limit = |window| {
+                let begins = case.window_begins(length, window);
+                budget.limits.highest(begins.saturating_sub(AHEAD), case.window_begins(length, window + 1))
+            };
+            windows.map(limit).fold(0, u64::saturating_add)
+        }
+        // I12: what it holds, and what leaks meanwhile.
+        Span::BucketMs(refill) => {
+            let limit = budget.limits.highest(0, to);
+            let passed = u128::from(to.saturating_sub(from))
+                + u128::from(case.expectations.clock_error_ms * MILLISECOND);
+            let leaked = u128::from(limit) * passed / u128::from(refill.max(1) * MILLISECOND);
+            limit.saturating_add(u64::try_from(leaked).unwrap_or(u64::MAX))
+        }
+    }
+}
+
+/// A limit that was lowered counts from when the ledger says how much was granted before: more than that, and than limits since then, nobody could spend.
+fn allowed_for_ever(budget: &Limited, until: u64) -> u64 {
+    let by_books =
+        budget.books.iter().filter(|read| read.ended() <= until).filter_map(|read| {
+            Some(read.done()?.spent_at_most.max(budget.limits.highest(read.began, until)))
+        });
+    by_books.chain([budget.limits.highest(0, until)]).min().unwrap_or(u64::MAX)
+}
+
+impl Case<'_> {
+    /// The windows in which something can have happened between two instants, by any clock of the cluster.
+    pub(super) fn windows(&self, length_ms: u64, from: u64, to: u64) -> RangeInclusive<u64> {
+        let error = self.expectations.clock_error_ms * MILLISECOND;
+        self.window_at(length_ms, from.saturating_sub(error))
+            ..=self.window_at(length_ms, to.saturating_add(error))
+    }
+
+    /// The number of the window of an instant.
+    pub(super) fn window_at(&self, length_ms: u64, time: u64) -> u64 {
+        (self.plan.began_at_ms + time / MILLISECOND) / length_ms.max(1)
+    }
+
+    /// The first instant of a window; 0 if that was before the run.
+    pub(super) fn window_begins(&self, length_ms: u64, window: u64) -> u64 {
+        (window * length_ms.max(1)).saturating_sub(self.plan.began_at_ms) * MILLISECOND
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::test_history::Script;
+    use super::*;
+    use expect_test::{Expect, expect};
+
+    fn check(script: &Script, expected: &Expect) {
+        expected.assert_eq(&script.judged(Check::NeverOver));
+    }
+
+    fn spent(span: Span, unit: Unit, requests: &[(u64, u64)]) -> Script {
+        let mut script = Script::new();
+        script.budget("a", unit, span, 100);
+        for (number, (began, tokens)) in requests.iter().enumerate() {
+            script.served(&format!("r{number}"), *began..began + 10, &[("a", 60)], *tokens);
+        }
+        script
+    }
+
+    #[test]
+    fn a_budget_for_ever_holds_its_limit_however_late_it_is() {
+        let fine = spent(Span::Lifetime, Unit::Tokens, &[(0, 50), (1_000, 50)]);
+        check(
+            &fine,
+            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 100.00 %"],
+        );
+        let over = spent(Span::Lifetime, Unit::Tokens, &[(0, 50), (90_000, 51)]);
+        check(&over, &expect!["Invalid: G1: 101 of a were billed until 90.001 s, and 100 were allowed"]);
+    }
+
+    #[test]
+    fn a_budget_that_nobody_needed_shows_nothing() {
+        let idle = spent(Span::Lifetime, Unit::Tokens, &[(0, 50)]);
+        check(&idle, &expect!["Unknown: no budget came near its limit; a was spent to 50 %"]);
+    }
+
+    #[test]
+    fn what_was_billed_beyond_its_bound_is_overrun() {
+        let lied = spent(Span::Lifetime, Unit::Tokens, &[(0, 999), (20, 35)]);
+        check(
+            &lied,
+            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 95.00 %"],
+        );
+    }
+
+    #[test]
+    fn each_budget_of_the_path_is_charged() {
+        let mut script = Script::new();
+        script.budget("org", Unit::Requests, Span::Lifetime, 2);
+        script.budget("team", Unit::Tokens, Span::Lifetime, 100);
+        for id in ["r1", "r2", "r3"] {
+            script.served(id, 0..10, &[("org", 1), ("team", 30)], 30);
+        }
+        check(&script, &expect!["Invalid: G1: 3 of org were billed until 0.001 s, and 2 were allowed"]);
+    }
+
+    #[test]
+    fn a_raise_counts_from_when_it_was_asked_for() {
+        let raised = |when| {
+            let mut script = spent(Span::Lifetime, Unit::Tokens, &[(0, 60), (50, 60)]);
+            script.limit("a", when, 130);
+            script
+        };
+        check(
+            &raised(51..99),
+            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 92.31 %"],
+        );
+        check(
+            &raised(52..99),
+            &expect!["Invalid: G1: 120 of a were billed until 0.051 s, and 100 were allowed"],
+        );
+    }
+
+    #[test]
+    fn a_cut_counts_once_the_ledger_says_what_is_granted() {
+        let cut = |granted: u64| {
+            let mut script = spent(Span::Lifetime, Unit::Tokens, &[(0, 60), (50, 35)]);
+            script.limit("a", 20..21, 70);
+            script.books("a", 30..31, 60, |books| books.spent_at_most = 60 + granted);
+            script
+        };
+        check(
+            &cut(35),
+            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 100.00 %"],
+        );
+        check(&cut(34), &expect!["Invalid: G1: 95 of a were billed until 0.051 s, and 94 were allowed"]);
+    }
+
+    #[test]
+    fn a_window_begins_anew_and_whoever_lies_across_counts_where_there_is_room() {
+        let window = Span::WindowMs(1_000);
+        let fine = spent(window, Unit::Tokens, &[(0, 50), (500, 50), (999, 60), (1_500, 40)]);
+        check(
+            &fine,
+            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 100.00 %"],
+        );
+        // Each window alone could hold the one between them, but not both with the others.
+        let over = spent(window, Unit::Tokens, &[(0, 50), (500, 50), (999, 60), (1_500, 41)]);
+        check(&over, &expect!["Invalid: G1: 201 of a were billed until 2.000 s, and 200 were allowed"]);
+    }
+
+    #[test]
+    fn a_bucket_holds_its_limit_and_what_leaks_meanwhile() {
+        let bucket = Span::BucketMs(1_000);
+        let fine = spent(bucket, Unit::Tokens, &[(0, 60), (0, 40), (500, 50), (990, 45)]);
+        check(
+            &fine,
+            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 100.00 %"],
+        );
+        let over = spent(bucket, Unit::Tokens, &[(0, 60), (0, 41)]);
+        check(&over, &expect!["Invalid: G1: 101 of a were billed until 0.001 s, and 100 were allowed"]);
+        let over = spent(bucket, Unit::Tokens, &[(0, 60), (5_000, 60), (5_100, 60)]);
+        check(&over, &expect!["Invalid: G1: 120 of a were billed until 5.101 s, and 110 were allowed"]);
+    }
+}

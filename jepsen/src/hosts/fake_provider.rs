@@ -1,0 +1,124 @@
+//! Fake providers: what they are told to do, and their bills.
+
+use super::namespaces::FOLDER;
+use super::process_supervisor::{Recipe, Service};
+use crate::history::Kind;
+use crate::history::event_values::Billed;
+use crate::history_recorder::{Recorder, Who};
+use crate::http_client::{Http, eventually, request};
+use crate::run_clock::Clock;
+use anyhow::{Context, Result};
+use hyper::Method;
+use serde::Deserialize;
+use serde_json::Value;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+const PORT: u16 = 9_000;
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// One on a machine of its own.
+#[derive(Debug)]
+pub(crate) struct Provider {
+    pub(crate) name: String,
+    pub(crate) url: String,
+    http: Http,
+    _process: Service,
+}
+
+/// An entry of its bill, as crates/fake-provider has it.
+#[derive(Deserialize)]
+struct Entry {
+    request_id: String,
+    prompt_tokens: u64,
+    completion_tokens: u64,
+    outcome: String,
+    started_at: u64,
+    ended_at: Option<u64>,
+}
+
+impl Provider {
+    /// Starts one, and waits until it serves.
+    ///
+    /// # Errors
+    /// It does not.
+    pub(crate) async fn start(
+        name: &str,
+        address: Ipv4Addr,
+        program: &Path,
+        (logs, recorder): (&Path, &Arc<Recorder>),
+        http: Http,
+    ) -> Result<Self> {
+        let ready = format!("{FOLDER}/{name}.ready");
+        let words = [
+            program.display().to_string(),
+            "--listen".into(),
+            format!("{address}:{PORT}"),
+            "--ready-file".into(),
+            ready,
+        ];
+        let process = Service::start(Recipe {
+            machine: name.to_owned(),
+            words: words.into(),
+            environment: Vec::new(),
+            log: logs.join(format!("{name}.log")),
+            recorder: Arc::clone(recorder),
+        })?;
+        let provider =
+            Self { name: name.to_owned(), url: format!("http://{address}:{PORT}"), http, _process: process };
+        eventually(PATIENCE, name, || provider.ask(Method::GET, "/_control", None)).await?;
+        Ok(provider)
+    }
+
+    /// From now on it does this, besides what it did.
+    ///
+    /// # Errors
+    /// It does not know what that is.
+    pub(crate) async fn behave(&self, changes: &Value) -> Result<()> {
+        self.ask(Method::POST, "/_control", Some(changes)).await?;
+        Ok(())
+    }
+
+    /// As it was when it was started.
+    ///
+    /// # Errors
+    /// It does not answer.
+    pub(crate) async fn behave_well(&self) -> Result<()> {
+        self.ask(Method::DELETE, "/_control", None).await?;
+        Ok(())
+    }
+
+    /// Notes all that it has billed.
+    ///
+    /// # Errors
+    /// It does not answer.
+    pub(crate) async fn read_bill(&self, recorder: &Recorder) -> Result<()> {
+        let mut bill = self.ask(Method::GET, "/_bill", None).await?;
+        let entries: Vec<Entry> = serde_json::from_value(bill["entries"].take()).context("no bill")?;
+        for entry in entries {
+            recorder.note(&Who::other(&self.name), Kind::Ok, "bill", entry.billed(recorder.clock()))?;
+        }
+        Ok(())
+    }
+
+    async fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value> {
+        let request = request(method, &format!("{}{path}", self.url), "", body)?;
+        let reply = self.http.send(request, PATIENCE).await;
+        reply.ok().with_context(|| format!("{} does not answer", self.name))?.good()
+    }
+}
+
+impl Entry {
+    /// Times of a bill are whole milliseconds that have begun.
+    fn billed(self, clock: Clock) -> Billed {
+        Billed {
+            id: self.request_id,
+            tokens: self.prompt_tokens + self.completion_tokens,
+            from: clock.at(self.started_at + 1),
+            to: self.ended_at.map(|ended| clock.at(ended)),
+            outcome: self.outcome,
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! A bad machine for one process: late or failing writes to the disk, a clock that is off (tests/support/bad_machine.cpp, which is loaded into it).
+
+use super::Lacking;
+use super::namespaces::FOLDER;
+use super::setup_commands::run;
+use anyhow::{Context, Result, ensure};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::fs;
+use std::path::PathBuf;
+
+const SOURCE: &str = include_str!("../../../tests/support/bad_machine.cpp");
+const LIBRARY: &str = "/run/bad_machine.so";
+
+/// Builds what is loaded into processes, once a run.
+///
+/// # Errors
+/// There is no C++ compiler.
+pub(crate) async fn build() -> Result<()> {
+    let source = format!("{FOLDER}/bad_machine.cpp");
+    fs::write(&source, SOURCE)?;
+    run(&format!("c++ -O1 -shared -fPIC -o {LIBRARY} {source} -ldl")).await.context("the bad machine")?;
+    Ok(())
+}
+
+/// What a process suffers, as bad_machine.cpp calls it.
+pub(crate) type Faults = BTreeMap<String, i64>;
+
+/// One machine, which begins well.
+#[derive(Debug)]
+pub(crate) struct Machine {
+    file: PathBuf,
+    faults: Mutex<BTreeMap<u64, Faults>>,
+    /// Whether its process was seen to have loaded the library. One that is linked statically does not, and suffers nothing.
+    is_felt: bool,
+}
+
+impl Machine {
+    pub(crate) fn new(name: &str) -> Self {
+        Self { file: format!("{FOLDER}/{name}.machine").into(), faults: Mutex::default(), is_felt: false }
+    }
+
+    /// What its processes are started with.
+    pub(crate) fn environment(&self) -> [(&'static str, PathBuf); 2] {
+        [("LD_PRELOAD", LIBRARY.into()), ("QUORATE_TEST_MACHINE", self.file.clone())]
+    }
+
+    /// Looks whether a process that has these `maps` is on this machine at all.
+    pub(crate) fn look_into(&mut self, maps: &str) {
+        self.is_felt = maps.contains(LIBRARY);
+    }
+
+    /// From now on these too, or instead of what the same fault did before.
+    ///
+    /// # Errors
+    /// Its process would not feel them, or no memory is left for the file.
+    pub(crate) fn strike(&self, fault: u64, suffers: Faults) -> Result<()> {
+        ensure!(self.is_felt || suffers.is_empty(), Lacking("hold on a program that ignores LD_PRELOAD"));
+        self.change(|faults| faults.insert(fault, suffers))
+    }
+
+    /// That fault is over.
+    ///
+    /// # Errors
+    /// No memory is left for the file.
+    pub(crate) fn heal(&self, fault: u64) -> Result<()> {
+        self.change(|faults| faults.remove(&fault))
+    }
+
+    fn change(&self, change: impl FnOnce(&mut BTreeMap<u64, Faults>) -> Option<Faults>) -> Result<()> {
+        let mut faults = self.faults.lock();
+        change(&mut faults);
+        let mut text = String::new();
+        for (word, number) in faults.values().flatten() {
+            writeln!(text, "{word} {number}")?;
+        }
+        // At once: a process never reads half of it.
+        let fresh = self.file.with_extension("new");
+        fs::write(&fresh, text)?;
+        Ok(fs::rename(fresh, &self.file)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hosts::noted_as;
+
+    #[test]
+    fn a_fault_that_no_process_would_feel_is_skipped() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut machine = Machine { file: folder.path().join("machine"), ..Machine::new("n1") };
+        let late = || Faults::from([("sync_delay_ms".to_owned(), 1)]);
+        machine.look_into("7f00-7f10 r-xp 0 0:1 2 /usr/lib/libc.so.6");
+        assert_eq!(noted_as(&machine.strike(1, late()).expect_err("nobody feels it")), "skip");
+        machine.look_into("7f00-7f10 r-xp 0 0:1 2 /run/bad_machine.so");
+        machine.strike(1, late()).expect("it is felt");
+    }
+}

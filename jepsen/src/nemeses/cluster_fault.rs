@@ -1,0 +1,228 @@
+//! What can be done to a cluster: to its links, to its nodes, to its providers.
+
+use super::node_fault::Harm;
+use super::partition_shapes::{self, Shape};
+use crate::history::event_values::Effect;
+use crate::hosts::link_faults::{Link, Weather};
+use crate::run_environment::Stage;
+use anyhow::Result;
+use futures_util::future::try_join_all;
+use hyper::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::future::pending;
+use std::time::Duration;
+
+/// Links that flap are cut for so long, and whole for so long.
+const FLAP: Duration = Duration::from_millis(400);
+/// Between two leaders.
+const NEXT_LEADER: Duration = Duration::from_millis(700);
+/// After a node that did not move the lead.
+const NEXT_NODE: Duration = Duration::from_millis(100);
+/// For so long nodes are asked to hand the lead over for the first time: two elections.
+const FIRST_LEADER: Duration = Duration::from_secs(2);
+const CUT: Weather =
+    Weather { cut: true, delay_ms: 0, lost: 0.0, doubled: 0.0, overtaken: 0.0, bytes_per_s: None };
+
+/// What is done.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Blow {
+    /// These links are cut.
+    Cut { shape: Shape, links: Vec<Link> },
+    /// They are cut and whole in turn.
+    Flap { shape: Shape, links: Vec<Link> },
+    /// Whoever leads then is cut off from all other nodes.
+    CutLeader,
+    /// These cannot reach providers.
+    CutProvider(Vec<usize>),
+    /// All links between nodes are like this.
+    Weather(Weather),
+    /// Nodes, each by itself.
+    Harm(Whom, Harm),
+    /// Providers behave like this.
+    Misbehave { kind: String, changes: Value },
+    /// Another node shall lead, again and again.
+    MoveLead,
+}
+
+/// Whom a fault strikes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Whom {
+    /// By their places.
+    Nodes(Vec<usize>),
+    /// Whoever leads then.
+    Leader,
+}
+
+/// What came of a blow that was struck.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Hit {
+    /// There was nothing to strike: no session to declare dead, no leader to move, no link to cut. It is not counted.
+    Nothing,
+    Something,
+}
+
+impl Whom {
+    fn kind(&self, n_nodes: usize) -> &'static str {
+        match self {
+            Self::Leader => "the leader",
+            Self::Nodes(nodes) if nodes.len() == n_nodes => "all",
+            Self::Nodes(nodes) if nodes.len() == 1 => "one",
+            Self::Nodes(nodes) if nodes.len() * 2 < n_nodes => "a minority",
+            Self::Nodes(_) => "a majority",
+        }
+    }
+}
+
+impl Blow {
+    /// Which of the things that its nemesis does it is, whatever its numbers: a soak counts faults by it.
+    pub(crate) fn kind(&self, n_nodes: usize) -> String {
+        let kind = match self {
+            Self::Cut { shape, .. } => shape.kind(),
+            Self::Flap { .. } => "flapping",
+            Self::CutLeader => "the leader alone",
+            Self::CutProvider(_) => "out of reach",
+            Self::Weather(weather) => weather.kind(),
+            Self::Harm(whom, harm) => harm.kind().unwrap_or_else(|| whom.kind(n_nodes)),
+            Self::Misbehave { kind, .. } => kind,
+            Self::MoveLead => "moves",
+        };
+        kind.to_owned()
+    }
+
+    /// What it means for those whom it strikes.
+    pub(crate) fn effect(&self) -> Effect {
+        match self {
+            Self::Cut { .. } | Self::Flap { .. } | Self::CutLeader | Self::Weather(_) | Self::MoveLead => {
+                Effect::Hindered
+            }
+            Self::CutProvider(_) | Self::Misbehave { .. } => Effect::Unserving,
+            Self::Harm(_, harm) => harm.effect(),
+        }
+    }
+
+    /// Whether a session is declared dead for it.
+    pub(crate) fn buries(&self) -> bool {
+        matches!(self, Self::Harm(_, Harm::Lose | Harm::Misjudge | Harm::Corrupt(_)))
+    }
+
+    /// The places of those whom it strikes now; none if it is nobody in particular.
+    pub(crate) async fn struck(&self, stage: &Stage) -> Vec<usize> {
+        match self {
+            Self::Cut { links, .. } | Self::Flap { links, .. } => {
+                let mut nodes: Vec<usize> = links.iter().flat_map(|(from, to)| [*from, *to]).collect();
+                nodes.sort_unstable();
+                nodes.dedup();
+                nodes
+            }
+            Self::CutProvider(nodes) | Self::Harm(Whom::Nodes(nodes), _) => nodes.clone(),
+            Self::CutLeader | Self::Harm(Whom::Leader, _) => vec![stage.leader().await],
+            Self::Weather(_) | Self::Misbehave { .. } | Self::MoveLead => Vec::new(),
+        }
+    }
+
+    /// Strikes.
+    ///
+    /// # Errors
+    /// This machine cannot do that; a part may be done.
+    pub(crate) async fn strike(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<Hit> {
+        match self {
+            Self::Misbehave { changes, .. } => stage.provider.behave(changes).await?,
+            Self::Harm(_, harm) => {
+                let hits = struck.iter().map(|node| harm.strike(stage, fault, &stage.nodes[*node]));
+                return Ok(try_join_all(hits).await?.into_iter().max().unwrap_or(Hit::Nothing));
+            }
+            Self::MoveLead => {
+                let moved = tokio::time::timeout(FIRST_LEADER, move_lead(stage, 0)).await;
+                return Ok(moved.map_or(Hit::Nothing, |()| Hit::Something));
+            }
+            Self::Cut { .. }
+            | Self::Flap { .. }
+            | Self::CutLeader
+            | Self::CutProvider(_)
+            | Self::Weather(_) => return Ok(self.strike_links(stage, fault, struck)),
+        }
+        Ok(Hit::Something)
+    }
+
+    fn strike_links(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Hit {
+        let n_nodes = stage.nodes.len();
+        let (links, weather) = match self {
+            Self::Cut { links, .. } | Self::Flap { links, .. } => (links.clone(), CUT),
+            Self::CutLeader => (partition_shapes::alone(struck[0], n_nodes), CUT),
+            // The place of the provider is behind those of the nodes.
+            Self::CutProvider(nodes) => {
+                (nodes.iter().flat_map(|node| [(*node, n_nodes), (n_nodes, *node)]).collect(), CUT)
+            }
+            Self::Weather(weather) => (partition_shapes::all(n_nodes), *weather),
+            Self::Harm(..) | Self::Misbehave { .. } | Self::MoveLead => return Hit::Nothing,
+        };
+        let hit = if links.is_empty() { Hit::Nothing } else { Hit::Something };
+        stage.network.strike(fault, links.into_iter().collect(), weather);
+        hit
+    }
+
+    /// What goes on until it is healed; it never ends by itself.
+    ///
+    /// # Errors
+    /// This machine cannot go on with it.
+    pub(crate) async fn go_on(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<()> {
+        match self {
+            Self::Flap { .. } => loop {
+                tokio::time::sleep(FLAP).await;
+                stage.network.heal(fault);
+                tokio::time::sleep(FLAP).await;
+                self.strike_links(stage, fault, struck);
+            },
+            Self::Harm(_, harm) => {
+                try_join_all(struck.iter().map(|node| harm.go_on(fault, &stage.nodes[*node]))).await?;
+            }
+            Self::MoveLead => {
+                for first in 1.. {
+                    tokio::time::sleep(NEXT_LEADER).await;
+                    move_lead(stage, first).await;
+                }
+            }
+            Self::Cut { .. }
+            | Self::CutLeader
+            | Self::CutProvider(_)
+            | Self::Weather(_)
+            | Self::Misbehave { .. } => {}
+        }
+        pending().await
+    }
+
+    /// Undoes it, also if only a part was done.
+    ///
+    /// # Errors
+    /// Something cannot be mended: the run is over.
+    pub(crate) async fn heal(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<()> {
+        stage.network.heal(fault);
+        match self {
+            Self::Misbehave { .. } => stage.provider.behave_well().await?,
+            Self::Harm(_, harm) => {
+                try_join_all(struck.iter().map(|node| harm.heal(stage, fault, &stage.nodes[*node]))).await?;
+            }
+            Self::Cut { .. }
+            | Self::Flap { .. }
+            | Self::CutLeader
+            | Self::CutProvider(_)
+            | Self::Weather(_)
+            | Self::MoveLead => {}
+        }
+        Ok(())
+    }
+}
+
+/// Asks one node after the other, from `first` on, until the lead is handed over. Whoever is asked may have no leader, or be dead.
+async fn move_lead(stage: &Stage, first: usize) {
+    for node in (0..stage.nodes.len()).cycle().skip(first) {
+        let reply = stage.admin.ask(node, Method::POST, "/cluster/transfer-leader", Some(&json!({}))).await;
+        if reply.is_ok_and(|reply| reply.status.is_success()) {
+            return;
+        }
+        tokio::time::sleep(NEXT_NODE).await;
+    }
+}

@@ -1,0 +1,233 @@
+//! What can be done to one node and its machine, and how it is undone.
+
+use super::cluster_fault::Hit;
+use crate::admin_client::INSIST;
+use crate::history::event_values::Effect;
+use crate::hosts::preload_faults::Faults;
+use crate::hosts::quorate_node::{Node, join_token_file};
+use crate::http_client::eventually;
+use crate::run_environment::Stage;
+use anyhow::{Result, ensure};
+use hyper::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::fs;
+use std::future::pending;
+use std::time::Duration;
+
+/// A clock that moves does so as often as this.
+const CLOCK_STEP: Duration = Duration::from_millis(200);
+/// Long enough for an election, short enough to drain again.
+const SOON: Duration = Duration::from_secs(5);
+/// What still runs on a node that is drained is cut off then.
+const DRAIN_MS: u64 = 1_000;
+const HOUR_MS: i64 = 3_600_000;
+
+/// One harm.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Harm {
+    /// `kill -9`.
+    Kill,
+    /// SIGTERM, and a start.
+    Restart,
+    /// The same, and it comes back as another release; healed, as the first one.
+    Upgrade,
+    /// SIGSTOP.
+    Pause,
+    /// Its disk or its clock suffers this, as tests/support/bad_machine.cpp has it.
+    Suffer(Faults),
+    /// Its clock is ahead by so many milliseconds, and right, in turn.
+    Strobe(i64),
+    /// Its clock gains so many milliseconds a second.
+    Drift(i64),
+    /// No byte is left on its disk.
+    Fill,
+    /// Its power fails, and what was not synced is lost.
+    CutPower,
+    /// It is drained.
+    Drain,
+    /// It is drained and removed; healed, another one comes under its name.
+    Remove,
+    /// Its machine burns; healed, another one takes its place.
+    Lose,
+    /// An operator takes it for dead, and says so, while it serves.
+    Misjudge,
+    /// So many bits on its disk are others, and it is started; healed, another one takes its place.
+    Corrupt(usize),
+}
+
+impl Harm {
+    /// As tables call it; nothing if it is all that its nemesis does.
+    pub(super) fn kind(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::Kill | Self::Restart | Self::Upgrade | Self::Pause | Self::CutPower => return None,
+            Self::Suffer(faults) => match faults.get("clock_ms") {
+                Some(HOUR_MS..) => "hours ahead",
+                Some(ms) if *ms <= -HOUR_MS => "hours behind",
+                Some(0..) => "ahead",
+                Some(_) => "behind",
+                None if faults.contains_key("sync_fails") => "fails to sync",
+                None => "slow",
+            },
+            Self::Strobe(_) => "strobe",
+            Self::Drift(_) => "drift",
+            Self::Fill => "full",
+            Self::Drain => "drained",
+            Self::Remove => "removed",
+            Self::Lose => "lost",
+            Self::Misjudge => "taken for dead",
+            Self::Corrupt(_) => "corrupted",
+        })
+    }
+
+    /// What it means for a node.
+    pub(crate) fn effect(&self) -> Effect {
+        match self {
+            Self::Strobe(_) | Self::Drift(_) => Effect::Hindered,
+            Self::Drain => Effect::Unserving,
+            Self::Pause => Effect::Paused,
+            Self::Kill | Self::Restart | Self::Upgrade | Self::Fill | Self::CutPower => Effect::Crashed,
+            Self::Misjudge => Effect::Doubted,
+            Self::Remove | Self::Lose | Self::Corrupt(_) => Effect::Lost,
+            Self::Suffer(faults) if faults.contains_key("sync_fails") => Effect::Crashed,
+            Self::Suffer(faults) if faults.contains_key("sync_delay_ms") => Effect::Unserving,
+            Self::Suffer(_) => Effect::Hindered,
+        }
+    }
+
+    /// Does it.
+    ///
+    /// # Errors
+    /// This machine cannot do that, or the cluster does not.
+    pub(crate) async fn strike(&self, stage: &Stage, fault: u64, node: &Node) -> Result<Hit> {
+        match self {
+            Self::Kill | Self::Lose => node.process.kill(fault).await,
+            Self::Restart => node.process.restart().await,
+            Self::Upgrade => {
+                node.install(&stage.programs.next)?;
+                node.process.restart().await;
+            }
+            Self::Pause => node.process.pause(fault),
+            Self::Suffer(faults) => node.machine.strike(fault, faults.clone())?,
+            Self::Fill => node.disk.fill()?,
+            Self::CutPower => {
+                // Its processor has no power either: nobody may hear of a write that raced with the cut.
+                node.process.pause(fault);
+                node.disk.cut_power().await?;
+                node.process.kill(fault).await;
+                node.lose_memory()?;
+            }
+            Self::Drain => drain(stage, node).await?,
+            Self::Misjudge => {
+                let n_dead = stage.admin.misjudge(&node.name).await?;
+                return Ok(if n_dead == 0 { Hit::Nothing } else { Hit::Something });
+            }
+            Self::Remove => {
+                // Again and again: whoever is started between the two is back at work.
+                let removed = || async {
+                    drain(stage, node).await?;
+                    change_within(SOON, (stage, node), "remove", json!({})).await
+                };
+                eventually(INSIST, "a node that is gone", removed).await?;
+                node.process.kill(fault).await;
+            }
+            Self::Corrupt(bits) => {
+                node.process.kill(fault).await;
+                node.disk.corrupt(stage.seed ^ fault, *bits)?;
+                node.process.heal(fault);
+            }
+            Self::Strobe(_) | Self::Drift(_) => node.machine.strike(fault, clock_ahead(0))?,
+        }
+        Ok(Hit::Something)
+    }
+
+    /// What goes on until it is healed; it never ends by itself.
+    ///
+    /// # Errors
+    /// No memory is left for the clocks.
+    pub(crate) async fn go_on(&self, fault: u64, node: &Node) -> Result<()> {
+        let (Self::Strobe(ms) | Self::Drift(ms)) = self else { return pending().await };
+        let mut elapsed = Duration::ZERO;
+        loop {
+            let steps = i64::try_from(elapsed.div_duration_f64(CLOCK_STEP) as u64)?;
+            let ahead_ms = if matches!(self, Self::Strobe(_)) {
+                ms * (1 - steps % 2)
+            } else {
+                ms * i64::try_from(elapsed.as_millis())? / 1_000
+            };
+            node.machine.strike(fault, clock_ahead(ahead_ms))?;
+            tokio::time::sleep(CLOCK_STEP).await;
+            elapsed += CLOCK_STEP;
+        }
+    }
+
+    /// Undoes it, also if only a part was done.
+    ///
+    /// # Errors
+    /// Something cannot be mended: the run is over.
+    pub(crate) async fn heal(&self, stage: &Stage, fault: u64, node: &Node) -> Result<()> {
+        ensure!(node.process.obeys(), "{} was told to stop, and did not", node.name);
+        match self {
+            Self::Suffer(_) | Self::Strobe(_) | Self::Drift(_) => node.machine.heal(fault)?,
+            Self::Fill => node.disk.make_room()?,
+            Self::CutPower => node.disk.power_up().await?,
+            Self::Upgrade => {
+                node.install(&stage.programs.quorate)?;
+                node.process.restart().await;
+            }
+            Self::Drain => change(stage, node, "undrain", json!({})).await?,
+            Self::Remove => {
+                node.process.kill(fault).await;
+                return join_anew(stage, fault, node).await;
+            }
+            Self::Lose | Self::Corrupt(_) => {
+                node.process.kill(fault).await;
+                change(stage, node, "replace", json!({})).await?;
+                join_anew(stage, fault, node).await?;
+                return stage.admin.bury().await;
+            }
+            Self::Kill | Self::Restart | Self::Pause | Self::Misjudge => {}
+        }
+        node.process.heal(fault);
+        Ok(())
+    }
+}
+
+fn clock_ahead(ms: i64) -> Faults {
+    Faults::from([("clock_ms".to_owned(), ms)])
+}
+
+async fn change(stage: &Stage, node: &Node, verb: &str, body: serde_json::Value) -> Result<()> {
+    change_within(INSIST, (stage, node), verb, body).await
+}
+
+async fn change_within(
+    limit: Duration,
+    (stage, node): (&Stage, &Node),
+    verb: &str,
+    body: serde_json::Value,
+) -> Result<()> {
+    let path = format!("/nodes/{}/{verb}", node.name);
+    stage.admin.insist(limit, Method::POST, &path, &body).await?;
+    Ok(())
+}
+
+async fn drain(stage: &Stage, node: &Node) -> Result<()> {
+    let path = format!("/nodes/{}", node.name);
+    // Again and again: whoever is started meanwhile is back at work.
+    let drained = || async {
+        change(stage, node, "drain", json!({"deadline_ms": DRAIN_MS})).await?;
+        stage.admin.expect(&path, "/standing/state", "drained").await
+    };
+    eventually(INSIST, "a node that has drained", drained).await
+}
+
+/// An empty machine joins under the name of the one that is gone. Returns when all vote again: no majority is ever lost for good.
+async fn join_anew(stage: &Stage, fault: u64, node: &Node) -> Result<()> {
+    node.disk.renew().await?;
+    let token = stage.admin.insist(INSIST, Method::POST, "/tokens", &json!({})).await?;
+    fs::write(join_token_file(), token["token"].as_str().unwrap_or_default())?;
+    node.process.heal(fault);
+    eventually(INSIST, "the vote of a newcomer", || stage.admin.all_vote()).await
+}

@@ -1,0 +1,183 @@
+//! The plots, as SVG in the page. All have one axis of time, so that one can look straight up from a slow answer to the fault above it.
+
+use super::timeline::{Ending, Mark, Seen};
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+const WIDTH: f64 = 1_000.0;
+/// Room for names at the left.
+const LEFT: f64 = 90.0;
+const LANE: f64 = 18.0;
+/// More points than this are thinned out evenly: nobody sees the difference, and the page stays small.
+const POINTS_MAX: usize = 6_000;
+/// What a plot is high, without its axis.
+const HEIGHT: f64 = 160.0;
+const SLOWEST: f64 = 4.0;
+
+/// Draws in seconds.
+struct Axis {
+    end: f64,
+}
+
+impl Axis {
+    fn x(&self, time: f64) -> f64 {
+        LEFT + (WIDTH - LEFT - 10.0) * time / self.end.max(0.001)
+    }
+
+    /// Lines and numbers, about ten.
+    fn ticks(&self, height: f64) -> String {
+        let steps = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0, 3_600.0];
+        let step = steps.into_iter().find(|step| self.end / step <= 12.0).unwrap_or(7_200.0);
+        let mut text = String::new();
+        let mut time = 0.0;
+        while time <= self.end {
+            let x = self.x(time);
+            put(&mut text, format_args!("<line class=tick x1={x:.1} x2={x:.1} y1=0 y2={height:.0} />"));
+            put(
+                &mut text,
+                format_args!("<text x={x:.1} y={:.0} text-anchor=middle>{time} s</text>", height + 14.0),
+            );
+            time += step;
+        }
+        text
+    }
+
+    /// Grey where anything was broken.
+    fn shades(&self, seen: &Seen, height: f64) -> String {
+        let mut text = String::new();
+        for band in &seen.faults {
+            let (x, width) = (self.x(band.from), self.x(band.to) - self.x(band.from));
+            put(&mut text, format_args!("<rect class=shade x={x:.1} width={width:.1} height={height:.0} />"));
+        }
+        text
+    }
+}
+
+/// A lane for each nemesis and each node: when it was struck, and how requests to it ended.
+pub(super) fn timeline(seen: &Seen) -> String {
+    let axis = Axis { end: seen.end };
+    let mut nemeses: Vec<&str> = seen.faults.iter().map(|band| band.fault.nemesis.as_str()).collect();
+    nemeses.sort_unstable();
+    nemeses.dedup();
+    let nodes = seen.nodes();
+    let lanes = nemeses.iter().chain(&nodes);
+    let height = LANE * (nemeses.len() + nodes.len()) as f64;
+    let mut text = axis.ticks(height);
+    for (lane, name) in lanes.enumerate() {
+        let y = LANE * lane as f64;
+        put(
+            &mut text,
+            format_args!(
+                "<text x={:.0} y={:.0} text-anchor=end>{}</text>",
+                LEFT - 8.0,
+                y + 13.0,
+                escaped(name)
+            ),
+        );
+        let is_nemesis = lane < nemeses.len();
+        for band in &seen.faults {
+            if !(is_nemesis && band.fault.nemesis == **name || !is_nemesis && band.strikes(name)) {
+                continue;
+            }
+            let (x, width) = (axis.x(band.from), (axis.x(band.to) - axis.x(band.from)).max(1.0));
+            let class = if is_nemesis { "fault" } else { "struck" };
+            put(
+                &mut text,
+                format_args!(
+                    "<rect class={class} x={x:.1} y={:.0} width={width:.1} height={:.0}><title>{}</title></rect>",
+                    y + 2.0,
+                    LANE - 4.0,
+                    escaped(&band.label())
+                ),
+            );
+        }
+        let of_node = seen.operations.iter().filter(|mark| !is_nemesis && mark.node == **name);
+        text.push_str(&points(of_node, |mark| (axis.x(mark.began), y + LANE / 2.0)));
+    }
+    svg(height, &text)
+}
+
+/// How long operations took, by a scale on which each line is ten times the one below.
+pub(super) fn latency(seen: &Seen) -> String {
+    let axis = Axis { end: seen.end };
+    // From a millisecond to ten seconds.
+    let y = |took: f64| HEIGHT * (1.0 - (took.max(0.001).log10() + 3.0) / SLOWEST).clamp(0.0, 1.0);
+    let mut text = axis.shades(seen, HEIGHT) + &axis.ticks(HEIGHT);
+    for (took, name) in [(0.001, "1 ms"), (0.01, "10 ms"), (0.1, "100 ms"), (1.0, "1 s"), (10.0, "10 s")] {
+        text.push_str(&level(y(took), name));
+    }
+    text.push_str(&points(seen.operations.iter(), |mark| (axis.x(mark.began), y(mark.took))));
+    svg(HEIGHT, &text)
+}
+
+/// Which part of those that began in each second was answered.
+pub(super) fn availability(seen: &Seen) -> String {
+    let axis = Axis { end: seen.end };
+    let mut seconds: BTreeMap<u64, (f64, f64)> = BTreeMap::new();
+    for mark in &seen.operations {
+        let (answered, all) = seconds.entry(mark.began as u64).or_default();
+        *answered += f64::from(u8::from(mark.ending.is_answer()));
+        *all += 1.0;
+    }
+    let mut text = axis.shades(seen, HEIGHT) + &axis.ticks(HEIGHT);
+    for percent in [0, 50, 100] {
+        text.push_str(&level(HEIGHT * (1.0 - f64::from(percent) / 100.0), &format!("{percent} %")));
+    }
+    for (second, (answered, all)) in seconds {
+        let (from, to) = (axis.x(second as f64), axis.x((second + 1) as f64).min(WIDTH - 10.0));
+        let (high, missed) = (HEIGHT * answered / all, HEIGHT * (1.0 - answered / all));
+        let width = (to - from - 0.5).max(0.5);
+        put(
+            &mut text,
+            format_args!(
+                "<rect class=answered x={from:.1} y={missed:.1} width={width:.1} height={high:.1}><title>{second} s: {answered} of {all}</title></rect>"
+            ),
+        );
+        put(
+            &mut text,
+            format_args!("<rect class=missed x={from:.1} y=0 width={width:.1} height={missed:.1} />"),
+        );
+    }
+    svg(HEIGHT, &text)
+}
+
+/// Dots, one path for each way to end: short lines with round ends are the smallest dots there are.
+fn points<'s>(marks: impl Iterator<Item = &'s Mark>, place: impl Fn(&Mark) -> (f64, f64)) -> String {
+    let marks: Vec<&Mark> = marks.collect();
+    let mut text = String::new();
+    for ending in Ending::ALL {
+        let of_ending: Vec<&Mark> = marks.iter().copied().filter(|mark| mark.ending == ending).collect();
+        let every = of_ending.len().div_ceil(POINTS_MAX).max(1);
+        let mut path = String::new();
+        for mark in of_ending.into_iter().step_by(every) {
+            let (x, y) = place(mark);
+            put(&mut path, format_args!("M{x:.1} {y:.1}h0"));
+        }
+        if !path.is_empty() {
+            put(&mut text, format_args!("<path class=\"dots {}\" d=\"{path}\" />", ending.name()));
+        }
+    }
+    text
+}
+
+fn level(y: f64, name: &str) -> String {
+    let (end, right) = (LEFT - 8.0, WIDTH - 10.0);
+    format!(
+        "<line class=tick x1={LEFT} x2={right} y1={y:.1} y2={y:.1} /><text x={end} y={:.1} text-anchor=end>{name}</text>",
+        y + 4.0
+    )
+}
+
+fn svg(height: f64, content: &str) -> String {
+    // Half a line above for names, one below for the time.
+    format!("<svg viewBox=\"0 -8 {WIDTH} {:.0}\" role=img>{content}</svg>", height + 28.0)
+}
+
+/// Text as a page may have it.
+pub(super) fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+fn put(text: &mut String, what: std::fmt::Arguments<'_>) {
+    let _infallible = text.write_fmt(what);
+}

@@ -1,0 +1,240 @@
+//! Many runs, some of them side by side: a round tries each workload once; a soak (soak.rs) goes on until time is over.
+
+use crate::checkers::Verdict;
+use crate::history::event_values::Plan;
+use crate::nemeses::Nemesis::{
+    self, Clock, Disk, Kill, Leader, Membership, Partition, Pause, Power, Provider,
+};
+use crate::nemeses::Nemesis::{Restart, Upgrade, Weather};
+use crate::workloads::Kind::{
+    self, Grants, Idempotency, Keys, Permits, Quota, Rates, Registers, Revocation, Teams,
+};
+use anyhow::{Context, Result, ensure};
+use futures_util::Stream;
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::{self, File};
+use std::io::BufReader;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use tokio::process::Command;
+use tokio::time::Instant;
+
+/// Each workload, with faults that suit it; and each nemesis.
+const ROUND: [(Kind, &[Nemesis]); 9] = [
+    (Quota, &[Partition, Kill]),
+    (Revocation, &[Partition, Pause]),
+    (Registers, &[Power, Leader]),
+    (Keys, &[Kill, Disk]),
+    (Permits, &[Pause, Weather]),
+    (Idempotency, &[Partition, Restart]),
+    (Grants, &[Partition, Clock]),
+    (Teams, &[Membership, Provider]),
+    (Rates, &[Upgrade, Kill]),
+];
+
+/// How runs are played.
+#[derive(Clone, Debug)]
+pub(crate) struct Manner {
+    /// For how long nemeses are at work in each.
+    pub(crate) seconds: u64,
+    /// So many at a time.
+    pub(crate) side_by_side: NonZeroUsize,
+    /// Where the folders of those stay that were not valid.
+    pub(crate) out: PathBuf,
+    /// More words for each.
+    pub(crate) words: Vec<String>,
+}
+
+/// What is tried with what.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Trial {
+    pub(crate) workload: String,
+    /// As in commands: `partition,kill`.
+    pub(crate) nemeses: String,
+    pub(crate) seed: u64,
+}
+
+/// What came of one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Outcome {
+    #[serde(flatten)]
+    pub(crate) trial: Trial,
+    /// Of the program that was tried.
+    pub(crate) commit: String,
+    /// From the first machine to the report.
+    pub(crate) took_s: u64,
+    /// `None`: it did not come to one.
+    pub(crate) verdict: Option<Verdict>,
+    /// Whether it is unknown for something that was seen.
+    #[serde(skip)]
+    pub(crate) is_suspicious: bool,
+    /// By name: operations, faults, and what else its checks count.
+    pub(crate) measured: BTreeMap<String, f64>,
+}
+
+/// A run's `summary.json`, as far as tables have it.
+#[derive(Default, Deserialize)]
+struct Summary {
+    verdict: Option<Verdict>,
+    plan: Plan,
+    findings: Vec<Found>,
+}
+
+#[derive(Deserialize)]
+struct Found {
+    verdict: Verdict,
+    evidence: Vec<usize>,
+    measured: BTreeMap<String, f64>,
+}
+
+impl Found {
+    fn is_suspicious(&self) -> bool {
+        self.verdict == Verdict::Unknown && !self.evidence.is_empty()
+    }
+}
+
+impl Outcome {
+    /// Whether another run would not make up for this one. One without a verdict may have shown what its judge could not bear.
+    fn shows_something(&self) -> bool {
+        self.is_suspicious || self.verdict != Some(Verdict::Unknown)
+    }
+}
+
+impl Trial {
+    pub(crate) fn new(workload: Kind, nemeses: &[Nemesis], seed: u64) -> Self {
+        let nemeses: Vec<_> = nemeses.iter().map(|nemesis| nemesis.name()).collect();
+        Self { workload: workload.name(), nemeses: nemeses.join(","), seed }
+    }
+}
+
+/// What no run can do without, and some kernels do not have.
+const DEVICES: [&str; 2] = ["/dev/net/tun", "/dev/loop-control"];
+
+/// Tries each workload once. One whose run tried too little, as on a busy machine, is tried once more, with other lots; one that showed what nobody can explain is not.
+///
+/// # Errors
+/// A run cannot be started.
+pub(crate) async fn round(manner: &Manner, seed: u64) -> Result<Verdict> {
+    let trials = ROUND.iter().map(|(workload, nemeses)| Trial::new(*workload, nemeses, seed));
+    let tried: Vec<Outcome> = play(manner, trials)?.try_collect().await?;
+    let (mut outcomes, others): (Vec<_>, Vec<_>) = tried.into_iter().partition(Outcome::shows_something);
+    let again = others.into_iter().map(|other| Trial { seed: other.trial.seed + 1, ..other.trial });
+    outcomes.extend(play(manner, again)?.try_collect::<Vec<_>>().await?);
+    Ok(overall(outcomes.iter().map(|outcome| outcome.verdict)))
+}
+
+/// Plays one after the other, each in namespaces of its own, and tells people of each that has ended.
+///
+/// # Errors
+/// This machine cannot run any.
+pub(crate) fn play(
+    manner: &Manner,
+    trials: impl Iterator<Item = Trial>,
+) -> Result<impl Stream<Item = Result<Outcome>>> {
+    for device in DEVICES {
+        ensure!(Path::new(device).exists(), "skipped: all runs: this machine has no {device}");
+    }
+    Ok(stream::iter(trials).map(|trial| play_one(manner, trial)).buffer_unordered(manner.side_by_side.get()))
+}
+
+async fn play_one(manner: &Manner, trial: Trial) -> Result<Outcome> {
+    let out =
+        manner.out.join(format!("{}-{}-{}", trial.workload, trial.nemeses.replace(',', "-"), trial.seed));
+    if out.exists() {
+        fs::remove_dir_all(&out)?;
+    }
+    // It ends with this process, whose main thread runs this.
+    let mut command = Command::new("setpriv");
+    command.args(["--pdeathsig", "TERM", "--"]).arg(std::env::current_exe()?);
+    command.args(["run", "--workload", &trial.workload, "--nemesis", &trial.nemeses]).arg("--out").arg(&out);
+    command.args(["--seconds", &manner.seconds.to_string(), "--seed", &trial.seed.to_string()]);
+    #[expect(clippy::disallowed_methods, reason = "how long it took is told, and judged by nobody")]
+    let begun = Instant::now();
+    let said =
+        command.args(&manner.words).kill_on_drop(true).output().await.context("a run cannot be started")?;
+    let Summary { verdict, plan, findings } = read(&out).unwrap_or_default();
+    let is_suspicious = findings.iter().any(Found::is_suspicious);
+    let measured = findings.into_iter().flat_map(|found| found.measured).collect();
+    let took_s = begun.elapsed().as_secs();
+    let outcome = Outcome { trial, commit: plan.commit, took_s, verdict, is_suspicious, measured };
+    println!("{outcome}");
+    if verdict == Some(Verdict::Valid) {
+        fs::remove_dir_all(&out)?;
+    } else {
+        print!("{}{}", String::from_utf8_lossy(&said.stdout), String::from_utf8_lossy(&said.stderr));
+    }
+    Ok(outcome)
+}
+
+fn read(folder: &Path) -> Option<Summary> {
+    serde_json::from_reader(BufReader::new(File::open(folder.join("summary.json")).ok()?)).ok()
+}
+
+/// That of the worst; a run without one shows nothing.
+pub(crate) fn overall(verdicts: impl IntoIterator<Item = Option<Verdict>>) -> Verdict {
+    let verdicts = verdicts.into_iter().map(|verdict| verdict.unwrap_or(Verdict::Unknown));
+    verdicts.max().unwrap_or(Verdict::Unknown)
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Trial { workload, nemeses, seed } = &self.trial;
+        let verdict = self.verdict.map_or("no verdict", Verdict::word);
+        let count = |name: &str| self.measured.get(name).copied().unwrap_or_default();
+        let (operations, faults) = (count("operations"), count("faults"));
+        write!(
+            f,
+            "{verdict}: {workload} with {nemeses}, seed {seed}: {operations} operations, {faults} faults, {} s",
+            self.took_s
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::ValueEnum;
+
+    #[test]
+    fn a_round_has_each_workload_and_each_nemesis() {
+        for workload in Kind::value_variants() {
+            assert_eq!(ROUND.iter().filter(|(other, _)| other == workload).count(), 1, "{workload:?}");
+        }
+        for nemesis in Nemesis::value_variants() {
+            assert!(ROUND.iter().any(|(_, nemeses)| nemeses.contains(nemesis)), "{nemesis:?}");
+        }
+    }
+
+    #[test]
+    fn what_was_seen_and_not_explained_is_not_played_again() {
+        let outcome = |verdict, evidence: Vec<usize>| {
+            let found = Found { verdict, evidence, measured: BTreeMap::new() };
+            Outcome {
+                trial: Trial::new(Quota, &[Kill], 1),
+                commit: String::new(),
+                took_s: 1,
+                verdict: Some(verdict),
+                is_suspicious: found.is_suspicious(),
+                measured: found.measured,
+            }
+        };
+        assert!(outcome(Verdict::Valid, vec![]).shows_something());
+        assert!(outcome(Verdict::Invalid, vec![7]).shows_something());
+        assert!(outcome(Verdict::Unknown, vec![7]).shows_something());
+        assert!(!outcome(Verdict::Unknown, vec![]).shows_something());
+        assert!(Outcome { verdict: None, ..outcome(Verdict::Unknown, vec![]) }.shows_something());
+    }
+
+    #[test]
+    fn a_run_without_a_verdict_is_not_valid() {
+        let of = |verdicts: &[Option<Verdict>]| overall(verdicts.iter().copied());
+        let (valid, invalid) = (Some(Verdict::Valid), Some(Verdict::Invalid));
+        assert_eq!(of(&[valid, valid]), Verdict::Valid);
+        assert_eq!(of(&[valid, None]), Verdict::Unknown);
+        assert_eq!(of(&[None, invalid, valid]), Verdict::Invalid);
+        assert_eq!(of(&[]), Verdict::Unknown);
+    }
+}
