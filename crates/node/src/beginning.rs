@@ -1,5 +1,7 @@
-//! What the catalogue and the ledger begin with, as the configuration file says it. The file is tried out on an empty
-//! catalogue when it is read, so that the cluster refuses nothing of it later but what contradicts later changes.
+//! The objects, keys and budgets that the configuration file declares for a new cluster.
+//!
+//! They are applied to an empty trial catalogue when the file is read. The cluster can therefore reject them
+//! later only if they conflict with a later change.
 
 use crate::declared::Config;
 use crate::problems::Problems;
@@ -12,24 +14,24 @@ use quorate_catalog::{
 use quorate_domain::{ClusterId, KeyId, LogTime, NodeId, Secret};
 use quorate_gateway::admin::{KeyEntry, ResolvedKey, Wanted};
 
-/// What the catalogue and the ledger begin with.
+/// The objects, keys and budgets that the founding node creates from its configuration file.
 #[derive(Clone, Debug, Default)]
 pub struct Beginning {
-    /// Everything but keys and budgets, in an order in which it can be written.
+    /// All objects except keys and budgets, each after the objects that it refers to.
     pub changes: Vec<Change>,
-    /// Keys, by their text.
+    /// The API keys, each with its secret text.
     pub keys: Vec<(ApiKeyText, KeySpec)>,
     /// LiteLLM's keys, with their secrets resolved. Their ids depend on the cluster.
     pub imported_keys: Vec<KeyEntry>,
-    /// Budgets.
+    /// The budgets, except those of imported keys.
     pub budgets: Vec<Wanted>,
 }
 
-/// A change and where it stands in the file.
+/// A change with its path in the file, such as `routes[2]`.
 type Placed = (String, Change);
 
 impl Beginning {
-    /// Reads it from a file, and tries it out.
+    /// Extracts the initial state from a configuration, and validates it against a trial catalogue.
     pub(crate) fn read(config: Config, problems: &mut Problems) -> Self {
         let mut trial = founded();
         let mut beginning = Self::default();
@@ -55,7 +57,7 @@ impl Beginning {
         beginning
     }
 
-    /// Whether the file begins with nothing at all.
+    /// Returns whether the file declares no object, key or budget.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.changes.is_empty()
@@ -64,7 +66,8 @@ impl Beginning {
             && self.budgets.is_empty()
     }
 
-    /// The changes that write what the catalogue of a cluster at this level does not have.
+    /// Returns the changes that create the objects and unexpired keys that `catalog` lacks. Models are fitted
+    /// to the format `level`.
     pub(crate) fn missing_in(&self, catalog: &Catalog, level: u32, now: LogTime) -> Vec<Change> {
         let changes = self.changes.iter().cloned().map(|mut change| {
             if let Change::PutModel { spec, .. } = &mut change {
@@ -111,7 +114,10 @@ impl Beginning {
         self.imported_keys.iter().filter_map(|entry| entry.resolve(catalog).ok())
     }
 
-    /// An error has what joins its message to the key's place: a dot if the message starts with a field.
+    /// Validates a key and adds it.
+    ///
+    /// An error holds the separator between the key's path and the message. It is a dot if the message starts
+    /// with a field name.
     fn add_key(&mut self, trial: &mut Catalog, mut entry: KeyEntry) -> Result<(), (&'static str, String)> {
         if !entry.secret.is_empty() {
             let secret =
@@ -201,7 +207,7 @@ fn new_key(catalog: &Catalog, text: &ApiKeyText, spec: &KeySpec) -> Option<Chang
     Some(Change::CreateKey(NewKey { id: text.id(), role: Role::Client, spec: spec.clone(), digest }))
 }
 
-/// A cluster with nothing in it but somebody who may change it.
+/// Returns a catalogue that is founded and otherwise empty.
 fn founded() -> Catalog {
     let pepper = Secret::new([0; 32]);
     let admin_digest = Pepper::new(pepper.clone()).digest("");
@@ -227,7 +233,7 @@ fn try_out(trial: &mut Catalog, change: Change) -> Result<(), String> {
     }
 }
 
-/// The object that a change would make, if the catalogue has it.
+/// Returns the id of the object that `change` would create, if the catalogue already has that object.
 fn existing(catalog: &Catalog, change: &Change) -> Option<ObjectId> {
     let (object, exists) = match change {
         Change::PutProvider { spec, .. } => {

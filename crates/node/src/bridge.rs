@@ -1,4 +1,5 @@
-//! What the gateway calls, answered by consensus. Only names change on the way.
+//! Implements the gateway's replica and journal traits with the `consensus` crate, converting types and
+//! errors.
 
 use bytes::Bytes;
 use quorate_audit::{AuditLog, Note};
@@ -14,10 +15,10 @@ use quorate_membership::{BroughtRoot, JoinToken, Membership, Sight};
 use std::time::Duration;
 use tokio::sync::{broadcast, watch};
 
-/// A replica of the cluster, as the gateway knows it.
+/// An adapter that implements the gateway's [`replica::Replica`] trait for a consensus [`Replica`].
 pub struct BridgedReplica(pub Replica);
 
-/// The node's journal, as the gateway knows it.
+/// An adapter that implements the gateway's [`replica::Journal`] trait for the node's [`Journal`].
 pub struct BridgedJournal(pub Journal);
 
 impl BridgedReplica {

@@ -16,13 +16,16 @@ const BYTES_MIN: u64 = 1 << 20;
 /// Peers close a connection on which a reply is ten seconds overdue.
 const PEER_TIMEOUT_MS_MAX: u64 = 10_000;
 
-/// A node's share of the response cache. Routes turn caching on.
+/// This node's share of the response cache (`docs/cache.md#in-a-cluster`). Caching is turned on for each
+/// route.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CacheTable {
-    /// The memory for the entries and indexes that this node owns.
+    /// The memory for the entries and semantic indexes that this node owns. The default is 268435456 (256
+    /// MiB), and the minimum is 1048576.
     pub bytes_max: Option<u64>,
-    /// How long a request waits for the node that owns its entry, in milliseconds.
+    /// How long a request waits for the node that owns its entry. The default is 500, and the maximum is
+    /// 10000.
     pub peer_timeout_ms: Option<u64>,
 }
 

@@ -8,7 +8,7 @@ use rustix::process::{Resource, getrlimit};
 use std::fs;
 use std::path::Path;
 
-/// The most memory for requests on a machine that the node may share with others.
+/// The cap on the default without a cgroup limit, because the node may then share the machine.
 const WITHOUT_CGROUP_BYTES_MAX: usize = 1 << 30;
 /// File descriptors for storage, peers and the admin port.
 const RESERVED_FILES: usize = 256;
@@ -49,7 +49,7 @@ fn default_bytes(read: &dyn Fn(&Path) -> Option<String>) -> usize {
     let kibibytes =
         |text: String| text.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse::<usize>().ok();
     let machine = read("/proc/meminfo".as_ref()).and_then(kibibytes).map_or(usize::MAX, |it| it << 10);
-    // Version 1 writes "no limit" as a huge number.
+    // Version 1 of cgroups reports "no limit" as a huge number.
     let limit = cgroup_limit(read).filter(|limit| *limit < machine);
     limit.map_or((machine / 2).min(WITHOUT_CGROUP_BYTES_MAX), |limit| limit / 2)
 }
@@ -70,7 +70,8 @@ fn cgroup_limit(read: &dyn Fn(&Path) -> Option<String>) -> Option<usize> {
     read("/proc/self/cgroup".as_ref())?.lines().filter_map(lowest).min()
 }
 
-/// Leaves each request a descriptor for its provider, within the limit to which `quorate serve` raises its own.
+/// Returns the default connection limit, which leaves each request one file descriptor for its provider. It
+/// uses the hard limit on open files, because `quorate serve` raises the soft limit to it.
 fn default_connections() -> usize {
     let files =
         getrlimit(Resource::Nofile).maximum.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);

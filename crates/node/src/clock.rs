@@ -1,12 +1,13 @@
-//! The real clock. The one file that may ask the machine what time it is.
+//! The system clock. No other file of the product may read the machine's time.
 //!
-//! Its monotonic time goes on while the machine sleeps: leases and the ends of grants must not be longer for that.
+//! Its monotonic time keeps running while the machine is suspended. Otherwise a suspend would extend leases
+//! and grants.
 
 use quorate_domain::{Clock, LogTime, MonoTime};
 use rustix::time::{ClockId, Timespec, clock_gettime};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Linux has a clock that counts the time asleep; elsewhere the ordinary one must do.
+/// Linux has a clock that includes the time spent suspended. Other systems use the ordinary monotonic clock.
 #[cfg(target_os = "linux")]
 const MONOTONIC: ClockId = ClockId::Boottime;
 #[cfg(not(target_os = "linux"))]
@@ -19,7 +20,7 @@ pub struct SystemClock {
 }
 
 impl SystemClock {
-    /// A clock whose monotonic time begins now.
+    /// Creates a clock whose monotonic time starts now.
     #[must_use]
     pub fn start() -> Self {
         Self { start: since_boot() }
@@ -28,7 +29,7 @@ impl SystemClock {
 
 fn since_boot() -> Duration {
     let Timespec { tv_sec, tv_nsec } = clock_gettime(MONOTONIC);
-    // Neither is ever negative, nor a second or more the latter.
+    // Neither field is ever negative, and `tv_nsec` is always below one second.
     Duration::new(u64::try_from(tv_sec).unwrap_or(0), u32::try_from(tv_nsec).unwrap_or(0))
 }
 
@@ -40,7 +41,7 @@ impl Clock for SystemClock {
 
     #[expect(clippy::disallowed_methods, reason = "this is the node's clock")]
     fn wall(&self) -> LogTime {
-        // A clock set before 1970 reads as 1970: log time does not go back anyway.
+        // A clock set before 1970 reads as 1970. That is harmless, because log time never goes back.
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         LogTime::from_millis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
     }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The tables that are the cluster's. The others are settings of one node.
+/// The tables that hold objects of the cluster. All other tables hold settings of one node.
 pub const OBJECT_TABLES: [&str; 10] = [
     "providers",
     "models",
@@ -31,7 +31,7 @@ pub struct ConfigFile {
     path: PathBuf,
     document: Document,
     tables: Map<String, Value>,
-    /// For each object in `tables`, such as `routes[7]`, its place in the file.
+    /// Maps the path of each object in `tables`, such as `routes[7]`, to its path in the file.
     places: BTreeMap<String, String>,
     /// Whether an object with a name was set aside.
     lacks_objects: bool,
@@ -47,7 +47,7 @@ impl ConfigFile {
         Self::new(path, Document::read(path))
     }
 
-    /// Takes the result of parsing. The path is for messages.
+    /// Builds a file from the result of parsing. `path` is only used in messages.
     ///
     /// # Errors
     /// Parsing failed, or the document is not a configuration.
@@ -93,7 +93,8 @@ impl ConfigFile {
         self.tables.insert(table.to_owned(), kept.into());
     }
 
-    /// Checks a configuration that has one part only, at the path `alone`.
+    /// Returns whether `config`, which holds a single table or object at the path `alone`, has the right
+    /// shape. Records its problems under its path in the file.
     fn accepts(&mut self, config: Value, alone: &str, place: &str) -> bool {
         let found = find_problems::<Config>(config);
         for Problem { path, message } in &found {
@@ -114,10 +115,10 @@ impl ConfigFile {
         &self.tables
     }
 
-    /// Checks the file as a node's.
+    /// Validates the file as a node's configuration.
     ///
     /// # Errors
-    /// All that is wrong with it.
+    /// Every problem in the file.
     pub fn settings(&self) -> Result<Settings, ConfigError> {
         let config =
             serde_json::from_value(self.tables.clone().into()).map_err(|error| vec![error.to_string()]);
@@ -125,7 +126,8 @@ impl ConfigFile {
             Ok(settings) if self.problems.is_empty() => return Ok(settings),
             checked => checked.err().unwrap_or_default(),
         };
-        // An object that was set aside is missing for the others, and so are those that depend on it.
+        // References to an object that was set aside, or to its dependants, would be reported as further
+        // errors.
         more.retain(|problem| !self.lacks_objects || !problem.contains("does not exist"));
         Err(self.error(&more))
     }
@@ -150,7 +152,8 @@ impl ConfigFile {
         if self.problems.is_empty() && more.is_empty() { Ok(objects) } else { Err(self.error(&more)) }
     }
 
-    /// `more` has problems as `PATH: MESSAGE`, by their paths in `tables`.
+    /// Combines the file's problems with `more`, sorted by line. Each item of `more` has the form `PATH:
+    /// MESSAGE`, with a path in `tables`.
     fn error(&self, more: &[String]) -> ConfigError {
         let in_file = |text: &String| {
             let (path, message) = text.split_once(": ").unwrap_or(("", text));

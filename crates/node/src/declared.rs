@@ -1,4 +1,8 @@
-//! The configuration file as people write it. Nothing is checked here but its shape; see `settings`.
+//! The tables of the configuration file. Deserialising checks only their shape; [`crate::Settings`] checks
+//! the values.
+//!
+//! The doc comments of all tables and their fields are the text of `docs/configuration.md`, so write them for
+//! users.
 
 use crate::alerts::AlertsTable;
 use crate::cache::CacheTable;
@@ -21,94 +25,109 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// This node: where its data is and where it listens.
+    /// The node's identity, directories and ports.
     pub node: Node,
-    /// The cluster it belongs to. Without this table the node is a cluster of its own.
+    /// The settings for finding peers and running Raft. Without this table the node is a cluster of one.
     pub cluster: Option<Cluster>,
-    /// What it writes to its log.
+    /// The node's log.
     pub log: Log,
-    /// What is done before its disk is full.
+    /// The thresholds for a disk that is filling up.
     pub disk: Disk,
-    /// Bounds on requests.
+    /// The limits and timeouts of requests.
     pub limits: Limits,
-    /// What it records of requests.
+    /// The limits of this node's request records.
     pub records: RecordsTable,
-    /// Where it delivers its records.
+    /// The external systems that receive this node's request records.
     pub exporters: Vec<ExporterTable>,
-    /// When alerts fire, and where they go.
+    /// The rules and receivers of alerts.
     pub alerts: AlertsTable,
-    /// The size of its share of the response cache.
+    /// This node's share of the response cache.
     pub cache: CacheTable,
-    /// The certificates of its client and admin ports.
+    /// The certificates of the client and admin ports.
     pub tls: TlsTable,
-    /// The keys of stored credentials.
+    /// The keys that encrypt stored credentials.
     pub secrets: SecretsTable,
-    /// The proxy for its outgoing requests.
+    /// The proxy for outgoing requests.
     pub egress: Option<EgressTable>,
-    /// Single sign-on.
+    /// The settings of single sign-on.
     pub sso: Option<SsoTable>,
-    /// Organisations to begin with.
+    /// The organisations that the cluster begins with.
     pub organisations: Vec<OrganisationSpec>,
-    /// Teams to begin with.
+    /// The teams that the cluster begins with.
     pub teams: Vec<TeamSpec>,
-    /// Users to begin with.
+    /// The users that the cluster begins with.
     pub users: Vec<UserSpec>,
-    /// Providers to begin with.
+    /// The providers that the cluster begins with. See `docs/providers.md`, and `docs/routing.md` for
+    /// timeouts, retries and health checks.
     #[serde(deserialize_with = "quorate_gateway::admin::providers")]
     #[schemars(with = "Vec<ProviderInput>")]
     pub providers: Vec<ProviderSpec>,
-    /// Models to begin with.
+    /// The models that the cluster begins with. The model catalogue (`docs/models.md`) fills in prices and
+    /// limits, so a model that it lists needs only `name`, `provider` and `upstream_model`. For models and
+    /// their prices, a default applies where the catalogue and the vendor's rules give no value.
     #[serde(deserialize_with = "quorate_prices::read_models")]
     pub models: Vec<ModelSpec>,
-    /// Routes to begin with.
+    /// The routes that the cluster begins with. See `docs/routing.md`.
     #[serde(deserialize_with = "quorate_prices::read_routes")]
     pub routes: Vec<RouteSpec>,
-    /// Guardrails to begin with.
+    /// The guardrails that the cluster begins with. See `docs/guardrails.md`. A key that belongs to another
+    /// kind of guardrail is an error.
     pub guardrails: Vec<GuardrailSpec>,
-    /// Prompts to begin with.
+    /// The prompt templates that the cluster begins with. See `docs/prompts.md`. A node's file creates a
+    /// template only if it is missing, whereas `quorate apply` adds a version.
     pub prompts: Vec<PromptDraft>,
-    /// API keys to begin with.
+    /// The virtual keys for clients that the cluster begins with. See `docs/budgets.md`, and `docs/bounds.md`
+    /// for the settings under `bounds`.
     pub keys: Vec<KeyEntry>,
-    /// Budgets to begin with, as the admin API takes them.
+    /// The budgets, rate limits and concurrency limits that the cluster begins with. See `docs/budgets.md`
+    /// and `docs/quotas.md`.
     pub budgets: Vec<BudgetInput>,
 }
 
-/// Where a node keeps its data and listens.
+/// The node's identity, directories and ports.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Node {
-    /// What people call it: no two members have the same name. By its number, if it is missing.
+    /// The node's name, which must be unique among the cluster's members. The default is `node-ID`.
     pub name: Option<Name>,
-    /// Where it stands, as an availability zone: what fails together.
+    /// The node's failure domain, such as an availability zone. Voters are spread over zones.
     pub zone: Option<Name>,
-    /// The directory of its data. Created if it is missing.
+    /// The directory for the node's data. It is created if it is missing, and only its owner can access it.
     pub data_dir: PathBuf,
-    /// A directory on a tmpfs that outlives the process, for its tally. By default `$RUNTIME_DIRECTORY`, or else `/dev/shm`.
+    /// A directory on a tmpfs that outlives the process. The node keeps a small file there, which limits how
+    /// much budget a crash costs (`docs/quotas.md#dead-nodes`). The default is `$RUNTIME_DIRECTORY`, or else
+    /// `/dev/shm`.
     pub runtime_dir: Option<PathBuf>,
-    /// Where clients send requests.
+    /// The address that serves the client APIs (`docs/client-apis.md`).
     pub client_listen: SocketAddr,
-    /// Where operators, probes and Prometheus connect. Keep it private.
+    /// The address that serves the admin API (`docs/admin-api.md`), metrics (`docs/metrics.md`) and probes.
+    /// Keep it private.
     pub admin_listen: SocketAddr,
-    /// The address under which operators reach it, `host:port`, for other nodes and for `quorate cluster status`, if that is not
-    /// `admin_listen`.
+    /// The admin address that the node advertises, as `HOST:PORT`. The default is `admin_listen`. If that is
+    /// `0.0.0.0` or `::`, the default takes its host from `cluster.peer_address`.
     pub admin_address: Option<String>,
-    /// How long requests under way may take to finish when the node is told to stop, all together, in milliseconds. What
-    /// comes before and after it takes 20 seconds more at the most.
+    /// How long running requests may take to finish after SIGTERM. The other steps of the shutdown take at
+    /// most 20 seconds more.
     pub drain_ms: u64,
-    /// For how long a node that is drained says that it is unready before it takes no more requests, in milliseconds: as long as load
-    /// balancers may need to see it. When it is told to stop, it waits for 1.5 seconds at the most.
+    /// How long a draining node fails `/readyz` before it rejects requests, so that load balancers notice.
+    /// After SIGTERM it waits for at most 1.5 seconds.
     pub unready_ms: u64,
-    /// Whether answers say in headers how they came about: which provider gave them, what they cost, what is left.
+    /// Whether responses get headers with the provider, the cost and the remaining budget.
     pub answer_details: bool,
-    /// Whether providers may be in private networks and on this machine, as models of one's own are.
+    /// Whether providers may be on private networks and on this machine, as self-hosted models are. See
+    /// `docs/providers.md`.
     pub private_providers: bool,
-    /// The origins whose web pages may call the client port. `"*"` allows all, and an empty list none.
+    /// The browser origins that may call the client port, such as `"https://app.example.com"`. `"*"` allows
+    /// all origins, and an empty list allows none.
     pub cors_origins: Vec<String>,
-    /// Whether the client port also has LiteLLM's management API and cost headers.
+    /// Whether the client port also serves LiteLLM's management API and headers. See
+    /// `docs/litellm.md#3-point-your-tools-at-quorate`.
     pub litellm_api: bool,
-    /// The addresses of the proxies in front of both ports, whose `X-Forwarded-For` names the client.
+    /// The addresses and ranges of the proxies whose `X-Forwarded-For` header names the client, on both
+    /// ports. The list is empty by default. See `docs/tenants.md#limit-a-key-to-addresses`.
     pub trusted_proxies: Vec<AddressRange>,
-    /// A header that names the end user of a request. It overrides all other ways to name one.
+    /// A header that names the end user of a request. It takes precedence over all other ways to name one.
+    /// See `docs/budgets.md#end-users`.
     pub end_user_header: Option<String>,
 }
 
@@ -134,43 +153,52 @@ impl Default for Node {
     }
 }
 
-/// How a node finds its cluster.
+/// The settings for finding peers and running Raft. Without this table the node is a cluster of one, which no
+/// other node can join.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cluster {
-    /// Where other nodes connect.
+    /// The address that accepts connections from other nodes. Keep it private.
     pub peer_listen: SocketAddr,
-    /// The address under which other nodes reach it, `host:port`, if that is not `peer_listen`.
+    /// The address that other nodes dial, as `HOST:PORT`. The default is `peer_listen`. It is required if
+    /// `peer_listen` is `0.0.0.0` or `::`.
     #[serde(default)]
     pub peer_address: Option<String>,
-    /// Peer addresses, `host:port`, at which the node also looks for others while it hears too few: needed when all have moved at once.
+    /// More peer addresses, as `HOST:PORT`, to try while the node reaches too few members. They are needed
+    /// when all nodes change their addresses at once.
     #[serde(default)]
     pub seeds: Vec<String>,
-    /// A file that holds a join token, or will hold one: on the first start the node joins the cluster that the token names. Without it
-    /// the node waits for `quorate cluster init` or `quorate cluster join`.
+    /// On its first start, the node waits for this file and then joins with the token in it. Without this key
+    /// or `found`, the node waits for `quorate cluster init` or `quorate cluster join`.
     #[serde(default)]
     pub join_token_file: Option<PathBuf>,
-    /// A file with the secret that `quorate cluster init` and `join` must show. The node creates it if it is missing.
+    /// A file with the secret that `quorate cluster init` and `quorate cluster join` must present. The node
+    /// generates it if it is missing. See `docs/security.md#guard-the-first-start`.
     #[serde(default)]
     pub bootstrap_secret_file: Option<PathBuf>,
-    /// On the first start, found a new cluster instead of waiting. On one node only.
+    /// Whether the node creates a cluster on its first start, without `quorate cluster init`. Set it on one
+    /// node only, and not together with `join_token_file`.
     #[serde(default)]
     pub found: bool,
-    /// For how long the certificates are good that this node signs while it leads, in milliseconds. They are renewed in time.
+    /// The lifetime of the certificates that this node signs as leader. They are renewed automatically. The
+    /// default is 90 days, and the minimum is 10000.
     #[serde(default = "default_certificate_ms")]
     pub certificate_ms: u64,
-    /// A node whose clock is off by more than so many milliseconds from that of most others does not lead while another one can; and
-    /// none joins with such a clock.
+    /// A node whose clock differs from the majority's by more than this cannot join, and gives up leadership
+    /// if another node can lead. The minimum is 500.
     #[serde(default = "default_clock_skew_max_ms")]
     pub clock_skew_max_ms: u64,
-    /// After so many entries of the log the node takes a snapshot and cuts it. A fifth as many are kept for nodes that are a little behind.
+    /// The number of log entries between two snapshots, at least 100. A fifth as many entries are kept after
+    /// a snapshot. A node that is further behind receives the whole state.
     #[serde(default = "default_snapshot_entries")]
     pub snapshot_entries: u64,
-    /// Milliseconds between heartbeats.
+    /// The interval of the leader's heartbeats.
     #[serde(default = "default_heartbeat_ms")]
     pub heartbeat_ms: u64,
-    /// Milliseconds: five quarters of it after the last sign of a leader its followers stop to count on it, and between half of it and five quarters
-    /// later the first of them stands for election. So another leads within three times that.
+    /// The base of the election timeout. A dead leader is replaced within three times this value. It must be
+    /// at least three times `heartbeat_ms`.
+    // Followers stop counting on a leader 1.25 times this after its last message. The first of them starts an
+    // election 0.5 to 1.25 times this later.
     #[serde(default = "default_election_ms")]
     pub election_ms: u64,
 }
@@ -191,30 +219,32 @@ const fn default_heartbeat_ms() -> u64 {
     100
 }
 
-/// What `election_ms` is where nobody says so.
+/// The default of `cluster.election_ms`.
 pub(crate) const DEFAULT_ELECTION_MS: u64 = 300;
 
 const fn default_election_ms() -> u64 {
     DEFAULT_ELECTION_MS
 }
 
-/// Enough to start and to cut the log.
+/// Enough space to start and to truncate the log.
 const RESERVE_BYTES: u64 = 64 << 20;
 
-/// What is done before the disk under `node.data_dir` is full.
+/// The thresholds for a disk that is filling up. The percentages refer to the used space on the file system
+/// of `node.data_dir`. They must rise from `warn_percent` over `scarce_percent` to `read_only_percent`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Disk {
-    /// Percent that are used before the node warns.
+    /// At this percentage the node logs a warning.
     pub warn_percent: u8,
-    /// Percent before it cuts its log as short as it can.
+    /// At this percentage the node takes a snapshot and truncates its log as far as it can.
     pub scarce_percent: u8,
-    /// Percent before it takes no changes from operators, and leaves the lead to another node.
+    /// At this percentage the node rejects admin changes, and hands leadership to a healthy node if there is
+    /// one.
     pub read_only_percent: u8,
-    /// While more bytes than this are left, none of the three counts.
+    /// No threshold applies while more than this many bytes are free. The default is 1 GiB.
     pub headroom_bytes: u64,
-    /// Bytes that are kept in reserve in the data directory, and given up when the disk is full at a start. At most a thirty-second part of
-    /// the disk; 0 for none.
+    /// The space that the node holds in `data_dir`, and releases if the disk is full at a start. The default
+    /// is 64 MiB. The node holds at most 1/32 of the disk, and 0 reserves nothing.
     pub reserve_bytes: u64,
 }
 
@@ -226,11 +256,12 @@ impl Default for Disk {
     }
 }
 
-/// What is written to the log, as JSON lines on standard error.
+/// The node writes its log as JSON lines to standard error.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Log {
-    /// The level, or a filter such as `info,quorate_consensus=debug`. Can be changed while the node runs.
+    /// A level, or a filter such as `"info,quorate_consensus=debug"`. `PUT /admin/v1/log` changes it at run
+    /// time.
     pub level: String,
 }
 
@@ -240,44 +271,51 @@ impl Default for Log {
     }
 }
 
-/// Bounds on requests.
+/// The limits and timeouts of requests. Give all nodes the same `revocation_bound_ms` and the same
+/// idempotency limits (`docs/idempotency.md`).
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// The largest request body, in bytes.
+    /// The size of the largest request body, or of the largest event of a stream. The default is 32 MiB.
     pub body_bytes_max: usize,
-    /// The memory of all requests in flight, in bytes. 0 derives it from the node's memory.
+    /// The memory for all requests in flight (`docs/overload.md`). With 0, it is half of the cgroup's memory
+    /// limit. Without such a limit it is half of the machine's memory, but at most 1 GiB.
     pub in_flight_bytes_max: usize,
-    /// The most connections on the client port. 0 derives it from the limit on open files.
+    /// The most connections on the client port. With 0, it is 16384, or half of the limit on open files if
+    /// that is less.
     pub connections_max: usize,
-    /// How long a request may wait for budget that others hold, in milliseconds.
+    /// How long a request queues for budget that other requests hold. A client may ask for less.
     pub budget_wait_ms: u64,
-    /// The shortest answer that is worth sending when a budget has no more left, in tokens.
+    /// When a budget is nearly spent, a request's output limit is lowered, but not below this number of
+    /// tokens. 0 means no minimum.
     pub output_tokens_min: u64,
-    /// After how long a silence a client that waits for a stream hears that somebody is there, in milliseconds; never, if 0.
+    /// The node sends a keep-alive on a stream that has been idle for this long. 0 means never.
     pub keep_alive_ms: u64,
-    /// How long a request may take with all its attempts, in milliseconds; as long as they take, if 0.
+    /// The timeout of a request with all its retries. 0 means no timeout. A client may ask for less.
     pub request_ms: u64,
-    /// How often a request is sent for one route at most, the first time included.
+    /// The most attempts for one route, including the first. It must be from 1 to 255.
     pub attempts_max: NonZeroU8,
-    /// A request that fails later than this after it came is not sent again, in milliseconds; however late, if 0.
+    /// A request that is older than this is not retried. 0 means no limit.
     pub retry_within_ms: u64,
-    /// For how long a revoked key may still be admitted by a node that is cut off from the others, in milliseconds. The same
-    /// on all nodes of a cluster.
+    /// How long a partitioned node keeps serving, and so may accept a revoked key. A revocation waits up to
+    /// this long. It must be from 500 to 20000, because busy nodes could lose a shorter lease. It must also
+    /// be at least five times `cluster.election_ms`.
     pub revocation_bound_ms: u64,
-    /// For how long nothing may be said in a realtime session, in milliseconds.
+    /// The idle timeout of a realtime session (`docs/realtime.md`).
     pub realtime_idle_ms: u64,
-    /// How long a realtime session may last, in milliseconds.
+    /// The longest duration of a realtime session.
     pub realtime_total_ms: u64,
-    /// For how long it is kept that a request with an `Idempotency-Key` was executed, in milliseconds, and what the answer was.
+    /// How long the result of a request with an `Idempotency-Key` is stored. The minimum is 1000.
     pub idempotency_kept_ms: u64,
-    /// How long a repeat may wait for the end of the first request, in milliseconds.
+    /// How long a duplicate waits for the first request to finish. A client may ask for less.
     pub idempotency_wait_ms: u64,
-    /// The largest answer that is kept, in bytes.
+    /// The size of the largest response that is stored. The maximum is 524288.
     pub idempotent_response_bytes_max: usize,
-    /// What all answers that are kept may take, in bytes, on every node; half of it those of one API key.
+    /// The total size of the stored responses, which every node keeps in memory and on disk. One API key may
+    /// use half of it.
     pub idempotency_bytes_max: u64,
-    /// How many requests with an `Idempotency-Key` may be remembered; half of them of one API key.
+    /// The most requests with an `Idempotency-Key` that are stored. Further ones are rejected. One API key
+    /// may use half of them.
     pub idempotency_records_max: u64,
 }
 

@@ -1,4 +1,6 @@
-//! What the rules of budgets resolve by themselves: decided by the ledger, by log time; proposed by whoever leads.
+//! Proposes the resolutions that budgets' auto-resolve rules call for.
+//!
+//! The ledger decides from log time which amounts in doubt are due, and the leader proposes their resolution.
 
 use quorate_gateway::replica::{Replica, Unavailable};
 use quorate_ledger::{Command, Outcome, Resolve};
@@ -6,13 +8,15 @@ use std::future::Future;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// So many at once: a node that died held something of hundreds of budgets, and the rest are due the next time.
+/// The most resolutions in one tick. A dead node may have held grants of hundreds of budgets, and the rest
+/// are still due at the next tick.
 const AT_ONCE: usize = 64;
-/// For one proposal. What is lost is due again the next time.
+/// The timeout of one proposal. A lost resolution is due again at the next tick.
 const LIMIT: Duration = Duration::from_secs(1);
 
-/// Proposes what is due, until `stop`. Once it is applied it is due no more, and that another leader proposes it too
-/// changes nothing.
+/// Proposes the resolutions that are due, until `stop` is cancelled.
+///
+/// An applied resolution is no longer due, so it is harmless if another leader proposes it too.
 pub(crate) async fn resolve_due(replica: &dyn Replica, stop: &CancellationToken) {
     let due: Vec<_> = replica.ledger().read().due_resolutions().take(AT_ONCE).collect();
     propose_each(due, stop, |command| replica.propose_ledger(command, LIMIT)).await;
@@ -24,7 +28,8 @@ where
 {
     for resolve in due {
         let proposal = propose(Command::Resolve(resolve.clone()));
-        // One that is under way is not waited for: what becomes of it, the ledger shows.
+        // A stopping node does not wait for a proposal in flight. The ledger shows later whether it was
+        // applied.
         let Some(outcome) = stop.run_until_cancelled(proposal).await else { return };
         match outcome {
             Ok(Outcome::Rejected(rejection)) => {

@@ -7,12 +7,14 @@ use quorate_upstream::Egress;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// The proxy for outgoing requests.
+/// The proxy for outgoing requests. See `docs/providers.md#proxies-and-private-authorities`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EgressTable {
-    /// A URL, or `environment` for the standard variables.
+    /// The URL of an HTTP or HTTPS proxy, optionally with `USER:PASSWORD@`. It may be a reference. The value
+    /// `"environment"` uses the variables `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`.
     proxy: Secret<String>,
+    /// The domains, addresses and CIDR ranges that the node reaches directly.
     #[serde(default)]
     no_proxy: Vec<String>,
 }
@@ -37,7 +39,7 @@ impl EgressTable {
     }
 }
 
-/// The lower-case name comes first, as in curl.
+/// Reads a proxy variable. The lower-case name takes precedence, as in curl.
 fn variable(name: &str) -> Option<String> {
     [name, &name.to_ascii_uppercase()]
         .into_iter()

@@ -1,4 +1,5 @@
-//! How a node becomes a member: it resumes, founds, joins, or waits to be told which.
+//! Makes a starting node a cluster member: it resumes, creates a cluster, joins one, or waits for an
+//! operator.
 
 use crate::founding::Founder;
 use crate::home::Home;
@@ -16,18 +17,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// Between two looks for a join token.
+/// The interval at which the join token file is polled.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
 /// A node that belongs to a cluster.
 pub(crate) struct Member {
     pub(crate) replica: Replica,
     pub(crate) runner: Runner,
-    /// Why it founds a cluster, if it does.
+    /// Set if this node is the cluster's founder.
     pub(crate) founder: Option<Founder>,
     /// Whether this is its first start.
     pub(crate) is_new: bool,
-    /// Where its directory is from now on, if it comes from elsewhere: once the node takes part.
+    /// The data directory's new location, if it was copied or moved. It is recorded once the node takes part
+    /// in the cluster.
     pub(crate) new_home: Option<Home>,
 }
 
@@ -37,7 +39,7 @@ impl Member {
     }
 }
 
-/// How a node becomes a member.
+/// The inputs for starting the replica and making it a member.
 pub(crate) struct Entrance<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) clock: &'a Arc<dyn Clock>,
@@ -45,7 +47,9 @@ pub(crate) struct Entrance<'a> {
 }
 
 impl Entrance<'_> {
-    /// Resumes, founds, joins, or waits to be told; `None` if nobody is left to tell it.
+    /// Resumes, creates a cluster, joins one, or waits for an operator's call.
+    ///
+    /// Returns `None` if the admin API ends while the node waits.
     pub(crate) async fn become_member(&self, room: WaitingRoom) -> Result<Option<Member>> {
         let first = match &self.settings.cluster.first_start {
             FirstStart::Found => Start::Found,
@@ -67,7 +71,10 @@ impl Entrance<'_> {
         }
     }
 
-    /// Where the directory is from now on, if it was copied or moved and its node has to ask before it takes part.
+    /// Returns the data directory's new location if a member's directory was copied or moved. Such a node
+    /// must check with its peers before it takes part.
+    ///
+    /// Fails if the cluster has rejected the directory before.
     async fn find_home(&self, is_new: bool) -> Result<Option<Home>> {
         let dir = &self.settings.data_dir;
         refused::check(dir)?;
@@ -106,7 +113,7 @@ impl Entrance<'_> {
                         drop(caller.send(Ok::<NodeId, _>(replica.node())));
                         return Ok(Some(Member::new(replica, runner, None)));
                     }
-                    // The operator may have an old token: wait for a better one.
+                    // The operator may have sent an outdated token, so keep waiting for another call.
                     Err(error) => {
                         let next = next_step::of_start(&error);
                         drop(caller.send(Err(SetupError::NoAnswer { cause: error.to_string(), next })));
@@ -116,7 +123,7 @@ impl Entrance<'_> {
         }
     }
 
-    /// Waits until somebody puts a token where one is looked for; for ever, if nobody said where.
+    /// Polls the join token file until it holds a token. Never returns if no file is configured.
     async fn token_comes(&self) -> Result<JoinToken> {
         let FirstStart::Join(file) = &self.settings.cluster.first_start else {
             return std::future::pending().await;
@@ -174,7 +181,8 @@ impl Entrance<'_> {
             revocation_bound: self.settings.revocation_bound,
             timings: Timings {
                 heartbeat: cluster.heartbeat,
-                // The leader's silence has lasted for all of its lease by then: what is left only keeps two from standing at once.
+                // This timeout starts only after the silent leader's lease has run out. Its sole purpose is
+                // to keep two followers from starting an election at the same time.
                 election_min: cluster.election / 2,
                 election_max: cluster.election * 5 / 4,
             },
@@ -185,7 +193,7 @@ impl Entrance<'_> {
     }
 }
 
-/// The token in a file; `None` while there is no file, or nothing in it.
+/// Reads the join token from a file. Returns `None` if the file is missing or empty.
 fn token_in(file: &Path) -> Result<Option<JoinToken>, TokenFileError> {
     let failed = |cause: String| TokenFileError { file: file.to_owned(), cause };
     let text = match quorate_input::text::read(file) {
@@ -199,7 +207,7 @@ fn token_in(file: &Path) -> Result<Option<JoinToken>, TokenFileError> {
     JoinToken::parse(text.expose()).map(Some).map_err(|error| failed(error.to_string()))
 }
 
-/// What is in the file is no join token.
+/// The error for a join token file that is unreadable or holds no valid token.
 #[derive(Debug, thiserror::Error)]
 #[error("{} cannot be used: {cause}", file.display())]
 pub(crate) struct TokenFileError {

@@ -1,33 +1,34 @@
-//! The exit codes of a node, by which scripts and supervisors know whether starting it again helps. The one table: the command's help
-//! is made from it, and a test holds docs/errors/README.md against it.
+//! The exit codes of a node, which tell scripts and supervisors whether a restart can help.
+//!
+//! The command's help is generated from this table, and a test compares it with `docs/errors/README.md`.
 
-/// How a node ended that did not end as it was told to.
+/// The cause of a node's abnormal exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExitCode {
-    /// Something failed that is not below, a write to the disk among others. Starting again may help.
+    /// Any failure not listed below, such as a failed disk write. A restart may help.
     Internal,
-    /// There is too little room to start.
+    /// The disk has too little free space to start.
     DiskFull,
-    /// What is in the data directory is not what was written there.
+    /// The data directory is corrupt, or was restored from an old copy.
     Damaged,
-    /// It belongs to another cluster, or to one that was recovered without it.
+    /// The node belongs to another cluster, or to one that was recovered without it.
     OtherCluster,
-    /// It was removed from the cluster.
+    /// The node was removed from the cluster.
     Removed,
-    /// The program does not know the cluster's level.
+    /// The binary does not support the cluster's format level.
     Level,
-    /// Its clock is off.
+    /// The node's clock differs too much from the cluster's.
     Clock,
     /// Another process runs with a copy of the data directory.
     Cloned,
-    /// The configuration, the data directory or the token is not what the node needs.
+    /// The configuration, the data directory or the join token cannot be used.
     Configuration,
-    /// Another member has its name or its address.
+    /// Another member has the node's name or address.
     NameTaken,
 }
 
 impl ExitCode {
-    /// Every one, by number.
+    /// All exit codes, in ascending order.
     pub const ALL: [Self; 10] = [
         Self::Internal,
         Self::DiskFull,
@@ -41,7 +42,7 @@ impl ExitCode {
         Self::NameTaken,
     ];
 
-    /// The number, of sysexits.h where that has one for it.
+    /// Returns the process's exit status. It follows `sysexits.h` where that has a matching code.
     #[must_use]
     pub const fn number(self) -> u8 {
         match self {
@@ -58,7 +59,7 @@ impl ExitCode {
         }
     }
 
-    /// What it says, in a line.
+    /// Returns a one-line description.
     #[must_use]
     pub const fn line(self) -> &'static str {
         match self {

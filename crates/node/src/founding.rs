@@ -1,4 +1,4 @@
-//! Founding a cluster: its pepper, its first admin key, and what its configuration file says it begins with.
+//! Initialises a new cluster with its pepper, its first admin key and the objects of the configuration file.
 
 use crate::{Beginning, mint_key};
 use anyhow::{Context, anyhow, bail};
@@ -17,30 +17,31 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// For one proposal or one read.
+/// The timeout of one proposal or read.
 const LIMIT: Duration = Duration::from_secs(10);
-/// Between two looks for the first membership entry.
+/// The polling interval for the first membership entry and the first lease.
 const LEVEL_POLL: Duration = Duration::from_millis(5);
-/// Between two looks for a leader.
+/// The delay between two attempts to reach a leader.
 const PAUSE: Duration = Duration::from_millis(200);
-/// The file of the first admin key, where no one asked for it over the admin API.
+/// The file in the data directory that receives the first admin key.
 const TOKEN_FILE: &str = "admin-token";
 
-/// Why a node founds a cluster.
+/// The trigger for founding a cluster.
 pub(crate) enum Founder {
-    /// Its configuration file says so, or an operator said so at an earlier start. Nobody waits for the admin key; if
-    /// a crash came before it, there is one to be made.
+    /// The configuration file asks for it, or an operator did at an earlier start. No caller waits for the
+    /// admin key. If a crash prevented the key's creation, it is created now.
     Alone,
-    /// An operator said so, and waits for the admin key.
+    /// An operator called `cluster init`, and waits for the admin key.
     Caller(oneshot::Sender<Result<Initialised, SetupError>>),
 }
 
-/// A cluster that refuses what the configuration file begins with, because of what was changed since.
+/// The error for objects in the configuration file that conflict with a later change in the cluster.
 #[derive(Debug, thiserror::Error)]
 #[error("the configuration file cannot be applied: {0}")]
 pub(crate) struct FileRejected(String);
 
-/// What a founder has to do once Raft runs. Safe to repeat after a crash anywhere in between.
+/// The founder's initialisation of the cluster, once Raft runs. It is safe to repeat after a crash at any
+/// point.
 pub(crate) struct Foundation {
     pub(crate) replica: Arc<dyn Replica>,
     pub(crate) cluster: ClusterId,
@@ -51,8 +52,10 @@ pub(crate) struct Foundation {
 }
 
 impl Foundation {
-    /// As [`Foundation::lay`], for a cluster that is there already. Only a file that it rejects stops the node; a
-    /// cluster without a majority just now does not.
+    /// Runs [`Foundation::lay`] again when the founder restarts.
+    ///
+    /// Only a rejected configuration file stops the node. Other errors, such as a temporary loss of quorum,
+    /// are logged.
     pub(crate) async fn keep_laid(self, founder: Founder) -> anyhow::Result<()> {
         match self.lay(founder).await {
             Err(error) if error.is::<FileRejected>() => Err(error),
@@ -65,17 +68,17 @@ impl Foundation {
         }
     }
 
-    /// Makes the cluster usable: its first admin key, and what the configuration file says it begins with.
+    /// Creates the first admin key and the objects of the configuration file, where they are missing.
     pub(crate) async fn lay(self, founder: Founder) -> anyhow::Result<()> {
-        // As long as it takes: a founder that restarts has to wait for the others like everybody else.
+        // There is no deadline, because a restarted founder must wait for a quorum like any other node.
         while let Err(unavailable) = self.replica.read_barrier(LIMIT).await {
             if unavailable == Unavailable::Stopped {
                 return Ok(());
             }
             tokio::time::sleep(PAUSE).await;
         }
-        // The leader sets the level of a new cluster with its first membership entry. Until then, a setting that needs a
-        // later level would be refused.
+        // The leader sets a new cluster's format level with its first membership entry. Until then, a setting
+        // that needs a later level would be rejected.
         while self.replica.membership().read().cluster().is_none() {
             tokio::time::sleep(LEVEL_POLL).await;
         }
@@ -83,7 +86,8 @@ impl Foundation {
         match founder {
             Founder::Alone if is_new => {
                 let token = mint_key()?;
-                // First the file: a key that nobody knows would lock everybody out for ever.
+                // Write the file first. Committing a key that is stored nowhere would lock operators out for
+                // good.
                 keep(&token, &self.data_dir)?;
                 self.found(&token).await?;
             }
@@ -108,7 +112,7 @@ impl Foundation {
     async fn found_for_caller(&self) -> Result<Initialised, SetupError> {
         let failed = |error: anyhow::Error| SetupError::Failed(format!("{error:#}"));
         let token = mint_key().map_err(failed)?;
-        // The caller may have hung up; the key must not be lost with the connection.
+        // The caller may have disconnected, and the key must not be lost with the connection.
         keep(&token, &self.data_dir).map_err(failed)?;
         self.found(&token).await.map_err(failed)?;
         self.encrypt_from_the_start().await.map_err(failed)?;
@@ -122,7 +126,7 @@ impl Foundation {
         Ok(Initialised { cluster: self.cluster, node: self.replica.node(), admin_token: token })
     }
 
-    /// Draws a pepper and has the cluster begin with it and with this admin key.
+    /// Generates the pepper, and founds the catalogue with it and with the given admin key.
     async fn found(&self, admin: &Secret<String>) -> anyhow::Result<()> {
         let pepper = Secret::new(drawn()?);
         let founding = Founding {
@@ -143,7 +147,7 @@ impl Foundation {
     }
 }
 
-/// Keeps the first admin key where only the node's owner can read it.
+/// Writes the first admin key to a file that only the node's user can read.
 fn keep(token: &Secret<String>, data_dir: &Path) -> anyhow::Result<()> {
     let path = data_dir.join(TOKEN_FILE);
     let mut options = std::fs::OpenOptions::new();
@@ -166,8 +170,9 @@ fn drawn<const N: usize>() -> anyhow::Result<[u8; N]> {
     Ok(bytes)
 }
 
-/// Writes what the configuration file names and the cluster does not have. What it has stays as it is: since the
-/// file was written, an operator may have changed it.
+/// Creates the objects of the configuration file that the cluster lacks.
+///
+/// Existing objects stay as they are, because an operator may have changed them since the file was written.
 async fn begin(
     replica: &dyn Replica,
     beginning: &Beginning,
@@ -204,7 +209,7 @@ async fn write(replica: &dyn Replica, changes: Vec<Change>, level: u32) -> anyho
     Ok(())
 }
 
-/// Refuses a file that uses a setting which the cluster cannot store before `upgrade finalize`.
+/// Rejects a file that uses a setting which the cluster cannot store before `upgrade finalize`.
 fn check_level(changes: &[Change], level: u32) -> Result<(), FileRejected> {
     let Some(change) = changes.iter().find(|change| change.level() > level) else { return Ok(()) };
     Err(FileRejected(format!(

@@ -1,7 +1,20 @@
-//! Whether a data directory is where it was when a node last ran on it.
+//! Detects whether the data directory was copied or moved since a node last ran on it.
 //!
-//! Nobody runs on a directory that is: its lock would be taken. One that was copied or restored, or is on a machine that was started anew, may be the
-//! copy of another, whose node stands still and does not know. That node may let requests in until its lease has ended, and vote for as long as it lives.
+//! If the directory is in the same place and the machine has not rebooted, its lock proves that no other
+//! process runs on it. After a copy, a restore or a reboot, it may be a copy of a directory whose node is
+//! merely paused. That node may admit requests until its lease ends, and may vote for as long as it lives.
+//!
+//! The file `home` records the machine's boot id, and its own device, inode and creation time. At a start, a
+//! member's directory is in one of these states:
+//!
+//! | State | Detected by | The node |
+//! |---|---|---|
+//! | Unchanged | The whole record matches | Starts at once |
+//! | Rebooted | The record differs, but not in the creation time | Waits for the revocation bound, then starts |
+//! | Copied or moved | The creation time differs | Waits likewise, then checks with its peers before it votes |
+//! | Rejected | A [rejection marker](super::rejection_marker) exists | Exits with the recorded error |
+//!
+//! A copy stays a copy until the node takes part in the cluster, or an operator runs `quorate recover moved`.
 
 use anyhow::{Context, Result};
 use quorate_lease::RevocationBound;
@@ -12,20 +25,22 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 const FILE: &str = "home";
-/// Of this start of the machine (`proc_sys_kernel(5)`).
+/// The id of the machine's current boot (`proc_sys_kernel(5)`).
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
-/// When a file was made, on a file system that does not keep it.
+/// The placeholder for the creation time on a file system that does not record it.
 const UNKNOWN: &str = "-";
 
-/// In it stands what the node has spent of what it held.
+/// The journal records how much of its grants the node has spent.
 const JOURNAL: &str = "journal";
 
-/// Where the node keeps its journal.
+/// Returns the path of the node's journal.
 pub(crate) fn journal(dir: &Path) -> PathBuf {
     dir.join(JOURNAL)
 }
 
-/// Where a data directory is: known by a file in it that says which file it is itself, as no copy of it can.
+/// The recorded and the current location of a data directory.
+///
+/// The file `home` holds its own identity in the file system, which a copy of the file cannot match.
 #[derive(Debug)]
 pub(crate) struct Home {
     file: PathBuf,
@@ -34,7 +49,7 @@ pub(crate) struct Home {
 }
 
 impl Home {
-    /// Looks where the directory is, and where it was.
+    /// Reads the recorded location and determines the current one. Creates the file if it is missing.
     pub(crate) fn look(dir: &Path) -> Result<Self> {
         let file = dir.join(FILE);
         let looked = || -> std::io::Result<_> {
@@ -45,7 +60,7 @@ impl Home {
             Ok((fs::read(&file)?, place))
         };
         let (before, place) = looked().with_context(|| format!("cannot read {}", file.display()))?;
-        // Without it, as in some sandboxes, the place has to do.
+        // Some sandboxes have no boot id. The file's identity must then suffice.
         let start = fs::read_to_string(BOOT_ID).unwrap_or_default();
         let birth = place.created().ok().and_then(|birth| birth.duration_since(SystemTime::UNIX_EPOCH).ok());
         let birth = birth.map_or_else(|| UNKNOWN.to_owned(), |birth| birth.as_nanos().to_string());
@@ -53,12 +68,15 @@ impl Home {
         Ok(Self { file, before: String::from_utf8_lossy(&before).into_owned(), here })
     }
 
-    /// The same of a directory in which nothing is to be changed.
+    /// Returns [`Home::is_elsewhere`] for a directory, without changing the directory.
     pub(crate) fn was_copied(dir: &Path) -> bool {
         dir.join(FILE).exists() && Self::look(dir).is_ok_and(|home| home.is_elsewhere())
     }
 
-    /// Whether the directory was copied or moved: its files were made at another time than those before. What was never told, or not to the end, tells nothing.
+    /// Returns whether the directory was copied or moved, that is, whether the file's creation time differs
+    /// from the recorded one.
+    ///
+    /// A missing or incomplete record counts as no evidence of a copy.
     pub(crate) fn is_elsewhere(&self) -> bool {
         let birth = |told: &str| {
             let birth = told.strip_suffix('\n')?.split(' ').nth(3)?.to_owned();
@@ -68,12 +86,13 @@ impl Home {
         before.is_some() && here.is_some() && before != here
     }
 
-    /// Waits until no node can be serving from a copy of the directory, unless it is where it was.
+    /// Waits until a node on another copy of the directory would have lost its lease. Returns at once if the
+    /// location is unchanged.
     pub(crate) async fn wait(&self, bound: RevocationBound) {
         if self.before == self.here {
             return;
         }
-        // With some to spare, for clocks that run wrong.
+        // One per cent is added for clock drift.
         let wait = Duration::from(bound.span()) * 101 / 100;
         tracing::info!(
             ?wait,
@@ -83,12 +102,12 @@ impl Home {
         tokio::time::sleep(wait).await;
     }
 
-    /// From now on the directory is here.
+    /// Records the current location as the directory's own.
     pub(crate) fn settle(&self) -> Result<()> {
         if self.before == self.here {
             return Ok(());
         }
-        // In its place: another file would be another home.
+        // Overwrite the file in place, because a new file would have another identity.
         let written = File::create(&self.file).and_then(|mut file| {
             file.write_all(self.here.as_bytes())?;
             file.sync_all()

@@ -1,5 +1,7 @@
-//! A drain that somebody asked for: the node sees in its own replica that it is to leave its work, does it step by step and says how far
-//! it is. It can be taken back at any point; the process goes on. (What SIGTERM does is in `serve`.)
+//! Carries out a drain that an operator requested, and reports its progress.
+//!
+//! The node learns of the drain from its replica's node table. The drain can be cancelled at any point, and
+//! the process keeps running. The shutdown after SIGTERM is in [`super::run_node`].
 
 use quorate_domain::{Clock, LogTime, NodeId};
 use quorate_gateway::replica::{NotHandedOver, Replica};
@@ -9,53 +11,56 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A report is one entry of the log.
+/// The timeout of a progress report, which is one log entry.
 const REPORT_LIMIT: Duration = Duration::from_secs(2);
-/// How often the number of requests that still run is told.
+/// The interval at which the number of running requests is reported.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
-/// Until a report that was not taken is made again.
+/// The delay before a report or a check is repeated.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// How the node leaves its work.
+/// The steps of an operator's drain on this node.
 pub(crate) struct Leaving {
     pub(crate) replica: Arc<dyn Replica>,
     pub(crate) proxy: Arc<Proxy>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// For load balancers to see that the node is unready.
+    /// How long the node is unready before it rejects requests, so that load balancers notice.
     pub(crate) unready: Duration,
-    /// For how long requests may go on after that, if whoever asks does not say.
+    /// How long requests may run after that, unless the operator sets a deadline.
     pub(crate) drain: Duration,
 }
 
-/// What the table says that this node is to do.
+/// The state that the node table prescribes for this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Duty {
     Serve,
-    /// To leave its work: one drain is told from the next by when it was asked for.
+    /// The node must drain. `since` distinguishes one drain from the next.
     Leave {
         since: LogTime,
         within: Option<Duration>,
     },
-    /// To hold nothing, and wait.
+    /// The node must hold no grants, and wait.
     Rest,
 }
 
-/// How leaving ended.
+/// The result of waiting for requests to finish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Left {
-    /// No request is under way any more, and none is taken. So many were cut off.
+    /// No request is running and none is admitted. Holds the number of requests that were cut off.
     Idle(usize),
-    /// Somebody took it back, and may have asked for another drain since.
+    /// The drain was cancelled. Another drain may have been requested since.
     TakenBack,
 }
 
 impl Leaving {
-    /// Waits until this node is to leave its work, and says how.
+    /// Waits until this node must stop serving, and returns the order.
     pub(crate) async fn asked(&self) -> Duty {
         self.until(|duty| duty != Duty::Serve).await
     }
 
-    /// Unready → wait for load balancers → hand leadership over → take nothing more → let requests end, or cut them off at the deadline.
+    /// Stops serving, unless the order changes first.
+    ///
+    /// The node turns unready, waits for load balancers, transfers leadership and stops admitting requests.
+    /// It then waits for running requests, and cuts them off at the deadline.
     pub(crate) async fn become_idle(&self, asked: Duty) -> Left {
         tracing::info!("draining this node");
         tokio::select! {
@@ -94,7 +99,7 @@ impl Leaving {
         }
     }
 
-    /// Says that grants are on their way back, and how many requests were cut off.
+    /// Reports that the node is returning its grants, and how many requests were cut off.
     pub(crate) async fn tell_returning(&self, cut: usize) {
         if cut > 0 {
             tracing::warn!(cut, "requests did not end before the deadline of the drain, and were cut off");
@@ -103,7 +108,8 @@ impl Leaving {
         self.tell(Report::Progress(Progress::Returning { cut })).await;
     }
 
-    /// Whether the ledger has a session of this node, as far as anybody can say.
+    /// Returns whether the ledger has a live session of this node. Without a quorum, it assumes that there is
+    /// one.
     pub(crate) async fn has_a_session(&self) -> bool {
         let is_known = self.replica.read_barrier(REPORT_LIMIT).await.is_ok();
         let ledger = self.replica.ledger().read();
@@ -117,10 +123,13 @@ impl Leaving {
         }
     }
 
-    /// Waits until work is to be taken again. Until then it says that all is done whenever the table has it otherwise: a report may be lost,
-    /// and a drain may be taken back and asked for again before this node has seen either.
+    /// Waits until the node must serve again.
     ///
-    /// `handover` runs first, unless the drain is cancelled meanwhile: a drained node may be removed at once.
+    /// Meanwhile it reports the drain as complete whenever the node table says otherwise. A report may be
+    /// lost, and a drain may be cancelled and requested again before this node sees either change.
+    ///
+    /// `handover` runs first, because a drained node may be removed at once. Cancelling the drain interrupts
+    /// it.
     pub(crate) async fn rest(&self, handover: Option<impl Future<Output = ()>>) {
         tokio::select! {
             _ = futures_util::future::OptionFuture::from(handover) => {}
@@ -142,7 +151,7 @@ impl Leaving {
         }
     }
 
-    /// Takes requests again.
+    /// Admits requests again.
     pub(crate) fn return_to_work(&self) {
         tracing::info!("the drain was cancelled; serving again");
         self.proxy.reopen();
@@ -161,8 +170,10 @@ impl Leaving {
         }
     }
 
-    /// What is said of an earlier start of this node says nothing of this one. A node that was removed serves no more: its peers are about
-    /// to tell it so.
+    /// Reads this node's order from the node table.
+    ///
+    /// A record from an earlier start of this node does not apply to this start. A removed node stops
+    /// serving, since its peers are about to reject it.
     fn duty(&self) -> Duty {
         let (table, node) = (self.replica.membership().read(), self.replica.node());
         match table.get(node) {
@@ -185,7 +196,8 @@ impl Leaving {
         self.replica.status().leader == Some(own)
     }
 
-    /// Hands leadership over if this node has it. It keeps it only if nobody else could lead.
+    /// Transfers leadership if this node leads. Returns `true` if it no longer leads, or if no other node can
+    /// lead.
     async fn has_left_the_lead(&self) -> bool {
         if !self.leads() {
             return true;
@@ -199,7 +211,7 @@ impl Leaving {
         }
     }
 
-    /// Nothing waits for it but who looks.
+    /// Proposes a progress report. A failure is only logged, because only the operator's view depends on it.
     async fn tell(&self, report: Report) {
         let (node, boot) = (self.replica.node(), self.replica.boot());
         let told =

@@ -1,5 +1,7 @@
-//! A node: settings → build → spawn → drain. Nothing here decides about requests or budgets; it puts the parts
-//! together and ends them in order. Start with [`serve`].
+//! Assembles a node from the other crates: loads its settings, joins a cluster, starts its tasks and stops
+//! them in order.
+//!
+//! This crate makes no decisions about requests or budgets. Start reading at [`serve`].
 
 mod alerts;
 mod beginning;

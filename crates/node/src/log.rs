@@ -1,4 +1,5 @@
-//! The log: one JSON object a line on standard error, each with the node's id; its level changeable while it runs.
+//! Logs one JSON object per line to standard error, with the node's id. The filter can be changed at run
+//! time.
 
 mod throttle;
 
@@ -11,15 +12,16 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
 
-/// openraft tells every step of its algorithm at `info`. A filter that names it shows them.
+/// openraft logs every step of its algorithm at `info`. A filter that names openraft overrides this
+/// directive.
 const QUIET: &str = "openraft=warn";
 
 static NODE: OnceLock<NodeId> = OnceLock::new();
 
-/// The filter in force, and the way to change it.
+/// A handle for reading and replacing the log filter.
 pub(crate) struct Filter(reload::Handle<EnvFilter, Registry>);
 
-/// Starts the log of this process.
+/// Installs the process's logger.
 pub(crate) fn start(level: &str) -> Result<Filter> {
     let filter = parse(level).with_context(|| format!("log.level: {level:?} is not a valid log filter"))?;
     let (filter, handle) = reload::Layer::new(filter);
@@ -33,12 +35,12 @@ pub(crate) fn start(level: &str) -> Result<Filter> {
     Ok(Filter(handle))
 }
 
-/// Whether it could be filtered by this.
+/// Checks that `level` is a valid log filter.
 pub(crate) fn check(level: &str) -> Result<(), String> {
     parse(level).map(drop).map_err(|error| format!("{level:?} is not a valid log filter: {error}"))
 }
 
-/// From now on each line tells which node wrote it.
+/// Adds the node's id to all later log lines.
 pub(crate) fn name(node: NodeId) {
     NODE.get_or_init(|| node);
 }
@@ -58,7 +60,7 @@ impl LogLevel for Filter {
     }
 }
 
-/// Writes whole lines, as the formatter hands them over, and puts the node in front of their fields.
+/// A writer that inserts the node's id as the first field. The formatter passes it one whole line at a time.
 struct Lines<W>(W);
 
 impl<W: Write> Write for Lines<W> {

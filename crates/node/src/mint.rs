@@ -1,13 +1,13 @@
-//! Makes the text of an API key for a configuration file, without a cluster.
+//! Generates API keys and other random secrets without a cluster.
 
 use anyhow::{Result, anyhow};
 use quorate_catalog::ApiKeyText;
 use quorate_domain::Secret;
 
-/// A fresh key text. It opens nothing until a configuration file names it.
+/// Generates the text of a new API key. The key grants no access until a configuration file lists it.
 ///
 /// # Errors
-/// When the operating system gives no random bytes.
+/// The operating system supplies no random bytes.
 pub fn mint_key() -> Result<Secret<String>> {
     let mut drawn = [0; 40];
     getrandom::fill(&mut drawn).map_err(|cause| anyhow!("cannot generate random numbers: {cause}"))?;

@@ -1,5 +1,6 @@
-//! What an operator does about a node that did not start, or that stopped: the last column of the table in
-//! docs/errors/README.md, in one sentence; and the exit code by which scripts know whose turn it is.
+//! Maps the error that ended a node to an exit code and to one sentence of advice for the operator.
+//!
+//! The advice summarises the last column of the table in `docs/errors/README.md`.
 
 use crate::ExitCode;
 use crate::entrance::TokenFileError;
@@ -27,7 +28,7 @@ const OF_SYSTEM: &[(ErrorKind, &str)] = &[
     (ErrorKind::StorageFull, WRITE),
 ];
 
-/// The exit code for an error of [`serve`](crate::serve), as docs/errors/README.md lists them.
+/// Returns the exit code for an error of [`serve`](crate::serve), as `docs/errors/README.md` lists it.
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     if error.is::<FileRejected>() || error.is::<TokenFileError>() || of_security(error).is_some() {
@@ -112,7 +113,7 @@ const fn code_of_rejection(rejection: &Rejection) -> ExitCode {
     }
 }
 
-/// What to do about an error of [`serve`](crate::serve).
+/// Returns the operator's next step after an error of [`serve`](crate::serve).
 #[must_use]
 pub fn next_step(error: &anyhow::Error) -> &'static str {
     if let Some(step) = of_security(error) {
@@ -291,7 +292,7 @@ mod tests {
         assert_eq!(of(Err(anyhow!("something else"))), AGAIN);
     }
 
-    /// How the page shows a message: what differs from case to case is in capitals.
+    /// Returns the message as the errors page shows it, with its variable parts in capitals.
     fn shown_of_start(error: &StartError) -> &'static str {
         match error {
             StartError::Store(error) => shown_of_store(error),
@@ -351,7 +352,7 @@ mod tests {
         }
     }
 
-    /// Those that a newcomer can be told.
+    /// Covers only the rejections that a joining node can receive.
     fn shown_of_rejection(rejection: &Rejection) -> &'static str {
         match rejection {
             Rejection::TokenUnknown => {
@@ -486,7 +487,7 @@ mod tests {
         assert!(page.contains("`the configuration file cannot be applied`"));
     }
 
-    /// As the row of the page says in its second column, or in its text; 70 where nothing is said.
+    /// Returns the exit code from the row's second column or from its text, or 70 if the row has none.
     fn code_on_the_page(row: &str) -> u8 {
         let in_text = row.split("Exit ").nth(1).and_then(|rest| rest.get(..2));
         let column = row.split(" | ").nth(1).filter(|column| column.len() == 2);

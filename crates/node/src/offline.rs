@@ -1,5 +1,6 @@
-//! Work on files and data directories while no node runs on them, for the command line: snapshot files, and recovery from the loss of a
-//! quorum. Each error says what to do next, and has an exit code.
+//! Snapshot and recovery commands that work on files and data directories while no node runs on them.
+//!
+//! Each error carries advice and an exit code for the command line.
 
 use crate::home::Home;
 use crate::{ExitCode, SystemClock, refused};
@@ -11,30 +12,30 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Why it was not done.
+/// The failure of an offline command.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct OfflineError {
-    /// What is wrong.
+    /// The description of the problem.
     pub message: String,
-    /// What to do about it.
+    /// The operator's next step.
     pub next: &'static str,
-    /// The exit code by which scripts know it.
+    /// The command's exit code.
     pub exit: u8,
 }
 
-/// What a snapshot file holds. Its checksum is right.
+/// Verifies a snapshot file's checksum, and returns a summary of its contents.
 ///
 /// # Errors
-/// When it cannot be read, or is damaged: exit code 72.
+/// The file cannot be read, or is damaged (exit code 72).
 pub fn inspect_snapshot(file: &Path) -> Result<Contents, OfflineError> {
     recovery::inspect(file).map_err(|error| of_file(&error))
 }
 
-/// Makes a data directory of a new cluster of one node from a snapshot file.
+/// Creates the data directory of a new single-node cluster from a snapshot file.
 ///
 /// # Errors
-/// When the file is damaged, or the directory not empty.
+/// The file is damaged, or the directory is not empty.
 pub fn restore_snapshot(
     file: &Path,
     data_dir: &Path,
@@ -60,23 +61,23 @@ pub fn restore_snapshot(
     })
 }
 
-/// How a cluster goes on that has lost its quorum for good.
+/// The commands that recover a cluster after a permanent loss of quorum.
 #[derive(Debug)]
 pub struct Recovery;
 
 impl Recovery {
-    /// Plans it, from the directories of stopped nodes. Changes nothing.
+    /// Plans a recovery from the data directories of stopped nodes, without changing them.
     ///
     /// # Errors
-    /// When a directory cannot be used, or nothing is lost.
+    /// A directory cannot be used, or the directories still form a majority.
     pub fn plan(data_dirs: &[PathBuf]) -> Result<Plan, OfflineError> {
         Ok(recovery::plan(data_dirs, Home::was_copied)?)
     }
 
-    /// Writes a plan to a file, in place of another.
+    /// Writes a plan to a file, replacing any existing file atomically.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// The file cannot be written.
     pub fn keep(plan: &Plan, file: &Path) -> Result<(), OfflineError> {
         let text = serde_json::to_string_pretty(plan).unwrap_or_default() + "\n";
         let draft = file.with_extension("tmp");
@@ -97,7 +98,7 @@ impl Recovery {
     /// Reads a plan from a file.
     ///
     /// # Errors
-    /// When it is no plan.
+    /// The file cannot be read, or is not a plan.
     pub fn read(file: &Path) -> Result<Plan, OfflineError> {
         let unusable = |cause: String| OfflineError {
             message: format!("{} is not a recovery plan: {cause}", file.display()),
@@ -108,46 +109,49 @@ impl Recovery {
         serde_json::from_str(&text).map_err(|error| unusable(error.to_string()))
     }
 
-    /// Does what a plan says, on the directory that it was made for. What it was refused for counts no more.
+    /// Applies a plan to the directory for which it was made, and removes the directory's rejection marker.
     ///
     /// # Errors
-    /// When the directory is another one, or has changed since: exit code 8.
+    /// It is another directory, or it has changed since the plan was made (exit code 8).
     pub fn apply(plan: &Plan, data_dir: &Path) -> Result<Applied, OfflineError> {
         let applied = recovery::apply(plan, data_dir)?;
         forgive(data_dir)?;
         Ok(applied)
     }
 
-    /// Notes that a directory was moved to where it is, that it is the latest copy, and that nothing runs on another: its node asks nobody before it votes. What
-    /// it held counts as spent.
+    /// Records the operator's assurance that a moved directory is the latest copy, and that no node runs on
+    /// another.
+    ///
+    /// The node then votes without checking with its peers. The grants that it held count as spent.
     ///
     /// # Errors
-    /// When it holds no node, is in use, or cannot be written.
+    /// The directory holds no node, is in use, or cannot be written.
     pub fn moved(data_dir: &Path) -> Result<(), OfflineError> {
         recovery::moved(data_dir)?;
         Home::look(data_dir).and_then(|home| home.settle()).map_err(|error| not_written(data_dir, &error))?;
         forgive(data_dir)
     }
 
-    /// Gives a stopped node a certificate of now, by the authority in its own directory. Says until when that is good.
+    /// Issues a new certificate to a stopped node, signed by the authority in its own directory. Returns the
+    /// certificate's expiry time.
     ///
     /// # Errors
-    /// When it holds no node, is in use or cannot be written, or the authority itself has ended.
+    /// The directory holds no node, is in use or cannot be written, or the authority has expired.
     pub fn renew_certificate(data_dir: &Path) -> Result<String, OfflineError> {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
         Ok(recovery::renew_certificate(data_dir, &clock)?)
     }
 
-    /// Why the cluster refused a directory, if it did.
+    /// Returns the reason for which the cluster rejected a directory, if it did.
     #[must_use]
     pub fn refusal(data_dir: &Path) -> Option<String> {
         refused::check(data_dir).err().map(|refusal| refusal.to_string())
     }
 
-    /// Checks a directory from which a cluster is to go on. Changes nothing.
+    /// Checks that a cluster can continue from a directory, without changing it.
     ///
     /// # Errors
-    /// When it does not hold together.
+    /// The directory is inconsistent, or the cluster rejected it.
     pub fn verify(data_dir: &Path) -> Result<Verified, OfflineError> {
         let verified = recovery::verify(data_dir)?;
         match Self::refusal(data_dir) {
@@ -240,7 +244,7 @@ const fn of_store(error: &StoreError) -> (u8, &'static str) {
     }
 }
 
-/// The same, of a file.
+/// Converts an error that concerns a snapshot file rather than a data directory.
 fn of_file(error: &StoreError) -> OfflineError {
     let (exit, next) = match error {
         StoreError::Foreign { .. } | StoreError::Corrupt { .. } => {

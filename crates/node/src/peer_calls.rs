@@ -1,4 +1,4 @@
-//! Passes the calls of other nodes to the cache or to the record store, and tells them its encryption keys.
+//! Dispatches calls from other nodes to the cache, the record store or the report of encryption keys.
 
 use crate::security::encryption::{Encryption, QUESTION};
 use quorate_cache::{Cache, is_cache_message};

@@ -10,7 +10,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Admin requests are short.
+/// The grace period for admin requests at shutdown. They are short.
 pub(crate) const ADMIN_LIMIT: Duration = Duration::from_secs(1);
 
 /// Returns the client port's listener, and the tasks of the admin port and of both ports' certificates.

@@ -1,8 +1,8 @@
-//! Everything that is wrong with a configuration file, collected before the first of it is told.
+//! Collects all problems of a configuration file, so that they are reported together.
 
 use std::fmt;
 
-/// What is wrong, each with its place in the file.
+/// The problems found so far, each in the form `PATH: MESSAGE`.
 #[derive(Debug, Default)]
 pub(crate) struct Problems(pub(crate) Vec<String>);
 
@@ -11,7 +11,7 @@ impl Problems {
         self.0.push(format!("{place}: {problem}"));
     }
 
-    /// The value, or nothing and one problem more.
+    /// Returns the value of `result`, or records its error and returns `None`.
     pub(crate) fn take<T, E: fmt::Display>(&mut self, place: &str, result: Result<T, E>) -> Option<T> {
         result.map_err(|problem| self.add(place, problem)).ok()
     }

@@ -1,12 +1,13 @@
-//! `${env:NAME}` and `${file:PATH}`: how a configuration names a secret without holding it.
-//! The one place that reads the environment.
+//! Resolves `${env:NAME}` and `${file:PATH}`, with which a configuration refers to a secret.
+//!
+//! No other file of the product reads environment variables directly.
 
 use quorate_domain::Secret;
 
-/// Why a reference leads nowhere. The value itself is never part of the message.
+/// The reason that a reference cannot be resolved. The message never contains the secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReferenceError {
-    /// The variable is not set, or not text.
+    /// The variable is not set, or is not valid Unicode.
     #[error("environment variable {0} is not set")]
     NoVariable(String),
     /// The file cannot be read.
@@ -14,10 +15,10 @@ pub enum ReferenceError {
     NoFile {
         /// The path.
         path: String,
-        /// What the system said.
+        /// The operating system's error.
         cause: String,
     },
-    /// Not one of the two forms.
+    /// The text has neither of the two forms.
     #[error("write ${{env:NAME}} or ${{file:PATH}}")]
     Unknown,
 }
@@ -25,16 +26,16 @@ pub enum ReferenceError {
 /// Reads an environment variable.
 ///
 /// # Errors
-/// When it is not set, or is not text.
+/// The variable is not set, or is not valid Unicode.
 #[expect(clippy::disallowed_methods, reason = "this is where settings are read")]
 pub fn environment(name: &str) -> Result<String, ReferenceError> {
     std::env::var(name).map_err(|_| ReferenceError::NoVariable(name.to_owned()))
 }
 
-/// The value behind `${env:NAME}` or `${file:PATH}`; white space around a file's text is not part of it.
+/// Returns the value of `${env:NAME}` or `${file:PATH}`. A file's text is trimmed of white space.
 ///
 /// # Errors
-/// When it leads nowhere.
+/// The text is not a reference, or the variable or file cannot be read.
 pub fn resolve(text: &str) -> Result<Secret<String>, ReferenceError> {
     let inner =
         text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')).ok_or(ReferenceError::Unknown)?;

@@ -1,5 +1,8 @@
-//! A directory whose node was refused as a copy, or as an old one, stays refused: the leader that knew why may forget it. So does one that has what the
-//! others have lost: once they have cut their log, nobody could tell, and it would take over what they have.
+//! A marker file that keeps a node from restarting on a data directory that the cluster rejected.
+//!
+//! A directory rejected as a clone or as an old copy must stay rejected, although the leader may forget the
+//! reason. The marker also protects a directory with committed entries that the other nodes have lost. Once
+//! they have truncated their logs, the conflict would be undetectable and the node would adopt their history.
 
 use anyhow::{Context, Result};
 use quorate_consensus::{Refusal, RunError, StoreError};
@@ -12,7 +15,7 @@ use std::path::Path;
 const FILE: &str = "refused";
 const DRAFT: &str = "refused.new";
 
-/// Why a node does not go on with a directory.
+/// The reason that a node must not start on a directory, as stored in the marker.
 #[derive(Serialize, Deserialize)]
 enum Why {
     Refused(Refusal),
@@ -46,7 +49,7 @@ impl From<Why> for RunError {
     }
 }
 
-/// Fails as the node did that was refused.
+/// Fails with the recorded error if the directory has a marker.
 pub(crate) fn check(dir: &Path) -> Result<()> {
     let file = dir.join(FILE);
     let kept = match fs::read(&file) {
@@ -66,7 +69,7 @@ pub(crate) fn check(dir: &Path) -> Result<()> {
     }
 }
 
-/// Notes why a node ended, if its directory can never be used again as it is.
+/// Writes the marker if `error` means that the directory can never be used again as it is.
 pub(crate) fn note(dir: &Path, error: &anyhow::Error) {
     let Some(why) = error.downcast_ref().and_then(Why::of) else { return };
     if let Err(error) = keep(dir, &why) {
@@ -74,7 +77,7 @@ pub(crate) fn note(dir: &Path, error: &anyhow::Error) {
     }
 }
 
-/// All of it or nothing, whenever the power fails.
+/// Writes the marker atomically, so that a power failure cannot leave part of it.
 fn keep(dir: &Path, why: &Why) -> io::Result<()> {
     let draft = dir.join(DRAFT);
     let mut file = File::create(&draft)?;
@@ -83,7 +86,7 @@ fn keep(dir: &Path, why: &Why) -> io::Result<()> {
     fs::rename(&draft, dir.join(FILE))
 }
 
-/// Forgets it: an operator knows better.
+/// Removes the marker, on an operator's command.
 pub(crate) fn forgive(dir: &Path) -> io::Result<()> {
     match fs::remove_file(dir.join(FILE)) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),

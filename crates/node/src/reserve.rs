@@ -1,5 +1,6 @@
-//! A file that only takes room, to be given up when the disk is full at a start: then the node starts, and somebody can see why it
-//! stopped (docs/adr/0027-machine-faults.md).
+//! A ballast file that reserves disk space, and is deleted if the disk is full at a start.
+//!
+//! The node can then start, and an operator can see why it stopped (`docs/adr/0027-machine-faults.md`).
 
 use quorate_consensus::StoreError;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
@@ -8,23 +9,23 @@ use std::io;
 use std::path::Path;
 
 const NAME: &str = "reserve";
-/// Of the file system, at most one part in so many.
+/// The ballast takes at most the file system's size divided by this.
 const PART_MAX: u64 = 32;
 
-/// What to do about the reserve at a start.
+/// The action to take on the ballast file at a start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Keep,
     Make,
     GiveUp,
-    /// There is too little room to start.
+    /// The disk has too little free space to start.
     Refuse,
 }
 
-/// Makes the reserve if there is room for it; gives it up if the disk is full.
+/// Creates the ballast file if there is enough free space, or deletes it if the disk is full.
 ///
 /// # Errors
-/// When there is too little room to start.
+/// The disk has too little free space to start.
 pub(crate) fn keep(data_dir: &Path, wanted: u64) -> Result<(), StoreError> {
     if wanted == 0 {
         return Ok(());
@@ -55,13 +56,14 @@ pub(crate) fn keep(data_dir: &Path, wanted: u64) -> Result<(), StoreError> {
     }
 }
 
-/// A start needs half of what is kept in reserve.
+/// Chooses the action from the free bytes and the ballast's current and desired size. A start needs half of
+/// the desired size.
 const fn step(left: u64, held: u64, wanted: u64) -> Step {
     let needed = wanted / 2;
     if left < needed {
         return if held > 0 && left + held >= needed { Step::GiveUp } else { Step::Refuse };
     }
-    // What was just made must not make the next start a full one.
+    // Creating the ballast must not make the disk look full at the next start.
     if held < wanted && left + held >= wanted + wanted { Step::Make } else { Step::Keep }
 }
 

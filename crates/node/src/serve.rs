@@ -1,4 +1,4 @@
-//! A node's life: bind → become a member → build → serve → drain.
+//! Runs a node: binds its ports, becomes a member, starts its services, serves, and shuts down in order.
 
 use crate::bridge::{BridgedJournal, BridgedReplica};
 use crate::entrance::{Entrance, Member};
@@ -31,18 +31,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// For load balancers to see that the node is unready before it stops accepting, when it was not drained before it is told to stop. One
-/// probe a second is usual.
+/// How long a stopping node is unready before it stops accepting connections, unless it was drained before.
+/// Load balancers usually probe once a second.
 const UNREADY_BEFORE_CLOSING: Duration = Duration::from_millis(1_500);
-/// Returning grants takes a few entries of the log; without a quorum it takes for ever, and the journal must do.
+/// The timeout for returning grants, which takes a few log entries. Without a quorum it cannot finish, and
+/// the journal settles the grants instead.
 const RETURN_LIMIT: Duration = Duration::from_secs(5);
-/// Handing leadership over and closing files.
+/// The timeout for transferring leadership and closing files.
 const CLOSE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Runs a node until SIGTERM or SIGINT, then drains it.
 ///
 /// # Errors
-/// When it cannot start, or when something without which it must not go on has failed, such as its disk.
+/// The node cannot start, or an essential part of it has failed, such as its disk.
 pub async fn serve(settings: Settings) -> Result<()> {
     let filter = log::start(&settings.log_level)?;
     let mut stop = StopSignal::listen()?;
@@ -100,14 +101,18 @@ pub async fn serve(settings: Settings) -> Result<()> {
     ended.inspect_err(|error| refused::note(&data_dir, error))
 }
 
-/// The data directory holds the pepper and stored provider values: nobody else may read it.
+/// Creates the data directory with access for its owner only, because it holds the pepper and stored
+/// credentials.
 fn make_private(data_dir: &Path) -> Result<()> {
     let failed = || format!("cannot create the data directory {}", data_dir.display());
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir).with_context(failed)?;
     std::fs::set_permissions(data_dir, std::fs::Permissions::from_mode(0o700)).with_context(failed)
 }
 
-/// Runs the replica. Where its directory is from now on is noted once the node takes part: until then it starts as a copy each time.
+/// Starts the task that runs the replica.
+///
+/// A copied directory's new location is recorded only once the node takes part in the cluster. Until then,
+/// each start treats it as a copy.
 fn raft_of(runner: Runner, new_home: Option<Home>, replica: Replica) -> Tasks {
     let mut raft = Tasks::new(CancellationToken::new());
     let end = raft.stop();
@@ -122,18 +127,19 @@ fn raft_of(runner: Runner, new_home: Option<Home>, replica: Replica) -> Tasks {
     raft
 }
 
-/// Why a node ends.
+/// The reason that a node stops.
 enum Why {
-    /// It was told to.
+    /// The process received SIGTERM or SIGINT.
     Told,
-    /// It cannot go on without what has ended.
+    /// An essential task has ended.
     Failed(Ended),
-    /// The same, and nothing can be agreed on any more.
+    /// The Raft task has ended, so nothing more can be committed.
     RaftFailed(Ended),
 }
 
 impl Why {
-    /// How long grants may take to go back. Without Raft nobody takes them; the journal settles them at the next start.
+    /// Returns how long to wait for grants to be returned. Without Raft they cannot be, and the journal
+    /// settles them at the next start.
     const fn return_limit(&self) -> Duration {
         match self {
             Self::Told | Self::Failed(_) => RETURN_LIMIT.saturating_mul(2),
@@ -142,16 +148,17 @@ impl Why {
     }
 }
 
-/// What works on a node that serves, in the order in which it ends.
+/// The task groups of a serving node.
 struct Parts {
     edge: Tasks,
     money: Tasks,
-    /// The treasurer alone: it ends with a drain, while the process goes on.
+    /// Only the funds worker. It has its own group because an operator's drain stops it while the process
+    /// keeps running.
     treasury: Tasks,
     raft: Tasks,
 }
 
-/// Opens a session with the ledger, and keeps money flowing.
+/// Starts the funds worker, which opens a ledger session and keeps the wallet synchronised.
 fn treasury_of(funds: &Funds) -> Tasks {
     let mut treasury = Tasks::new(CancellationToken::new());
     let (treasurer, end) = (funds.worker(), treasury.stop());
@@ -159,7 +166,7 @@ fn treasury_of(funds: &Funds) -> Tasks {
     treasury
 }
 
-/// A node with everything but its membership.
+/// The parts of a node other than its replica and its journal.
 struct Node {
     settings: Settings,
     clock: Arc<dyn Clock>,
@@ -193,10 +200,10 @@ impl Node {
         if let Some(founder) = member.founder {
             let foundation = self.foundation(&replica, cluster);
             if member.is_new {
-                // Whoever sees this node ready must find in it what its file says.
+                // A client that sees this node ready must find the objects of its configuration file.
                 tokio::select! {
                     laid = foundation.lay(founder) => laid?,
-                    // The next start lays the rest.
+                    // The next start completes the initialisation.
                     ended = raft.first_fatal() => return Err(failure(ended)),
                     () = stop.told() => return Ok(()),
                 }
@@ -239,7 +246,8 @@ impl Node {
         self.drain(&proxy, parts, why).await
     }
 
-    /// Serves, drains when somebody asks for it and serves again when that is taken back, until something ends the node.
+    /// Serves until the node must stop. Meanwhile it carries out operators' drains, and resumes when one is
+    /// cancelled.
     async fn work_until_the_end(
         &mut self,
         leaving: &Leaving,
@@ -272,8 +280,10 @@ impl Node {
         }
     }
 
-    /// Closes the session with the ledger. Where it could not be closed, for want of a quorum, the next one settles it by the journal and is closed in its
-    /// turn: whoever removes a node that has drained leaves nothing in doubt.
+    /// Closes the ledger session, so that removing the drained node leaves no amount in doubt.
+    ///
+    /// If the session cannot be closed for lack of a quorum, a new session settles it from the journal and is
+    /// then closed in turn. Returns a reason if the node must stop meanwhile.
     async fn return_grants(
         &mut self,
         leaving: &Leaving,
@@ -295,7 +305,7 @@ impl Node {
         }
     }
 
-    /// Waits for what ends the node.
+    /// Waits for a stop signal or for the end of an essential task.
     async fn end(&mut self, parts: &mut Parts, stop: &mut StopSignal) -> Why {
         tokio::select! {
             () = stop.told() => Why::Told,
@@ -337,7 +347,7 @@ impl Node {
         });
     }
 
-    /// Watches over the disk for as long as the node lives.
+    /// Starts the watchdog for writes to the log and the journal.
     fn watch(&self, replica: &Replica, journal: &Journal) -> Result<Watchdog> {
         let log = Watched { what: "log", underway: replica.underway() };
         let marks = Watched { what: "journal", underway: journal.underway() };
@@ -346,7 +356,8 @@ impl Node {
         dog.context("cannot start the disk watchdog")
     }
 
-    /// Makes this node's funds, and sets the tasks to work that keep the cluster's time going.
+    /// Creates this node's funds. Also starts the tasks that refresh time zones, check alerts and advance log
+    /// time.
     fn fund(
         &self,
         replica: &Arc<dyn quorate_gateway::replica::Replica>,
@@ -420,19 +431,23 @@ impl Node {
         proxy
     }
 
-    /// The order is the point: unready → clear the line → stop accepting → finish requests → settle and return grants → hand
-    /// leadership over → close. Something that failed skips what it made pointless.
+    /// Shuts the node down, in an order that matters.
+    ///
+    /// The node turns unready, rejects queued requests, stops accepting connections and lets requests finish.
+    /// It then settles and returns its grants, transfers leadership and closes its files. After a failure, it
+    /// skips the steps that have become pointless.
     async fn drain(self, proxy: &Proxy, parts: Parts, why: Why) -> Result<()> {
         let Parts { edge, money, treasury, raft } = parts;
         tracing::info!("draining");
-        // Whoever was drained before is unready for long enough already.
+        // A node that an operator drained has been unready for long enough.
         if let (Why::Told, false) = (&why, proxy.is_draining()) {
             proxy.begin_drain();
             tokio::time::sleep(UNREADY_BEFORE_CLOSING.min(self.settings.unready)).await;
         }
         proxy.begin_drain();
         proxy.reject_queued();
-        // Connections end with their requests; and requests whose clients are gone, which have none, have the same deadline.
+        // Connections end with their requests. A request whose client has left has no connection, and gets
+        // the same deadline.
         let (connections, cut) =
             tokio::join!(edge.drain(self.settings.drain + CUT_LIMIT), proxy.finish(self.settings.drain));
         report(connections);

@@ -1,4 +1,4 @@
-//! Settings: the configuration file, checked. Every problem is found before the first is reported.
+//! Validates a configuration and converts it to a node's settings. All problems are reported together.
 
 use crate::capacity::Capacity;
 use crate::declared::{self, Config, DEFAULT_ELECTION_MS};
@@ -16,43 +16,44 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A certificate that is good for less could run out while a busy machine renews it.
+/// A certificate with a shorter lifetime could expire while a busy machine renews it.
 const CERTIFICATE_MIN_MS: u64 = 10_000;
-/// Clocks of healthy machines differ by less, and answers on slow networks say nothing more exact.
+/// The clocks of healthy machines differ by less, and a slow network allows no more exact measurement.
 const CLOCK_SKEW_MIN_MS: u64 = 500;
-/// Elections need several lost heartbeats, or every hiccup would be one.
+/// An election must need several lost heartbeats, or every brief delay would cause one.
 const HEARTBEATS_PER_ELECTION_MIN: u64 = 3;
-/// A new leader is there after three times `election_ms`, and the last renewal may have been a quarter of the bound before:
-/// with less, every election would end every lease.
+/// A new leader is elected within three times `election_ms`, and the last lease renewal may be a quarter of
+/// the bound old by then. With a smaller factor, every election would end every lease.
 const ELECTIONS_PER_BOUND_MIN: u64 = 5;
 
-/// An answer that is kept goes through the log, in whose entries it must fit with others.
+/// A stored response is replicated through the log, and must fit into an entry together with other commands.
 const RESPONSE_BYTES_MAX: usize = 512 * 1024;
-/// Less than a request may take to be repeated says nothing.
+/// A shorter retention could end before the client repeats its request.
 const KEPT_MIN_MS: u64 = 1_000;
 
-/// What a node needs to know to start.
+/// The validated settings of a node.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// What people call it.
+    /// The node's name.
     pub name: Option<Name>,
-    /// Where it stands.
+    /// The node's failure domain.
     pub zone: Option<Name>,
-    /// The levels that it is to know: those of its program, unless an older one is played.
+    /// The format levels that the node supports. They are the binary's, unless a test imitates an older
+    /// release.
     pub levels: Levels,
-    /// The directory of its data.
+    /// The data directory.
     pub data_dir: PathBuf,
-    /// The directory of its tally.
+    /// The tmpfs directory of the wallet's tally file.
     pub runtime_dir: PathBuf,
-    /// Where clients connect.
+    /// The address of the client port.
     pub client_listen: SocketAddr,
-    /// Where operators connect.
+    /// The address of the admin port.
     pub admin_listen: SocketAddr,
-    /// Where others look for operators' address of this node.
+    /// The admin address that the node advertises.
     pub admin_address: String,
-    /// How long requests may take to finish at the end.
+    /// How long running requests may take to finish at shutdown.
     pub drain: Duration,
-    /// How long it is unready before it takes no more requests.
+    /// How long a draining node is unready before it rejects requests.
     pub unready: Duration,
     /// Whether providers may be in private networks.
     pub private_providers: PrivateAddresses,
@@ -60,92 +61,92 @@ pub struct Settings {
     pub cors_origins: CorsOrigins,
     /// Whether the client port also has LiteLLM's management API and cost headers.
     pub litellm_api: bool,
-    /// What it believes of the headers that proxies add.
+    /// The rules for trusting headers that proxies add.
     pub forwarding: Forwarding,
-    /// The proxy for its outgoing requests.
+    /// The proxy for outgoing requests.
     pub egress: Egress,
-    /// How it finds its cluster.
+    /// The settings for finding peers and running Raft.
     pub cluster: ClusterSettings,
-    /// What its machine may be like.
+    /// The limits on disk usage and clock skew.
     pub machine: MachineLimits,
-    /// Bytes that are kept in reserve on its disk.
+    /// The size of the ballast file, in bytes.
     pub reserve_bytes: u64,
-    /// The filter of the log.
+    /// The log filter.
     pub log_level: String,
     /// The largest request body, in bytes.
     pub body_bytes_max: usize,
     /// The memory and connections that clients may use.
     pub capacity: Capacity,
-    /// How long a request may wait for budget that others hold.
+    /// How long a request may queue for budget that other requests hold.
     pub budget_wait: Duration,
-    /// The shortest answer that is worth sending when a budget has no more left.
+    /// The lowest output limit to which a request is reduced when a budget is nearly spent.
     pub output_tokens_min: Tokens,
-    /// After how long a silence a client that waits for a stream hears that somebody is there; `None`: never.
+    /// The idle time after which a stream gets a keep-alive, or `None` for never.
     pub keep_alive: Option<Duration>,
-    /// How long a request may take with all its attempts; `None`: as long as they take.
+    /// The timeout of a request with all its attempts, or `None` for no timeout.
     pub request_time: Option<Duration>,
-    /// How often a request is sent for one route at most.
+    /// The most attempts of a request for one route.
     pub attempts_max: u8,
-    /// A request that fails later than this after it came is not sent again; `None`: however late.
+    /// The age after which a request is no longer retried, or `None` for no limit.
     pub retry_within: Option<Duration>,
-    /// How long a realtime session may last.
+    /// The timeouts of a realtime session.
     pub realtime: RealtimeLimits,
-    /// For how long a revoked key may be admitted by a node that is cut off.
+    /// How long a partitioned node may still accept a revoked key.
     pub revocation_bound: RevocationBound,
-    /// What is kept of requests with an `Idempotency-Key`.
+    /// The limits on stored results of requests with an `Idempotency-Key`.
     pub idempotency: IdempotencyLimits,
-    /// Whether answers say in headers how they came about.
+    /// Whether responses get headers with the provider, the cost and the remaining budget.
     pub answer_details: bool,
-    /// What it records of requests; `None` if records are turned off.
+    /// The settings of request records, or `None` if records are turned off.
     pub records: Option<RecordSettings>,
-    /// When alerts fire and where they go; `None` if they are turned off.
+    /// The settings of alerts, or `None` if alerts are turned off.
     pub alerts: Option<AlertSettings>,
-    /// Its share of the response cache.
+    /// The settings of this node's share of the response cache.
     pub cache: quorate_cache::Settings,
     /// TLS, single sign-on, encryption at rest and the bootstrap secret.
     pub security: SecuritySettings,
-    /// What the catalogue and the ledger begin with.
+    /// The objects, keys and budgets that the configuration file declares.
     pub beginning: Beginning,
 }
 
-/// How a node finds its cluster.
+/// The settings for finding peers and running Raft.
 #[derive(Clone, Debug)]
 pub struct ClusterSettings {
-    /// Where other nodes connect.
+    /// The address of the peer port.
     pub peer_listen: SocketAddr,
-    /// The address under which other nodes reach it.
+    /// The address that other nodes dial.
     pub peer_address: Option<String>,
-    /// Where else to look for others while it hears too few.
+    /// More peer addresses to try while the node reaches too few members.
     pub seeds: Vec<String>,
-    /// For how long the certificates are good that it signs.
+    /// The lifetime of the certificates that this node signs.
     pub certificates: Span,
-    /// When the log is cut.
+    /// The policy for taking snapshots and truncating the log.
     pub snapshots: SnapshotPolicy,
-    /// What to do on the first start.
+    /// The action on the first start.
     pub first_start: FirstStart,
-    /// Between heartbeats.
+    /// The interval of the leader's heartbeats.
     pub heartbeat: Duration,
-    /// Without a leader, before an election.
+    /// The base of the election timeout.
     pub election: Duration,
 }
 
-/// What a node does that belongs to no cluster yet.
+/// The action of a node that belongs to no cluster yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FirstStart {
     /// Founds a cluster.
     Found,
-    /// Joins the one that the token in this file names, once the file is there.
+    /// Waits for this file, then joins the cluster with the token in it.
     Join(PathBuf),
-    /// Waits to be told.
+    /// Waits for `cluster init` or `cluster join`.
     Wait,
 }
 
-/// Everything that is wrong with a configuration file.
+/// All problems of a configuration file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
     /// The file.
     pub path: PathBuf,
-    /// What is wrong, each with the place in the file.
+    /// The problems, each with its position in the file.
     pub problems: Vec<String>,
 }
 
@@ -159,18 +160,18 @@ impl fmt::Display for ConfigError {
 impl std::error::Error for ConfigError {}
 
 impl Settings {
-    /// Reads and checks a configuration file.
+    /// Reads and validates a configuration file.
     ///
     /// # Errors
-    /// Everything that is wrong with it, not just the first thing.
+    /// Every problem in the file.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         crate::ConfigFile::read(path)?.settings()
     }
 
-    /// Checks a configuration.
+    /// Validates a configuration.
     ///
     /// # Errors
-    /// Every problem, each with its place.
+    /// Every problem, each with its path.
     pub fn check(config: Config) -> Result<Self, Vec<String>> {
         let mut problems = Problems::default();
         let cluster = match &config.cluster {
@@ -255,15 +256,15 @@ fn check_ports_and_sizes(config: &Config, problems: &mut Problems) {
     }
 }
 
-/// A time in milliseconds, of which 0 is none.
+/// Converts milliseconds to a duration, where 0 means none.
 fn limit(millis: u64) -> Option<Duration> {
     (millis > 0).then_some(Duration::from_millis(millis))
 }
 
-/// With fewer a node would do little else.
+/// With fewer entries, a node would spend most of its time on snapshots.
 const SNAPSHOT_ENTRIES_MIN: u64 = 100;
 
-/// A cluster of one: its peer port is on loopback and nobody knows its secret.
+/// Returns the settings of a single-node cluster. Its peer port is a random one on loopback.
 fn alone() -> ClusterSettings {
     ClusterSettings {
         peer_listen: SocketAddr::from(([127, 0, 0, 1], 0)),
@@ -408,7 +409,7 @@ fn dialled_address(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The variable by which tests of upgrades play an older program, as `1-1`.
+/// The variable with which upgrade tests imitate an older binary. Its value is a range such as `1-1`.
 const LEVELS: &str = "QUORATE_LEVELS";
 
 fn levels() -> Result<Levels, String> {
@@ -421,7 +422,8 @@ fn levels() -> Result<Levels, String> {
         .ok_or_else(|| format!("{text:?} is not a range within this binary's format levels, {ours}"))
 }
 
-/// Where others find operators' address: as it is said, or on the host that peers dial.
+/// Returns the admin address to advertise. By default it is `admin_listen`, with a wildcard host replaced by
+/// the host that peers dial.
 fn admin_address(config: &Config, cluster: &ClusterSettings) -> String {
     let listen = config.node.admin_listen;
     let host = cluster.peer_address.as_deref().and_then(|own| own.rsplit_once(':')).map(|(host, _)| host);
@@ -432,7 +434,7 @@ fn admin_address(config: &Config, cluster: &ClusterSettings) -> String {
     }
 }
 
-/// Checks that a directory is there or could be made. Who may write to it is seen when it is used.
+/// Checks that a directory exists or could be created. Permissions are checked only when it is used.
 fn directory(path: &Path) -> Result<(), String> {
     let found = path.ancestors().find_map(|place| place.metadata().ok().map(|found| (place, found)));
     match found {
@@ -467,7 +469,7 @@ mod tests {
         check("", &expect!["Found"]);
     }
 
-    /// The examples of the document, with a file in place of every secret.
+    /// Returns the manual's examples, with each secret replaced by a reference to the file `secret`.
     fn examples(secret: &Path) -> Vec<String> {
         let document = include_str!("../../../docs/configuration.md");
         let blocks = document.split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next());
@@ -502,7 +504,8 @@ mod tests {
         Value::Table(toml::Table::from_iter([(field.to_owned(), value)]))
     }
 
-    /// The fields that stand where `place` puts a table, as the refusal of one that nobody knows lists them.
+    /// Returns the fields of the table that `place` embeds in a configuration. They are taken from the error
+    /// for an unknown field.
     fn fields_at(place: &dyn Fn(Value) -> Value) -> Vec<String> {
         let refusal = Config::deserialize(place(table("unknown", Value::Boolean(true)))).unwrap_err();
         let listed = refusal
@@ -512,8 +515,10 @@ mod tests {
         listed.split('`').skip(1).step_by(2).map(str::to_owned).collect()
     }
 
-    /// Every field that a file may have, in tables and in lists of tables: `models.price.input`. But for the fields
-    /// behind a tag, as of `auto_resolve`: without the tag nobody says which there are.
+    /// Collects the path of every field that a file may have, such as `models.price.input`.
+    ///
+    /// The fields of tagged enums, such as `auto_resolve`, are left out, because serde lists them only once
+    /// it has the tag.
     fn accepted(path: &str, place: &dyn Fn(Value) -> Value, found: &mut BTreeSet<String>) {
         for field in fields_at(place) {
             let path = format!("{path}.{field}");

@@ -1,9 +1,10 @@
-//! How a node is told to stop: SIGTERM or SIGINT.
+//! Listens for SIGTERM and SIGINT, which stop a node.
 
 use anyhow::{Context, Result};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Listens from the beginning of a node's life to its end: a signal that nobody waited for yet is not lost.
+/// The signal handlers. They exist for the node's whole run, so a signal is not lost while no task waits for
+/// it.
 pub(crate) struct StopSignal {
     terminate: Signal,
     interrupt: Signal,
@@ -16,7 +17,7 @@ impl StopSignal {
         Ok(Self { terminate, interrupt })
     }
 
-    /// Resolves when the process is told to stop. Each time it is told counts once.
+    /// Waits for SIGTERM or SIGINT. Each delivered signal completes one call.
     pub(crate) async fn told(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}

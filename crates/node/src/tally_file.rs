@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 /// The `f_type` of a tmpfs.
 const TMPFS_MAGIC: u32 = 0x0102_1994;
-/// About a thousand requests lie between two rewrites.
+/// Enough for about a thousand requests between two rewrites.
 const SPARE_BYTES: usize = 256 << 10;
 
 /// The tally of one node. Its writer holds a lock on the file, which ends with the process.
@@ -56,7 +56,7 @@ impl TallyFile {
         let mut file =
             File::options().read(true).custom_flags(flags.bits().cast_signed()).open(&self.path)?;
         file.try_lock().map_err(|_| io::Error::other("another process still writes it"))?;
-        // The directory may be open to all users, and a file without a name has been replaced.
+        // The directory may be writable by all users. A file with no link left has been replaced.
         let found = file.metadata()?;
         if found.uid() != rustix::process::geteuid().as_raw() || found.nlink() != 1 {
             return Err(io::Error::other("it is not this user's own file"));
@@ -77,7 +77,8 @@ impl TallyFile {
         Ok(file)
     }
 
-    /// Makes sure that nobody reads the file, which is about to become out of date.
+    /// Deletes or empties the file, which is about to become outdated. Aborts the process if it can do
+    /// neither.
     fn invalidate(&self, file: Option<File>) {
         let is_emptied = file.is_none_or(|file| file.set_len(0).is_ok());
         if fs::remove_file(&self.path).is_err() && !is_emptied {

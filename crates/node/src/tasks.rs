@@ -1,4 +1,5 @@
-//! Every background task of a node has its owner here; the one file that may spawn.
+//! Task groups that own a node's background tasks, so that shutdown can wait for them. No other file may
+//! spawn tasks.
 
 use std::future::Future;
 use std::time::Duration;
@@ -6,16 +7,16 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-/// What the end of a task means to the node.
+/// The effect that a task's end has on the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnEnd {
-    /// The node cannot go on without it.
+    /// The node stops, because it cannot run without the task.
     StopNode,
-    /// It has done its work.
+    /// The node keeps running, unless the task failed.
     Ignore,
 }
 
-/// A group of tasks with a common end.
+/// A group of tasks that are stopped together.
 #[derive(Debug, Default)]
 pub struct Tasks {
     running: JoinSet<Ended>,
@@ -47,25 +48,25 @@ impl Drop for ClientThreads {
     }
 }
 
-/// How a task ended.
+/// The result of a finished task.
 #[derive(Debug)]
 pub struct Ended {
-    /// Its name.
+    /// The task's name.
     pub name: &'static str,
-    /// What its end means.
+    /// The effect of its end.
     pub on_end: OnEnd,
-    /// What went wrong, if anything did.
+    /// Its error, if it failed.
     pub error: Option<anyhow::Error>,
 }
 
 impl Tasks {
-    /// A group that ends when `stop` is cancelled.
+    /// Creates a group whose tasks end when `stop` is cancelled.
     #[must_use]
     pub fn new(stop: CancellationToken) -> Self {
         Self { running: JoinSet::new(), stop, runtime: None }
     }
 
-    /// The signal its tasks end at.
+    /// Returns the token that tells the group's tasks to end.
     #[must_use]
     pub fn stop(&self) -> CancellationToken {
         self.stop.clone()
@@ -80,7 +81,7 @@ impl Tasks {
         self.running.spawn_on(async move { Ended { name, on_end, error: task.await.err() } }, &runtime);
     }
 
-    /// Starts work that has nothing to finish, and is dropped when the group stops.
+    /// Starts a task that needs no clean-up, and is dropped when the group stops.
     pub fn spawn_until_stop(&mut self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop();
         self.spawn(name, OnEnd::Ignore, async move {
@@ -89,7 +90,7 @@ impl Tasks {
         });
     }
 
-    /// Waits until a task ends whose end the node cannot survive, or which failed.
+    /// Waits until a task fails, or until one with [`OnEnd::StopNode`] ends.
     pub async fn first_fatal(&mut self) -> Ended {
         loop {
             match self.running.join_next().await {
@@ -101,7 +102,8 @@ impl Tasks {
         }
     }
 
-    /// Asks every task to end and waits. Returns the names of those that failed, and how many were aborted.
+    /// Tells all tasks to end, and waits up to `grace`. Returns the tasks that failed, and the number that
+    /// were aborted.
     pub async fn drain(mut self, grace: Duration) -> (Vec<Ended>, usize) {
         self.stop.cancel();
         let mut failed = Vec::new();
@@ -113,7 +115,7 @@ impl Tasks {
                 }
             }
         };
-        // What is still running at the deadline is aborted with the set.
+        // Dropping the set aborts the tasks that are still running at the deadline.
         drop(tokio::time::timeout(grace, finished).await);
         (failed, self.running.len())
     }

@@ -1,5 +1,5 @@
-//! The ticker: keeps log time moving while nothing else is agreed on, so that keys expire and windows end in time; and has
-//! done what is due by log time.
+//! Advances log time on an idle cluster, so that keys expire and windows end on time. Also triggers
+//! auto-resolve rules.
 
 use crate::doubts;
 use quorate_domain::{Clock, LogTime, Span};
@@ -9,18 +9,21 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// Log time is at most about this far behind on an idle cluster.
+/// The tick interval, which is roughly how far log time may lag on an idle cluster.
 const BEAT: Duration = Duration::from_secs(1);
 const BEHIND: Span = Span::from_millis(900);
-/// All windows begin with a minute: then log time is not behind at all, so that nobody waits for what was granted ahead.
+/// Every window starts on a full minute. A tick at that moment lets nodes use their grants for the new window
+/// without delay.
 const MINUTE_MS: u64 = 60_000;
 
-/// Proposes a tick whenever this node leads and log time has fallen behind, and what is due then, until `stop`.
+/// Runs the ticker until `stop` is cancelled.
+///
+/// While this node leads, it proposes a tick whenever log time lags, and then the resolutions that are due.
 pub async fn keep_time(replica: Arc<dyn Replica>, clock: Arc<dyn Clock>, stop: CancellationToken) {
     while tokio::time::timeout(next_look(clock.wall()), stop.cancelled()).await.is_err() {
         let leads = replica.status().leader == Some(replica.node());
         if leads && is_behind(replica.ledger().read().time(), clock.wall()) {
-            // A tick that is lost is made up for by the next one.
+            // If this tick is lost, the next one makes up for it.
             drop(stop.run_until_cancelled(replica.propose_ledger(Command::Tick, BEAT)).await);
         }
         if leads {
@@ -29,7 +32,7 @@ pub async fn keep_time(replica: Arc<dyn Replica>, clock: Arc<dyn Clock>, stop: C
     }
 }
 
-/// After a beat, or when the next minute begins.
+/// Returns the time until the next tick or the next full minute, whichever comes first.
 fn next_look(wall: LogTime) -> Duration {
     BEAT.min(Duration::from_millis(MINUTE_MS - wall.millis() % MINUTE_MS))
 }

@@ -1,4 +1,4 @@
-//! The waiting room: where a node without a cluster is told, over the admin API, to found one or to join one.
+//! Passes `cluster init` and `cluster join` from the admin API to a node that belongs to no cluster yet.
 
 use crate::security::bootstrap_secret;
 use quorate_domain::{NodeId, Secret};
@@ -8,10 +8,11 @@ use quorate_membership::JoinToken;
 use std::path::PathBuf;
 use tokio::sync::{mpsc, oneshot};
 
-/// One call at a time: whoever comes second is told that the node is a member already.
+/// The node serves one call at a time. Once a call has succeeded, the others fail with
+/// [`SetupError::AlreadyMember`].
 const CALLS_MAX: usize = 1;
 
-/// What the node is told to do.
+/// An operator's setup call, with the channel for its response.
 pub(crate) enum Call {
     /// Found a cluster.
     Init(oneshot::Sender<Result<Initialised, SetupError>>),
@@ -19,13 +20,13 @@ pub(crate) enum Call {
     Join(JoinToken, oneshot::Sender<Result<NodeId, SetupError>>),
 }
 
-/// The door to the waiting room, for the admin API.
+/// The admin API's end of the channel.
 pub(crate) struct Door {
     calls: mpsc::Sender<Call>,
     secret_file: Option<PathBuf>,
 }
 
-/// The inside, for the node.
+/// The node's end of the channel.
 pub(crate) struct WaitingRoom {
     calls: mpsc::Receiver<Call>,
 }
@@ -36,7 +37,7 @@ impl WaitingRoom {
         (Door { calls: sender, secret_file }, Self { calls: receiver })
     }
 
-    /// The next call; `None` if the admin API has ended.
+    /// Waits for the next call. Returns `None` if the admin API has ended.
     pub(crate) async fn call(&mut self) -> Option<Call> {
         self.calls.recv().await
     }

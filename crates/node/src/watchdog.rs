@@ -1,5 +1,7 @@
-//! Watches over the writes to the node's databases from a thread of its own, because whoever waits for a disk can do nothing else: one
-//! that takes seconds costs the node the lead, one that takes for ever ends the process (docs/adr/0027-machine-faults.md).
+//! Detects stalled writes to the node's databases (`docs/adr/0027-machine-faults.md`).
+//!
+//! A write that takes seconds makes the node give up leadership, and one that hangs aborts the process. The
+//! watchdog has its own thread, because a thread that waits for the disk can do nothing else.
 
 use quorate_consensus::Underway;
 use quorate_domain::{Clock, MonoTime};
@@ -8,54 +10,56 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-/// A write that takes so long is told of; the node should not lead.
+/// A write that takes this long is reported as stalled, so that the node stops leading.
 const STALL: Duration = Duration::from_secs(2);
-/// After so long the disk is taken to be gone: what a thread waits for in the kernel cannot be given up in any other way.
+/// After this long the disk counts as lost, and the process aborts. Nothing else can interrupt a thread that
+/// is blocked in the kernel.
 const GONE: Duration = Duration::from_secs(20);
 const EVERY: Duration = Duration::from_millis(250);
-/// For the last words. Where they go may be the disk that is gone.
+/// The time allowed for the final log line, which may be going to the lost disk.
 const LAST_WORDS: Duration = Duration::from_millis(500);
 
-/// What is watched.
+/// A database whose writes are watched.
 pub(crate) struct Watched {
-    /// What is written.
+    /// The database's name in the log.
     pub(crate) what: &'static str,
-    /// Since when.
+    /// The start time of its current write.
     pub(crate) underway: Underway,
 }
 
-/// The watch. It ends when this is dropped.
+/// The handle of the watchdog's thread, which ends when this is dropped.
 pub(crate) struct Watchdog(
     #[expect(dead_code, reason = "the thread ends when it is dropped")] mpsc::Sender<()>,
 );
 
-/// What is to be done about a write.
+/// The watchdog's action after a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
     Nothing,
-    /// It has taken seconds, and nobody was told yet.
+    /// The write has stalled, and has not been reported yet.
     Tell,
     End,
 }
 
-/// Looks at one database again and again.
+/// The watchdog's state for one database.
 struct Look {
     watched: Watched,
     write: Write,
 }
 
-/// The write that was under way at the last look.
+/// The write that was in progress at the last check.
 #[derive(Default)]
 struct Write {
     begun: Option<MonoTime>,
-    /// For how long it was watched. A process that is stopped watches nothing, and neither did its disk have a chance.
+    /// How long the write has been observed. Time for which the process was paused does not count, because
+    /// the write could not finish then.
     taken: Duration,
     is_told: bool,
     looked: MonoTime,
 }
 
 impl Watchdog {
-    /// Begins to watch. `stalled` is called once for each write that takes too long.
+    /// Starts the watchdog's thread. It calls `stalled` once for each write that takes too long.
     pub(crate) fn start(
         clock: Arc<dyn Clock>,
         watched: Vec<Watched>,
@@ -89,7 +93,7 @@ impl Look {
                     tracing::error!(what, seconds, "the disk does not respond; aborting the process");
                 });
                 std::thread::sleep(LAST_WORDS);
-                // Not `exit`, which runs what was registered to be run at the end and may wait for the disk, too.
+                // `exit` would run exit handlers, which may block on the disk too.
                 std::process::abort();
             }
         }
@@ -113,7 +117,7 @@ impl Write {
     }
 }
 
-/// Where the log goes may be the disk that does not answer: the watch must not wait for it.
+/// Logs from a new thread. The log may go to the stalled disk, and the watchdog must not block on it.
 fn aside(words: impl FnOnce() + Send + 'static) {
     let spoken = std::thread::Builder::new().name("last words".to_owned()).spawn(words);
     drop(spoken);
@@ -127,7 +131,8 @@ mod tests {
         MonoTime::from_micros(millis * 1_000)
     }
 
-    /// What is due at each look, by when the write began that is under way and when the look is.
+    /// Returns the times and actions of the checks that call for one. Each check is a pair of the current
+    /// write's start time and the check's time.
     fn dues(looks: impl IntoIterator<Item = (u64, u64)>) -> Vec<(u64, Due)> {
         let mut write = Write::default();
         let due = looks.into_iter().map(|(begun, now)| (now, write.due(Some(at(begun)), at(now))));

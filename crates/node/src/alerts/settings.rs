@@ -13,17 +13,28 @@ const INTERVAL_MS_MIN: u64 = 100;
 const REPEAT_MS_MIN: u64 = 1_000;
 const THRESHOLD_MAX: u64 = 1_000;
 
-/// When alerts fire, and where they go.
+/// The rules and receivers of alerts. See `docs/alerts.md`. The leader's settings apply, so give all nodes
+/// the same.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AlertsTable {
+    /// With `false`, the node neither checks the rules nor delivers alerts.
     enabled: bool,
+    /// The time between two checks, at least 100. Soft budgets and anomalies are checked at six times this
+    /// interval.
     interval_ms: u64,
+    /// The percentages of a budget at which an alert fires. Each must be from 1 to 1000.
     thresholds: Vec<u64>,
+    /// An anomaly alert fires when a team spends this many times its usual daily amount. 0 turns the rule
+    /// off.
     anomaly_factor: u64,
+    /// The least spend in a day that counts as an anomaly, in US dollars.
     anomaly_min_usd: String,
+    /// How long a provider, a node or the quorum must be unavailable before an alert fires.
     outage_ms: u64,
+    /// The time after which a lasting fault fires its alert again. The minimum is 1000.
     repeat_ms: u64,
+    /// The destinations of alerts.
     receivers: Vec<ReceiverTable>,
 }
 
@@ -50,13 +61,19 @@ enum Kind {
     Slack,
 }
 
+/// A receiver is a destination of alerts.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct ReceiverTable {
+    /// A unique name. The cluster keeps the receiver's position under it.
     name: Name,
+    /// The kind of receiver: `webhook` or `slack`.
     kind: Kind,
+    /// The receiver's URL, which starts with `http://` or `https://`. It may contain a reference.
     url: Secret<String>,
+    /// Required for `webhook`: the key that signs each request. It may be a reference.
     secret: Option<Secret<String>>,
+    /// The kinds of alerts (`docs/alerts.md#kinds`) that the receiver gets. By default it gets all.
     only: Option<Vec<String>>,
 }
 

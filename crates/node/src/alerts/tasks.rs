@@ -10,15 +10,15 @@ use quorate_gateway::replica::Replica;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Reading the spend totals of all nodes costs more than the other checks.
+/// The spend rules run less often than the others, because they read the spend totals of all nodes.
 const INTERVALS_PER_SPEND_CHECK: u32 = 6;
 const DELIVERY_INTERVAL: Duration = Duration::from_secs(1);
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
-/// An older alert is no news, and must not hold up the later ones.
+/// An older alert is skipped. It is stale, and must not hold up later alerts.
 const AGE_MAX: Span = Span::from_millis(86_400_000);
 
-/// Starts the tasks.
+/// Starts two tasks that check the rules, and one delivery task for each receiver.
 pub(crate) fn start(
     settings: &AlertSettings,
     admin: &Arc<Admin>,
@@ -59,14 +59,14 @@ async fn check_spend(settings: AlertSettings, admin: Arc<Admin>) {
     }
 }
 
-/// The deliveries to one receiver.
+/// The task that delivers alerts to one receiver.
 struct Delivery {
     receiver: Receiver,
     rules: Rules,
     replica: Arc<dyn Replica>,
     clock: Arc<dyn Clock>,
     last_quorum: MonoTime,
-    /// When the receiver was last told that this node has no quorum.
+    /// The time of the last `no_quorum` alert that this node sent to the receiver.
     reported_at: Option<MonoTime>,
 }
 
@@ -85,7 +85,9 @@ impl Delivery {
         }
     }
 
-    /// Only the leader delivers. An alert that it sent and could not acknowledge is sent again, with the same id.
+    /// Delivers the fired alerts if this node is the leader.
+    ///
+    /// An alert that was sent but not acknowledged in the log is sent again, with the same id.
     async fn deliver_fired(&mut self) -> Result<(), String> {
         self.last_quorum = self.clock.mono();
         let receiver = self.receiver.name.to_string();
@@ -126,7 +128,8 @@ impl Delivery {
         next.filter(|_| self.replica.status().leader == Some(self.replica.node()))
     }
 
-    /// Without a quorum nothing can be agreed on, so each node reports for itself.
+    /// Sends a `no_quorum` alert if one is due. Each node sends its own, because nothing can be committed
+    /// without a quorum.
     async fn report_no_quorum(&mut self) -> Result<(), String> {
         let (now, node) = (self.clock.mono(), self.replica.node());
         let is_due = now.since(self.last_quorum) >= Duration::from(self.rules.outage)

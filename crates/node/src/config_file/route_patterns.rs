@@ -5,7 +5,8 @@ use quorate_input::Problem;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// Returns the routes, each with the index of the one it came from. A written name, or an earlier pattern, wins.
+/// Returns the expanded routes, each with its index in the file. An explicit name or an earlier pattern takes
+/// precedence.
 pub(super) fn expand(
     routes: &[Value],
     providers: Option<&Value>,

@@ -11,7 +11,7 @@ use tracing_subscriber::layer::Context;
 
 const INTERVAL: Span = Span::from_millis(30_000);
 
-/// Passes one event in each interval from each place in openraft's code.
+/// A layer that passes one event per interval from each call site in openraft.
 pub(super) struct Throttle {
     clock: SystemClock,
     next: Mutex<HashMap<Identifier, MonoTime>>,

@@ -14,18 +14,31 @@ use std::time::Duration;
 const DAY_MS: u64 = 86_400_000;
 const S3_FLUSH_MS: u64 = 300_000;
 
-/// What a node records, and for how long.
+/// The limits of this node's request records (`docs/records.md#storage`). At a limit, the oldest files are
+/// deleted.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RecordsTable {
+    /// With `false`, the node records nothing, answers no queries and has no metrics by model
+    /// (`docs/metrics.md#models-and-teams`). Exporters need `true`.
     enabled: bool,
+    /// How many days records are kept. The minimum is 1.
     retention_days: u64,
+    /// The disk space for records. The default is 10 GiB.
     bytes_max: u64,
+    /// How many days the bodies of requests and responses (`docs/records.md#bodies`) are kept. The minimum is
+    /// 1.
     body_retention_days: u64,
+    /// The disk space for bodies. The default is 1 GiB.
     body_bytes_max: u64,
+    /// How many days the daily spend totals are kept. The minimum is 1.
     spend_retention_days: u64,
+    /// How long a drain (`docs/cluster.md#drain-a-node`) waits for records to reach another node and the
+    /// exporters.
     handover_ms: u64,
+    /// The most label combinations of the metrics by model. Further combinations are counted as `_other`.
     metric_label_sets_max: usize,
+    /// Whether the metrics by model also have the key's id as a label.
     metrics_by_key: bool,
 }
 
@@ -55,23 +68,40 @@ enum Kind {
     Otlp,
 }
 
-/// One exporter. Each kind takes some of the optional fields, and any text may be a reference.
+/// An exporter sends request records to an external system. See `docs/exporters.md`. A key that belongs to
+/// another kind of exporter is an error. The URL, the user, the credentials and header values may each
+/// contain one reference, as in `"Bearer ${env:TOKEN}"`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ExporterTable {
+    /// A unique name without a slash. The exporter's position is saved under it.
     name: Name,
+    /// The kind of destination: `clickhouse`, `s3`, `webhook` or `otlp`. Only one exporter can be `otlp`.
     kind: Kind,
+    /// The destination's URL, which starts with `http://` or `https://`.
     url: Secret<String>,
+    /// For `clickhouse`: the table, as `TABLE` or `DATABASE.TABLE`. The default is `"quorate_requests"`.
     table: Option<String>,
+    /// For `clickhouse`: the account's user name.
     user: Option<Secret<String>>,
+    /// For `clickhouse`: the account's password.
     password: Option<Secret<String>>,
+    /// For `s3`: the region for request signatures. The default is `"us-east-1"`.
     region: Option<String>,
+    /// Required for `s3`: the id of the access key.
     access_key_id: Option<Secret<String>>,
+    /// Required for `s3`: the secret of the access key.
     secret_access_key: Option<Secret<String>>,
+    /// For `s3`: how long records wait for an object to fill. The default is 300000.
     flush_ms: Option<u64>,
+    /// Required for `webhook`: the key that signs each request.
     secret: Option<Secret<String>>,
+    /// For `otlp`: headers to send with every request. There are none by default.
     headers: Option<BTreeMap<String, Secret<String>>>,
+    /// For `otlp`: the `service.name` of the spans. The default is `"quorate"`.
     service_name: Option<String>,
+    /// For `otlp`: the percentage of the requests without a `traceparent` header that start a trace. The
+    /// default is 100.
     sample_percent: Option<f64>,
 }
 
@@ -86,7 +116,7 @@ pub struct RecordSettings {
     pub(crate) sampled_share: Option<f64>,
 }
 
-/// A field of an exporter or a receiver, and what is wrong with it.
+/// The name of an invalid field of an exporter or a receiver, and the error message.
 pub(crate) type Invalid = (&'static str, String);
 
 impl RecordSettings {
@@ -161,7 +191,7 @@ impl ExporterTable {
         })
     }
 
-    /// Rejects what the exporter's kind would ignore.
+    /// Rejects the fields that the exporter's kind would ignore.
     fn check_fields(&self) -> Result<(), Invalid> {
         let given = [
             (Kind::ClickHouse, "table", self.table.is_some()),

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 const FOLDER: &str = "records";
-/// How long a stopping node waits for its exporters. What is left is sent after its next start.
+/// How long a stopping node waits for its exporters. The remaining records are sent after its next start.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// The spool is recovered at the next start if it cannot be sealed in this time.
 const SEAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -58,7 +58,7 @@ impl RunningRecords {
         Ok(Self { cluster, exporters, handover: settings.handover, tasks })
     }
 
-    /// Hands the records to another node and to the exporters, for as long as the operator allows.
+    /// Hands the records over to another node and to the exporters, waiting at most `records.handover_ms`.
     pub(crate) fn hand_over(&self) -> impl Future<Output = ()> + use<> {
         let (cluster, exporters, timeout) =
             (Arc::clone(&self.cluster), self.exporters.clone(), self.handover);
@@ -72,7 +72,8 @@ impl RunningRecords {
         }
     }
 
-    /// Seals the spool, and gives exporters and peers a moment to take what is new.
+    /// Seals the spool, gives exporters and peers a short time to receive the latest records, and stops the
+    /// tasks.
     pub(crate) async fn stop(self) {
         drop(tokio::time::timeout(SEAL_TIMEOUT, self.cluster.store().blocking(Store::flush)).await);
         let both = async { tokio::join!(self.cluster.copy_totals_once(), flush(&self.exporters)) };

@@ -35,7 +35,7 @@ pub(crate) fn read_or_create(file: &Path) -> Result<Secret<String>, BootstrapFil
     read().map_err(|cause| BootstrapFileError { file: file.to_owned(), cause })
 }
 
-/// Nodes may share the file, so it appears complete, and the first one's stays.
+/// Creates the file atomically, because nodes may share it. If several create it at once, the first one wins.
 fn create(file: &Path) -> io::Result<()> {
     let draft = file.with_added_extension(&random_secret()?.expose()[..16]);
     let mut opened = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?;

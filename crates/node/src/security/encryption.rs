@@ -1,4 +1,5 @@
-//! A node's part in encryption at rest: it stops without the cluster's key, and removes what was stored before that key.
+//! A node's part in encryption at rest: it stops if it lacks the cluster's key, and scrubs data stored before
+//! that key.
 
 use quorate_catalog::{Keyring, KeyringError};
 use quorate_consensus::Replica;

@@ -14,40 +14,63 @@ use std::sync::Arc;
 
 const LOGIN_MS_MAX: u64 = 30 * 86_400_000;
 
-/// The certificates of the ports. A port without them speaks plain HTTP.
+/// `[tls.client]` and `[tls.admin]` each turn on TLS for their port. A port without its table speaks plain
+/// HTTP. The files are in PEM format, and are reloaded when they change. See `docs/security.md#tls`.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsTable {
+    /// The certificate and key of the client port.
     client: Option<TlsFiles>,
+    /// The certificate and key of the admin port.
     admin: Option<TlsFiles>,
 }
 
-/// Encryption at rest.
+/// Encryption of stored credentials. See `docs/security.md#encrypt-stored-credentials`.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SecretsTable {
-    /// References to the keys, the newest first.
+    /// References to the keys that encrypt stored credentials, with the newest first. Each key is 32 bytes in
+    /// base64 or hex. The list is empty by default.
     keys: Vec<Secret<String>>,
 }
 
-/// Single sign-on. [`quorate_identity::Settings`] describes the fields.
+/// Single sign-on (`docs/sso.md`). Give all nodes the same settings. The table needs `client_id`, `audience`
+/// or both.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SsoTable {
+    /// The URL of the OpenID Connect issuer. It must use HTTPS, unless it is on loopback.
     issuer: BaseUrl,
+    /// A file with the authorities of the issuer's certificate, which replace those of the system.
     ca_file: Option<PathBuf>,
+    /// The id of the OAuth client for logins.
     client_id: Option<String>,
+    /// The secret of the OAuth client for logins. It is optional, and may be a reference.
     client_secret: Option<Secret<String>>,
+    /// The id of a separate client for `quorate login`, if the identity provider requires one.
     device_client_id: Option<String>,
+    /// The secret of the separate client for `quorate login`.
     device_client_secret: Option<Secret<String>>,
+    /// The URL at which browsers reach the admin port, including any path prefix. It is required with
+    /// `client_id`.
     admin_url: Option<BaseUrl>,
+    /// The scopes of a login. The default is `["openid", "email", "profile"]`. Some identity providers also
+    /// need `groups`.
     scopes: Option<Vec<String>>,
+    /// How long a login lasts. The default is 28800000 (8 hours), and the maximum is 30 days.
     login_ms: Option<u64>,
+    /// The client port accepts JWTs with this audience.
     audience: Option<String>,
+    /// The first of these claims that a token has names the user. The default is `["email"]`.
     user_claims: Option<Vec<String>>,
+    /// The claim that identifies a person (`docs/sso.md#one-person-one-user`). The default is `sub`, except
+    /// that it is `oid` in Entra's tokens and `uid` in Okta's access tokens.
     subject_claim: Option<String>,
+    /// The URL of an issuer that this one replaces. Its users are linked again by name at their next login.
     previous_issuer: Option<BaseUrl>,
+    /// The claim that lists the groups, or a path such as `realm_access.roles`. The default is `"groups"`.
     groups_claim: Option<String>,
+    /// The roles (`docs/access.md#roles`) that the members of each group get. At least one entry is required.
     #[serde(default)]
     roles: Vec<RoleMapping>,
 }
