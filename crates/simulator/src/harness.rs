@@ -1,0 +1,6 @@
+//! The parts that both simulators share. They know nothing of the quota protocol.
+
+pub(crate) mod failing_run_report;
+pub(crate) mod plan_shrinking;
+pub(crate) mod seed_campaign;
+pub(crate) mod state_coverage;

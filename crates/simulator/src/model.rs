@@ -1,0 +1,5 @@
+//! The state of the simulated nodes and requests, and the events that change it.
+
+pub(crate) mod event_queue;
+pub(crate) mod journal_disk;
+pub(crate) mod request_state;

@@ -1,0 +1,12 @@
+//! Runs a plan. Each file adds the methods for one mechanism to `World`.
+
+pub(crate) mod check_after_each_event;
+pub(crate) mod check_early_denial;
+pub(crate) mod end_user_provisioning;
+pub(crate) mod event_loop;
+pub(crate) mod node_crash_and_restart;
+pub(crate) mod node_funds_worker;
+pub(crate) mod node_ledger_calls;
+pub(crate) mod overspend_without_quorum;
+pub(crate) mod record_coverage;
+pub(crate) mod request_lifecycle;
