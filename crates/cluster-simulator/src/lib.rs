@@ -4,26 +4,19 @@
 //! Start with [`Plan`] (what happens), then [`run`] (how), then `judge` (what must hold). Run it with `make sim-cluster`.
 //! What of the real code is not in it, and why: docs/adr/0020-cluster-simulation.md.
 
-mod chance;
-mod clock;
-mod disk;
-mod faults;
-mod judge;
-mod life;
-mod network;
-mod node;
-mod operators;
-mod overspend;
-mod plan;
-mod process;
-mod reached;
-mod run;
-mod story;
-mod traffic;
-mod trip;
-mod world;
+mod cluster;
+mod coverage_states;
+mod inject_faults;
+mod invariant_checker;
+mod random_plan;
+mod random_streams;
+mod run_in_subprocess;
+mod run_phases;
+mod simulated_host;
+mod story_and_digest;
+mod workloads;
 
-pub use plan::Plan;
-pub use process::{outcome_of, report_of};
-pub use reached::Reached;
-pub use run::{IS_REPEATABLE, Report, run};
+pub use coverage_states::Reached;
+pub use random_plan::Plan;
+pub use run_in_subprocess::{outcome_of, report_of};
+pub use run_phases::{IS_REPEATABLE, Report, run};

@@ -1,12 +1,12 @@
 //! What goes wrong, carried out.
 
-use crate::clock::millis;
-use crate::life::Death;
-use crate::node::JOURNAL;
-use crate::plan::{Fault, What, Who};
-use crate::reached::Reached;
-use crate::trip::Moment;
-use crate::world::{World, node_id};
+use crate::cluster::node_lifecycle::JOURNAL;
+use crate::cluster::shared_state::{World, node_id};
+use crate::coverage_states::Reached;
+use crate::random_plan::{Fault, What, Who};
+use crate::simulated_host::crash_trigger::Moment;
+use crate::simulated_host::drifting_clock::millis;
+use crate::simulated_host::node_process::Death;
 use quorate_gateway::replica::Replica;
 use quorate_membership::{Ask, By, Command, Outcome, Plan, Report};
 use std::collections::BTreeSet;

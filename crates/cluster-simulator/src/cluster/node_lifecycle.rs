@@ -1,12 +1,12 @@
 //! A node: what `quorate serve` builds, but for its servers. The replica, the journal, the treasurer and the ticker are the real
 //! ones, and so is everything below them down to the host.
 
-use crate::clock::NodeClock;
-use crate::disk::NodeDisk;
-use crate::life::{Death, Life};
-use crate::network::{NodeNetwork, address};
-use crate::reached::Reached;
-use crate::world::World;
+use crate::cluster::shared_state::World;
+use crate::coverage_states::Reached;
+use crate::simulated_host::crashing_disk::NodeDisk;
+use crate::simulated_host::drifting_clock::NodeClock;
+use crate::simulated_host::faulty_network::{NodeNetwork, address};
+use crate::simulated_host::node_process::{Death, Life};
 use prometheus_client::registry::Registry;
 use quorate_consensus::host::Host;
 use quorate_consensus::{

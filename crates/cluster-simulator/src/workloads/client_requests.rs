@@ -1,12 +1,12 @@
 //! Clients, and the provider with its bill. Requests run the gateway's own admission, queue, send guard and settlement.
 //! Only HTTP, routing and the sizing of a request are simulated.
 
-use crate::judge::{Spot, Wait};
-use crate::node::Alive;
-use crate::overspend::Foreseen;
-use crate::plan::{Provider, RequestPlan};
-use crate::reached::Reached;
-use crate::world::World;
+use crate::cluster::node_lifecycle::Alive;
+use crate::cluster::shared_state::World;
+use crate::coverage_states::Reached;
+use crate::invariant_checker::{Spot, Wait};
+use crate::random_plan::{Provider, RequestPlan};
+use crate::workloads::reserve_or_overspend::Foreseen;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use quorate_catalog::{Claim, EndUser};

@@ -1,11 +1,11 @@
 //! The network: streams of bytes that take their time, stand still while a way is cut, and break. As TCP does, it loses and
 //! doubles nothing inside a connection; what was on its way when one breaks is lost, and whoever asked asks again.
 
-use crate::chance::Chance;
-use crate::clock::now;
-use crate::life::{Death, Life};
-use crate::story::Story;
-use crate::trip::Tripwire;
+use crate::random_streams::Chance;
+use crate::simulated_host::crash_trigger::Tripwire;
+use crate::simulated_host::drifting_clock::now;
+use crate::simulated_host::node_process::{Death, Life};
+use crate::story_and_digest::Story;
 use parking_lot::Mutex;
 use quorate_consensus::host::{BoxedFuture, Network, Socket, Stream};
 use serde::{Deserialize, Serialize};

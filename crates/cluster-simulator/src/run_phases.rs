@@ -1,14 +1,14 @@
 //! One run: a cluster is founded and grown, traffic and harm go on for a while, everything is healed, and the judge closes the books.
 
-use crate::life::Death;
-use crate::operators::{
+use crate::cluster::shared_state::{World, node_id};
+use crate::coverage_states::Reached;
+use crate::random_plan::{Fault, KEYS, Plan, RequestPlan, What};
+use crate::simulated_host::node_process::Death;
+use crate::workloads::admin_operations::{
     Book, all_owner, apply, is_there, key_text, new_key, new_key_that, new_route, organisation, pepper,
     permits, put, spec,
 };
-use crate::plan::{Fault, KEYS, Plan, RequestPlan, What};
-use crate::reached::Reached;
-use crate::traffic::Ending;
-use crate::world::{World, node_id};
+use crate::workloads::client_requests::Ending;
 use quorate_catalog::{
     Change, Command as CatalogCommand, Expected as CatalogExpected, Founding, KeySpec, OrganisationSpec,
     Outcome as CatalogOutcome, Owner, WithoutQuorum,
@@ -87,7 +87,7 @@ pub fn run(plan: &Plan, tells: bool) -> Report {
             admitted: judge.admitted,
             denied: judge.denied,
             entries,
-            simulated_ms: crate::clock::millis(world.at()),
+            simulated_ms: crate::simulated_host::drifting_clock::millis(world.at()),
             story: world.story.lines(),
         }
     });
@@ -163,7 +163,7 @@ impl World {
 
     /// Whether a node is in the table, as one that runs knows.
     fn is_member(&self, place: usize) -> bool {
-        let known = |alive: &Arc<crate::node::Alive>| {
+        let known = |alive: &Arc<crate::cluster::node_lifecycle::Alive>| {
             alive.replica.state().membership.read().get(node_id(place)).is_some()
         };
         self.all_alive().iter().any(known)
@@ -195,7 +195,7 @@ impl World {
             self.seat_all().await;
             let votes = || {
                 let all = self.all_alive();
-                let sees = |alive: &Arc<crate::node::Alive>| {
+                let sees = |alive: &Arc<crate::cluster::node_lifecycle::Alive>| {
                     let status = alive.replica.status();
                     status.leader.is_some()
                         && status.peers.iter().filter(|peer| peer.votes).count() == place + 1
@@ -364,7 +364,7 @@ impl World {
     fn is_well(&self) -> bool {
         let all = self.all_alive();
         let drains = self.seats.iter().any(|seat| seat.now.lock().drains);
-        let serves = |alive: &Arc<crate::node::Alive>| {
+        let serves = |alive: &Arc<crate::cluster::node_lifecycle::Alive>| {
             let is_fresh = alive.replica.lease().0.is_fresh(alive.clock.mono());
             alive.replica.status().leader.is_some() && alive.funds.is_open() && is_fresh
         };

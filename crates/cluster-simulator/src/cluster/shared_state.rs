@@ -1,16 +1,16 @@
 //! All there is in a run, and who is alive in it.
 
-use crate::chance::Chance;
-use crate::clock::{MachineClock, now};
-use crate::disk::{Image, Platter};
-use crate::judge::Judge;
-use crate::life::{Death, Life};
-use crate::network::Hub;
-use crate::node::Alive;
-use crate::plan::{Plan, Who};
-use crate::reached::Reached;
-use crate::story::Story;
-use crate::trip::Tripwire;
+use crate::cluster::node_lifecycle::Alive;
+use crate::coverage_states::Reached;
+use crate::invariant_checker::Judge;
+use crate::random_plan::{Plan, Who};
+use crate::random_streams::Chance;
+use crate::simulated_host::crash_trigger::Tripwire;
+use crate::simulated_host::crashing_disk::{Image, Platter};
+use crate::simulated_host::drifting_clock::{MachineClock, now};
+use crate::simulated_host::faulty_network::Hub;
+use crate::simulated_host::node_process::{Death, Life};
+use crate::story_and_digest::Story;
 use parking_lot::Mutex;
 use quorate_consensus::Role;
 use quorate_domain::{BootId, BudgetId, LogTime, NodeId, WindowId};

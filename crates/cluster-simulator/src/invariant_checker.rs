@@ -1,6 +1,6 @@
 //! The judge: knows what providers billed and what is reserved, which no node sees, and holds the promises against it.
 
-use crate::reached::Reached;
+use crate::coverage_states::Reached;
 use quorate_domain::{BudgetId, KeyId, NodeId, SessionId, WindowId};
 use quorate_ledger::{Budget, Ledger, Session, SessionState};
 use quorate_simulator::{Coverage, Overspending, Rates, Reserved, Violation};

@@ -1,8 +1,8 @@
 //! What happens in a run, drawn from its seed: the cluster, its traffic, and what goes wrong.
 
-use crate::chance::Chance;
-use crate::network::Latency;
-use crate::trip::Moment;
+use crate::random_streams::Chance;
+use crate::simulated_host::crash_trigger::Moment;
+use crate::simulated_host::faulty_network::Latency;
 use quorate_domain::Refill;
 use quorate_ledger::Reserve;
 use quorate_simulator::Listed;

@@ -1,8 +1,8 @@
 //! A node's disk: what was synced outlives a crash, and of what was not, some may.
 
-use crate::chance::Chance;
-use crate::life::Life;
-use crate::trip::{Tripwire, Written};
+use crate::random_streams::Chance;
+use crate::simulated_host::crash_trigger::{Tripwire, Written};
+use crate::simulated_host::node_process::Life;
 use parking_lot::Mutex;
 use quorate_consensus::host::{
     BoxedFuture, Content, Disk, Durability, Hands, Job, Room, Table, Tables, Visit, Write,
@@ -425,15 +425,15 @@ impl Disk for NodeDisk {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::life::Death;
-    use crate::network::{Hub, Latency};
-    use crate::story::Story;
+    use crate::simulated_host::faulty_network::{Hub, Latency};
+    use crate::simulated_host::node_process::Death;
+    use crate::story_and_digest::Story;
 
     const TABLE: Table = Table("records");
 
     fn begin(platter: &Arc<Platter>) -> (NodeDisk, Arc<Life>) {
         let latency = Latency { usual_us: 100, late: 0, late_us: 200 };
-        let story = Arc::new(Story::new(crate::clock::now(), false));
+        let story = Arc::new(Story::new(crate::simulated_host::drifting_clock::now(), false));
         let life = Arc::new(Life::new(
             0,
             Arc::new(Hub::new(latency, (Chance::of(1, 1), story), vec![Arc::default()])),

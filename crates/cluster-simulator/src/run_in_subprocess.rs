@@ -1,9 +1,9 @@
 //! Each run in a process of its own: what threads have drawn and counted is not reset between runs, and a run that hangs or dies
 //! takes nobody with it.
 
-use crate::plan::Plan;
-use crate::reached::Reached;
-use crate::run::Report;
+use crate::coverage_states::Reached;
+use crate::random_plan::Plan;
+use crate::run_phases::Report;
 use quorate_simulator::{Counts, Coverage, Outcome, Violation};
 use std::process::{Command, Stdio};
 

@@ -1,6 +1,6 @@
 //! One life of one node: what runs in it, and how it ends.
 
-use crate::network::Hub;
+use crate::simulated_host::faulty_network::Hub;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
