@@ -5,9 +5,14 @@
 //!   provider overran or a node overspent; each holding keeps `used + returned ≤ granted`.
 //! - I4: granted, used and returned of a holding never decrease.
 
-use crate::central::{Call, Central, Holder};
-use crate::line::{Line, Place, Waiting};
-use crate::turn::Turns;
+pub(crate) mod holding;
+pub(crate) mod queue_snapshot;
+pub(crate) mod recall_rounds;
+pub(crate) mod request_queue;
+
+use crate::account::queue_snapshot::Turns;
+use crate::account::recall_rounds::{Call, Central, Holder};
+use crate::account::request_queue::{Line, Place, Waiting};
 use crate::vec_map::VecMap;
 use crate::{Ask, Holding, Mark, Shown, SpendingReport, Urgency};
 use quorate_domain::{Amount, Round, SessionId, Window};

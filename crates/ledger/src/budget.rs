@@ -1,10 +1,15 @@
 //! Budgets: a limit for a subject, and one account for each window of it.
 
+pub(crate) mod end_user_template;
+pub(crate) mod lookup_table;
+pub(crate) mod rate_limit_refill;
+pub(crate) mod time_zones;
+
 use crate::account::Terms;
-use crate::bucket::{Leak, Measure};
-use crate::doubt::RESOLUTIONS_KEPT;
+use crate::budget::rate_limit_refill::{Leak, Measure};
+use crate::budget::time_zones::Zones;
+use crate::session::grants_in_doubt::RESOLUTIONS_KEPT;
 use crate::vec_map::VecMap;
-use crate::zones::Zones;
 use crate::{Account, AutoResolve, Origin, Resolution};
 use quorate_domain::{
     Amount, BudgetId, Calendar, LogTime, Period, Refill, Revision, SessionId, Span, Subject, Unit, Weekday,

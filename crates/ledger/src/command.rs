@@ -3,7 +3,7 @@
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
 use crate::BudgetSpec;
-use crate::line::Place;
+use crate::account::request_queue::Place;
 use quorate_domain::{
     Amount, BootId, BudgetId, EndUserId, LogTime, Name, NodeId, Revision, Round, SessionId, Subject,
     TimeZone, WindowId,

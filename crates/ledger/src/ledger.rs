@@ -1,20 +1,20 @@
 //! The ledger itself: applies one committed command after the other.
 
-mod bulk;
+mod crash_settlement;
 mod end_user_shares;
-mod increases;
-mod journals;
-mod overspend;
-mod resolve;
-mod templates;
+mod import_budgets;
+mod provision_end_users;
+mod raise_limit_temporarily;
+mod record_overspend;
+mod resolve_doubt;
 
 pub use end_user_shares::EndUserShares;
-pub use increases::Increases;
+pub use raise_limit_temporarily::Increases;
 
 use crate::account::{Proof, Terms};
+use crate::budget::lookup_table::BudgetTable;
 use crate::budget::next_id;
-use crate::budget_table::BudgetTable;
-use crate::zones::Zones;
+use crate::budget::time_zones::Zones;
 use crate::{
     Account, Answer, Ask, Budget, BudgetSpec, Command, Expected, NodeRecord, OpenSession, Outcome, PutBudget,
     PutTemplate, Rejection, Session, SessionState, SpendingReport, Sync, Template, View,

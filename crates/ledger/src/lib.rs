@@ -6,40 +6,30 @@
 //! [`Central`].
 
 mod account;
-mod begun;
-mod bucket;
 mod budget;
-mod budget_table;
-mod central;
+mod budget_report;
 mod command;
-mod doubt;
-mod holding;
 mod ledger;
-mod line;
 mod outcome;
-mod prospect;
-mod report;
+mod request_availability;
 mod session;
-mod template;
-mod turn;
 mod vec_map;
-mod zones;
 
+pub use account::holding::Holding;
+pub use account::queue_snapshot::Turns;
+pub use account::recall_rounds::{Central, Shown, Tally};
+pub use account::request_queue::{PLACES_MAX, Place};
 pub use account::{Account, Mode};
-pub use begun::Begun;
+pub use budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin, Template};
 pub use budget::{ASKED_AHEAD, Budget, BudgetSpec, Kind, Reserve};
-pub use central::{Central, Shown, Tally};
+pub use budget_report::{BudgetReport, EndUsers, HolderState, HoldingReport};
 pub use command::{
     Ask, Command, Evidence, Expected, Heard, Increase, Mark, MeetEndUser, OpenSession, Overspent, PutBudget,
     PutTemplate, Resolve, SpendingReport, Sync, TellMarks, Urgency,
 };
-pub use doubt::{AutoResolve, Doubt, Resolution};
-pub use holding::Holding;
 pub use ledger::{EndUserShares, Increases, Ledger, Violation};
-pub use line::{PLACES_MAX, Place};
 pub use outcome::{Answer, Outcome, Rejection, Spell, View};
-pub use prospect::{Patience, Prospect, Shortage, Standing};
-pub use report::{BudgetReport, EndUsers, HolderState, HoldingReport};
+pub use request_availability::{Patience, Prospect, Shortage, Standing};
+pub use session::grants_in_doubt::{AutoResolve, Doubt, Resolution};
+pub use session::journal_evidence::Begun;
 pub use session::{NodeRecord, Session, SessionState};
-pub use template::{END_USERS_MAX_DEFAULT, Origin, Template};
-pub use turn::Turns;

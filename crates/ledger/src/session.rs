@@ -1,5 +1,8 @@
 //! Sessions: one life of one node as a holder of grants.
 
+pub(crate) mod grants_in_doubt;
+pub(crate) mod journal_evidence;
+
 use crate::Mark;
 use quorate_domain::{Amount, BootId, BudgetId, LogTime, NodeId, SessionId, WindowId};
 use serde::{Deserialize, Serialize};

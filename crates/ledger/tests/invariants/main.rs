@@ -5,14 +5,14 @@
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that finds something else has failed")]
 
-mod model;
-mod node;
-mod world;
+mod exhaustive_model_check;
+mod model_cluster;
+mod model_node;
 
+use model_cluster::{Fate, Step, World};
 use proptest::prelude::*;
 use quorate_domain::Period;
 use quorate_ledger::Kind;
-use world::{Fate, Step, World};
 
 const NODES: usize = 3;
 

@@ -7,17 +7,17 @@
     reason = "a test that finds something else has failed"
 )]
 
-mod ahead;
-mod buckets;
-mod calendars;
-mod central;
-mod doubts;
-mod end_users;
-mod grants;
-mod imports;
-mod increases;
+mod central_mode_queue;
+mod end_user_budgets;
+mod grants_and_reports;
+mod grants_in_doubt;
+mod imported_spend;
+mod ledger_fixture;
+mod next_window_grants;
 mod overspend;
-mod prospects;
-mod rounds;
-mod script;
-mod sessions;
+mod rate_limits;
+mod recall_rounds;
+mod request_availability;
+mod session_restart;
+mod temporary_increases;
+mod time_zone_windows;

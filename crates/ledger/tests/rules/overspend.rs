@@ -1,6 +1,6 @@
 //! What nodes spent without grants: it counts once, however often it is told, and from then on.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Period, Refill, SessionId};
 use quorate_ledger::*;
 

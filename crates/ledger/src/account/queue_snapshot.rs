@@ -2,7 +2,7 @@
 //!
 //! A request is not turned away wrongly because something was unreserved that others had come for before it.
 
-use crate::line::Line;
+use crate::account::request_queue::Line;
 use quorate_domain::{Amount, PlaceId, SessionId};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Central mode: when it begins and ends, and who is served when.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Period, PlaceId};
 use quorate_ledger::*;
 

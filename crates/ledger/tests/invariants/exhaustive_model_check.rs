@@ -1,8 +1,8 @@
 //! All lives of a few honest nodes within small bounds: the checker takes every step from every state, so that within the
 //! bounds nothing is left to chance. Ledger, nodes and checks are those of the random lives.
 
-use crate::node::Mistake;
-use crate::world::{Fate, Holds, Step, World};
+use crate::model_cluster::{Fate, Holds, Step, World};
+use crate::model_node::Mistake;
 use quorate_ledger::{Kind, Prospect};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
 //! Buckets: what is spent leaks out again, from when an entry has told of it, and no more than was spent.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Refill, SessionId, Span, WindowId};
 use quorate_ledger::*;
 

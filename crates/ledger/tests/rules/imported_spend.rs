@@ -1,6 +1,6 @@
 //! Spend from before an import raises what a budget has used, and never lowers it.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Unit};
 use quorate_ledger::*;
 

@@ -1,6 +1,6 @@
 //! A ledger, its nodes, the messages on their way, and the truth that nobody in the cluster knows.
 
-use crate::node::{BUDGET, Node, Own, Request};
+use crate::model_node::{BUDGET, Node, Own, Request};
 use quorate_domain::{Amount, BootId, LogTime, NodeId, PlaceId, SessionId, Subject, Unit, WindowId};
 use quorate_ledger::*;
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Rounds: what they prove, and about whom.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Round, SessionId};
 use quorate_ledger::*;
 

@@ -1,6 +1,6 @@
 //! What a request that waits may hope for.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, PlaceId, SessionId};
 use quorate_ledger::*;
 

@@ -1,6 +1,6 @@
 //! Lives of nodes: how one begins, and what becomes of the one before.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{
     Amount, BootId, BudgetId, Calendar, NodeId, Period, Revision, SessionId, Unit, Weekday, WindowId,
     ZoneName,

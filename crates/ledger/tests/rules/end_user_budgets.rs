@@ -1,6 +1,6 @@
 //! Budgets that nobody wrote: made when an end user is first seen, changed with their template, and forgotten.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{
     Amount, BudgetId, EndUserId, LogTime, Name, Period, Refill, SessionId, Subject, Unit, WindowId,
 };

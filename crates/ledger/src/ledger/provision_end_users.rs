@@ -1,7 +1,7 @@
 //! Budgets that nobody wrote: made for each end user from an organisation's templates, and forgotten.
 
 use super::{Ledger, is_live};
-use crate::template::{END_USERS_MAX_DEFAULT, Origin};
+use crate::budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin};
 use crate::{BudgetSpec, MeetEndUser, Outcome, Rejection, Template};
 use quorate_domain::{BudgetId, EndUserId, Name, Revision, Span, Subject};
 

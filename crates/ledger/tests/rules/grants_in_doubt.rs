@@ -1,6 +1,6 @@
 //! Doubt: what dead sessions hold, and how it ends.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, LogTime, NodeId, Period, Refill, SessionId, Span, Unit, WindowId};
 use quorate_ledger::*;
 

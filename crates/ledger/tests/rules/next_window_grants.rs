@@ -1,6 +1,6 @@
 //! Grants of the next window: made shortly before it begins, part of it when it does, and never spent before.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, LogTime, Period, SessionId, Span, WindowId};
 use quorate_ledger::*;
 

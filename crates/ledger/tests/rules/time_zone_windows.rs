@@ -1,6 +1,6 @@
 //! Budgets whose windows follow local clocks: what a change of clocks does, and a change of the rules for them.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{
     Amount, BudgetId, Calendar, LogTime, Offsets, Period, Subject, TimeZone, Unit, UtcOffset, Weekday,
     Window, WindowId, ZoneName,

@@ -1,6 +1,6 @@
 //! Grants, reports, restarts and windows.
 
-use crate::script::*;
+use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Period, SessionId, WindowId};
 use quorate_ledger::*;
 
