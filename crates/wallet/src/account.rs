@@ -7,11 +7,12 @@
 //! In central mode the account is *closed*: nothing is reserved from headroom, what is free goes back at once, and a
 //! refund goes back in the step that settles. Only a request that the ledger granted its need by name may reserve.
 
+pub(crate) mod adaptive_slice_size;
 mod overrun;
 
-use crate::life::Life;
-use crate::mark::Marked;
-use crate::pace::Pace;
+use crate::account::adaptive_slice_size::Pace;
+use crate::session_state::Life;
+use crate::wallet::journal_batch::Marked;
 use crossbeam::utils::CachePadded;
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, Span, Window};

@@ -8,30 +8,23 @@
 //! Pure but for atomics and locks: no I/O, no clock, no tasks. Start with [`Wallet::reserve`].
 
 mod account;
-mod ahead;
-mod asker;
-mod cost;
-mod forward;
-mod life;
-mod line;
-mod mark;
-mod overdraft;
-mod pace;
+mod crash_tally;
+mod overspend;
 mod receipt;
-mod refusal;
+mod request_cost;
+mod request_queue;
 mod reservation;
-mod speech;
-mod tally;
-mod verdict;
+mod reserve_errors;
+mod session_state;
 mod wallet;
 
 pub use account::{Account, Statement};
-pub use cost::{Cost, Need};
-pub use mark::{Marked, Marks};
-pub use overdraft::{Overdrafts, OverspendMark};
+pub use crash_tally::{FinalTally, TallyStore};
+pub use overspend::{Overdrafts, OverspendMark};
 pub use receipt::{Receipt, ReceiptLine};
-pub use refusal::{Cause, Refusal};
+pub use request_cost::{Cost, Need};
 pub use reservation::{Overrun, Reservation};
-pub use speech::Speech;
-pub use tally::{FinalTally, TallyStore};
+pub use reserve_errors::{Cause, Refusal};
+pub use wallet::journal_batch::{Marked, Marks};
+pub use wallet::ledger_sync::Speech;
 pub use wallet::{Charge, Wallet, Withheld};

@@ -1,6 +1,6 @@
 //! A reservation: what a request took from every budget of its path, until it is settled.
 
-use crate::overdraft::{Entry, Overdrawn};
+use crate::overspend::{Entry, Overdrawn};
 use crate::{Account, Charge, Cost, Need, Receipt, ReceiptLine};
 use quorate_domain::{Amount, BudgetId, Unit, WindowId};
 use quorate_ledger::Reserve;

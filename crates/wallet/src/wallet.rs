@@ -1,12 +1,17 @@
 //! The wallet: the accounts of one session, and the line of requests that wait for money.
 
+pub(crate) mod deny_requests;
+pub(crate) mod journal_batch;
+pub(crate) mod ledger_sync;
+pub(crate) mod next_window;
+
 use crate::account::Account;
-use crate::ahead::{Ahead, Slot};
-use crate::asker::Talk;
-use crate::forward::FEW;
-use crate::life::Life;
-use crate::line::{Line, Ticket};
+use crate::request_queue::{Line, Ticket};
 use crate::reservation::Part;
+use crate::session_state::Life;
+use crate::wallet::ledger_sync::grant_requests::Talk;
+use crate::wallet::ledger_sync::prefetch_grants::FEW;
+use crate::wallet::next_window::{Ahead, Slot};
 use crate::{Need, Overdrafts, Reservation, Statement};
 use crossbeam::queue::SegQueue;
 use parking_lot::{Mutex, RwLock};

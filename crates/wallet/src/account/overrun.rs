@@ -2,7 +2,7 @@
 //! session ends before, in another way.
 
 use super::Account;
-use crate::mark::Marked;
+use crate::wallet::journal_batch::Marked;
 use quorate_domain::Amount;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -7,14 +7,14 @@
     reason = "a test that finds something else has failed"
 )]
 
-mod ahead;
-mod central;
-mod cluster;
-mod endings;
-mod estimates;
-mod grants;
-mod midnight;
+mod estimated_reservations;
+mod grants_and_watermarks;
+mod lost_grant_responses;
+mod mass_window_rollover;
+mod next_window_grants;
+mod overrun_at_session_end;
 mod overspend;
-mod speeches;
-mod strays;
-mod verdicts;
+mod recalled_accounts;
+mod request_denials;
+mod sync_messages;
+mod wallet_fixture;

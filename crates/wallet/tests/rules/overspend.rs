@@ -1,6 +1,6 @@
 //! Spending without grants, for keys that may, on a node that reaches no majority.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, BudgetId};
 use quorate_ledger::*;
 use quorate_wallet::{Charge, Cost, Overdrafts, Wallet};

@@ -1,7 +1,7 @@
 //! Who in line is turned away, and with what proof (G2). Nobody is because of bad luck: a denial says that at an instant
 //! while the request waited, less was unreserved in the whole cluster than it needs.
 
-use crate::line::Ticket;
+use crate::request_queue::Ticket;
 use crate::{Cause, Refusal, Wallet};
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId};
 use quorate_ledger::{Ledger, Prospect, Standing};

@@ -3,9 +3,12 @@
 //! One exchange at a time. Every message tells the whole state as it is then, so that one that was lost is made up for
 //! by the next.
 
+pub(crate) mod grant_requests;
+pub(crate) mod prefetch_grants;
+
 use crate::account::Followed;
-use crate::asker::{Asker, Talk};
-use crate::forward::Forward;
+use crate::wallet::ledger_sync::grant_requests::{Asker, Talk};
+use crate::wallet::ledger_sync::prefetch_grants::Forward;
 use crate::{Account, Statement, Wallet};
 use quorate_domain::{BudgetId, MonoTime, Round, Span, WindowId};
 use quorate_ledger::{Answer, Ask, Ledger, Session, SpendingReport, Sync, View};

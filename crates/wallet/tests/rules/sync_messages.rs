@@ -1,6 +1,6 @@
 //! What is said to the ledger, and when it is said again.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
 use quorate_ledger::{Command, Expected, Kind, PLACES_MAX, Sync, Urgency};
 

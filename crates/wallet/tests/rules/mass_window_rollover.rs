@@ -1,6 +1,6 @@
 //! The end of a window that many budgets share: what it takes in messages to the ledger.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, KeyId, LogTime, Period, Subject, Unit, WindowId};
 use quorate_ledger::*;
 use quorate_wallet::Charge;

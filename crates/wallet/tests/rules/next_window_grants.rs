@@ -1,7 +1,7 @@
 //! Grants of the next window: asked for while the open one is in use, spent from the moment the journal knows that the log says
 //! it has begun.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, BootId, MonoTime, NodeId, Period, WindowId};
 use quorate_ledger::*;
 use quorate_wallet::{Marks, Withheld};

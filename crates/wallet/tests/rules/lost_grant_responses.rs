@@ -1,6 +1,6 @@
 //! Grants of which no answer told: they are found in what a replica shows, and held by nobody for ever (I5).
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Period, WindowId};
 use quorate_ledger::{Command, Expected, Kind, View};
 

@@ -1,6 +1,6 @@
 //! Who is turned away, and with what proof.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{MonoTime, PlaceId, Refill};
 use quorate_ledger::{Command, Kind};
 use quorate_wallet::*;

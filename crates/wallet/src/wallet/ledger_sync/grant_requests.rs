@@ -2,9 +2,9 @@
 
 use crate::Wallet;
 use crate::account::{Account, GRANT_REQUESTS_MIN};
-use crate::forward::Looked;
-use crate::line::{Line, Ticket};
-use crate::verdict::has_hope;
+use crate::request_queue::{Line, Ticket};
+use crate::wallet::deny_requests::has_hope;
+use crate::wallet::ledger_sync::prefetch_grants::Looked;
 use quorate_domain::{Amount, BudgetId, MonoTime, Round, WindowId};
 use quorate_ledger::{Ask, Budget, Ledger, PLACES_MAX, Place, Urgency};
 use std::collections::{BTreeMap, BTreeSet};

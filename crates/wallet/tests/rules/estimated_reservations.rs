@@ -1,6 +1,6 @@
 //! Budgets that go by estimates: what is expected is reserved, what is used is charged, and nobody's answer is cut for them.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Refill, Tokens, Unit};
 use quorate_ledger::*;
 use quorate_wallet::{Cause, Charge, Need, Refusal};

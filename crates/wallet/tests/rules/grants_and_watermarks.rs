@@ -1,6 +1,6 @@
 //! Grants, watermarks, overrun and windows.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, BudgetId, LogTime, MonoTime, Period, Round, SessionId, Span, Unit, Window};
 use quorate_ledger::{Answer, Ledger, Place, View};
 use quorate_wallet::*;

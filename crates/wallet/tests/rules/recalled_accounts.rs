@@ -1,6 +1,6 @@
 //! Closed accounts: nobody spends but who was granted it by name, and nothing is kept.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, Period};
 use quorate_ledger::{Kind, View};
 use quorate_wallet::*;

@@ -1,7 +1,7 @@
 //! Whether a session may spend, as its node knows it. Shared by all its accounts: what becomes of a request that ends after its session
 //! is decided by the account it took from.
 
-use crate::tally::Tally;
+use crate::crash_tally::Tally;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 /// How far the life of a session has come. It never goes back.

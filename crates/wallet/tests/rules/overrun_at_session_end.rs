@@ -1,7 +1,7 @@
 //! A session ends while requests of it run: what they cost beyond their reservations is told once, by the journal of the session, by its
 //! last report, or as overspent.
 
-use crate::cluster::*;
+use crate::wallet_fixture::*;
 use quorate_domain::{Amount, SessionId};
 use quorate_ledger::*;
 use quorate_wallet::{Overdrafts, Overrun, Wallet};
