@@ -1,6 +1,6 @@
 //! What the autopilot wishes for.
 
-use crate::town::{Town, id, set};
+use crate::cluster_fixture::{Town, id, set};
 use quorate_domain::{LogTime, Span};
 use quorate_membership::{Change, DRAIN_WITHIN, Mode, Outcome, Successor, Wish};
 

@@ -3,10 +3,10 @@
 #[cfg(test)]
 mod autopilot;
 #[cfg(test)]
-mod lead;
+mod change_plans;
 #[cfg(test)]
-mod plans;
+mod cluster_fixture;
 #[cfg(test)]
-mod promises;
+mod leader_choice;
 #[cfg(test)]
-mod town;
+mod safety_properties;

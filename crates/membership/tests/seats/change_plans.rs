@@ -1,6 +1,6 @@
 //! What plans say, and what they refuse.
 
-use crate::town::{Town, id, set};
+use crate::cluster_fixture::{Town, id, set};
 use quorate_membership::{Ask, Change, Outcome, Successor, Verdict};
 
 fn refusals(town: &Town, ask: &Ask) -> Vec<String> {

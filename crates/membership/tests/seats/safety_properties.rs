@@ -1,6 +1,6 @@
 //! What holds whatever is asked in whatever order, and whoever is down.
 
-use crate::town::{Town, id};
+use crate::cluster_fixture::{Town, id};
 use proptest::prelude::*;
 use quorate_domain::NodeId;
 use quorate_membership::{Ask, Change, Command, Mode, Outcome, Plan, Rejection, Successor, Wish};
@@ -129,7 +129,7 @@ impl Watch {
         let by = quorate_membership::By { actor: "bob".to_owned(), reason: None };
         let order = quorate_membership::Order { expected: plan.revision, by, change };
         let before = self.town.table.clone();
-        let outcome = self.town.table.apply(crate::town::NOW, Command::Change(order));
+        let outcome = self.town.table.apply(crate::cluster_fixture::NOW, Command::Change(order));
         let revision = before.revision();
         assert_eq!(outcome, Outcome::Rejected(Rejection::Conflict { expected: plan.revision, revision }));
         assert_eq!(self.town.table, before, "M4: a plan that came too late has changed something");

@@ -1,7 +1,7 @@
 //! How a cluster goes on from one copy of its state: recovered as itself in the next lineage, or founded anew as another.
 
 use super::{FIRST_LINEAGE, Membership};
-use crate::seats::Ballot;
+use crate::policy::voter_selection::Ballot;
 use crate::{Fence, Fenced, Founding, NodeRecord, Outcome, Recovery, Rejection, Standing, Tokens, What};
 use quorate_domain::{LogTime, NodeId};
 

@@ -1,7 +1,7 @@
 //! Who should lead next. There is one rule for whoever leaves the lead, whatever the reason: it goes to a voter against whom less speaks,
 //! so it never goes to and fro.
 
-use crate::plan::{Check, Verdict};
+use crate::policy::change_plan::{Check, Verdict};
 use crate::{CAUGHT_UP, Change, Membership, Rejection, Seen, Sight};
 use quorate_domain::{NodeId, Span};
 use serde::{Deserialize, Serialize};

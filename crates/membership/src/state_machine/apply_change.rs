@@ -1,9 +1,9 @@
 //! Changes by operators and by the autopilot, and what draining nodes report. Every check comes before the first change.
 
 use super::Membership;
-use crate::autopilot::VOTERS_MAX;
-use crate::command::Rejection;
-use crate::seats::Ballot;
+use crate::model::command::Rejection;
+use crate::policy::autopilot::VOTERS_MAX;
+use crate::policy::voter_selection::Ballot;
 use crate::{By, Change, HandOver, Named, NodeRecord, Order, Replacement, Report, Standing, Successor, What};
 use quorate_domain::{BootId, LogTime, NodeId};
 use std::collections::BTreeSet;

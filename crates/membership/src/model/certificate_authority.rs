@@ -1,8 +1,8 @@
 //! The certificate authority of a cluster, and how its root is replaced while everybody goes on.
 
-use crate::command::Rejection;
-use crate::node::NodeRecord;
-use crate::token::hex;
+use crate::model::command::Rejection;
+use crate::model::join_token::hex;
+use crate::model::node_record::NodeRecord;
 use quorate_domain::{LogTime, Secret, Span};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

@@ -1,6 +1,6 @@
 //! Who leads next, whatever the reason.
 
-use crate::town::{Town, id};
+use crate::cluster_fixture::{Town, id};
 use quorate_domain::{NodeId, Span};
 use quorate_membership::{
     Ask, CAUGHT_UP, Change, HandOver, Objection, Rejection, Seen, Unfit, Verdict, heir, objection,

@@ -1,7 +1,7 @@
 //! Join tokens: what a fresh node shows to be let in, and what the cluster keeps of it.
 
 use crate::RootId;
-use crate::command::{NewToken, Rejection};
+use crate::model::command::{NewToken, Rejection};
 use quorate_domain::{ClusterId, LogTime, Secret};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

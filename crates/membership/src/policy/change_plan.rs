@@ -1,11 +1,11 @@
 //! Plans: what would happen if. One pure function of the table and of what the leader sees; applying a plan is one order with
 //! the revision it was made at.
 
-use crate::autopilot::CAUGHT_UP;
-use crate::command::Rejection;
-use crate::event::ids;
-use crate::lead;
-use crate::seats::{self, Ballot};
+use crate::model::command::Rejection;
+use crate::model::event_log::ids;
+use crate::policy::autopilot::CAUGHT_UP;
+use crate::policy::leader_choice;
+use crate::policy::voter_selection::{self, Ballot};
 use crate::{AutopilotSettings, By, Change, HandOver, Membership, NodeRecord, Order, Sight, Successor};
 use quorate_domain::{LogTime, NodeId, Span};
 use serde::Serialize;
@@ -205,7 +205,7 @@ impl<'a> Draft<'a> {
                 ((settings != *self.table.autopilot()).then_some(Change::Autopilot(settings)), same)
             }
             Ask::Lead { from, to } => {
-                let (change, checks) = lead::plan(self.table, self.sight, (from, to))?;
+                let (change, checks) = leader_choice::plan(self.table, self.sight, (from, to))?;
                 self.checks.extend(checks);
                 (change, same)
             }
@@ -218,13 +218,14 @@ impl<'a> Draft<'a> {
         if !voters.remove(&node) {
             return voters;
         }
-        let can_vote =
-            |id, record: &NodeRecord| id != node && seats::may_vote(record) && self.is_caught_up(id);
-        if let Some(heir) = seats::best(self.table, &voters, can_vote) {
+        let can_vote = |id, record: &NodeRecord| {
+            id != node && voter_selection::may_vote(record) && self.is_caught_up(id)
+        };
+        if let Some(heir) = voter_selection::best(self.table, &voters, can_vote) {
             voters.insert(heir);
             self.fine(format!("{} is caught up and becomes a voter in its place", self.name(heir)));
         }
-        match seats::odd(self.table, self.sight, voters.clone()) {
+        match voter_selection::odd(self.table, self.sight, voters.clone()) {
             Some(odd) => odd,
             None => voters,
         }
@@ -251,8 +252,10 @@ impl<'a> Draft<'a> {
             self.fine(format!("{} becomes a learner, to keep the number of voters odd", self.name(gives)));
         }
         // The only voter leads, and keeps its seat.
-        let can_vote = |id, record: &NodeRecord| seats::may_vote(record) && self.is_caught_up(id);
-        if let Some(third) = seats::best(self.table, &voters, can_vote).filter(|_| voters.len() == 2) {
+        let can_vote = |id, record: &NodeRecord| voter_selection::may_vote(record) && self.is_caught_up(id);
+        if let Some(third) =
+            voter_selection::best(self.table, &voters, can_vote).filter(|_| voters.len() == 2)
+        {
             voters.insert(third);
             self.fine(format!("{} also becomes a voter, to keep the number of voters odd", self.name(third)));
         }
@@ -265,7 +268,7 @@ impl<'a> Draft<'a> {
     fn weakest_beside(&self, node: NodeId) -> Option<NodeId> {
         let mut others = self.table.voters().clone();
         others.remove(&node);
-        seats::weakest(self.table, self.sight, &others)
+        voter_selection::weakest(self.table, self.sight, &others)
     }
 
     fn is_caught_up(&self, node: NodeId) -> bool {
@@ -311,4 +314,4 @@ impl std::fmt::Display for Plan {
     }
 }
 
-mod checks;
+mod safety_checks;

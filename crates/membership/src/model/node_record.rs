@@ -1,6 +1,6 @@
 //! One node: what it says of itself, and what the cluster knows of it.
 
-use crate::seats::Ballot;
+use crate::policy::voter_selection::Ballot;
 use crate::{Certificate, RootId, Standing, Successor, TokenId};
 use quorate_domain::{BootId, LogTime, Name, NodeId};
 use serde::{Deserialize, Serialize};

@@ -3,8 +3,8 @@
 //! Pure. It keeps an odd number of voters, grows only by learners that were caught up for a while, and never wishes for
 //! what would leave a quorum to nodes that are not reachable.
 
-use crate::event::ids;
-use crate::seats::{self, Ballot};
+use crate::model::event_log::ids;
+use crate::policy::voter_selection::{self, Ballot};
 use crate::{Change, DRAIN_WITHIN, Membership, NodeRecord, Presence, SILENT, Standing, Strength, Unfit};
 use quorate_domain::{LogTime, NodeId, Span};
 use serde::{Deserialize, Serialize};
@@ -154,7 +154,7 @@ fn succession(table: &Membership, sight: &Sight) -> Option<Wish> {
         if voters.remove(&node) && record.ballot == Ballot::Free {
             voters.insert(new);
         }
-        let voters = seats::odd(table, sight, voters)?;
+        let voters = voter_selection::odd(table, sight, voters)?;
         let change = match old.standing {
             Standing::Drained { .. } => Change::Remove { node, voters },
             _ if sight.silent(node) > GONE => Change::Remove { node, voters },
@@ -191,7 +191,7 @@ fn swap(table: &Membership, sight: &Sight) -> Option<Wish> {
     let dead = dead.max_by_key(|voter| sight.silent(*voter))?;
     let mut voters = table.voters().clone();
     voters.remove(&dead);
-    let heir = seats::best(table, &voters, candidates(table, sight))?;
+    let heir = voter_selection::best(table, &voters, candidates(table, sight))?;
     voters.insert(heir);
     let why = format!("node {dead} was silent for {} s", sight.silent(dead).millis() / 1_000);
     Some(Wish { change: Change::Seat { voters }, why })
@@ -201,7 +201,7 @@ fn swap(table: &Membership, sight: &Sight) -> Option<Wish> {
 fn resize(table: &Membership, sight: &Sight) -> Option<Wish> {
     let (before, goal) = (table.voters(), table.autopilot().goal());
     let after = if before.len() > goal {
-        seats::shrunk(table, sight, before.clone(), goal)?
+        voter_selection::shrunk(table, sight, before.clone(), goal)?
     } else {
         grown(table, sight, before.clone(), goal)
     };
@@ -220,7 +220,9 @@ fn grown(table: &Membership, sight: &Sight, before: BTreeSet<NodeId>, goal: usiz
     }
     let mut after = before.clone();
     for _ in 0..more {
-        let Some(next) = seats::best(table, &after, candidates(table, sight)) else { return before };
+        let Some(next) = voter_selection::best(table, &after, candidates(table, sight)) else {
+            return before;
+        };
         after.insert(next);
     }
     after
@@ -241,7 +243,7 @@ fn clean(table: &Membership, sight: &Sight) -> Option<Wish> {
 fn candidates(table: &Membership, sight: &Sight) -> impl Fn(NodeId, &NodeRecord) -> bool {
     move |node, record| {
         let seen = sight.nodes.get(&node);
-        seats::may_vote(record) && seen.is_some_and(|seen| is_stable(table, seen))
+        voter_selection::may_vote(record) && seen.is_some_and(|seen| is_stable(table, seen))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The membership itself: one table, changed by commands alone.
 
-use crate::command::{Admission, Command, Founding, Introduction, Outcome, Rejection};
-use crate::seats::Ballot;
+use crate::model::command::{Admission, Command, Founding, Introduction, Outcome, Rejection};
+use crate::policy::voter_selection::Ballot;
 use crate::{
     Authority, AutopilotSettings, By, Certificate, Events, Fence, MOVED, Named, NodeRecord, Profile, Root,
     RootId, Standing, StorageId, Successor, TokenId, Tokens, What,
@@ -450,7 +450,7 @@ impl Membership {
     }
 }
 
-mod orders;
-mod rebirth;
+mod apply_change;
+mod forced_recovery;
 #[cfg(test)]
 mod tests;
