@@ -4,16 +4,16 @@
 //!
 //! Start with [`Command`], then [`Records::apply`] and [`Records::look`]. Why it is so is in docs/adr/0018-idempotency.md.
 
-mod answer;
 mod command;
-mod digest;
 mod record;
-mod records;
-mod shares;
+mod record_table;
+mod request_digest;
+mod stored_response;
+mod tenant_shares;
 
-pub use answer::Answer;
 pub use command::{Begin, Command, End, Ending, Outcome};
-pub use digest::Digest;
 pub use record::{Name, Owner};
-pub use records::{Broken, Found, Records};
-pub use shares::{KeyTenants, TenantsByKey};
+pub use record_table::{Broken, Found, Records};
+pub use request_digest::Digest;
+pub use stored_response::Answer;
+pub use tenant_shares::{KeyTenants, TenantsByKey};

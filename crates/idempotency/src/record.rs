@@ -1,6 +1,6 @@
 //! One record: what is known of the request that carries a certain key.
 
-use crate::shares::Share;
+use crate::tenant_shares::Share;
 use crate::{Answer, Digest};
 use quorate_domain::{BootId, KeyId, LogTime, SessionId, Span};
 use serde::{Deserialize, Serialize};

@@ -4,14 +4,14 @@
 //! through [`Renewals`] and looks at its [`Lease`] before each admission; who revokes a key waits for a [`Withdrawal`].
 //! Why the two fit together is in docs/adr/0010-freshness-lease.md; `tests/cluster.rs` holds them against each other.
 
-mod bound;
-mod departures;
+mod departed_nodes;
 mod lease;
 mod renewals;
-mod withdrawal;
+mod revocation_bound;
+mod revocation_wait;
 
-pub use bound::RevocationBound;
-pub use departures::Departures;
+pub use departed_nodes::Departures;
 pub use lease::{Held, Lease};
 pub use renewals::{Asked, Confirmed, Renewals};
-pub use withdrawal::{Standing, Withdrawal};
+pub use revocation_bound::RevocationBound;
+pub use revocation_wait::{Standing, Withdrawal};

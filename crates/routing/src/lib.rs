@@ -2,28 +2,28 @@
 //!
 //! The plan decides; the caller sends, waits, and tells it what happened. Start with [`Plan::next_step`].
 
-mod affinity;
-mod breaker;
-mod choice;
+mod attempt_failure;
+mod circuit_breaker;
+mod credential_pool;
 mod difficulty;
-mod failure;
-mod health;
-mod latency;
-mod lots;
-mod plan;
-mod pool;
-mod repeats;
-mod wishes;
+mod failover_plan;
+mod latency_average;
+mod provider_preferences;
+mod retry_budget;
+mod seeded_rng;
+mod session_affinity;
+mod target_health;
+mod target_order;
 
-pub use affinity::Affinity;
-pub use breaker::{CoolDown, StreamPart};
-pub use choice::{Choice, Outlook};
+pub use attempt_failure::{AttemptFailure, Cause};
+pub use circuit_breaker::{CoolDown, StreamPart};
+pub use credential_pool::Turn;
 pub use difficulty::difficulty;
-pub use failure::{AttemptFailure, Cause};
-pub use health::{About, Health, Learned, Notice, Standing, Whom};
-pub use latency::Latency;
-pub use lots::Lots;
-pub use plan::{GiveUp, Plan, Policy, Step};
-pub use pool::Turn;
-pub use repeats::Repeats;
-pub use wishes::{Breadth, Sort, Wishes};
+pub use failover_plan::{GiveUp, Plan, Policy, Step};
+pub use latency_average::Latency;
+pub use provider_preferences::{Breadth, Sort, Wishes};
+pub use retry_budget::Repeats;
+pub use seeded_rng::Lots;
+pub use session_affinity::Affinity;
+pub use target_health::{About, Health, Learned, Notice, Standing, Whom};
+pub use target_order::{Choice, Outlook};

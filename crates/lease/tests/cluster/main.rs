@@ -4,9 +4,9 @@
 //! The judge reads no lease: it knows real time, and compares each admission with the commit and the return of the
 //! revocation. Every mistake that the arithmetic is there to prevent must be found by it.
 
-mod world;
+mod simulated_cluster;
 
-use world::{Findings, Mistake, World};
+use simulated_cluster::{Findings, Mistake, World};
 
 const SEEDS: u64 = 300;
 

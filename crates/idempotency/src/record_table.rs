@@ -1,7 +1,7 @@
 //! All records: applies one committed command after the other, and says what is known of a name.
 
 use crate::record::{Record, State};
-use crate::shares::{KeyTenants, Share, TenantShares, TenantsByKey};
+use crate::tenant_shares::{KeyTenants, Share, TenantShares, TenantsByKey};
 use crate::{Answer, Begin, Command, Digest, End, Ending, Name, Outcome};
 use quorate_domain::{KeyId, LogTime, SessionId};
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! What requests have in common that should meet the same target.
 
-use crate::lots::scattered;
+use crate::seeded_rng::scattered;
 use quorate_domain::CredentialId;
 
 /// Whose requests belong together, as a number. It is the same on every node and in every release: providers keep prompts in

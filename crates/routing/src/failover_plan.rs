@@ -1,8 +1,8 @@
 //! The order in which a request tries the targets of its route.
 
-use crate::breaker::CoolDown;
-use crate::choice::Order;
-use crate::failure::{Reason, Remedy};
+use crate::attempt_failure::{Reason, Remedy};
+use crate::circuit_breaker::CoolDown;
+use crate::target_order::Order;
 use crate::{AttemptFailure, Breadth, Cause, Choice, Lots, Outlook, Repeats};
 use quorate_catalog::RouteSpec;
 use quorate_domain::Name;

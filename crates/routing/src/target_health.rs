@@ -1,8 +1,8 @@
 //! What a node remembers of its providers' failures, and whom it leaves in peace for that.
 
 use crate::StreamPart;
-use crate::breaker::{Breaker, CoolDown};
-use crate::pool::Refusals;
+use crate::circuit_breaker::{Breaker, CoolDown};
+use crate::credential_pool::Refusals;
 use crate::{Affinity, AttemptFailure, Cause, Turn};
 use quorate_domain::{CredentialId, MonoTime, Name, Span};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The credentials of a provider: whose turn it is, and which are put aside.
 
-use crate::affinity::Affinity;
-use crate::breaker::{Breaker, CoolDown};
+use crate::circuit_breaker::{Breaker, CoolDown};
+use crate::session_affinity::Affinity;
 use quorate_domain::{CredentialId, MonoTime, Name};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! How an attempt failed, and whether another attempt can do better.
 
-use crate::health::Blame;
+use crate::target_health::Blame;
 use quorate_catalog::RetryRule;
 use std::time::Duration;
 

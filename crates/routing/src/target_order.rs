@@ -1,6 +1,6 @@
 //! Which target comes first: what a request knows of each, and what the strategy of its route makes of that.
 
-use crate::affinity::Affinity;
+use crate::session_affinity::Affinity;
 use crate::{Breadth, Lots, Standing};
 use quorate_catalog::{RouteSpec, Strategy, Target};
 use quorate_domain::Name;
