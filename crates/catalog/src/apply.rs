@@ -1,18 +1,18 @@
 //! Applying a command: every change in turn, then the references of all of them; on a refusal, everything back.
 
-mod access;
-mod placement;
+mod access_changes;
+mod track_tenant_moves;
 
-pub use placement::{BudgetTransfer, BudgetTransfers};
+pub use track_tenant_moves::{BudgetTransfer, BudgetTransfers};
 
-use crate::table::{Before, Spec};
+use crate::catalog::generic_table_and_undo::{Before, Spec};
 use crate::{
     AccessChange, ApiKey, Apply, Catalog, Change, Command, Digest, Expected, Foundation, Founding, KeySpec,
     KeyState, NewKey, Object, ObjectId, Outcome, Pepper, PromptEdit, PromptSpec, Rejection, Role,
 };
-use placement::Placements;
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Span, Subject};
 use std::sync::Arc;
+use track_tenant_moves::Placements;
 
 impl Catalog {
     /// The most changes of one command, so that a log entry stays small.
@@ -333,8 +333,8 @@ impl Attempt<'_> {
 }
 
 #[cfg(test)]
-mod content_tests;
+mod guardrail_prompt_purge_tests;
 #[cfg(test)]
-mod tenancy_tests;
+mod tenant_move_tests;
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,17 @@
 //! The catalogue itself and what is read from it.
 
-use crate::key_table::KeyTable;
-use crate::table::Table;
+pub(crate) mod authenticate;
+pub(crate) mod budget_subjects;
+pub(crate) mod check_invariants;
+mod check_references;
+pub(crate) mod generic_table_and_undo;
+pub(crate) mod litellm_key_lookup;
+pub(crate) mod resolve_tenants;
+pub(crate) mod sealed_object_ids;
+pub(crate) mod tenant_identity_upgrade;
+
+use crate::catalog::generic_table_and_undo::Table;
+use crate::tables::keys_by_id_and_user::KeyTable;
 use crate::{
     AccessTables, ApiKey, ContentTables, Digest, Model, ModelSpec, Organisation, OrganisationSpec, Pepper,
     Provider, ProviderSpec, Route, RouteSpec, Team, TeamSpec, TenancyTables, User, UserSpec,

@@ -3,109 +3,79 @@
 //! Pure: commands in, outcomes out; no I/O, no clock, no randomness (a proposer brings drawn bytes along). A
 //! refusal is an outcome and leaves the catalogue untouched. Start with [`Catalog`], then [`Change`].
 
-mod access_tables;
-mod api_key;
 mod apply;
-mod auth;
-mod authenticate;
-mod base62;
-mod base_url;
-mod bound_policy;
-mod cache_policy;
 mod catalog;
-mod claim;
 mod command;
-mod condition;
-mod content_tables;
-mod creator;
-mod credential;
-mod deposit;
-mod field_path;
-mod fraction;
+mod command_outcome;
+mod credential_encryption;
 mod guardrail;
-mod header_name;
-mod health_check;
-mod imported_key;
-mod key_table;
-mod key_text;
-mod keyring;
-mod listing;
+mod key;
 mod model;
-mod needs;
-mod object;
-mod outcome;
-mod pepper;
-mod pool;
+mod model_requirements;
 mod price;
 mod prompt;
 mod provider;
-mod references;
-mod role;
 mod route;
 pub mod stored;
-mod table;
-mod template;
-mod tenancy_tables;
-mod tenancy_upgrade;
+mod tables;
 mod tenant;
-mod tenants_of;
-mod text;
-mod validate;
+mod value;
+mod versioned_object;
 
 #[cfg(test)]
-mod fixtures;
+mod test_fixtures;
 
-pub use access_tables::{AccessChange, AccessTables, Account, Group, Login, Principal};
-pub use api_key::{
+pub use apply::{BudgetTransfer, BudgetTransfers};
+pub use catalog::authenticate::AuthenticationFailure;
+pub use catalog::budget_subjects::{Claim, EndUser};
+pub use catalog::check_invariants::BrokenInvariant;
+pub use catalog::litellm_key_lookup::imported_key_hash;
+pub use catalog::resolve_tenants::Tenants;
+pub use catalog::sealed_object_ids::{Deposit, DepositKind};
+pub use catalog::tenant_identity_upgrade::{Departures, PastChange};
+pub use catalog::{Catalog, Foundation};
+pub use command::{Actor, Apply, Change, Command, Expected, Founding, NewKey};
+pub use command_outcome::{Outcome, Rejection};
+pub use credential_encryption::{EncryptionKey, Keyring, KeyringError};
+pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
+pub use key::api_key::{
     AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, OnRevocation, Owner, WithoutQuorum,
 };
-pub use apply::{BudgetTransfer, BudgetTransfers};
-pub use auth::{Auth, AwsAuth, AwsRole, AwsWord, AwsWordError, EntraAuth};
-pub use authenticate::AuthenticationFailure;
-pub use base_url::{BaseUrl, BaseUrlError};
-pub use bound_policy::{Allowance, BoundPolicy, UnknownFields};
-pub use cache_policy::{CacheOrigin, CachePolicy, CacheScope, SemanticPolicy};
-pub use catalog::{Catalog, Foundation};
-pub use claim::{Claim, EndUser};
-pub use command::{Actor, Apply, Change, Command, Expected, Founding, NewKey};
-pub use condition::{Conditions, ConditionsError, Described};
-pub use content_tables::ContentTables;
-pub use creator::{Creator, CreatorId};
-pub use credential::{Credential, CredentialError, Reference};
-pub use deposit::{Deposit, DepositKind};
-pub use field_path::{FieldPath, FieldPathError};
-pub use fraction::Fraction;
-pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
-pub use header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
-pub use health_check::{CheckPath, CheckPathError, HealthCheck};
-pub use imported_key::imported_key_hash;
-pub use key_text::{ApiKeyText, MalformedKey};
-pub use keyring::{EncryptionKey, Keyring, KeyringError};
-pub use listing::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
+pub use key::cost_bound_policy::{Allowance, BoundPolicy, UnknownFields};
+pub use key::creator::{Creator, CreatorId};
+pub use key::peppered_digest::{Digest, Pepper};
+pub use key::role::Role;
+pub use key::secret_text_format::{ApiKeyText, MalformedKey};
+pub use model::published_listing::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
 pub use model::{MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer};
-pub use needs::{Ability, Lack, Needs};
-pub use object::{Object, ObjectId};
-pub use outcome::{Outcome, Rejection};
-pub use pepper::{Digest, Pepper};
-pub use pool::{CredentialPool, CredentialPoolError};
+pub use model_requirements::{Ability, Lack, Needs};
 pub use price::{
     BillableUsage, ContextTier, ContextTiers, ContextTiersError, MissingRate, MissingRates, Multiplier,
     MultiplierError, Priced, Prices, RegionPrices, ServiceTierPrice, ServiceTierPrices, TokenClass, ToolFees,
     UsageLimits,
 };
+pub use prompt::template::{Segment, Template, TemplateError};
 pub use prompt::{
     Prompt, PromptDraft, PromptEdit, PromptLabel, PromptMessage, PromptRole, PromptSpec, PromptVersion,
     Weights,
 };
+pub use provider::base_url::{BaseUrl, BaseUrlError};
+pub use provider::cloud_auth::{Auth, AwsAuth, AwsRole, AwsWord, AwsWordError, EntraAuth};
+pub use provider::credential::{Credential, CredentialError, Reference};
+pub use provider::credential_pool::{CredentialPool, CredentialPoolError};
+pub use provider::health_check::{CheckPath, CheckPathError, HealthCheck};
 pub use provider::{
     Dialect, Provider, ProviderSpec, ProviderTls, RetryRule, RetryRules, Timeouts, WhenClientLeaves,
 };
-pub use role::Role;
+pub use route::body_field_path::{FieldPath, FieldPathError};
+pub use route::cache_policy::{CacheOrigin, CachePolicy, CacheScope, SemanticPolicy};
+pub use route::target_conditions::{Conditions, ConditionsError, Described};
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
-pub use template::{Segment, Template, TemplateError};
-pub use tenancy_tables::{Link, OlderData, Person, TenancyTables};
-pub use tenancy_upgrade::{Departures, PastChange};
+pub use tables::accounts_and_logins::{AccessChange, AccessTables, Account, Group, Login, Principal};
+pub use tables::guardrails_prompts_purges::ContentTables;
+pub use tables::tenant_identity::{Link, OlderData, Person, TenancyTables};
 pub use tenant::{Organisation, OrganisationSpec, Team, TeamSpec, User, UserSpec};
-pub use tenants_of::Tenants;
-pub use text::{Text, TextError};
-pub use validate::BrokenInvariant;
+pub use value::fraction::Fraction;
+pub use value::header_name::{HeaderName, HeaderNameError, PublicHeader, PublicHeaderError};
+pub use value::short_text::{Text, TextError};
+pub use versioned_object::{Object, ObjectId};

@@ -1,5 +1,7 @@
 //! Models: what a provider serves, what it costs, and how large a request can be.
 
+pub(crate) mod published_listing;
+
 use crate::{Ability, Completion, Object, ObjectId, Prices, Rejection, Text};
 use quorate_domain::{Name, RequestRules, Tokens};
 use schemars::JsonSchema;

@@ -3,21 +3,21 @@
 //! [`Prices::cost`] prices a usage and [`Prices::bound`] the most that a request can use. A field that is
 //! `None` was left out, and may be completed from the model catalogue.
 
-mod context;
+mod config_input;
+mod context_tiers;
 mod cost;
-mod fees;
-mod missing;
+mod missing_rates;
 mod multiplier;
-mod service;
-mod written;
+mod service_tiers_and_regions;
+mod tool_fees;
 
-pub use context::{ContextTier, ContextTiers, ContextTiersError};
+pub(crate) use config_input::WrittenPrices;
+pub use context_tiers::{ContextTier, ContextTiers, ContextTiersError};
 pub use cost::{BillableUsage, Priced, UsageLimits};
-pub use fees::ToolFees;
-pub use missing::{MissingRate, MissingRates};
+pub use missing_rates::{MissingRate, MissingRates};
 pub use multiplier::{Multiplier, MultiplierError};
-pub use service::{RegionPrices, ServiceTierPrice, ServiceTierPrices};
-pub(crate) use written::WrittenPrices;
+pub use service_tiers_and_regions::{RegionPrices, ServiceTierPrice, ServiceTierPrices};
+pub use tool_fees::ToolFees;
 
 use quorate_domain::{PicoUsdPerToken, UnitPrice};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,7 @@
 //! Prompt templates: immutable versions, and labels that point to them.
 
+pub(crate) mod template;
+
 use crate::{Object, Segment, Template, Text};
 use quorate_domain::Name;
 use schemars::JsonSchema;

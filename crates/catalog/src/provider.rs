@@ -1,5 +1,11 @@
 //! Providers: who serves models, where, with which credential, and how long we wait for them.
 
+pub(crate) mod base_url;
+pub(crate) mod cloud_auth;
+pub(crate) mod credential;
+pub(crate) mod credential_pool;
+pub(crate) mod health_check;
+
 use crate::{Auth, BaseUrl, Credential, CredentialPool, HeaderName, HealthCheck, Object, Rejection, Text};
 use quorate_domain::{Name, Span};
 use schemars::JsonSchema;

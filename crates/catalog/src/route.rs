@@ -1,5 +1,9 @@
 //! Routes: the model names that clients use, and the models behind them.
 
+pub(crate) mod body_field_path;
+pub(crate) mod cache_policy;
+pub(crate) mod target_conditions;
+
 use crate::{
     CachePolicy, Conditions, Described, FieldPath, Object, ObjectId, PublicHeader, Rejection, guardrail,
 };

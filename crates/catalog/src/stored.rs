@@ -32,11 +32,11 @@
 //! "crate::stored::json")]`. A new field of [`Catalog`](crate::Catalog) is `#[serde(skip)]`, and is stored as a snapshot
 //! section of its own (`crates/consensus/src/machine/sections.rs`).
 
-mod key;
-mod model;
-mod provider;
-mod route;
-mod tenant;
+mod key_v1;
+mod model_v1;
+mod provider_v1;
+mod route_v1;
+mod tenant_v1;
 
 use serde::de::{self, DeserializeOwned, SeqAccess, Visitor};
 use serde::{Deserializer, Serialize, Serializer};

@@ -1,6 +1,6 @@
 //! Rules of the catalogue, and random commands against its invariants.
 
-use crate::fixtures::{
+use crate::test_fixtures::{
     ADMIN, apply, at, command, create_key, founded, founding, furnished, key_text, name, owned_by, provider,
     put_model, put_organisation, put_provider, put_route, put_team, put_user, revoke_key, rotate_key, route,
 };

@@ -2,7 +2,7 @@
 //!
 //! Both use the same rates and round up once (I8), so the bound is never below the cost.
 
-use super::fees::MILLI_USD;
+use super::tool_fees::MILLI_USD;
 use super::{
     ContextTier, MissingRate, MissingRates, Multiplier, Prices, ServiceTierPrice, TokenClass, ToolFees,
 };

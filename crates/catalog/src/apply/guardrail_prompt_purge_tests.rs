@@ -1,6 +1,6 @@
 //! The rules for guardrails, prompts and cache purges.
 
-use crate::fixtures::{apply, create_key, furnished, name, owned_by};
+use crate::test_fixtures::{apply, create_key, furnished, name, owned_by};
 use crate::{Catalog, Change, Expected, KeySpec, ObjectId, PromptDraft, Rejection, Role};
 use quorate_domain::KeyId;
 use serde_json::json;

@@ -3,7 +3,8 @@
 //! There is no table of them. The id that a client has is *sealed*: it says which provider keeps the thing under which id, and bears a code that only
 //! this cluster can make, and only for the client's owner. So every node can serve it, and nobody else's key opens it.
 
-use crate::{ApiKey, Catalog, Tenants, base62};
+use crate::value::base62;
+use crate::{ApiKey, Catalog, Tenants};
 use quorate_domain::Name;
 
 /// Something that a provider keeps for a client.
@@ -177,7 +178,7 @@ fn unescape(text: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{apply, create_key, founded, owned_by};
+    use crate::test_fixtures::{apply, create_key, founded, owned_by};
     use crate::{KeySpec, Role};
     use proptest::prelude::*;
     use quorate_domain::KeyId;

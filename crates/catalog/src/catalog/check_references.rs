@@ -1,7 +1,7 @@
 //! The references between objects: that what is named exists, and that everybody is in one organisation.
 
-use crate::claim::has_end_users;
-use crate::table::Before;
+use crate::catalog::budget_subjects::has_end_users;
+use crate::catalog::generic_table_and_undo::Before;
 use crate::{ApiKey, Catalog, Claim, EndUser, KeySpec, ObjectId, Owner, Rejection};
 use quorate_domain::{KeyId, Name, Subject};
 use std::num::NonZeroU8;

@@ -2,7 +2,7 @@
 //!
 //! Always 61 bytes, so that a scanner finds leaked keys and a wrong paste is told apart offline.
 
-use crate::base62;
+use crate::value::base62;
 use quorate_domain::{KeyId, Secret};
 
 const PREFIX: &str = "qk_";

@@ -3,7 +3,7 @@
 //! All of it begins at cluster level 4, because it would change the outcomes of older log entries.
 
 use super::Attempt;
-use crate::table::Before;
+use crate::catalog::generic_table_and_undo::Before;
 use crate::{ApiKey, Catalog, CreatorId, Expected, KeySpec, Owner, Rejection, Role};
 use quorate_domain::{KeyId, LogTime, Span, Subject};
 use std::collections::BTreeMap;

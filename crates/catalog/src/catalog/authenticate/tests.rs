@@ -1,7 +1,7 @@
 //! Rules of authentication.
 
 use super::AuthenticationFailure as Failure;
-use crate::fixtures::{apply, at, create_key, founded, key_text, owned_by, revoke_key, rotate_key};
+use crate::test_fixtures::{apply, at, create_key, founded, key_text, owned_by, revoke_key, rotate_key};
 use crate::{Catalog, KeySpec, Role};
 use quorate_domain::LogTime;
 

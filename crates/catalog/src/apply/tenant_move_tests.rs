@@ -1,6 +1,6 @@
 //! Tenants that are deleted, created again and moved, at cluster level 4.
 
-use crate::fixtures::*;
+use crate::test_fixtures::*;
 use crate::{
     BudgetTransfer, Catalog, Change, Creator, CreatorId, Expected, KeySpec, OlderData, Outcome, Owner,
     PastChange, Role,

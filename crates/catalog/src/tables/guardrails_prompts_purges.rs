@@ -1,6 +1,6 @@
 //! The tables of guardrails, prompts and cache purges. Snapshots store them as a section of their own.
 
-use crate::table::Table;
+use crate::catalog::generic_table_and_undo::Table;
 use crate::{Catalog, Guardrail, GuardrailSpec, ObjectId, Prompt, PromptSpec};
 use quorate_domain::{Name, Revision};
 use serde::{Deserialize, Serialize};

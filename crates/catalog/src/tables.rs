@@ -1,0 +1,7 @@
+//! The tables that a [`Catalog`](crate::Catalog) holds besides its maps of providers, models,
+//! routes and tenants.
+
+pub(crate) mod accounts_and_logins;
+pub(crate) mod guardrails_prompts_purges;
+pub(crate) mod keys_by_id_and_user;
+pub(crate) mod tenant_identity;
