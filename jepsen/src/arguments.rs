@@ -2,12 +2,9 @@
 
 use crate::hosts::namespaces::FOLDER;
 use crate::hosts::preload_faults::Faults;
-use crate::nemeses::Nemesis;
-use crate::run_environment::Programs;
-use crate::single_run::Order;
+use crate::run_options::{Nemesis, Order, Programs, WorkloadKind};
 use crate::soak::Soak;
 use crate::suite_runner::Manner;
-use crate::workloads;
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::collections::BTreeSet;
@@ -53,7 +50,7 @@ pub(crate) enum Command {
 #[derive(Args, Debug)]
 pub(crate) struct Wanted {
     #[arg(long, value_enum, default_value = "quota")]
-    workload: workloads::Kind,
+    workload: WorkloadKind,
     /// Several at the same time: `partition,kill`
     #[arg(long, value_enum, value_delimiter = ',')]
     nemesis: Vec<Nemesis>,

@@ -1,10 +1,13 @@
 //! From a history to verdicts. Pure: a check reads what was seen from outside, and asks no node whether it was right.
 
 mod availability_and_recovery;
+mod client_request;
 mod concurrency_permits;
 mod conservation_and_crash_loss;
+mod expectations;
 mod fault_effects;
 mod fault_intervals;
+mod findings;
 mod idempotency;
 mod indexed_history;
 mod key_revocation;
@@ -22,161 +25,12 @@ mod session_fencing;
 mod test_history;
 mod usage_records;
 
+pub(crate) use expectations::Expectations;
+pub(crate) use findings::{Check, Finding, Verdict, faults_of};
+
 use crate::history::History;
+use expectations::MILLISECOND;
 use indexed_history::Case;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-/// Of a history's clock.
-const MILLISECOND: u64 = 1_000_000;
-
-/// What a run was meant to show, and what the cluster was set to. Event `expect` of process `run`, `info`; a history without it is judged by the defaults.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct Expectations {
-    /// These must come to a verdict, or the run is unknown. The others are heard if they do. If none is named, all for which the history has anything.
-    pub(crate) checks: Vec<Check>,
-    /// `limits.revocation_bound_ms` of the nodes.
-    pub(crate) revocation_bound_ms: u64,
-    /// By how much the clock of a leader may have been off: of windows and buckets. Without the nemesis `clock` all nodes have the same one, and this is for how long an entry of
-    /// the log may be on its way; no promise has a number for that.
-    pub(crate) clock_error_ms: u64,
-    /// How long after the end of all faults every node has to serve again. L2 has no number for it: this one is chosen.
-    pub(crate) recovery_max_ms: u64,
-    /// Fewer requests that were answered show nothing.
-    pub(crate) requests_min: u64,
-    /// How often a node tries a request, at most: each attempt may have been charged.
-    pub(crate) attempts_max: u64,
-    /// How long an attempt lasts at most: `timeouts.total_ms` of the providers.
-    pub(crate) attempt_max_ms: u64,
-    /// How many steps one search for an order may take.
-    pub(crate) search_steps_max: u64,
-}
-
-impl Default for Expectations {
-    fn default() -> Self {
-        Self {
-            checks: Vec::new(),
-            revocation_bound_ms: 2_000,
-            clock_error_ms: 100,
-            recovery_max_ms: 30_000,
-            requests_min: 100,
-            attempts_max: 4,
-            attempt_max_ms: 10_000,
-            search_steps_max: 5_000_000,
-        }
-    }
-}
-
-/// What can be judged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Check {
-    /// The faults of the plan were made while requests ran.
-    Coverage,
-    /// G1, I12: no budget was ever billed more than its limit.
-    NeverOver,
-    /// G2: nobody was denied for whom enough was left.
-    NoFalseDenial,
-    /// G3: no revoked key was admitted for longer than the bound.
-    Revocation,
-    /// I4: sessions that were declared dead did nothing more.
-    Fencing,
-    /// G4: crashes made no more unusable than lay between settlements and watermarks.
-    CrashLoss,
-    /// I5: in the end the ledger's books agree with the bills.
-    Conservation,
-    /// In the end the records and adjustments agree with the ledger and the bills.
-    Records,
-    /// I11: never more requests at a time than there are permits.
-    Permits,
-    /// I14: one execution at most for each idempotency key.
-    Once,
-    /// Registers behave as if there were one copy of them.
-    Registers,
-    /// The set of keys does.
-    KeySet,
-    /// Budgets do: of those that count requests, for ever.
-    Budgets,
-    /// Requests that a grant covered were served.
-    Availability,
-    /// After the end of faults every node served again, in time.
-    Recovery,
-    /// No process fell over a mistake of its own, and what was broken could be mended.
-    Survival,
-}
-
-impl Check {
-    /// As in `summary.json`.
-    pub(crate) fn name(self) -> String {
-        serde_json::to_value(self).ok().and_then(|name| Some(name.as_str()?.to_owned())).unwrap_or_default()
-    }
-}
-
-/// What is known of a promise after a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Verdict {
-    /// It was tried, and was kept.
-    Valid,
-    /// The run did not show enough.
-    Unknown,
-    /// It was broken.
-    Invalid,
-}
-
-impl Verdict {
-    /// As people read it.
-    pub(crate) const fn word(self) -> &'static str {
-        match self {
-            Self::Valid => "valid",
-            Self::Unknown => "unknown",
-            Self::Invalid => "invalid",
-        }
-    }
-}
-
-/// What one check found.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Finding {
-    pub(crate) check: Check,
-    pub(crate) verdict: Verdict,
-    /// What was looked at, or what is wrong with it, in a sentence.
-    pub(crate) what: String,
-    /// Of a violation, or of what may be one: the events that show it, the first one first, by their place in the history.
-    pub(crate) evidence: Vec<usize>,
-    /// Numbers for tables: their names end in their unit.
-    pub(crate) measured: BTreeMap<String, f64>,
-}
-
-impl Finding {
-    fn valid(check: Check, what: String) -> Self {
-        Self { check, verdict: Verdict::Valid, what, evidence: Vec::new(), measured: BTreeMap::new() }
-    }
-
-    fn unknown(check: Check, what: String) -> Self {
-        Self { verdict: Verdict::Unknown, ..Self::valid(check, what) }
-    }
-
-    /// Unknown, though this was seen: another run that does not show it would excuse nothing.
-    fn suspicion(check: Check, what: String, place: usize) -> Self {
-        Self { evidence: vec![place], ..Self::unknown(check, what) }
-    }
-
-    fn invalid(check: Check, what: String, evidence: Vec<usize>) -> Self {
-        Self { verdict: Verdict::Invalid, evidence, ..Self::valid(check, what) }
-    }
-
-    fn measured(mut self, name: &str, number: f64) -> Self {
-        self.measured.insert(name.to_owned(), number);
-        self
-    }
-}
-
-/// The name under which faults of one kind are counted in [`Finding::measured`].
-pub(crate) fn faults_of(nemesis: &str, kind: &str) -> String {
-    format!("{nemesis}: {kind}")
-}
 
 /// Each says nothing if the history has nothing for it.
 const CHECKS: [fn(&Case<'_>) -> Option<Finding>; 16] = [

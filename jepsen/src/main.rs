@@ -16,6 +16,7 @@ mod nemeses;
 mod report;
 mod run_clock;
 mod run_environment;
+mod run_options;
 mod single_run;
 mod soak;
 mod suite_runner;
@@ -26,6 +27,7 @@ use arguments::{Arguments, Command};
 use checkers::{Finding, Verdict};
 use clap::{Parser, ValueEnum};
 use hosts::namespaces;
+use run_options::{Nemesis, Order, WorkloadKind};
 use std::process::ExitCode;
 
 #[tokio::main]
@@ -50,7 +52,7 @@ async fn main() -> ExitCode {
     })
 }
 
-async fn play(order: Result<single_run::Order>) -> Result<ExitCode> {
+async fn play(order: Result<Order>) -> Result<ExitCode> {
     let order = order?;
     namespaces::settle().await?;
     let findings = single_run::run(&order).await?;
@@ -85,7 +87,7 @@ fn list() -> Result<ExitCode> {
             );
         }
     }
-    table::<workloads::Kind>("workloads");
-    table::<nemeses::Nemesis>("nemeses");
+    table::<WorkloadKind>("workloads");
+    table::<Nemesis>("nemeses");
     Ok(ExitCode::SUCCESS)
 }

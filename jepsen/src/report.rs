@@ -1,26 +1,19 @@
 //! What people and machines read after a run: `report.html`, which needs no other file, `summary.json`, and `history.edn` for other checkers.
 
 mod html_page;
+mod summary_json;
 mod svg_plots;
 mod timeline;
 
-use crate::checkers::{self, Finding, Verdict};
+use crate::checkers::{self, Finding};
 use crate::history::event_values::Plan;
 use crate::history::{History, edn_export, operations};
 use anyhow::{Context, Result};
-use serde::Serialize;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::Path;
+use summary_json::Summary;
 use timeline::Seen;
-
-/// One run in a few numbers, for tables.
-#[derive(Debug, Serialize)]
-struct Summary<'a> {
-    verdict: Verdict,
-    plan: &'a Plan,
-    findings: &'a [Finding],
-}
 
 /// Writes all into a folder.
 ///

@@ -9,8 +9,7 @@ use crate::hosts::preload_faults::{self, Machine};
 use crate::hosts::quorate_node::Node;
 use crate::hosts::virtual_switch::{self, Network};
 use crate::http_client::Http;
-use crate::nemeses::Nemesis;
-use crate::single_run::Order;
+use crate::run_options::{Nemesis, Order, Programs};
 use anyhow::{Context, Result};
 use futures_util::future::join_all;
 use std::fs::{self, Permissions};
@@ -34,15 +33,6 @@ pub(crate) enum Phase {
 pub(crate) const PROVIDER: &str = "provider";
 /// No fault of a plan has this number, so none heals it.
 const PLANTED: u64 = u64::MAX;
-
-/// Where the programs are that are tried.
-#[derive(Clone, Debug)]
-pub(crate) struct Programs {
-    pub(crate) quorate: PathBuf,
-    pub(crate) provider: PathBuf,
-    /// The release after the first.
-    pub(crate) next: PathBuf,
-}
 
 /// A program that knows what the first release knew, and nothing since (docs/adr/0025-levels.md).
 ///

@@ -5,17 +5,17 @@ use crate::history::event_values::{Ended, Plan, Skipped};
 use crate::history::{History, Kind};
 use crate::history_recorder::{Recorder, Who};
 use crate::hosts::noted_as;
-use crate::hosts::preload_faults::Faults;
 use crate::hosts::quorate_node::REVOCATION_BOUND_MS;
 use crate::http_client::eventually;
+use crate::nemeses::executor;
 use crate::nemeses::fault_schedule::{self, Stroke};
-use crate::nemeses::{Nemesis, executor};
 use crate::report;
 use crate::run_clock::Clock;
-use crate::run_environment::{PROVIDER, Phase, Programs, Stage};
+use crate::run_environment::{PROVIDER, Phase, Stage};
+use crate::run_options::{Nemesis, Order, WorkloadKind};
 use crate::workloads::chat_request::ATTEMPT_MAX_MS;
 use crate::workloads::{
-    self, Client, Grants, Idempotency, Keys, Permits, Quota, Rates, Registers, Revocation, Teams, Workload,
+    Client, Grants, Idempotency, Keys, Permits, Quota, Rates, Registers, Revocation, Teams, Workload,
 };
 use anyhow::{Context, Result, ensure};
 use hyper::Method;
@@ -42,30 +42,6 @@ const CAUGHT_UP: &str = "has taken over the leader's state";
 /// What a run writes beside its history and its logs.
 const RESULTS: [&str; 4] = ["summary.json", "report.html", "history.edn", "plan.json"];
 
-/// What is to be done.
-#[derive(Clone, Debug)]
-pub(crate) struct Order {
-    pub(crate) seed: u64,
-    pub(crate) workload: workloads::Kind,
-    pub(crate) nemeses: Vec<Nemesis>,
-    pub(crate) n_nodes: usize,
-    pub(crate) seconds: u64,
-    pub(crate) out: PathBuf,
-    pub(crate) programs: Programs,
-    pub(crate) command: String,
-    /// Of the program that is tried.
-    pub(crate) commit: String,
-    /// What all machines suffer once there is a cluster: a mistake that must be found.
-    pub(crate) planted: Faults,
-}
-
-impl Order {
-    /// What the nodes are called.
-    pub(crate) fn nodes(&self) -> Vec<String> {
-        (1..=self.n_nodes).map(|number| format!("n{number}")).collect()
-    }
-}
-
 /// Plays it, and judges what came of it.
 ///
 /// # Errors
@@ -74,15 +50,15 @@ pub(crate) async fn run(order: &Order) -> Result<Vec<Finding>> {
     clear(order).with_context(|| format!("cannot write to {}", order.out.display()))?;
     let recorder = Arc::new(Recorder::begin(Clock::start(), &order.out.join("history.jsonl"))?);
     let played = match order.workload {
-        workloads::Kind::Quota => play::<Quota>(order, &recorder).await,
-        workloads::Kind::Rates => play::<Rates>(order, &recorder).await,
-        workloads::Kind::Teams => play::<Teams>(order, &recorder).await,
-        workloads::Kind::Grants => play::<Grants>(order, &recorder).await,
-        workloads::Kind::Revocation => play::<Revocation>(order, &recorder).await,
-        workloads::Kind::Permits => play::<Permits>(order, &recorder).await,
-        workloads::Kind::Idempotency => play::<Idempotency>(order, &recorder).await,
-        workloads::Kind::Registers => play::<Registers>(order, &recorder).await,
-        workloads::Kind::Keys => play::<Keys>(order, &recorder).await,
+        WorkloadKind::Quota => play::<Quota>(order, &recorder).await,
+        WorkloadKind::Rates => play::<Rates>(order, &recorder).await,
+        WorkloadKind::Teams => play::<Teams>(order, &recorder).await,
+        WorkloadKind::Grants => play::<Grants>(order, &recorder).await,
+        WorkloadKind::Revocation => play::<Revocation>(order, &recorder).await,
+        WorkloadKind::Permits => play::<Permits>(order, &recorder).await,
+        WorkloadKind::Idempotency => play::<Idempotency>(order, &recorder).await,
+        WorkloadKind::Registers => play::<Registers>(order, &recorder).await,
+        WorkloadKind::Keys => play::<Keys>(order, &recorder).await,
     };
     if let Err(error) = played {
         // What there is of it is judged all the same.
@@ -228,7 +204,7 @@ fn checks(of_workload: &[Check], order: &Order) -> Vec<Check> {
         checks.push(Check::CrashLoss);
     }
     // These clients read books all the time, and so see whether the dead stay dead. Beside other faults sessions may end before anybody can declare them dead.
-    let can_see = order.workload == workloads::Kind::Grants && *nemeses == [Nemesis::Membership];
+    let can_see = order.workload == WorkloadKind::Grants && *nemeses == [Nemesis::Membership];
     if can_see && strokes(order).iter().any(|stroke| stroke.blow.buries()) {
         checks.push(Check::Fencing);
     }
@@ -268,13 +244,15 @@ async fn storm(stage: &Arc<Stage>, order: &Order) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::hosts::preload_faults::Faults;
+    use crate::run_options::Programs;
 
     #[test]
     fn nothing_of_an_earlier_run_in_the_same_folder_is_taken_for_this_ones() {
         let folder = tempfile::tempdir().expect("a folder");
         let order = Order {
             seed: 1,
-            workload: workloads::Kind::Keys,
+            workload: WorkloadKind::Keys,
             nemeses: Vec::new(),
             n_nodes: 1,
             seconds: 1,

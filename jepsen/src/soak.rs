@@ -2,9 +2,9 @@
 //! soak to soak; a table adds it up.
 
 use crate::checkers::{Verdict, faults_of};
-use crate::nemeses::{Nemesis, fault_schedule};
+use crate::nemeses::fault_schedule;
+use crate::run_options::{Nemesis, WorkloadKind};
 use crate::suite_runner::{self, Manner, Outcome, Trial};
-use crate::workloads::Kind;
 use anyhow::{Context, Result};
 use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
@@ -21,8 +21,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// What is skipped, also of all at once, and why.
-const SHOWS_NOTHING: [(Kind, Nemesis, &str); 1] = [(
-    Kind::Rates,
+const SHOWS_NOTHING: [(WorkloadKind, Nemesis, &str); 1] = [(
+    WorkloadKind::Rates,
     Nemesis::Clock,
     "windows end and buckets leak by the leader's clock: while that is off by hours nobody can say what they allow",
 )];
@@ -90,12 +90,12 @@ const THREES: usize = 4;
 
 /// All there are, pass by pass: each workload with each nemesis, with some threes, and with all at once. No two have the same seed: they would have the same faults.
 fn trials() -> impl Iterator<Item = Trial> {
-    let of_workload = |workload: &Kind| {
+    let of_workload = |workload: &WorkloadKind| {
         let each = suiting(*workload).into_iter().map(Company::One);
         let companies = each.chain([Company::Three; THREES]).chain([Company::All]);
         companies.map(|company| (*workload, company)).collect::<Vec<_>>()
     };
-    let pass: Vec<_> = Kind::value_variants().iter().flat_map(of_workload).collect();
+    let pass: Vec<_> = WorkloadKind::value_variants().iter().flat_map(of_workload).collect();
     pass.into_iter().cycle().zip(1..).map(|((workload, company), seed)| {
         let mut nemeses = suiting(workload);
         match company {
@@ -110,7 +110,7 @@ fn trials() -> impl Iterator<Item = Trial> {
     })
 }
 
-fn suiting(workload: Kind) -> Vec<Nemesis> {
+fn suiting(workload: WorkloadKind) -> Vec<Nemesis> {
     Nemesis::value_variants()
         .iter()
         .copied()
@@ -119,7 +119,7 @@ fn suiting(workload: Kind) -> Vec<Nemesis> {
 }
 
 /// Why a workload is not tried with a nemesis.
-fn skipped(workload: Kind, nemesis: Nemesis) -> Option<&'static str> {
+fn skipped(workload: WorkloadKind, nemesis: Nemesis) -> Option<&'static str> {
     let of_both = SHOWS_NOTHING.iter().find(|(kind, with, _)| (*kind, *with) == (workload, nemesis));
     of_both.map(|(.., reason)| *reason)
 }
@@ -150,7 +150,7 @@ fn row_of(trial: &Trial) -> &str {
 fn rows() -> BTreeMap<(String, String), String> {
     let unplayed = || "**not played yet**".to_owned();
     let mut rows = BTreeMap::new();
-    for workload in Kind::value_variants() {
+    for workload in WorkloadKind::value_variants() {
         rows.extend([ALL, THREE].map(|several| ((workload.name(), several.to_owned()), unplayed())));
         for nemesis in Nemesis::value_variants() {
             let skipped = skipped(*workload, *nemesis).map(|reason| format!("*skipped*: {reason}"));
@@ -230,7 +230,7 @@ fn cell(number: f64, unit: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nemeses::Nemesis::Kill;
+    use crate::run_options::Nemesis::Kill;
     use expect_test::expect;
 
     fn outcome(seed: u64, verdict: Option<Verdict>, recovery: f64) -> Outcome {
@@ -242,7 +242,7 @@ mod tests {
             ("worst_recovery_ms", recovery),
         ];
         Outcome {
-            trial: Trial::new(Kind::Quota, &[Kill], seed),
+            trial: Trial::new(WorkloadKind::Quota, &[Kill], seed),
             commit: "c0ffee".to_owned(),
             took_s: 1_200,
             verdict,
@@ -291,7 +291,8 @@ mod tests {
     }
 
     fn n_in_a_pass() -> usize {
-        Kind::value_variants().len() * (Nemesis::value_variants().len() + THREES + 1) - SHOWS_NOTHING.len()
+        WorkloadKind::value_variants().len() * (Nemesis::value_variants().len() + THREES + 1)
+            - SHOWS_NOTHING.len()
     }
 
     #[test]

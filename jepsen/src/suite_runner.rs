@@ -2,11 +2,11 @@
 
 use crate::checkers::Verdict;
 use crate::history::event_values::Plan;
-use crate::nemeses::Nemesis::{
+use crate::run_options::Nemesis::{
     self, Clock, Disk, Kill, Leader, Membership, Partition, Pause, Power, Provider,
 };
-use crate::nemeses::Nemesis::{Restart, Upgrade, Weather};
-use crate::workloads::Kind::{
+use crate::run_options::Nemesis::{Restart, Upgrade, Weather};
+use crate::run_options::WorkloadKind::{
     self, Grants, Idempotency, Keys, Permits, Quota, Rates, Registers, Revocation, Teams,
 };
 use anyhow::{Context, Result, ensure};
@@ -23,7 +23,7 @@ use tokio::process::Command;
 use tokio::time::Instant;
 
 /// Each workload, with faults that suit it; and each nemesis.
-const ROUND: [(Kind, &[Nemesis]); 9] = [
+const ROUND: [(WorkloadKind, &[Nemesis]); 9] = [
     (Quota, &[Partition, Kill]),
     (Revocation, &[Partition, Pause]),
     (Registers, &[Power, Leader]),
@@ -104,7 +104,7 @@ impl Outcome {
 }
 
 impl Trial {
-    pub(crate) fn new(workload: Kind, nemeses: &[Nemesis], seed: u64) -> Self {
+    pub(crate) fn new(workload: WorkloadKind, nemeses: &[Nemesis], seed: u64) -> Self {
         let nemeses: Vec<_> = nemeses.iter().map(|nemesis| nemesis.name()).collect();
         Self { workload: workload.name(), nemeses: nemeses.join(","), seed }
     }
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_round_has_each_workload_and_each_nemesis() {
-        for workload in Kind::value_variants() {
+        for workload in WorkloadKind::value_variants() {
             assert_eq!(ROUND.iter().filter(|(other, _)| other == workload).count(), 1, "{workload:?}");
         }
         for nemesis in Nemesis::value_variants() {

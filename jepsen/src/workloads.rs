@@ -27,37 +27,6 @@ pub(crate) use teams::Teams;
 use crate::checkers::Check;
 use crate::run_environment::Stage;
 use anyhow::Result;
-use clap::ValueEnum;
-
-/// All there are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Kind {
-    /// Requests of two teams of one organisation and of keys by themselves, on budgets that are spent and raised again and again
-    Quota,
-    /// Requests on a bucket that leaks, and on a budget that begins anew each minute
-    Rates,
-    /// Requests of teams between which limits are moved: their books are those of the whole
-    Teams,
-    /// Requests that grants cover, of keys that may do without a quorum: they must be served
-    Grants,
-    /// Keys that are revoked while they are used
-    Revocation,
-    /// More requests at the same time than there are permits
-    Permits,
-    /// Requests that are repeated under one idempotency key
-    Idempotency,
-    /// Objects of the configuration as registers with compare-and-set
-    Registers,
-    /// Keys that are made and listed
-    Keys,
-}
-
-impl Kind {
-    /// Its name, as in commands.
-    pub(crate) fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
-    }
-}
 
 /// One of them, ready to be played.
 pub(crate) trait Workload: Send + Sync + Sized + 'static {

@@ -1,7 +1,8 @@
 //! How well the cluster served while it was broken, and after.
 
+use super::client_request::Sent;
 use super::fault_intervals::Struck;
-use super::indexed_history::{Case, Sent};
+use super::indexed_history::Case;
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::Effect;
 use std::collections::BTreeSet;

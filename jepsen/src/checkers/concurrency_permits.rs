@@ -3,7 +3,8 @@
 //! A request surely holds its permit from its arrival at the provider until its end there, or until its client had the answer. One that was given up is not
 //! counted: when its gateway left it nobody else can know. And they come back, whatever befell those who held them: after the last fault all can be in use again.
 
-use super::indexed_history::{Case, Sent};
+use super::client_request::Sent;
+use super::indexed_history::Case;
 use super::{Check, Finding};
 use crate::history::event_values::Unit;
 

@@ -1,7 +1,8 @@
 //! What the ledger says in the end, against what providers billed: conservation (I5, I6) and what crashes cost (G4).
 
+use super::client_request::Sent;
 use super::fault_intervals::Struck;
-use super::indexed_history::{Case, Limited, QUIET, Sent};
+use super::indexed_history::{Case, Limited, QUIET};
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::{Books, Unit};
 use crate::history::operations::Outcome;

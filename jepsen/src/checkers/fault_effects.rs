@@ -1,7 +1,8 @@
 //! For how long what befell nodes can still show in budgets: whom it silenced, what it left unsettled, what it cost.
 
+use super::client_request::Sent;
 use super::fault_intervals::Struck;
-use super::indexed_history::{Case, Limited, Sent};
+use super::indexed_history::{Case, Limited};
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::{Answer, Effect, Span, Unit};
 use crate::history::operations::{Operation, Outcome};

@@ -2,7 +2,7 @@
 //! from the nemesis alone stands here.
 
 use super::MILLISECOND;
-use super::indexed_history::Sent;
+use super::client_request::Sent;
 use crate::history::event_values::{Effect, Fault};
 use crate::history::operations::{Operation, Outcome};
 use serde_json::Value;

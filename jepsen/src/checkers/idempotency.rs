@@ -1,6 +1,7 @@
 //! I14: of the requests with one idempotency key at most one is executed, and all are answered alike.
 
-use super::indexed_history::{Case, Sent};
+use super::client_request::Sent;
+use super::indexed_history::Case;
 use super::{Check, Finding};
 use std::collections::BTreeMap;
 

@@ -1,13 +1,13 @@
 //! A history as checks look at it: operations with what came of them, each request with its bills, each fault from its beginning to its end.
 
+use super::client_request::Sent;
 use super::fault_intervals::{Struck, faults};
 use super::limit_changes::Limits;
-use super::linearizable_registers::{Swapping, Touch};
 use super::{Expectations, MILLISECOND};
 use crate::history::History;
 use crate::history::event_values::{
-    Answer, Billed, Books, Budget, Element, Elements, Ended, Fault, Limit, Plan, Request, Revocation,
-    Skipped, Sought, Span, Unit,
+    Answer, Billed, Books, Budget, Element, Elements, Ended, Fault, Limit, Plan, Register, Request,
+    Revocation, Skipped, Sought, Span, Swap, Unit,
 };
 use crate::history::operations::{Operation, notes, operations, pairs};
 use anyhow::{Result, ensure};
@@ -49,15 +49,13 @@ pub(crate) struct Case<'a> {
     pub(crate) unsent: Vec<Unsent>,
 }
 
+/// A read or a write of a register.
+pub(crate) type Touch = Operation<Register, Register>;
+/// A compare-and-set.
+pub(crate) type Swapping = Operation<Swap, Swap>;
+
 /// A request on a bill that nobody sent: where that was said, and its id.
 pub(crate) type Unsent = (usize, String);
-
-/// A request, and what providers billed for it.
-#[derive(Debug)]
-pub(crate) struct Sent {
-    pub(crate) call: Operation<Request, Answer>,
-    pub(crate) bills: Vec<Billed>,
-}
 
 /// A budget, with its limits and what the ledger said of it.
 #[derive(Debug)]
@@ -162,39 +160,6 @@ impl<'a> Case<'a> {
     /// Whether something befell its node or its provider while a request ran, until then: an attempt may have failed that is on no bill.
     pub(crate) fn is_troubled(&self, sent: &Sent, until: u64) -> bool {
         self.faults.iter().any(|fault| fault.troubles(sent) && fault.touches(sent.call.began, until))
-    }
-}
-
-impl Sent {
-    /// What providers billed of one budget's unit, and no more than was reserved for each attempt: the rest is overrun, which no limit can hold.
-    pub(crate) fn billed(&self, unit: Unit, need: u64) -> u64 {
-        self.bills.iter().map(|bill| bill.amount(unit).min(need)).sum()
-    }
-
-    /// Whether it was denied for a budget.
-    pub(crate) fn denied(&self) -> Option<&Answer> {
-        self.call.refused().filter(|answer| answer.is_denial())
-    }
-
-    /// Whether it was told that nobody knows its key.
-    pub(crate) fn is_told_unknown(&self) -> bool {
-        self.call.refused().is_some_and(Answer::says_unknown_key)
-    }
-
-    /// Whether its node did what it is there for: served it, or refused it for a reason that it may have.
-    pub(crate) fn is_answered(&self) -> bool {
-        self.call.done().is_some() || self.call.refused().is_some_and(Answer::is_owed)
-    }
-}
-
-impl Billed {
-    /// How much it is of a unit. Permits are held, and never spent.
-    pub(crate) const fn amount(&self, unit: Unit) -> u64 {
-        match unit {
-            Unit::Tokens => self.tokens,
-            Unit::Requests => 1,
-            Unit::Permits => 0,
-        }
     }
 }
 

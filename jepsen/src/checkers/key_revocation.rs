@@ -5,7 +5,8 @@
 //! What is billed was admitted, at the earliest when it was asked; of a node that stood still then, when it went on. Each attempt is admitted anew, so that where nothing
 //! is wrong it was just before it reached its provider.
 
-use super::indexed_history::{Case, Sent};
+use super::client_request::Sent;
+use super::indexed_history::Case;
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::Effect;
 use std::collections::BTreeMap;

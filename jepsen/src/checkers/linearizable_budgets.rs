@@ -3,7 +3,8 @@
 //! Judged are budgets that stand alone on the path of their requests and never change; of the others [`super::never_over`] and [`super::no_false_denial`]
 //! know enough.
 
-use super::indexed_history::{Case, Limited, Sent};
+use super::client_request::Sent;
+use super::indexed_history::{Case, Limited};
 use super::linearizability_search::{self, Deed, Order, Timed};
 use super::{Check, Finding};
 use crate::history::event_values::Unit;

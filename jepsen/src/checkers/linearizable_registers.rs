@@ -3,7 +3,6 @@
 use super::indexed_history::Case;
 use super::linearizability_search::{self, Deed, Order, Timed};
 use super::{Check, Finding};
-use crate::history::event_values::{Register, Swap};
 use crate::history::operations::Operation;
 use std::collections::BTreeMap;
 
@@ -135,11 +134,6 @@ pub(super) fn settle(accesses: &mut Vec<Accessed>) {
 fn timed<A, B>(operation: &Operation<A, B>, access: Access) -> Accessed {
     (Timed { operation: access, began: operation.began, ended: operation.ended() }, operation.place)
 }
-
-/// A read or a write of a register.
-pub(super) type Touch = Operation<Register, Register>;
-/// A compare-and-set.
-pub(super) type Swapping = Operation<Swap, Swap>;
 
 #[cfg(test)]
 mod tests {

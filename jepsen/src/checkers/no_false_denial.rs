@@ -3,7 +3,8 @@
 //! Of each budget the most is added up that can have been reserved or spent at every instant: a request has all it needs from its beginning to its end,
 //! what it was billed from then on, and all it needed if its end is unclear. Who was denied must have met an instant at which less than its need was left.
 
-use super::indexed_history::{Case, Limited, Sent};
+use super::client_request::Sent;
+use super::indexed_history::{Case, Limited};
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::{Answer, Span, Unit};
 use crate::history::operations::Outcome;

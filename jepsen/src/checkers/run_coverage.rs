@@ -1,7 +1,8 @@
 //! Whether a run did what its plan says, and whether its bills are whole: without that it shows nothing.
 
+use super::client_request::Sent;
 use super::fault_intervals::Struck;
-use super::indexed_history::{Case, Limited, Sent};
+use super::indexed_history::{Case, Limited};
 use super::key_revocation::may_be_revoked;
 use super::{Check, Finding, faults_of};
 use crate::history::event_values::Span;

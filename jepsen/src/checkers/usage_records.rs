@@ -1,7 +1,8 @@
 //! In the end, a budget's records and adjustments add up to the ledger, and agree with the providers' bills.
 
+use super::client_request::Sent;
 use super::fault_intervals::Struck;
-use super::indexed_history::{Case, Limited, Sent};
+use super::indexed_history::{Case, Limited};
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::Lines;
 

@@ -1,6 +1,6 @@
 //! What can be done to a cluster: to its links, to its nodes, to its providers.
 
-use super::node_fault::Harm;
+use super::node_fault::{Harm, Hit};
 use super::partition_shapes::{self, Shape};
 use crate::history::event_values::Effect;
 use crate::hosts::link_faults::{Link, Weather};
@@ -54,14 +54,6 @@ pub(crate) enum Whom {
     Nodes(Vec<usize>),
     /// Whoever leads then.
     Leader,
-}
-
-/// What came of a blow that was struck.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Hit {
-    /// There was nothing to strike: no session to declare dead, no leader to move, no link to cut. It is not counted.
-    Nothing,
-    Something,
 }
 
 impl Whom {

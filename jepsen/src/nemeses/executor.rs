@@ -1,13 +1,13 @@
 //! Carries out what was planned, and notes it.
 
-use super::Nemesis;
-use super::cluster_fault::Hit;
 use super::fault_schedule::Stroke;
+use super::node_fault::Hit;
 use crate::history::Kind;
 use crate::history::event_values::{Fault, Skipped};
 use crate::history_recorder::Who;
 use crate::hosts::noted_as;
 use crate::run_environment::Stage;
+use crate::run_options::Nemesis;
 use anyhow::Result;
 use serde_json::json;
 use std::time::Duration;

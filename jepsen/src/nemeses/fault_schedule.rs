@@ -1,11 +1,11 @@
 //! Which fault strikes whom, when, and for how long: pure, from a seed to a list.
 
-use super::Nemesis;
 use super::cluster_fault::{Blow, Whom};
 use super::node_fault::Harm;
 use super::partition_shapes;
 use crate::hosts::link_faults::Weather;
 use crate::hosts::preload_faults::Faults;
+use crate::run_options::Nemesis;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

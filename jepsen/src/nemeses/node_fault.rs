@@ -1,6 +1,5 @@
 //! What can be done to one node and its machine, and how it is undone.
 
-use super::cluster_fault::Hit;
 use crate::admin_client::INSIST;
 use crate::history::event_values::Effect;
 use crate::hosts::preload_faults::Faults;
@@ -55,6 +54,14 @@ pub(crate) enum Harm {
     Misjudge,
     /// So many bits on its disk are others, and it is started; healed, another one takes its place.
     Corrupt(usize),
+}
+
+/// What came of a blow that was struck.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Hit {
+    /// There was nothing to strike: no session to declare dead, no leader to move, no link to cut. It is not counted.
+    Nothing,
+    Something,
 }
 
 impl Harm {
