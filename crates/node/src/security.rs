@@ -1,5 +1,4 @@
-//! TLS, single sign-on, encryption at rest and the bootstrap secret of a node.
+//! The bootstrap secret, and encryption at rest.
 
 pub(crate) mod bootstrap_secret;
-pub(crate) mod encryption;
-pub(crate) mod settings;
+pub(crate) mod encryption_at_rest;

@@ -4,11 +4,11 @@
 //! The doc comments of all tables and their fields are the text of `docs/configuration.md`, so write them for
 //! users.
 
-use crate::alerts::AlertsTable;
-use crate::cache::CacheTable;
-use crate::egress::EgressTable;
-use crate::records::{ExporterTable, RecordsTable};
-use crate::security::settings::{SecretsTable, SsoTable, TlsTable};
+use crate::config::alerts_table::AlertsTable;
+use crate::config::egress_proxy_table::EgressTable;
+use crate::config::records_and_exporters_tables::{ExporterTable, RecordsTable};
+use crate::config::tls_secrets_sso_tables::{SecretsTable, SsoTable, TlsTable};
+use crate::response_cache_peers::CacheTable;
 use quorate_catalog::{
     GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };

@@ -1,7 +1,7 @@
 //! The `[tls]`, `[secrets]` and `[sso]` tables of the configuration file.
 
-use crate::problems::Problems;
-use crate::reference;
+use crate::config::errors::Problems;
+use crate::config::secret_reference;
 use quorate_access::{EVERYONE, RoleMapping};
 use quorate_catalog::{BaseUrl, EncryptionKey, Keyring, Role};
 use quorate_domain::{Name, Secret, Span};
@@ -97,7 +97,7 @@ impl SecuritySettings {
             (tls("tls.client", &config.tls.client), tls("tls.admin", &config.tls.admin));
         let keys = config.secrets.keys.iter().enumerate().filter_map(|(number, written)| {
             let place = format!("secrets.keys[{number}]");
-            let text = problems.take(&place, reference::resolve(written.expose()))?;
+            let text = problems.take(&place, secret_reference::resolve(written.expose()))?;
             problems.take(&place, EncryptionKey::parse(text.expose()))
         });
         Self {
@@ -120,7 +120,7 @@ impl SsoTable {
             ("sso.client_secret", self.client_secret),
             ("sso.device_client_secret", self.device_client_secret),
         ]
-        .map(|(place, written)| problems.take(place, reference::resolve(written?.expose())));
+        .map(|(place, written)| problems.take(place, secret_reference::resolve(written?.expose())));
         let settings = quorate_identity::Settings {
             issuer: url(&self.issuer, "/.well-known/openid-configuration"),
             authorities: self.ca_file.and_then(|path| {

@@ -3,8 +3,8 @@
 //! The advice summarises the last column of the table in `docs/errors/README.md`.
 
 use crate::ExitCode;
-use crate::entrance::TokenFileError;
-use crate::founding::FileRejected;
+use crate::bootstrap::create_cluster::FileRejected;
+use crate::bootstrap::join_or_create::TokenFileError;
 use crate::security::bootstrap_secret::BootstrapFileError;
 use quorate_catalog::KeyringError;
 use quorate_consensus::{Refusal, RunError, StartError, StoreError};

@@ -1,7 +1,7 @@
 //! The `[records]` and `[[exporters]]` tables of the configuration file, and their checked form.
 
-use crate::problems::Problems;
-use crate::reference::resolve;
+use crate::config::errors::Problems;
+use crate::config::secret_reference::resolve;
 use quorate_consensus::MachineLimits;
 use quorate_domain::{Name, Secret, Span};
 use quorate_export::{ClickHouse, HeaderMap, HeaderName, HeaderValue, Otlp, S3, Target, Url, Webhook};

@@ -1,11 +1,7 @@
 //! Reads a configuration file, and reports all its mistakes with their lines.
 
-mod route_patterns;
-mod schema;
-
-pub use schema::config_schema;
-
-use crate::{Config, ConfigError, Settings, reference};
+use crate::config::{expand_route_patterns, secret_reference};
+use crate::{Config, ConfigError, Settings};
 use quorate_input::{Document, Problem, find_problems, normalize};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -66,7 +62,8 @@ impl ConfigFile {
         for (name, value) in written.iter().filter(|(name, value)| *name != "$schema" && !value.is_null()) {
             match value.as_array().filter(|_| OBJECT_TABLES.contains(&name.as_str())) {
                 Some(items) if name == "routes" => {
-                    let routes = route_patterns::expand(items, written.get("providers"), &mut file.problems);
+                    let routes =
+                        expand_route_patterns::expand(items, written.get("providers"), &mut file.problems);
                     file.add_objects(name, routes);
                 }
                 Some(items) => file.add_objects(name, items.iter().cloned().enumerate().collect()),
@@ -143,7 +140,7 @@ impl ConfigFile {
         for (index, key) in
             objects.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten().enumerate()
         {
-            match key["secret"].as_str().map(reference::resolve) {
+            match key["secret"].as_str().map(secret_reference::resolve) {
                 Some(Ok(secret)) => key["secret"] = json!(secret.expose()),
                 Some(Err(cause)) => more.push(format!("keys[{index}].secret: {cause}")),
                 None => {}

@@ -1,20 +1,22 @@
 //! Runs a node: binds its ports, becomes a member, starts its services, serves, and shuts down in order.
 
-use crate::bridge::{BridgedJournal, BridgedReplica};
-use crate::entrance::{Entrance, Member};
-use crate::founding::Foundation;
-use crate::home::{self, Home};
-use crate::leaving::{Leaving, Left};
-use crate::ports::{self, ADMIN_LIMIT, spawn_server};
-use crate::records::RunningRecords;
+use crate::background::record_store_and_exporters::RunningRecords;
+use crate::background::{check_and_deliver_alerts, log_time_ticker};
+use crate::bootstrap::await_init_or_join::WaitingRoom;
+use crate::bootstrap::create_cluster::Foundation;
+use crate::bootstrap::join_or_create::{Entrance, Member};
+use crate::data_dir::copy_detection::{self, Home};
+use crate::data_dir::write_watchdog::{Watchdog, Watched};
+use crate::data_dir::{ballast_file, rejection_marker};
+use crate::gateway_consensus_adapter::{BridgedJournal, BridgedReplica};
+use crate::lifecycle::open_listeners::{self, ADMIN_LIMIT, spawn_server};
+use crate::lifecycle::operator_drain::{Leaving, Left};
+use crate::lifecycle::stop_signals::StopSignal;
 use crate::security::bootstrap_secret;
-use crate::security::encryption::Encryption;
-use crate::stop::StopSignal;
-use crate::tally_file::TallyFile;
+use crate::security::encryption_at_rest::Encryption;
 use crate::tasks::{ClientThreads, Ended, OnEnd, Tasks};
-use crate::waiting_room::WaitingRoom;
-use crate::watchdog::{Watchdog, Watched};
-use crate::{Settings, SystemClock, alerts, cache, environment, log, peer_calls, refused, reserve, ticker};
+use crate::wallet_tally_file::TallyFile;
+use crate::{Settings, SystemClock, dispatch_peer_calls, environment, logging, response_cache_peers};
 use anyhow::{Context, Result, anyhow};
 use futures_util::future::OptionFuture;
 use prometheus_client::registry::Registry;
@@ -45,14 +47,14 @@ const CLOSE_LIMIT: Duration = Duration::from_secs(5);
 /// # Errors
 /// The node cannot start, or an essential part of it has failed, such as its disk.
 pub async fn serve(settings: Settings) -> Result<()> {
-    let filter = log::start(&settings.log_level)?;
+    let filter = logging::start(&settings.log_level)?;
     let mut stop = StopSignal::listen()?;
     settings.egress.clone().install();
     for problem in settings.beginning.unresolved_credentials() {
         tracing::warn!(problem, "a credential in the configuration file has no value on this node");
     }
     make_private(&settings.data_dir)?;
-    reserve::keep(&settings.data_dir, settings.reserve_bytes)?;
+    ballast_file::keep(&settings.data_dir, settings.reserve_bytes)?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
     let secret_file = settings.security.bootstrap_secret_file.clone();
     secret_file.as_deref().map(bootstrap_secret::read_or_create).transpose()?;
@@ -69,7 +71,8 @@ pub async fn serve(settings: Settings) -> Result<()> {
     let admin =
         Arc::new(Admin::new(Arc::clone(&clock), Arc::new(door), Arc::new(filter)).with_security(security));
     let operations = Arc::new(Operations::new(registry, Arc::clone(&clock)));
-    let (client_listener, mut operators) = ports::open(&settings, &operations, &admin, &clock).await?;
+    let (client_listener, mut operators) =
+        open_listeners::open(&settings, &operations, &admin, &clock).await?;
     if let Some(issuer) = &issuer {
         operators.spawn_until_stop("identity provider", Arc::clone(issuer).keep_fresh());
     }
@@ -80,7 +83,7 @@ pub async fn serve(settings: Settings) -> Result<()> {
         () = stop.told() => None,
     };
     let Some(member) = member else { return Ok(()) };
-    let journal = home::journal(&settings.data_dir);
+    let journal = copy_detection::journal(&settings.data_dir);
     if member.new_home.is_some() {
         Journal::note_copied(&journal).context("cannot record that the journal was copied")?;
     }
@@ -91,14 +94,19 @@ pub async fn serve(settings: Settings) -> Result<()> {
         let started = RunningRecords::start(wanted, &data_dir, &member.replica, &clock, record_metrics).await;
         admin.attach_records(Arc::clone(&records.insert(started?).cluster));
     }
-    let cache = cache::create(settings.cache, &member.replica, &clock);
+    let cache = response_cache_peers::create(settings.cache, &member.replica, &clock);
     let encryption = Encryption::new(&member.replica, &settings.security.keyring, &data_dir);
     admin.attach_peer_keys(encryption.clone());
-    peer_calls::serve(&member.replica, &cache, records.as_ref().map(|records| &records.cluster), &encryption);
+    dispatch_peer_calls::serve(
+        &member.replica,
+        &cache,
+        records.as_ref().map(|records| &records.cluster),
+        &encryption,
+    );
     let node =
         Node { settings, clock, metrics, admin, operations, operators, records, cache, issuer, encryption };
     let ended = node.live(member, journal, client_listener, stop).await;
-    ended.inspect_err(|error| refused::note(&data_dir, error))
+    ended.inspect_err(|error| rejection_marker::note(&data_dir, error))
 }
 
 /// Creates the data directory with access for its owner only, because it holds the pepper and stored
@@ -191,7 +199,7 @@ impl Node {
         let mut raft = raft_of(member.runner, member.new_home, member.replica.clone());
         let _watchdog = self.watch(&member.replica, &journal)?;
         let (cluster, peers) = (member.replica.cluster(), member.replica.clone());
-        log::name(member.replica.node());
+        logging::name(member.replica.node());
         let replica: Arc<dyn quorate_gateway::replica::Replica> = Arc::new(BridgedReplica(member.replica));
         self.admin.attach(Arc::clone(&replica));
         self.operations.attach_replica(Arc::clone(&replica));
@@ -382,9 +390,9 @@ impl Node {
             Ok(())
         });
         if let Some(settings) = &self.settings.alerts {
-            alerts::start(settings, &self.admin, replica, &self.clock, money);
+            check_and_deliver_alerts::start(settings, &self.admin, replica, &self.clock, money);
         }
-        let beat = ticker::keep_time(Arc::clone(replica), Arc::clone(&self.clock), money.stop());
+        let beat = log_time_ticker::keep_time(Arc::clone(replica), Arc::clone(&self.clock), money.stop());
         money.spawn("ticker", OnEnd::Ignore, async {
             beat.await;
             Ok(())

@@ -1,6 +1,6 @@
 //! Starts the record store with its exporters, and connects it to the cluster.
 
-use super::settings::RecordSettings;
+use crate::config::records_and_exporters_tables::RecordSettings;
 use crate::tasks::Tasks;
 use futures_util::future::join_all;
 use quorate_consensus::Replica;

@@ -2,8 +2,9 @@
 //!
 //! Each error carries advice and an exit code for the command line.
 
-use crate::home::Home;
-use crate::{ExitCode, SystemClock, refused};
+use crate::data_dir::copy_detection::Home;
+use crate::data_dir::rejection_marker;
+use crate::{ExitCode, SystemClock};
 use quorate_consensus::StoreError;
 use quorate_consensus::recovery::{self, Applied, Contents, Plan, RecoveryError, Restored, Verified, Wanted};
 use quorate_domain::{Clock, Name};
@@ -145,7 +146,7 @@ impl Recovery {
     /// Returns the reason for which the cluster rejected a directory, if it did.
     #[must_use]
     pub fn refusal(data_dir: &Path) -> Option<String> {
-        refused::check(data_dir).err().map(|refusal| refusal.to_string())
+        rejection_marker::check(data_dir).err().map(|refusal| refusal.to_string())
     }
 
     /// Checks that a cluster can continue from a directory, without changing it.
@@ -169,7 +170,7 @@ impl Recovery {
 }
 
 fn forgive(data_dir: &Path) -> Result<(), OfflineError> {
-    refused::forgive(data_dir).map_err(|error| not_written(data_dir, &error.into()))
+    rejection_marker::forgive(data_dir).map_err(|error| not_written(data_dir, &error.into()))
 }
 
 fn not_written(data_dir: &Path, error: &anyhow::Error) -> OfflineError {

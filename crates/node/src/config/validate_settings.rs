@@ -1,9 +1,11 @@
 //! Validates a configuration and converts it to a node's settings. All problems are reported together.
 
-use crate::capacity::Capacity;
-use crate::declared::{self, Config, DEFAULT_ELECTION_MS};
-use crate::problems::Problems;
-use crate::{AlertSettings, Beginning, RecordSettings, SecuritySettings, environment, log, tally_file};
+use crate::config::errors::Problems;
+use crate::config::file_format::{self, Config, DEFAULT_ELECTION_MS};
+use crate::config::memory_and_connection_limits::Capacity;
+use crate::{
+    AlertSettings, Beginning, RecordSettings, SecuritySettings, environment, logging, wallet_tally_file,
+};
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
 use quorate_domain::{Name, Span, Tokens};
 use quorate_gateway::server::{CorsOrigins, Forwarding};
@@ -182,7 +184,7 @@ impl Settings {
         let revocation_bound = problems.take("limits.revocation_bound_ms", revocation_bound(&config));
         let idempotency = idempotency(&config.limits, &mut problems);
         problems.take("node.data_dir", directory(&config.node.data_dir));
-        problems.take("log.level", log::check(&config.log.level));
+        problems.take("log.level", logging::check(&config.log.level));
         if let Some(own) = &config.node.admin_address {
             problems.take("node.admin_address", dialled_address(own));
         }
@@ -198,7 +200,7 @@ impl Settings {
             zone: config.node.zone.clone(),
             admin_address: admin_address(&config, &cluster),
             data_dir: config.node.data_dir.clone(),
-            runtime_dir: tally_file::directory(config.node.runtime_dir.as_deref(), &mut problems),
+            runtime_dir: wallet_tally_file::directory(config.node.runtime_dir.as_deref(), &mut problems),
             client_listen: config.node.client_listen,
             admin_listen: config.node.admin_listen,
             drain: Duration::from_millis(config.node.drain_ms),
@@ -242,7 +244,7 @@ impl Settings {
     }
 }
 
-fn forwarding(node: &declared::Node, problems: &mut Problems) -> Forwarding {
+fn forwarding(node: &file_format::Node, problems: &mut Problems) -> Forwarding {
     let forwarding = Forwarding::new(node.trusted_proxies.clone(), node.end_user_header.as_deref());
     problems.take("node.end_user_header", forwarding).unwrap_or_default()
 }
@@ -296,7 +298,7 @@ fn revocation_bound(config: &Config) -> Result<RevocationBound, String> {
     Ok(bound)
 }
 
-fn idempotency(declared: &declared::Limits, problems: &mut Problems) -> IdempotencyLimits {
+fn idempotency(declared: &file_format::Limits, problems: &mut Problems) -> IdempotencyLimits {
     if declared.idempotency_kept_ms < KEPT_MIN_MS {
         problems.add("limits.idempotency_kept_ms", format_args!("must be at least {KEPT_MIN_MS}"));
     }
@@ -321,7 +323,8 @@ fn idempotency(declared: &declared::Limits, problems: &mut Problems) -> Idempote
 }
 
 fn machine(config: &Config, problems: &mut Problems) -> MachineLimits {
-    let declared::Disk { warn_percent, scarce_percent, read_only_percent, headroom_bytes, .. } = config.disk;
+    let file_format::Disk { warn_percent, scarce_percent, read_only_percent, headroom_bytes, .. } =
+        config.disk;
     if !(0 < warn_percent && warn_percent < scarce_percent && scarce_percent < read_only_percent)
         || read_only_percent > 100
     {
@@ -339,7 +342,7 @@ fn machine(config: &Config, problems: &mut Problems) -> MachineLimits {
     MachineLimits { warn_percent, scarce_percent, read_only_percent, headroom_bytes, clock_skew_max }
 }
 
-fn cluster(declared: &declared::Cluster, problems: &mut Problems) -> ClusterSettings {
+fn cluster(declared: &file_format::Cluster, problems: &mut Problems) -> ClusterSettings {
     if declared.found && declared.join_token_file.is_some() {
         problems.add("cluster", "set either found = true or join_token_file, not both");
     }
@@ -471,7 +474,7 @@ mod tests {
 
     /// Returns the manual's examples, with each secret replaced by a reference to the file `secret`.
     fn examples(secret: &Path) -> Vec<String> {
-        let document = include_str!("../../../docs/configuration.md");
+        let document = include_str!("../../../../docs/configuration.md");
         let blocks = document.split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next());
         let reference = format!("${{file:{}}}", secret.display());
         // A node reads these references when it starts, and those of providers only when it calls them.

@@ -1,11 +1,12 @@
 //! Makes a starting node a cluster member: it resumes, creates a cluster, joins one, or waits for an
 //! operator.
 
-use crate::founding::Founder;
-use crate::home::Home;
+use crate::bootstrap::await_init_or_join::{Call, WaitingRoom};
+use crate::bootstrap::create_cluster::Founder;
+use crate::data_dir::copy_detection::Home;
+use crate::data_dir::rejection_marker;
 use crate::security::bootstrap_secret;
-use crate::waiting_room::{Call, WaitingRoom};
-use crate::{FirstStart, Settings, next_step, refused};
+use crate::{FirstStart, Settings, exit_advice};
 use anyhow::Result;
 use quorate_consensus::{Identity, Replica, Runner, Start, StartError, Timings};
 use quorate_domain::{Clock, NodeId, Secret};
@@ -77,7 +78,7 @@ impl Entrance<'_> {
     /// Fails if the cluster has rejected the directory before.
     async fn find_home(&self, is_new: bool) -> Result<Option<Home>> {
         let dir = &self.settings.data_dir;
-        refused::check(dir)?;
+        rejection_marker::check(dir)?;
         let home = Home::look(dir)?;
         if !is_new {
             home.wait(self.settings.revocation_bound).await;
@@ -115,7 +116,7 @@ impl Entrance<'_> {
                     }
                     // The operator may have sent an outdated token, so keep waiting for another call.
                     Err(error) => {
-                        let next = next_step::of_start(&error);
+                        let next = exit_advice::of_start(&error);
                         drop(caller.send(Err(SetupError::NoAnswer { cause: error.to_string(), next })));
                     }
                 },

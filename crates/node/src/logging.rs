@@ -1,7 +1,7 @@
 //! Logs one JSON object per line to standard error, with the node's id. The filter can be changed at run
 //! time.
 
-mod throttle;
+mod throttle_openraft;
 
 use anyhow::{Context, Result};
 use quorate_domain::NodeId;
@@ -28,7 +28,7 @@ pub(crate) fn start(level: &str) -> Result<Filter> {
     let lines = fmt::layer().json().flatten_event(true).with_current_span(true).with_span_list(false);
     tracing_subscriber::registry()
         .with(filter)
-        .with(throttle::Throttle::new())
+        .with(throttle_openraft::Throttle::new())
         .with(lines.with_writer(|| Lines(io::stderr())))
         .try_init()
         .context("cannot start logging")?;

@@ -1,6 +1,6 @@
 //! Dispatches calls from other nodes to the cache, the record store or the report of encryption keys.
 
-use crate::security::encryption::{Encryption, QUESTION};
+use crate::security::encryption_at_rest::{Encryption, QUESTION};
 use quorate_cache::{Cache, is_cache_message};
 use quorate_consensus::Replica;
 use quorate_records::ClusterRecords;

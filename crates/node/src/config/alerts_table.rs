@@ -1,7 +1,7 @@
 //! The `[alerts]` table of the configuration file, and its checked form.
 
-use crate::problems::Problems;
-use crate::records::{Invalid, http_url, required};
+use crate::config::errors::Problems;
+use crate::config::records_and_exporters_tables::{Invalid, http_url, required};
 use quorate_alerts::{KINDS, Rules};
 use quorate_domain::{Name, NanoUsd, Secret, Span};
 use quorate_export::{AlertReceiver, Webhook};
@@ -80,20 +80,20 @@ struct ReceiverTable {
 /// The checked settings of a node's alerts.
 #[derive(Clone, Debug)]
 pub struct AlertSettings {
-    pub(super) rules: Rules,
-    pub(super) interval: Duration,
-    pub(super) receivers: Vec<Receiver>,
+    pub(crate) rules: Rules,
+    pub(crate) interval: Duration,
+    pub(crate) receivers: Vec<Receiver>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Receiver {
-    pub(super) name: Name,
-    pub(super) target: AlertReceiver,
+pub(crate) struct Receiver {
+    pub(crate) name: Name,
+    pub(crate) target: AlertReceiver,
     only: Option<Vec<String>>,
 }
 
 impl Receiver {
-    pub(super) fn wants(&self, kind: &str) -> bool {
+    pub(crate) fn wants(&self, kind: &str) -> bool {
         kind == "test" || self.only.as_ref().is_none_or(|kinds| kinds.iter().any(|it| it == kind))
     }
 }

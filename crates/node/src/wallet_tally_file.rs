@@ -1,7 +1,7 @@
 //! Keeps the wallet's tally in a file on a memory file system (docs/adr/0054-tally.md).
 
+use crate::config::errors::Problems;
 use crate::environment;
-use crate::problems::Problems;
 use parking_lot::Mutex;
 use quorate_domain::NodeId;
 use quorate_wallet::TallyStore;

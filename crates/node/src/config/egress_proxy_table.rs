@@ -1,7 +1,7 @@
 //! The `[egress]` table of the configuration file.
 
+use crate::config::records_and_exporters_tables::required;
 use crate::environment;
-use crate::records::required;
 use quorate_domain::Secret;
 use quorate_upstream::Egress;
 use schemars::JsonSchema;

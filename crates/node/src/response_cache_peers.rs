@@ -1,6 +1,6 @@
 //! The `[cache]` table of the configuration file, and the response cache's view of the cluster.
 
-use crate::problems::Problems;
+use crate::config::errors::Problems;
 use quorate_cache::{BoxFuture, Cache, Peers, Settings};
 use quorate_catalog::CacheOrigin;
 use quorate_consensus::Replica;

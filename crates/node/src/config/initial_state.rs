@@ -3,9 +3,9 @@
 //! They are applied to an empty trial catalogue when the file is read. The cluster can therefore reject them
 //! later only if they conflict with a later change.
 
-use crate::declared::Config;
-use crate::problems::Problems;
-use crate::reference;
+use crate::config::errors::Problems;
+use crate::config::file_format::Config;
+use crate::config::secret_reference;
 use quorate_catalog::stored::LEVEL_JSON;
 use quorate_catalog::{
     Actor, ApiKeyText, Apply, Catalog, Change, Command, Expected, Founding, KeySpec, NewKey, ObjectId,
@@ -99,7 +99,7 @@ impl Beginning {
         for change in &self.changes {
             let Change::PutProvider { spec, .. } = change else { continue };
             for text in spec.credentials().filter(|it| !it.is_in_catalog()).cloned().map(String::from) {
-                let cause = match reference::resolve(&text) {
+                let cause = match secret_reference::resolve(&text) {
                     Ok(value) if value.expose().is_empty() => format!("{text} is empty"),
                     Ok(_) => continue,
                     Err(cause) => cause.to_string(),
@@ -120,8 +120,8 @@ impl Beginning {
     /// with a field name.
     fn add_key(&mut self, trial: &mut Catalog, mut entry: KeyEntry) -> Result<(), (&'static str, String)> {
         if !entry.secret.is_empty() {
-            let secret =
-                reference::resolve(&entry.secret).map_err(|cause| (".", format!("secret: {cause}")))?;
+            let secret = secret_reference::resolve(&entry.secret)
+                .map_err(|cause| (".", format!("secret: {cause}")))?;
             entry.secret.clone_from(secret.expose());
         }
         let key = entry.resolve(trial).map_err(|cause| (".", cause))?;

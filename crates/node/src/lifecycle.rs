@@ -1,0 +1,6 @@
+//! The life of a node's process: startup, drains and shutdown.
+
+pub(crate) mod open_listeners;
+pub(crate) mod operator_drain;
+pub(crate) mod run_node;
+pub(crate) mod stop_signals;
