@@ -1,7 +1,7 @@
 //! Where providers may be. What operators write is a name; where it leads is for others to say, and may change at any time. So the
 //! address is judged, each time that a connection is made, and the connection goes to what was judged.
 
-use crate::error::{BoxError, causes};
+use crate::error_chain::{BoxError, causes};
 use futures_util::future::{BoxFuture, TryFutureExt};
 use hyper_util::client::legacy::connect::dns;
 use reqwest::Url;

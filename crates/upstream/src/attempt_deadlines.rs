@@ -1,7 +1,6 @@
 //! Until when an attempt may go on, and what it means when it has not come to an end by then.
 
-use crate::provider::Timeouts;
-use crate::{AttemptError, Sent};
+use crate::{AttemptError, Sent, Timeouts};
 use quorate_domain::{MonoTime, Name, Span};
 use std::time::Duration;
 

@@ -7,48 +7,31 @@ mod connector;
 mod http1;
 mod http2;
 mod response_body;
+mod send_error;
+mod state;
 
 pub(crate) use connector::{Connector, OUR_USER_AGENT};
 pub(crate) use response_body::ResponseBody;
+pub(crate) use send_error::SendError;
+pub(crate) use state::Pool;
+pub use state::PoolSettings;
 
-use crate::PoolSettings;
-use crate::error::BoxError;
+use crate::error_chain::BoxError;
 use crate::send_guard::Guarded;
 use connector::Negotiated;
 use http::header::{HOST, PROXY_AUTHORIZATION};
-use http::{HeaderValue, Request, Response, Uri};
+use http::{Request, Response, Uri};
 use http2::Phase;
-use parking_lot::Mutex;
-use quorate_domain::{Clock, MonoTime};
-use std::sync::{Arc, Once, Weak};
+use quorate_domain::MonoTime;
+use response_body::Http1Body;
+use state::{AGE_MAX, State};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// A connection older than this gets no new requests, so that the provider's name is resolved again.
-const AGE_MAX: Duration = Duration::from_secs(300);
 /// How often a request is sent again that the provider has read nothing of.
 const RESENDS_MAX: usize = 2;
 /// How often connections are closed that have been idle too long, or that the provider has closed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The connections to one origin.
-pub(crate) struct Pool {
-    connector: Arc<Connector>,
-    host: HeaderValue,
-    settings: PoolSettings,
-    clock: Arc<dyn Clock>,
-    state: Mutex<State>,
-    sweeper: Once,
-}
-
-struct State {
-    /// Each with the time of its last use, the latest last.
-    idle: Vec<(Box<http1::Connection>, MonoTime)>,
-    shared: Vec<(Arc<http2::Connection>, MonoTime)>,
-    /// Whether a new connection is expected to use HTTP/2.
-    expects_http2: bool,
-    /// The stream limit that a new connection is expected to have.
-    expected_streams: usize,
-}
 
 /// What the pool has for a request.
 enum Offer {
@@ -57,38 +40,7 @@ enum Offer {
     Nothing,
 }
 
-/// Why a request got no response.
-pub(crate) enum SendError {
-    /// No connection could be opened.
-    Connect(BoxError),
-    /// The connection had ended before the request was written, or another request could not open it.
-    Unsent(BoxError),
-    /// The provider declared that it has not read the request.
-    Refused(BoxError),
-    /// The provider may have the request.
-    Broken(BoxError),
-}
-
 impl Pool {
-    /// Creates a pool without connections.
-    pub(crate) fn new(connector: Connector, settings: PoolSettings, clock: Arc<dyn Clock>) -> Self {
-        let host = connector.origin.authority().map_or("", |authority| authority.as_str());
-        let state = State {
-            idle: Vec::new(),
-            shared: Vec::new(),
-            expects_http2: connector.offers_http2(),
-            expected_streams: http2::STREAMS_MAX,
-        };
-        Self {
-            host: HeaderValue::from_str(host).expect("an authority is legal in a header"),
-            connector: Arc::new(connector),
-            settings,
-            clock,
-            state: Mutex::new(state),
-            sweeper: Once::new(),
-        }
-    }
-
     /// Sends a request with an absolute URI, and waits for the head of its response. `request` is called for each try.
     pub(crate) async fn send(
         self: &Arc<Self>,
@@ -143,8 +95,10 @@ impl Pool {
                 return Box::pin(sending).await;
             }
         };
-        let Some(connection) = connection else { return Ok(None) };
-        Ok(Some(connection.send(self.for_http1(request()), self).await?.map(ResponseBody::Http1)))
+        let Some(mut connection) = connection else { return Ok(None) };
+        let response = connection.send(self.for_http1(request())).await?;
+        let pooled = |body| Http1Body { open: Some((body, connection)), pool: Arc::clone(self) };
+        Ok(Some(response.map(pooled).map(ResponseBody::Http1)))
     }
 
     fn offer(self: &Arc<Self>, now: MonoTime) -> Offer {
@@ -182,10 +136,6 @@ impl Pool {
         let slot = connection.take_slot();
         shared.push((connection, now));
         Offer::Stream { slot, is_established: false }
-    }
-
-    fn is_fresh(&self, created_at: MonoTime, used_at: MonoTime, now: MonoTime) -> bool {
-        now.since(created_at) < AGE_MAX && now.since(used_at) < self.settings.idle_connection_time
     }
 
     async fn open_http1(&self) -> Result<Option<Box<http1::Connection>>, BoxError> {
@@ -232,30 +182,10 @@ impl Pool {
         request
     }
 
-    fn put_back(&self, mut connection: Box<http1::Connection>) {
-        if connection.is_reusable() {
-            let (now, mut state) = (self.clock.mono(), self.state.lock());
-            if state.idle.len() < self.settings.idle_connections_max {
-                state.idle.push((connection, now));
-            }
-        }
-    }
-
     async fn sweep_while_alive(pool: Weak<Self>) {
         while pool.upgrade().map(|pool| pool.sweep()).is_some() {
             tokio::time::sleep(SWEEP_INTERVAL).await;
         }
-    }
-
-    fn sweep(&self) {
-        let (now, mut state) = (self.clock.mono(), self.state.lock());
-        state
-            .idle
-            .retain_mut(|(it, used_at)| self.is_fresh(it.created_at, *used_at, now) && it.is_reusable());
-        state.shared.retain_mut(|(it, used_at)| {
-            *used_at = if it.n_requests() > 0 { now } else { *used_at };
-            self.is_fresh(it.created_at, *used_at, now)
-        });
     }
 }
 

@@ -1,9 +1,9 @@
 //! Why an attempt brought no answer, and what it may have cost.
 
+use crate::error_chain::BoxError;
 use crate::{AddressRefused, AuthError, CredentialError};
 use quorate_dialect::Untranslatable;
 use quorate_domain::Name;
-use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -193,15 +193,6 @@ enum Failure {
     Tls(rustls::Error),
     #[error(transparent)]
     Connection(BoxError),
-}
-
-pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
-
-/// Returns an error and its causes, down to the first.
-pub(crate) fn causes<'e>(
-    error: &'e (dyn Error + 'static),
-) -> impl Iterator<Item = &'e (dyn Error + 'static)> {
-    std::iter::successors(Some(error), |error| (*error).source())
 }
 
 impl TransportError {

@@ -2,7 +2,7 @@
 
 use crate::address_filter::{AddressRefused, Guard};
 use crate::connection_pool::{Connector, OUR_USER_AGENT, Pool};
-use crate::error::BoxError;
+use crate::error_chain::BoxError;
 use crate::tls_config::TlsMaterial;
 use crate::{Egress, HttpVersion, PoolSettings};
 use parking_lot::RwLock;

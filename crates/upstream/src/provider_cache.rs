@@ -3,35 +3,12 @@
 use crate::auth::Surroundings;
 use crate::error::TransportError;
 use crate::http_client_cache::Connections;
-use crate::{Credentials, HttpVersion, PrivateAddresses, Provider, ProviderSetup, ProviderUnusable};
+use crate::{Credentials, HttpVersion, PoolSettings, Provider, ProviderSetup, ProviderUnusable};
 use parking_lot::RwLock;
 use quorate_domain::{Clock, Name, Revision};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// How connections are kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PoolSettings {
-    /// Idle connections kept for each provider. More may be open: a request never waits for one.
-    pub idle_connections_max: usize,
-    /// How long an idle connection is kept.
-    pub idle_connection_time: Duration,
-    /// Whether providers may be in private networks and on this machine.
-    pub private_addresses: PrivateAddresses,
-}
-
-impl Default for PoolSettings {
-    /// Load balancers of providers close idle connections after a minute or more; ours are gone before.
-    fn default() -> Self {
-        Self {
-            idle_connections_max: 512,
-            idle_connection_time: Duration::from_secs(30),
-            private_addresses: PrivateAddresses::Allowed,
-        }
-    }
-}
 
 /// A node's connections to all providers.
 pub struct Upstream {

@@ -3,10 +3,10 @@
 use crate::attempt_deadlines::{Awaited, Deadlines};
 use crate::connection_pool::ResponseBody;
 use crate::error::TransportError;
-use crate::{Attempt, AttemptError, Provider, header_forwarding};
+use crate::{AttemptError, Provider, header_forwarding};
 use bytes::{Bytes, BytesMut};
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
+use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use quorate_dialect::{
     Dialect, EmbedContent, Heading, Operation, Seal, Translation, Translator, Words, sealed,
 };
@@ -18,8 +18,6 @@ use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
 use tokio::time::{Sleep, sleep};
-
-const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// The beginning of an answer.
 #[derive(Debug)]
@@ -50,36 +48,6 @@ pub(crate) struct Asked {
     pub(crate) seal: Option<Arc<dyn Seal>>,
     /// Decodes the response, if the body is a finished translation.
     pub(crate) translation: Option<Arc<Translation>>,
-}
-
-impl Asked {
-    /// Keeps no reference to a chat request's body, which can then be freed before the response arrives.
-    pub(crate) fn new(
-        attempt: &Attempt,
-        dialect: Dialect,
-        ignored: Vec<String>,
-        translation: Option<Arc<Translation>>,
-    ) -> Self {
-        let (operation, words, body) = (attempt.operation, attempt.wording.format(), &attempt.wording.body);
-        let id = attempt.headers.get(X_REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or_default();
-        let (model, body) = if translation.is_some() || needs_no_decoding(dialect, words) {
-            (String::new(), Bytes::new())
-        } else if matches!(operation, Operation::Embeddings | Operation::Rerank) {
-            (String::new(), body.clone())
-        } else {
-            (Heading::of(body, String::new(), 0).model, Bytes::new())
-        };
-        Self {
-            operation,
-            id: id.to_owned(),
-            model,
-            body,
-            words,
-            ignored,
-            seal: attempt.seal.clone(),
-            translation,
-        }
-    }
 }
 
 /// A refusal, read whole.
@@ -192,7 +160,7 @@ impl Rendering {
     }
 }
 
-fn needs_no_decoding(dialect: Dialect, words: Words) -> bool {
+pub(crate) fn needs_no_decoding(dialect: Dialect, words: Words) -> bool {
     dialect.is_openai() && words == Words::OpenAis || words == Words::Unread
 }
 

@@ -5,18 +5,20 @@ use crate::auth::Proof;
 use crate::connection_pool::{OUR_USER_AGENT, SendError};
 use crate::error::TransportError;
 use crate::provider::Address;
-use crate::response::{Asked, UpstreamResponse};
+use crate::response::{Asked, UpstreamResponse, needs_no_decoding};
 use crate::send_guard::{self, Guarded};
 use crate::share_request_body::share;
 use crate::{AddressRefused, AttemptError, Permit, Provider};
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
-use quorate_dialect::{Operation, Seal, Translated, Translation, Untranslatable, Wording};
+use quorate_dialect::{Dialect, Heading, Operation, Seal, Translated, Translation, Untranslatable, Wording};
 use quorate_domain::MonoTime;
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
+
+const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// A request to a provider.
 #[derive(Clone, Debug)]
@@ -205,6 +207,36 @@ impl Provider {
             SendError::Refused(cause) | SendError::Broken(cause) => {
                 AttemptError::Broken { provider, source: TransportError::of_connection(cause) }
             }
+        }
+    }
+}
+
+impl Asked {
+    /// Keeps no reference to a chat request's body, which can then be freed before the response arrives.
+    fn new(
+        attempt: &Attempt,
+        dialect: Dialect,
+        ignored: Vec<String>,
+        translation: Option<Arc<Translation>>,
+    ) -> Self {
+        let (operation, words, body) = (attempt.operation, attempt.wording.format(), &attempt.wording.body);
+        let id = attempt.headers.get(X_REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or_default();
+        let (model, body) = if translation.is_some() || needs_no_decoding(dialect, words) {
+            (String::new(), Bytes::new())
+        } else if matches!(operation, Operation::Embeddings | Operation::Rerank) {
+            (String::new(), body.clone())
+        } else {
+            (Heading::of(body, String::new(), 0).model, Bytes::new())
+        };
+        Self {
+            operation,
+            id: id.to_owned(),
+            model,
+            body,
+            words,
+            ignored,
+            seal: attempt.seal.clone(),
+            translation,
         }
     }
 }

@@ -4,7 +4,7 @@
 //! body in the same step in which it writes the head of an HTTP/1 request, so that a refusal leaves nothing on the
 //! wire; over HTTP/2 the head alone may leave, and is taken back.
 
-use crate::error::causes;
+use crate::error_chain::causes;
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use std::collections::VecDeque;

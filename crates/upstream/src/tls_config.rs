@@ -1,10 +1,20 @@
 //! A provider's private certificate authority, and the client certificate for it.
 
-use crate::{CredentialError, HttpVersion};
+use crate::CredentialError;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, Error, RootCertStore};
 use rustls_platform_verifier::BuilderVerifierExt;
+
+/// The HTTP version used with a provider.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum HttpVersion {
+    /// HTTP/2 if the provider offers it in the TLS handshake, otherwise HTTP/1.1.
+    #[default]
+    Negotiated,
+    /// Always HTTP/1.1.
+    Http1,
+}
 
 /// The paths of PEM files.
 #[derive(Clone, Debug, Default)]

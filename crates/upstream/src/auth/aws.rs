@@ -9,12 +9,14 @@ use super::env_files_and_http::{Surroundings, form, request};
 use super::error::{AuthError, Fault, element};
 use super::{AwsRole, Issued, Proof};
 use http::Method;
-use profile::Profiles;
+use profile::{PROFILE, Profile, Profiles};
 use quorate_domain::{Name, Secret};
 use reqwest::{Body, Request};
 use serde::Deserialize;
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::process::Command;
 
 const CREDENTIAL: &str = "the provider's credential";
 const CONTAINER: &str = "AWS container credentials";
@@ -23,6 +25,9 @@ const ASSUME_ROLE: &str = "AssumeRole";
 const WEB_IDENTITY: &str = "AssumeRoleWithWebIdentity";
 /// Of the Security Token Service's API.
 const VERSION: &str = "2011-06-15";
+const PROCESS_TIMEOUT: Duration = Duration::from_secs(30);
+/// Other tools rewrite the credentials file, so its keys are read again within this time.
+const FILE_KEYS_LAST: Duration = Duration::from_secs(300);
 
 /// Where keys of AWS come from.
 pub(super) struct Aws {
@@ -94,6 +99,43 @@ impl Aws {
             return Err(Fault::Nothing(missing).at("AWS credentials"));
         }
         of_machine(surroundings).await
+    }
+
+    async fn of_profile(
+        &self,
+        name: &str,
+        profiles: &Profiles,
+        surroundings: &Surroundings,
+    ) -> Result<Lent, AuthError> {
+        let (source, roles) = profiles.chain(name).map_err(|fault| fault.at(PROFILE))?;
+        let mut lent = self.of_source(source, surroundings).await?;
+        for role in roles.iter().rev() {
+            lent = self.assume(role, &lent.keys, surroundings).await?;
+        }
+        Ok(lent)
+    }
+
+    async fn of_source(&self, profile: &Profile, surroundings: &Surroundings) -> Result<Lent, AuthError> {
+        let get = |key: &str| profile.get(key).cloned();
+        if let (Some(file), Some(role)) = (get("web_identity_token_file"), get("role_arn")) {
+            return self.web_identity(&file, &role, surroundings).await;
+        }
+        if let (Some(id), Some(secret)) = (get("aws_access_key_id"), get("aws_secret_access_key")) {
+            let keys = AwsKeys {
+                id,
+                secret: Secret::new(secret),
+                session: get("aws_session_token").map(Secret::new),
+            };
+            return Ok(Lent { keys, lasts: Some(FILE_KEYS_LAST) });
+        }
+        let missing = || Fault::Nothing("the profile's credential_source has no credentials").at(PROFILE);
+        match (get("credential_process"), get("credential_source").as_deref()) {
+            (Some(command), _) => of_process(&command, surroundings).await.map_err(|fault| fault.at(PROFILE)),
+            (None, Some("Environment")) => of_environment(surroundings).ok_or_else(missing),
+            (None, Some("EcsContainer")) => of_container(&container(surroundings).ok_or_else(missing)?, surroundings).await,
+            (None, Some("Ec2InstanceMetadata")) => of_machine(surroundings).await,
+            (None, _) => Err(Fault::Nothing("the profile has no credentials; for SSO, use credential_process = aws configure export-credentials").at(PROFILE)),
+        }
     }
 
     /// The keys of a role that a token of somebody else's, as Kubernetes, opens.
@@ -230,4 +272,16 @@ fn lent(answer: &Secret<String>, surroundings: &Surroundings) -> Result<Lent, Fa
         expiration: Some(value("Expiration")?),
     };
     read(written, surroundings)
+}
+
+async fn of_process(command: &str, surroundings: &Surroundings) -> Result<Lent, Fault> {
+    let running =
+        Command::new("/bin/sh").args(["-c", command]).stdin(Stdio::null()).kill_on_drop(true).output();
+    let output =
+        tokio::time::timeout(PROCESS_TIMEOUT, running).await.map_err(|_| Fault::Late(PROCESS_TIMEOUT))?;
+    let output = output
+        .ok()
+        .filter(|it| it.status.success())
+        .ok_or(Fault::Malformed("its credential_process failed"))?;
+    read(serde_json::from_slice(&output.stdout).map_err(|_| Fault::Misunderstood)?, surroundings)
 }

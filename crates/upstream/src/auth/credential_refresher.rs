@@ -1,9 +1,13 @@
 //! Keeps a proof of who we are, and renews it ahead of its end. One task for each provider, so that however many requests
 //! wait, one asks.
 
+use super::aws::{Aws, session_name};
+use super::aws_sigv4::Scope;
+use super::entra::{self, Entra};
 use super::error::Fault;
-use super::{AuthError, Issued, Issuer, Proof, Surroundings};
-use quorate_domain::{Clock, MonoTime, Name, Span};
+use super::google::Google;
+use super::{Auth, AuthError, Issued, Proof, Surroundings};
+use quorate_domain::{Clock, MonoTime, Name, Secret, Span};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
@@ -39,8 +43,28 @@ impl Known {
 }
 
 impl Keeper {
-    /// Keeps what this issuer gives, from the first time that somebody asks for it.
-    pub(super) fn new(provider: Name, issuer: Issuer, surroundings: Surroundings) -> Self {
+    /// Keeps what proves us to a provider. Its credential is what the issuer is told, rather than the provider.
+    pub(crate) fn of(
+        provider: &Name,
+        auth: &Auth,
+        credential: Option<&Secret<String>>,
+        surroundings: &Surroundings,
+    ) -> Self {
+        let credential = credential.cloned();
+        let issuer = match auth.clone() {
+            Auth::Aws { region, service, role } => Issuer::Aws(Aws {
+                session: session_name(provider),
+                scope: Scope { region, service },
+                role,
+                credential,
+            }),
+            Auth::Google => Issuer::Google(Google { credential }),
+            Auth::Entra { tenant, client_id, scope } => {
+                let scope = scope.unwrap_or_else(|| entra::SCOPE.to_owned());
+                Issuer::Entra(Entra { tenant, client_id, scope, credential })
+            }
+        };
+        let (provider, surroundings) = (provider.clone(), surroundings.clone());
         let (told, known) = watch::channel(Known::default());
         let (wanted, clock) = (Arc::new(Notify::new()), Arc::clone(&surroundings.clock));
         let renewal = Renewal { provider, issuer, surroundings, told, wanted: Arc::clone(&wanted) };
@@ -61,6 +85,23 @@ impl Keeper {
                 return answer;
             }
             known.changed().await.expect("the task lives as long as its keeper");
+        }
+    }
+}
+
+/// Where proofs come from.
+enum Issuer {
+    Aws(Aws),
+    Google(Google),
+    Entra(Entra),
+}
+
+impl Issuer {
+    async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
+        match self {
+            Self::Aws(aws) => aws.issue(surroundings).await,
+            Self::Google(google) => google.issue(surroundings).await,
+            Self::Entra(entra) => entra.issue(surroundings).await,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Why this node cannot prove to a provider who it is. Names the step that failed, never a secret.
 
 use crate::CredentialError;
-use crate::error::causes;
+use crate::error_chain::causes;
 use http::StatusCode;
 use std::fmt;
 use std::time::Duration;

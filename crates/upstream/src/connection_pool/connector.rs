@@ -1,7 +1,7 @@
 //! Opens a socket to one origin: TCP, the operator's proxy if there is one, and TLS.
 
 use crate::address_filter::Guard;
-use crate::error::BoxError;
+use crate::error_chain::BoxError;
 use crate::{Egress, PrivateAddresses};
 use futures_util::future::{BoxFuture, FutureExt, TryFutureExt};
 use http::header::USER_AGENT;

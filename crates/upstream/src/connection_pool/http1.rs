@@ -3,21 +3,19 @@
 //! hyper's pool gives each connection a task of its own. That costs two task switches per chunk, and closes a
 //! dropped connection only later.
 
+use super::SendError;
 use super::connector::Socket;
-use super::{Pool, SendError};
-use crate::error::BoxError;
+use crate::error_chain::BoxError;
 use crate::send_guard::Guarded;
-use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::task::AtomicWaker;
 use http::{Request, Response};
-use http_body::{Body as _, Frame};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use quorate_domain::MonoTime;
 use std::future::poll_fn;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
@@ -68,20 +66,14 @@ impl Connection {
         Ok(Box::new(Self { created_at: now, sender, driver: Some(driver), wakeups, waker }))
     }
 
-    /// Sends a request. Dropping the body of its response returns the connection to `pool`, or closes it.
-    pub(super) async fn send(
-        mut self: Box<Self>,
-        request: Request<Guarded>,
-        pool: &Arc<Pool>,
-    ) -> Result<Response<Body>, SendError> {
+    /// Sends a request, and waits for the head of its response.
+    pub(super) async fn send(&mut self, request: Request<Guarded>) -> Result<Response<Incoming>, SendError> {
         let mut response = pin!(self.sender.try_send_request(request));
-        match poll_fn(|context| self.drive(context, |context| response.as_mut().poll(context))).await {
-            Ok(response) => {
-                Ok(response.map(|body| Body { open: Some((body, self)), pool: Arc::clone(pool) }))
-            }
-            Err(error) if error.message().is_some() => Err(SendError::Unsent(error.into_error().into())),
-            Err(error) => Err(SendError::Broken(error.into_error().into())),
-        }
+        let result = poll_fn(|context| self.drive(context, |context| response.as_mut().poll(context))).await;
+        result.map_err(|error| match error.message() {
+            Some(_) => SendError::Unsent(error.into_error().into()),
+            None => SendError::Broken(error.into_error().into()),
+        })
     }
 
     /// Handles what has arrived, without waiting. Returns whether the connection can take a request.
@@ -91,7 +83,7 @@ impl Connection {
     }
 
     /// Runs the connection until `awaited` is ready, or the socket is not.
-    fn drive<T>(
+    pub(super) fn drive<T>(
         &mut self,
         task: &Context<'_>,
         mut awaited: impl FnMut(&mut Context<'_>) -> Poll<T>,
@@ -113,29 +105,5 @@ impl Connection {
         }
         task.waker().wake_by_ref();
         Poll::Pending
-    }
-}
-
-/// A response's body, with its connection.
-pub(crate) struct Body {
-    /// Taken only when it is dropped.
-    open: Option<(Incoming, Box<Connection>)>,
-    pool: Arc<Pool>,
-}
-
-impl Body {
-    pub(super) fn poll_frame(&mut self, task: &Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
-        let Some((body, connection)) = &mut self.open else { return Poll::Ready(None) };
-        connection.drive(task, |context| Pin::new(&mut *body).poll_frame(context))
-    }
-}
-
-impl Drop for Body {
-    fn drop(&mut self) {
-        if let Some((body, connection)) = self.open.take() {
-            // hyper now skips the end of the body if that has arrived, and otherwise closes the connection.
-            drop(body);
-            self.pool.put_back(connection);
-        }
     }
 }

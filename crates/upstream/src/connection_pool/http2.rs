@@ -2,7 +2,7 @@
 
 use super::SendError;
 use super::connector::Socket;
-use crate::error::BoxError;
+use crate::error_chain::BoxError;
 use crate::send_guard::Guarded;
 use bytes::Bytes;
 use futures_util::FutureExt;

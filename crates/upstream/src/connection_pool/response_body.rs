@@ -1,15 +1,17 @@
 //! The body of a provider's response, whichever connection it arrives on.
 
-use super::{http1, http2};
-use crate::error::BoxError;
+use super::{Pool, http1, http2};
+use crate::error_chain::BoxError;
 use bytes::Bytes;
 use http_body::{Body as _, Frame};
+use hyper::body::Incoming;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 /// A body that is still being received.
 pub(crate) enum ResponseBody {
-    Http1(http1::Body),
+    Http1(Http1Body),
     Http2(http2::Body),
     /// The response of a provider that declined a WebSocket.
     Reqwest(reqwest::Body),
@@ -29,6 +31,30 @@ impl ResponseBody {
             if let Ok(chunk) = frame.map(Frame::into_data).transpose() {
                 return Poll::Ready(Ok(chunk));
             }
+        }
+    }
+}
+
+/// A response's body, with its connection.
+pub(crate) struct Http1Body {
+    /// Taken only when it is dropped.
+    pub(super) open: Option<(Incoming, Box<http1::Connection>)>,
+    pub(super) pool: Arc<Pool>,
+}
+
+impl Http1Body {
+    fn poll_frame(&mut self, task: &Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        let Some((body, connection)) = &mut self.open else { return Poll::Ready(None) };
+        connection.drive(task, |context| Pin::new(&mut *body).poll_frame(context))
+    }
+}
+
+impl Drop for Http1Body {
+    fn drop(&mut self) {
+        if let Some((body, connection)) = self.open.take() {
+            // hyper now skips the end of the body if that has arrived, and otherwise closes the connection.
+            drop(body);
+            self.pool.put_back(connection);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Access tokens of Microsoft Entra.
 
-use super::fixture::{Asked, Machine};
+use super::fixture::{Machine, bearer};
 use quorate_upstream::Auth;
 use serde_json::json;
 
@@ -8,10 +8,6 @@ const TOKENS: &str = "POST /acme/oauth2/v2.0/token";
 
 fn auth(tenant: Option<&str>) -> Auth {
     Auth::Entra { tenant: tenant.map(str::to_owned), client_id: Some("gateway".to_owned()), scope: None }
-}
-
-fn bearer(asked: &Asked) -> &str {
-    asked.headers["authorization"].strip_prefix("Bearer ").unwrap()
 }
 
 #[tokio::test]

@@ -183,3 +183,7 @@ impl Machine {
         tokio::time::timeout(LONG, enough).await.unwrap();
     }
 }
+
+pub(super) fn bearer(asked: &Asked) -> &str {
+    asked.headers["authorization"].strip_prefix("Bearer ").unwrap()
+}

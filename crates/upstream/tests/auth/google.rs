@@ -1,13 +1,9 @@
 //! Access tokens of Google.
 
-use super::fixture::{Asked, Machine};
+use super::fixture::{Machine, bearer};
 use quorate_upstream::Auth;
 use serde_json::json;
 use std::path::Path;
-
-fn bearer(asked: &Asked) -> &str {
-    asked.headers["authorization"].strip_prefix("Bearer ").unwrap()
-}
 
 fn granted(token: &str) -> String {
     json!({ "access_token": token, "expires_in": 3_599, "token_type": "Bearer" }).to_string()

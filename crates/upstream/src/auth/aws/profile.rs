@@ -2,23 +2,14 @@
 //!
 //! `aws-config` would bring the SDK's runtime and a second HTTP client, outside the node's proxy and address rules.
 
-use super::{Aws, Lent, container, of_container, of_environment, of_machine, read};
-use crate::auth::aws_sigv4::AwsKeys;
 use crate::auth::error::{AuthError, Fault};
 use crate::auth::{AwsRole, Surroundings};
-use quorate_domain::Secret;
 use std::collections::BTreeMap;
-use std::process::Stdio;
-use std::time::Duration;
-use tokio::process::Command;
 
-const PROFILE: &str = "AWS profile";
+pub(super) const PROFILE: &str = "AWS profile";
 const ROLES_MAX: usize = 8;
-const PROCESS_TIMEOUT: Duration = Duration::from_secs(30);
-/// Other tools rewrite the credentials file, so its keys are read again within this time.
-const FILE_KEYS_LAST: Duration = Duration::from_secs(300);
 
-type Profile = BTreeMap<String, String>;
+pub(super) type Profile = BTreeMap<String, String>;
 
 #[derive(Default)]
 pub(super) struct Profiles(BTreeMap<String, Profile>);
@@ -63,7 +54,7 @@ impl Profiles {
     }
 
     /// Follows `source_profile` to the profile with the first credentials. Also returns the roles on the way.
-    fn chain<'a>(&'a self, mut name: &'a str) -> Result<(&'a Profile, Vec<AwsRole>), Fault> {
+    pub(super) fn chain<'a>(&'a self, mut name: &'a str) -> Result<(&'a Profile, Vec<AwsRole>), Fault> {
         let mut roles = Vec::new();
         while roles.len() < ROLES_MAX {
             let profile = self
@@ -81,55 +72,4 @@ impl Profiles {
         }
         Err(Fault::Malformed("source_profile forms a loop"))
     }
-}
-
-impl Aws {
-    pub(super) async fn of_profile(
-        &self,
-        name: &str,
-        profiles: &Profiles,
-        surroundings: &Surroundings,
-    ) -> Result<Lent, AuthError> {
-        let (source, roles) = profiles.chain(name).map_err(|fault| fault.at(PROFILE))?;
-        let mut lent = self.of_source(source, surroundings).await?;
-        for role in roles.iter().rev() {
-            lent = self.assume(role, &lent.keys, surroundings).await?;
-        }
-        Ok(lent)
-    }
-
-    async fn of_source(&self, profile: &Profile, surroundings: &Surroundings) -> Result<Lent, AuthError> {
-        let get = |key: &str| profile.get(key).cloned();
-        if let (Some(file), Some(role)) = (get("web_identity_token_file"), get("role_arn")) {
-            return self.web_identity(&file, &role, surroundings).await;
-        }
-        if let (Some(id), Some(secret)) = (get("aws_access_key_id"), get("aws_secret_access_key")) {
-            let keys = AwsKeys {
-                id,
-                secret: Secret::new(secret),
-                session: get("aws_session_token").map(Secret::new),
-            };
-            return Ok(Lent { keys, lasts: Some(FILE_KEYS_LAST) });
-        }
-        let missing = || Fault::Nothing("the profile's credential_source has no credentials").at(PROFILE);
-        match (get("credential_process"), get("credential_source").as_deref()) {
-            (Some(command), _) => of_process(&command, surroundings).await.map_err(|fault| fault.at(PROFILE)),
-            (None, Some("Environment")) => of_environment(surroundings).ok_or_else(missing),
-            (None, Some("EcsContainer")) => of_container(&container(surroundings).ok_or_else(missing)?, surroundings).await,
-            (None, Some("Ec2InstanceMetadata")) => of_machine(surroundings).await,
-            (None, _) => Err(Fault::Nothing("the profile has no credentials; for SSO, use credential_process = aws configure export-credentials").at(PROFILE)),
-        }
-    }
-}
-
-async fn of_process(command: &str, surroundings: &Surroundings) -> Result<Lent, Fault> {
-    let running =
-        Command::new("/bin/sh").args(["-c", command]).stdin(Stdio::null()).kill_on_drop(true).output();
-    let output =
-        tokio::time::timeout(PROCESS_TIMEOUT, running).await.map_err(|_| Fault::Late(PROCESS_TIMEOUT))?;
-    let output = output
-        .ok()
-        .filter(|it| it.status.success())
-        .ok_or(Fault::Malformed("its credential_process failed"))?;
-    read(serde_json::from_slice(&output.stdout).map_err(|_| Fault::Misunderstood)?, surroundings)
 }

@@ -1,0 +1,47 @@
+//! An access token or a set of signing keys, and how it is applied to a request.
+
+use super::aws_sigv4::{AwsKeys, BodyDigest, Scope};
+use bytes::Bytes;
+use http::{HeaderMap, HeaderValue, Method, header::AUTHORIZATION};
+use quorate_domain::LogTime;
+use reqwest::Url;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What proves who we are.
+#[derive(Clone, Debug)]
+pub(crate) enum Proof {
+    /// Sent along.
+    Token(HeaderValue),
+    /// Signs each request.
+    Keys(Arc<(AwsKeys, Scope)>),
+}
+
+/// A proof, and for how long it is good; for ever, if nobody says so.
+#[derive(Debug)]
+pub(super) struct Issued {
+    pub(super) proof: Proof,
+    pub(super) lasts: Option<Duration>,
+}
+
+impl Proof {
+    /// Puts it into the headers of a request that is otherwise complete.
+    pub(crate) fn add_to<'b>(
+        &self,
+        headers: &mut HeaderMap,
+        (method, url): (&Method, &Url),
+        body: impl Iterator<Item = &'b Bytes>,
+        at: LogTime,
+    ) {
+        match self {
+            Self::Token(token) => {
+                headers.insert(AUTHORIZATION, token.clone());
+            }
+            Self::Keys(keys) => {
+                let (keys, scope) = &**keys;
+                let body = BodyDigest::of(body.map(Bytes::as_ref));
+                keys.sign(scope, at, (method, url, body), headers);
+            }
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! A pool's settings and connections, and the rules for keeping a connection.
+
+use super::connector::Connector;
+use super::{http1, http2};
+use crate::PrivateAddresses;
+use http::HeaderValue;
+use parking_lot::Mutex;
+use quorate_domain::{Clock, MonoTime};
+use std::sync::{Arc, Once};
+use std::time::Duration;
+
+/// A connection older than this gets no new requests, so that the provider's name is resolved again.
+pub(super) const AGE_MAX: Duration = Duration::from_secs(300);
+
+/// How connections are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PoolSettings {
+    /// Idle connections kept for each provider. More may be open: a request never waits for one.
+    pub idle_connections_max: usize,
+    /// How long an idle connection is kept.
+    pub idle_connection_time: Duration,
+    /// Whether providers may be in private networks and on this machine.
+    pub private_addresses: PrivateAddresses,
+}
+
+impl Default for PoolSettings {
+    /// Load balancers of providers close idle connections after a minute or more; ours are gone before.
+    fn default() -> Self {
+        Self {
+            idle_connections_max: 512,
+            idle_connection_time: Duration::from_secs(30),
+            private_addresses: PrivateAddresses::Allowed,
+        }
+    }
+}
+
+/// The connections to one origin.
+pub(crate) struct Pool {
+    pub(super) connector: Arc<Connector>,
+    pub(super) host: HeaderValue,
+    settings: PoolSettings,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) state: Mutex<State>,
+    pub(super) sweeper: Once,
+}
+
+pub(super) struct State {
+    /// Each with the time of its last use, the latest last.
+    pub(super) idle: Vec<(Box<http1::Connection>, MonoTime)>,
+    pub(super) shared: Vec<(Arc<http2::Connection>, MonoTime)>,
+    /// Whether a new connection is expected to use HTTP/2.
+    pub(super) expects_http2: bool,
+    /// The stream limit that a new connection is expected to have.
+    pub(super) expected_streams: usize,
+}
+
+impl Pool {
+    /// Creates a pool without connections.
+    pub(crate) fn new(connector: Connector, settings: PoolSettings, clock: Arc<dyn Clock>) -> Self {
+        let host = connector.origin.authority().map_or("", |authority| authority.as_str());
+        let state = State {
+            idle: Vec::new(),
+            shared: Vec::new(),
+            expects_http2: connector.offers_http2(),
+            expected_streams: http2::STREAMS_MAX,
+        };
+        Self {
+            host: HeaderValue::from_str(host).expect("an authority is legal in a header"),
+            connector: Arc::new(connector),
+            settings,
+            clock,
+            state: Mutex::new(state),
+            sweeper: Once::new(),
+        }
+    }
+
+    pub(super) fn is_fresh(&self, created_at: MonoTime, used_at: MonoTime, now: MonoTime) -> bool {
+        now.since(created_at) < AGE_MAX && now.since(used_at) < self.settings.idle_connection_time
+    }
+
+    pub(super) fn put_back(&self, mut connection: Box<http1::Connection>) {
+        if connection.is_reusable() {
+            let (now, mut state) = (self.clock.mono(), self.state.lock());
+            if state.idle.len() < self.settings.idle_connections_max {
+                state.idle.push((connection, now));
+            }
+        }
+    }
+
+    pub(super) fn sweep(&self) {
+        let (now, mut state) = (self.clock.mono(), self.state.lock());
+        state
+            .idle
+            .retain_mut(|(it, used_at)| self.is_fresh(it.created_at, *used_at, now) && it.is_reusable());
+        state.shared.retain_mut(|(it, used_at)| {
+            *used_at = if it.n_requests() > 0 { now } else { *used_at };
+            self.is_fresh(it.created_at, *used_at, now)
+        });
+    }
+}
