@@ -6,6 +6,26 @@ use quorate_consensus::Replica;
 use quorate_records::ClusterRecords;
 use std::sync::Arc;
 
+/// A call from another node, by the part of this node that serves it.
+enum PeerCall {
+    EncryptionKeys,
+    Cache(Vec<u8>),
+    Records(Vec<u8>),
+}
+
+impl PeerCall {
+    /// Classifies a message. The calls share no envelope, so any message that is not recognised as one of the
+    /// other kinds belongs to the record store.
+    fn decode(message: Vec<u8>) -> Self {
+        match message.as_slice() {
+            QUESTION => Self::EncryptionKeys,
+            bytes if is_cache_message(bytes) => Self::Cache(message),
+            _ => Self::Records(message),
+        }
+    }
+}
+
+/// Installs the replica's handler for calls from other nodes.
 pub(crate) fn serve(
     replica: &Replica,
     cache: &Cache,
@@ -15,17 +35,18 @@ pub(crate) fn serve(
     // The replica must not keep itself alive through its handler.
     let (cache, records) = (Arc::downgrade(cache.cluster()), records.map(Arc::downgrade));
     let encryption = Arc::downgrade(encryption);
-    replica.serve_calls(move |peer, message| {
-        if message == QUESTION {
-            return Some(Box::pin(std::future::ready(
-                serde_json::to_vec(&encryption.upgrade()?.report()).ok()?,
-            )));
+    replica.serve_calls(move |peer, message| match PeerCall::decode(message) {
+        PeerCall::EncryptionKeys => {
+            let report = serde_json::to_vec(&encryption.upgrade()?.report()).ok()?;
+            Some(Box::pin(std::future::ready(report)))
         }
-        if is_cache_message(&message) {
+        PeerCall::Cache(message) => {
             let cache = cache.upgrade()?;
-            return Some(Box::pin(async move { cache.serve(peer.get(), &message).await }));
+            Some(Box::pin(async move { cache.serve(peer.get(), &message).await }))
         }
-        let records = records.as_ref()?.upgrade()?;
-        Some(Box::pin(async move { records.serve(peer.get(), message).await }))
+        PeerCall::Records(message) => {
+            let records = records.as_ref()?.upgrade()?;
+            Some(Box::pin(async move { records.serve(peer.get(), message).await }))
+        }
     });
 }

@@ -3,9 +3,8 @@
 //! The advice summarises the last column of the table in `docs/errors/README.md`.
 
 use crate::ExitCode;
-use crate::bootstrap::create_cluster::FileRejected;
-use crate::bootstrap::join_or_create::TokenFileError;
 use crate::security::bootstrap_secret::BootstrapFileError;
+use crate::startup_errors::{FileRejected, TokenFileError};
 use quorate_catalog::KeyringError;
 use quorate_consensus::{Refusal, RunError, StartError, StoreError};
 use quorate_gateway::JournalFailure;
@@ -197,10 +196,9 @@ pub(crate) const fn of_start(error: &StartError) -> &'static str {
         StartError::ClockOff { .. } => {
             "synchronise this machine's clock, for example with NTP, then restart the node"
         }
-        StartError::Certificate(_) | StartError::Tls(_) => AGAIN,
+        StartError::Certificate(_) | StartError::Tls(_) | StartError::Raft(_) => AGAIN,
         StartError::Settings(_) => "correct that setting in the configuration file",
         StartError::Random(_) => "repair the operating system's random source",
-        StartError::Raft(_) => AGAIN,
     }
 }
 
@@ -225,8 +223,7 @@ const fn of_mismatch(mismatch: &Mismatch) -> &'static str {
         Mismatch::Cluster { .. } => {
             "correct the join token or node.data_dir: one of them belongs to another cluster"
         }
-        Mismatch::Lineage { .. } => JOIN_ANEW,
-        Mismatch::Removed(_) => JOIN_ANEW,
+        Mismatch::Lineage { .. } | Mismatch::Removed(_) => JOIN_ANEW,
         Mismatch::OtherStorage { .. } | Mismatch::Cloned(_) => {
             "keep one copy of the data directory, and stop the process that uses the other; to add a node, \
              start it with an empty data_dir and a join token"

@@ -206,13 +206,7 @@ impl replica::Replica for BridgedReplica {
     }
 
     fn snapshot(&self) -> Eventually<'_, Result<Vec<Bytes>, Unavailable>> {
-        Box::pin(async move {
-            let file = self.0.backup().await.map_err(|error| match error {
-                ReadError::Unavailable => Unavailable::NoQuorum,
-                ReadError::Stopped => Unavailable::Stopped,
-            });
-            Ok(file?.pieces())
-        })
+        Box::pin(async move { Ok(self.0.backup().await.map_err(|error| not_read(&error))?.pieces()) })
     }
 
     fn status(&self) -> ClusterStatus {

@@ -1,7 +1,5 @@
 //! Keeps the wallet's tally in a file on a memory file system (docs/adr/0054-tally.md).
 
-use crate::config::errors::Problems;
-use crate::environment;
 use parking_lot::Mutex;
 use quorate_domain::NodeId;
 use quorate_wallet::TallyStore;
@@ -24,19 +22,10 @@ pub(crate) struct TallyFile {
     file: Mutex<Option<File>>,
 }
 
-/// Returns the configured directory, which must be usable, or else the default.
-pub(crate) fn directory(configured: Option<&Path>, problems: &mut Problems) -> PathBuf {
-    let Some(dir) = configured else {
-        // systemd separates several directories with colons.
-        let of_service = environment("RUNTIME_DIRECTORY").ok();
-        return of_service.as_deref().and_then(|all| all.split(':').next()).unwrap_or("/dev/shm").into();
-    };
-    problems.take("node.runtime_dir", check(dir).map_err(|error| format!("{}: {error}", dir.display())));
-    dir.to_owned()
-}
-
-/// A file on a disk can lose writes without a reboot, or be restored from a backup.
-fn check(dir: &Path) -> io::Result<()> {
+/// Fails unless `dir` is on a tmpfs.
+///
+/// A file on a disk could be outdated: it can lose writes without a reboot, or be restored from a backup.
+pub(crate) fn require_tmpfs(dir: &Path) -> io::Result<()> {
     let is_in_memory = u32::try_from(rustix::fs::statfs(dir)?.f_type).ok() == Some(TMPFS_MAGIC);
     if is_in_memory { Ok(()) } else { Err(io::Error::other("is not on a tmpfs")) }
 }
@@ -47,7 +36,7 @@ impl TallyFile {
     /// # Errors
     /// The directory is not on a tmpfs.
     pub(crate) fn new(dir: &Path, cluster: impl Display, node: NodeId) -> io::Result<Self> {
-        check(dir)?;
+        require_tmpfs(dir)?;
         Ok(Self { path: dir.join(format!("quorate-{cluster}-{node}.tally")), file: Mutex::new(None) })
     }
 

@@ -1,5 +1,6 @@
 //! Initialises a new cluster with its pepper, its first admin key and the objects of the configuration file.
 
+use crate::startup_errors::FileRejected;
 use crate::{Beginning, mint_key};
 use anyhow::{Context, anyhow, bail};
 use quorate_catalog::{
@@ -34,11 +35,6 @@ pub(crate) enum Founder {
     /// An operator called `cluster init`, and waits for the admin key.
     Caller(oneshot::Sender<Result<Initialised, SetupError>>),
 }
-
-/// The error for objects in the configuration file that conflict with a later change in the cluster.
-#[derive(Debug, thiserror::Error)]
-#[error("the configuration file cannot be applied: {0}")]
-pub(crate) struct FileRejected(String);
 
 /// The founder's initialisation of the cluster, once Raft runs. It is safe to repeat after a crash at any
 /// point.

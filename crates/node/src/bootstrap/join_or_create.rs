@@ -6,6 +6,7 @@ use crate::bootstrap::create_cluster::Founder;
 use crate::data_dir::copy_detection::Home;
 use crate::data_dir::rejection_marker;
 use crate::security::bootstrap_secret;
+use crate::startup_errors::TokenFileError;
 use crate::{FirstStart, Settings, exit_advice};
 use anyhow::Result;
 use quorate_consensus::{Identity, Replica, Runner, Start, StartError, Timings};
@@ -13,7 +14,7 @@ use quorate_domain::{Clock, NodeId, Secret};
 use quorate_gateway::admin::{Initialised, SetupError};
 use quorate_membership::JoinToken;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -206,12 +207,4 @@ fn token_in(file: &Path) -> Result<Option<JoinToken>, TokenFileError> {
         return Ok(None);
     }
     JoinToken::parse(text.expose()).map(Some).map_err(|error| failed(error.to_string()))
-}
-
-/// The error for a join token file that is unreadable or holds no valid token.
-#[derive(Debug, thiserror::Error)]
-#[error("{} cannot be used: {cause}", file.display())]
-pub(crate) struct TokenFileError {
-    file: PathBuf,
-    cause: String,
 }

@@ -1,6 +1,25 @@
 //! Collects all problems of a configuration file, so that they are reported together.
 
 use std::fmt;
+use std::path::PathBuf;
+
+/// All problems of a configuration file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConfigError {
+    /// The file.
+    pub path: PathBuf,
+    /// The problems, each with its position in the file.
+    pub problems: Vec<String>,
+}
+
+impl fmt::Display for ConfigError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} cannot be used:", self.path.display())?;
+        self.problems.iter().try_for_each(|problem| write!(f, "\n  - {problem}"))
+    }
+}
+
+impl std::error::Error for ConfigError {}
 
 /// The problems found so far, each in the form `PATH: MESSAGE`.
 #[derive(Debug, Default)]

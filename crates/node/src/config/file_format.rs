@@ -5,10 +5,10 @@
 //! users.
 
 use crate::config::alerts_table::AlertsTable;
+use crate::config::cache_table::CacheTable;
 use crate::config::egress_proxy_table::EgressTable;
 use crate::config::records_and_exporters_tables::{ExporterTable, RecordsTable};
 use crate::config::tls_secrets_sso_tables::{SecretsTable, SsoTable, TlsTable};
-use crate::response_cache_peers::CacheTable;
 use quorate_catalog::{
     GuardrailSpec, ModelSpec, OrganisationSpec, PromptDraft, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };

@@ -34,6 +34,16 @@ pub struct ConfigFile {
     problems: Vec<Problem>,
 }
 
+impl Settings {
+    /// Reads and validates a configuration file.
+    ///
+    /// # Errors
+    /// Every problem in the file.
+    pub fn load(path: &Path) -> Result<Self, ConfigError> {
+        ConfigFile::read(path)?.settings()
+    }
+}
+
 impl ConfigFile {
     /// Reads TOML, YAML or JSON.
     ///

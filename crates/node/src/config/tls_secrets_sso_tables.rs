@@ -3,14 +3,13 @@
 use crate::config::errors::Problems;
 use crate::config::secret_reference;
 use quorate_access::{EVERYONE, RoleMapping};
-use quorate_catalog::{BaseUrl, EncryptionKey, Keyring, Role};
+use quorate_catalog::{BaseUrl, Role};
 use quorate_domain::{Name, Secret, Span};
-use quorate_gateway::server::{Tls, TlsFiles};
+use quorate_gateway::server::TlsFiles;
 use quorate_upstream::Egress;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 const LOGIN_MS_MAX: u64 = 30 * 86_400_000;
 
@@ -20,9 +19,9 @@ const LOGIN_MS_MAX: u64 = 30 * 86_400_000;
 #[serde(default, deny_unknown_fields)]
 pub struct TlsTable {
     /// The certificate and key of the client port.
-    client: Option<TlsFiles>,
+    pub(super) client: Option<TlsFiles>,
     /// The certificate and key of the admin port.
-    admin: Option<TlsFiles>,
+    pub(super) admin: Option<TlsFiles>,
 }
 
 /// Encryption of stored credentials. See `docs/security.md#encrypt-stored-credentials`.
@@ -31,7 +30,7 @@ pub struct TlsTable {
 pub struct SecretsTable {
     /// References to the keys that encrypt stored credentials, with the newest first. Each key is 32 bytes in
     /// base64 or hex. The list is empty by default.
-    keys: Vec<Secret<String>>,
+    pub(super) keys: Vec<Secret<String>>,
 }
 
 /// Single sign-on (`docs/sso.md`). Give all nodes the same settings. The table needs `client_id`, `audience`
@@ -75,43 +74,8 @@ pub struct SsoTable {
     roles: Vec<RoleMapping>,
 }
 
-/// What protects a node's ports and stored credentials.
-#[derive(Clone, Debug, Default)]
-pub struct SecuritySettings {
-    /// TLS of the client port.
-    pub client_tls: Option<Arc<Tls>>,
-    /// TLS of the admin port.
-    pub admin_tls: Option<Arc<Tls>>,
-    /// The keys of stored credentials.
-    pub keyring: Keyring,
-    /// Single sign-on.
-    pub sso: Option<quorate_identity::Settings>,
-    /// The file with the secret that `cluster init` and `cluster join` need.
-    pub bootstrap_secret_file: Option<PathBuf>,
-}
-
-impl SecuritySettings {
-    pub(crate) fn check(config: &crate::Config, egress: &Egress, problems: &mut Problems) -> Self {
-        let mut tls = |place, files: &Option<TlsFiles>| problems.take(place, Tls::load(files.clone()?));
-        let (client_tls, admin_tls) =
-            (tls("tls.client", &config.tls.client), tls("tls.admin", &config.tls.admin));
-        let keys = config.secrets.keys.iter().enumerate().filter_map(|(number, written)| {
-            let place = format!("secrets.keys[{number}]");
-            let text = problems.take(&place, secret_reference::resolve(written.expose()))?;
-            problems.take(&place, EncryptionKey::parse(text.expose()))
-        });
-        Self {
-            client_tls,
-            admin_tls,
-            keyring: Keyring(keys.collect()),
-            sso: config.sso.clone().map(|table| table.check(egress, problems)),
-            bootstrap_secret_file: config.cluster.as_ref().and_then(|it| it.bootstrap_secret_file.clone()),
-        }
-    }
-}
-
 impl SsoTable {
-    fn check(self, egress: &Egress, problems: &mut Problems) -> quorate_identity::Settings {
+    pub(super) fn check(self, egress: &Egress, problems: &mut Problems) -> quorate_identity::Settings {
         self.check_rules(problems);
         let url = |url: &BaseUrl, pasted_end| {
             url.as_str().trim_end_matches('/').trim_end_matches(pasted_end).to_owned()

@@ -3,9 +3,8 @@
 use crate::config::errors::Problems;
 use crate::config::file_format::{self, Config, DEFAULT_ELECTION_MS};
 use crate::config::memory_and_connection_limits::Capacity;
-use crate::{
-    AlertSettings, Beginning, RecordSettings, SecuritySettings, environment, logging, wallet_tally_file,
-};
+use crate::wallet_tally_file::require_tmpfs;
+use crate::{AlertSettings, Beginning, RecordSettings, SecuritySettings, environment, logging};
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
 use quorate_domain::{Name, Span, Tokens};
 use quorate_gateway::server::{CorsOrigins, Forwarding};
@@ -13,7 +12,6 @@ use quorate_gateway::{IdempotencyLimits, RealtimeLimits};
 use quorate_lease::RevocationBound;
 use quorate_membership::Levels;
 use quorate_upstream::{Egress, PrivateAddresses};
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -143,33 +141,7 @@ pub enum FirstStart {
     Wait,
 }
 
-/// All problems of a configuration file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfigError {
-    /// The file.
-    pub path: PathBuf,
-    /// The problems, each with its position in the file.
-    pub problems: Vec<String>,
-}
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} cannot be used:", self.path.display())?;
-        self.problems.iter().try_for_each(|problem| write!(f, "\n  - {problem}"))
-    }
-}
-
-impl std::error::Error for ConfigError {}
-
 impl Settings {
-    /// Reads and validates a configuration file.
-    ///
-    /// # Errors
-    /// Every problem in the file.
-    pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        crate::ConfigFile::read(path)?.settings()
-    }
-
     /// Validates a configuration.
     ///
     /// # Errors
@@ -200,7 +172,7 @@ impl Settings {
             zone: config.node.zone.clone(),
             admin_address: admin_address(&config, &cluster),
             data_dir: config.node.data_dir.clone(),
-            runtime_dir: wallet_tally_file::directory(config.node.runtime_dir.as_deref(), &mut problems),
+            runtime_dir: runtime_dir(config.node.runtime_dir.as_deref(), &mut problems),
             client_listen: config.node.client_listen,
             admin_listen: config.node.admin_listen,
             drain: Duration::from_millis(config.node.drain_ms),
@@ -242,6 +214,18 @@ impl Settings {
         };
         if problems.0.is_empty() { Ok(settings) } else { Err(problems.0) }
     }
+}
+
+/// Returns the configured runtime directory, which must be usable, or else the default.
+fn runtime_dir(configured: Option<&Path>, problems: &mut Problems) -> PathBuf {
+    let Some(dir) = configured else {
+        // systemd separates several directories with colons.
+        let of_service = environment("RUNTIME_DIRECTORY").ok();
+        return of_service.as_deref().and_then(|all| all.split(':').next()).unwrap_or("/dev/shm").into();
+    };
+    problems
+        .take("node.runtime_dir", require_tmpfs(dir).map_err(|error| format!("{}: {error}", dir.display())));
+    dir.to_owned()
 }
 
 fn forwarding(node: &file_format::Node, problems: &mut Problems) -> Forwarding {

@@ -383,12 +383,10 @@ impl Node {
             ),
         }
         self.admin.attach_funds(funds.clone());
-        let (end, renewal) =
-            (money.stop(), time_zones::refresh(Arc::clone(replica), Arc::clone(&self.clock)));
-        money.spawn("time zones", OnEnd::Ignore, async move {
-            end.run_until_cancelled(renewal).await;
-            Ok(())
-        });
+        money.spawn_until_stop(
+            "time zones",
+            time_zones::refresh(Arc::clone(replica), Arc::clone(&self.clock)),
+        );
         if let Some(settings) = &self.settings.alerts {
             check_and_deliver_alerts::start(settings, &self.admin, replica, &self.clock, money);
         }
