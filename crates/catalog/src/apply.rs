@@ -1,6 +1,7 @@
 //! Applying a command: every change in turn, then the references of all of them; on a refusal, everything back.
 
 mod access_changes;
+mod tenant_move_effects;
 mod track_tenant_moves;
 
 pub use track_tenant_moves::{BudgetTransfer, BudgetTransfers};

@@ -2,19 +2,22 @@
 
 pub(crate) mod authenticate;
 pub(crate) mod budget_subjects;
+pub(crate) mod cache_purges;
 pub(crate) mod check_invariants;
 mod check_references;
 pub(crate) mod generic_table_and_undo;
+mod identity_lookups;
+mod indirectly_disabled_keys;
 pub(crate) mod litellm_key_lookup;
 pub(crate) mod resolve_tenants;
 pub(crate) mod sealed_object_ids;
 pub(crate) mod tenant_identity_upgrade;
 
-use crate::catalog::generic_table_and_undo::Table;
 use crate::tables::keys_by_id_and_user::KeyTable;
+use crate::versioned_object::Table;
 use crate::{
-    AccessTables, ApiKey, ContentTables, Digest, Model, ModelSpec, Organisation, OrganisationSpec, Pepper,
-    Provider, ProviderSpec, Route, RouteSpec, Team, TeamSpec, TenancyTables, User, UserSpec,
+    AccessTables, ApiKey, ContentTables, Digest, Guardrail, Model, ModelSpec, Organisation, OrganisationSpec,
+    Pepper, Prompt, Provider, ProviderSpec, Route, RouteSpec, Team, TeamSpec, TenancyTables, User, UserSpec,
 };
 use quorate_domain::{ClusterId, KeyId, LogTime, Name, Revision, Secret};
 use serde::{Deserialize, Serialize};
@@ -170,5 +173,53 @@ impl Catalog {
     #[must_use]
     pub const fn keys(&self) -> &BTreeMap<KeyId, Arc<ApiKey>> {
         &self.keys.by_id
+    }
+
+    /// Returns all guardrails, by name.
+    #[must_use]
+    pub const fn guardrails(&self) -> &BTreeMap<Name, Arc<Guardrail>> {
+        &self.content.guardrails
+    }
+
+    /// Returns all prompts, by name.
+    #[must_use]
+    pub const fn prompts(&self) -> &BTreeMap<Name, Arc<Prompt>> {
+        &self.content.prompts
+    }
+
+    /// Returns the tables that the catalogue's own serialised form leaves out.
+    #[must_use]
+    pub const fn content_tables(&self) -> &ContentTables {
+        &self.content
+    }
+
+    /// Completes a catalogue that was read from a snapshot.
+    #[must_use]
+    pub fn with_content_tables(self, content: ContentTables) -> Self {
+        Self { content, ..self }
+    }
+
+    /// Returns the tables of accounts, groups and logins.
+    #[must_use]
+    pub const fn access(&self) -> &AccessTables {
+        &self.access
+    }
+
+    /// Completes a catalogue that was read from a snapshot.
+    #[must_use]
+    pub fn with_access_tables(self, access: AccessTables) -> Self {
+        Self { access, ..self }
+    }
+
+    /// Returns the tables of level 4, or `None` below that level.
+    #[must_use]
+    pub const fn tenancy(&self) -> Option<&TenancyTables> {
+        self.tenancy.as_ref()
+    }
+
+    /// Completes a catalogue that was read from a snapshot.
+    #[must_use]
+    pub fn with_tenancy_tables(self, tenancy: Option<TenancyTables>) -> Self {
+        Self { tenancy, ..self }
     }
 }

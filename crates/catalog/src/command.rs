@@ -1,11 +1,14 @@
 //! What can be asked of the catalogue. Commands are stored in the log: see the ADR on catalogue identity.
 
-use crate::stored::LEVEL_JSON;
+pub(crate) mod access_change;
+pub(crate) mod expected_revision;
+
+use crate::format_level::LEVEL_JSON;
 use crate::{
-    AccessChange, ApiKeyText, Digest, GuardrailSpec, KeySpec, ModelSpec, ObjectId, OrganisationSpec, Pepper,
-    PromptEdit, ProviderSpec, Rejection, Role, RouteSpec, TeamSpec, UserSpec,
+    AccessChange, ApiKeyText, Digest, Expected, GuardrailSpec, KeySpec, ModelSpec, NewKey, ObjectId,
+    OrganisationSpec, Pepper, PromptEdit, ProviderSpec, RouteSpec, TeamSpec, UserSpec,
 };
-use quorate_domain::{ClusterId, KeyId, Name, NodeId, Revision, Secret, Span};
+use quorate_domain::{ClusterId, KeyId, Name, NodeId, Secret, Span};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -58,32 +61,6 @@ pub enum Actor {
     Key(KeyId),
     /// A node, from its own configuration file.
     Node(NodeId),
-}
-
-/// Which version of an object a change is meant for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Expected {
-    /// Whatever is there, or nothing.
-    #[default]
-    Any,
-    /// Nothing: the object is to be new.
-    Absent,
-    /// This version and no other.
-    Revision(Revision),
-}
-
-/// A new API key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewKey {
-    /// Its id, drawn by the proposer ([`crate::ApiKeyText::draw_id`]).
-    pub id: KeyId,
-    /// What it is for.
-    pub role: Role,
-    /// What people decide about it.
-    pub spec: KeySpec,
-    /// The digest of its text.
-    pub digest: Digest,
 }
 
 /// One change of one object.
@@ -338,18 +315,5 @@ impl Founding {
     pub fn new(cluster: ClusterId, pepper: Secret<[u8; 32]>, admin: &ApiKeyText) -> Self {
         let admin_digest = Pepper::new(pepper.clone()).digest(admin.expose());
         Self { cluster, pepper, admin: admin.id(), admin_digest }
-    }
-}
-
-impl Expected {
-    /// Whether the version that is there is the one meant.
-    pub(crate) fn check(self, object: ObjectId, actual: Option<Revision>) -> Result<(), Rejection> {
-        match (self, actual) {
-            (Self::Any, _) | (Self::Absent, None) => Ok(()),
-            (Self::Absent, Some(_)) => Err(Rejection::AlreadyExists { object }),
-            (Self::Revision(_), None) => Err(Rejection::Missing { object }),
-            (Self::Revision(expected), Some(actual)) if expected == actual => Ok(()),
-            (Self::Revision(expected), Some(actual)) => Err(Rejection::Changed { object, expected, actual }),
-        }
     }
 }

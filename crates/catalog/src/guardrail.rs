@@ -1,6 +1,6 @@
 //! Guardrails: what they look for in requests and responses, and what they do about it.
 
-use crate::{ApiKey, Catalog, Fraction, Object, ObjectId, Text};
+use crate::{Fraction, Object, ObjectId, Text};
 use quorate_domain::{Name, Span};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -246,11 +246,4 @@ fn check_list(field: &str, items: &[String], count_max: usize) -> Result<(), Str
 
 pub(crate) fn references(guardrails: &BTreeSet<Name>) -> impl Iterator<Item = ObjectId> + '_ {
     guardrails.iter().cloned().map(ObjectId::Guardrail)
-}
-
-impl Catalog {
-    /// Returns the guardrails of a key and of its team and organisation. Names may repeat.
-    pub fn guardrails_of<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = &'a Name> {
-        key.spec.guardrails.iter().chain(self.tenants_of(&key.spec.owner).guardrails())
-    }
 }

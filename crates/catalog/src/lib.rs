@@ -8,6 +8,7 @@ mod catalog;
 mod command;
 mod command_outcome;
 mod credential_encryption;
+mod format_level;
 mod guardrail;
 mod key;
 mod model;
@@ -28,27 +29,31 @@ mod test_fixtures;
 pub use apply::{BudgetTransfer, BudgetTransfers};
 pub use catalog::authenticate::AuthenticationFailure;
 pub use catalog::budget_subjects::{Claim, EndUser};
+pub use catalog::cache_purges::CacheOrigin;
 pub use catalog::check_invariants::BrokenInvariant;
 pub use catalog::litellm_key_lookup::imported_key_hash;
 pub use catalog::resolve_tenants::Tenants;
 pub use catalog::sealed_object_ids::{Deposit, DepositKind};
 pub use catalog::tenant_identity_upgrade::{Departures, PastChange};
 pub use catalog::{Catalog, Foundation};
-pub use command::{Actor, Apply, Change, Command, Expected, Founding, NewKey};
+pub use command::access_change::AccessChange;
+pub use command::expected_revision::Expected;
+pub use command::{Actor, Apply, Change, Command, Founding};
 pub use command_outcome::{Outcome, Rejection};
 pub use credential_encryption::{EncryptionKey, Keyring, KeyringError};
 pub use guardrail::{AppliesTo, Guardrail, GuardrailAction, GuardrailKind, GuardrailSpec};
 pub use key::api_key::{
-    AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, OnRevocation, Owner, WithoutQuorum,
+    AllowedModels, ApiKey, EndUserPolicy, KeySpec, KeyState, NewKey, OnRevocation, Owner, WithoutQuorum,
 };
 pub use key::cost_bound_policy::{Allowance, BoundPolicy, UnknownFields};
 pub use key::creator::{Creator, CreatorId};
 pub use key::peppered_digest::{Digest, Pepper};
 pub use key::role::Role;
 pub use key::secret_text_format::{ApiKeyText, MalformedKey};
+pub use model::ability::Ability;
 pub use model::published_listing::{Completion, Date, DateError, Listing, PriceChange, RequiredField};
 pub use model::{MediaTokensMax, Model, ModelSpec, OutputLimitParameter, PromptOverhead, Tokenizer};
-pub use model_requirements::{Ability, Lack, Needs};
+pub use model_requirements::{Lack, Needs};
 pub use price::{
     BillableUsage, ContextTier, ContextTiers, ContextTiersError, MissingRate, MissingRates, Multiplier,
     MultiplierError, Priced, Prices, RegionPrices, ServiceTierPrice, ServiceTierPrices, TokenClass, ToolFees,
@@ -68,10 +73,10 @@ pub use provider::{
     Dialect, Provider, ProviderSpec, ProviderTls, RetryRule, RetryRules, Timeouts, WhenClientLeaves,
 };
 pub use route::body_field_path::{FieldPath, FieldPathError};
-pub use route::cache_policy::{CacheOrigin, CachePolicy, CacheScope, SemanticPolicy};
+pub use route::cache_policy::{CachePolicy, CacheScope, SemanticPolicy};
 pub use route::target_conditions::{Conditions, ConditionsError, Described};
 pub use route::{Fallbacks, Route, RouteSpec, Shadow, Strategy, Target};
-pub use tables::accounts_and_logins::{AccessChange, AccessTables, Account, Group, Login, Principal};
+pub use tables::accounts_and_logins::{AccessTables, Account, Group, Login, Principal};
 pub use tables::guardrails_prompts_purges::ContentTables;
 pub use tables::tenant_identity::{Link, OlderData, Person, TenancyTables};
 pub use tenant::{Organisation, OrganisationSpec, Team, TeamSpec, User, UserSpec};

@@ -1,5 +1,6 @@
 //! Models: what a provider serves, what it costs, and how large a request can be.
 
+pub(crate) mod ability;
 pub(crate) mod published_listing;
 
 use crate::{Ability, Completion, Object, ObjectId, Prices, Rejection, Text};

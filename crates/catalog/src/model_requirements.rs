@@ -1,26 +1,8 @@
 //! What a request needs of its model besides text, and what models lack for it.
 
-use crate::{KeySpec, ModelSpec};
+use crate::{Ability, KeySpec, ModelSpec};
 use quorate_domain::Name;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use std::fmt;
-
-/// Something that not every model takes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Ability {
-    /// Functions that it may ask to be called.
-    Tools,
-    /// Pictures in a prompt.
-    Images,
-    /// Sound in a prompt.
-    Audio,
-    /// Files in a prompt.
-    Files,
-    /// A schema that its answer must follow.
-    JsonSchema,
-}
 
 /// What a request needs, by what it holds and by what somebody demands for it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,11 +24,6 @@ pub enum Lack<'a> {
     Region(&'a Name),
     /// It keeps something, or nobody said that it does not.
     ZeroRetention,
-}
-
-impl Ability {
-    /// Each of them.
-    pub const ALL: [Self; 5] = [Self::Tools, Self::Images, Self::Audio, Self::Files, Self::JsonSchema];
 }
 
 impl<'a> Needs<'a> {

@@ -9,7 +9,9 @@ mod cost;
 mod missing_rates;
 mod multiplier;
 mod service_tiers_and_regions;
+mod token_class;
 mod tool_fees;
+mod usd_per_million;
 
 pub(crate) use config_input::WrittenPrices;
 pub use context_tiers::{ContextTier, ContextTiers, ContextTiersError};
@@ -17,8 +19,10 @@ pub use cost::{BillableUsage, Priced, UsageLimits};
 pub use missing_rates::{MissingRate, MissingRates};
 pub use multiplier::{Multiplier, MultiplierError};
 pub use service_tiers_and_regions::{RegionPrices, ServiceTierPrice, ServiceTierPrices};
+pub use token_class::TokenClass;
 pub use tool_fees::ToolFees;
 
+use multiplier::scale;
 use quorate_domain::{PicoUsdPerToken, UnitPrice};
 use serde::{Deserialize, Serialize};
 
@@ -26,65 +30,6 @@ use serde::{Deserialize, Serialize};
 const IMAGE_OUTPUT_MAX: u64 = 120_000_000;
 /// The highest published ratio of a model's image output rate to its text output rate.
 const IMAGE_OUTPUT_TIMES: u64 = 20;
-
-/// The kind of token that a provider bills.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum TokenClass {
-    /// Prompt tokens that are in no other class.
-    Input,
-    /// Prompt tokens read from the provider's cache.
-    CachedInput,
-    /// Prompt tokens written to the provider's cache for its default duration.
-    CacheWrite,
-    /// Output tokens that are in no other class.
-    Output,
-    /// Reasoning tokens.
-    Reasoning,
-    /// Audio tokens of the prompt.
-    AudioInput,
-    /// Audio tokens of the prompt, read from the provider's cache.
-    CachedAudioInput,
-    /// Audio tokens of the output.
-    AudioOutput,
-    /// Prompt tokens written to the provider's cache for an hour.
-    #[serde(rename = "cache_write_1h")]
-    CacheWrite1h,
-    /// Image tokens of the prompt.
-    ImageInput,
-    /// Image tokens of the prompt, read from the provider's cache.
-    CachedImageInput,
-    /// Image tokens of the output.
-    ImageOutput,
-}
-
-impl TokenClass {
-    /// Every class.
-    pub const ALL: [Self; 12] = [
-        Self::Input,
-        Self::CachedInput,
-        Self::CacheWrite,
-        Self::Output,
-        Self::Reasoning,
-        Self::AudioInput,
-        Self::CachedAudioInput,
-        Self::AudioOutput,
-        Self::CacheWrite1h,
-        Self::ImageInput,
-        Self::CachedImageInput,
-        Self::ImageOutput,
-    ];
-
-    /// Returns whether tokens of this class are generated, rather than part of the prompt.
-    #[must_use]
-    pub const fn is_output(self) -> bool {
-        matches!(self, Self::Output | Self::Reasoning | Self::AudioOutput | Self::ImageOutput)
-    }
-
-    const fn is_cache_read(self) -> bool {
-        matches!(self, Self::CachedInput | Self::CachedAudioInput | Self::CachedImageInput)
-    }
-}
 
 /// A model's prices. Token rates are written in US dollars per million tokens, other prices in US dollars
 /// each. The version of a price is the revision of its model.
@@ -257,42 +202,50 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// A text for people, an integer for machines.
-mod usd_per_million {
-    use quorate_domain::PicoUsdPerToken;
-    use serde::de::Error;
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    pub(super) fn serialize<S: Serializer>(price: &PicoUsdPerToken, out: S) -> Result<S::Ok, S::Error> {
-        if out.is_human_readable() { price.usd_per_million().serialize(out) } else { price.serialize(out) }
+impl ContextTier {
+    /// Returns this tier's rate, or else the base rate raised in proportion. `None` if neither is stated.
+    fn stated_or_scaled(&self, base: &Prices, class: TokenClass) -> Option<PicoUsdPerToken> {
+        self.stated(class).or_else(|| {
+            let rate = base.stated(class)?;
+            let (to, from) =
+                if class.is_output() { (self.output, base.output) } else { (self.input, base.input) };
+            Some(match from.get() {
+                0 => rate.max(to),
+                from => PicoUsdPerToken::new(scale(rate.get(), to.get(), from)),
+            })
+        })
     }
+}
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<PicoUsdPerToken, D::Error> {
-        if !input.is_human_readable() {
-            return PicoUsdPerToken::deserialize(input);
-        }
-        let text = String::deserialize(input)?;
-        PicoUsdPerToken::parse_usd_per_million(&text).map_err(D::Error::custom)
-    }
+impl TryFrom<WrittenPrices> for Prices {
+    type Error = &'static str;
 
-    pub(super) mod optional {
-        use super::{Deserialize, Deserializer, PicoUsdPerToken, Serialize, Serializer};
-
-        #[derive(Serialize, Deserialize)]
-        struct Price(#[serde(with = "super")] PicoUsdPerToken);
-
-        pub(in super::super) fn serialize<S: Serializer>(
-            price: &Option<PicoUsdPerToken>,
-            out: S,
-        ) -> Result<S::Ok, S::Error> {
-            price.map(Price).serialize(out)
-        }
-
-        pub(in super::super) fn deserialize<'de, D: Deserializer<'de>>(
-            input: D,
-        ) -> Result<Option<PicoUsdPerToken>, D::Error> {
-            Ok(Option::<Price>::deserialize(input)?.map(|Price(price)| price))
-        }
+    fn try_from(written: WrittenPrices) -> Result<Self, Self::Error> {
+        let units = [written.per_image, written.per_second, written.per_character, written.per_search];
+        let free = units.iter().any(Option::is_some).then_some(PicoUsdPerToken::FREE);
+        Ok(Self {
+            input: written.input.or(free).ok_or("missing field `input`")?,
+            output: written.output.or(free).ok_or("missing field `output`")?,
+            cached_input: written.cached_input,
+            cache_write: written.cache_write,
+            reasoning: written.reasoning,
+            audio_input: written.audio_input,
+            cached_audio_input: written.cached_audio_input,
+            audio_output: written.audio_output,
+            cache_write_1h: written.cache_write_1h,
+            image_input: written.image_input,
+            cached_image_input: written.cached_image_input,
+            image_output: written.image_output,
+            context_tiers: written.context_tiers,
+            service_tiers: written.service_tiers,
+            regions: written.regions,
+            per_call: written.per_call,
+            per_request: written.per_request,
+            per_image: written.per_image,
+            per_second: written.per_second,
+            per_character: written.per_character,
+            per_search: written.per_search,
+        })
     }
 }
 

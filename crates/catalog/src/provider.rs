@@ -226,4 +226,13 @@ impl ProviderSpec {
         }
         Ok(self)
     }
+
+    /// Returns its credentials and the values of its headers.
+    pub fn credentials(&self) -> impl Iterator<Item = &Credential> {
+        self.credential.iter().flat_map(|pool| pool.iter()).chain(self.headers.values())
+    }
+
+    pub(crate) fn is_encrypted_with(&self, key: &Name) -> bool {
+        self.credentials().filter(|it| it.is_in_catalog()).all(|it| it.encryption_key() == Some(key))
+    }
 }

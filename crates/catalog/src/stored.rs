@@ -38,15 +38,12 @@ mod provider_v1;
 mod route_v1;
 mod tenant_v1;
 
+pub use crate::format_level::{LEVEL_JSON, LEVEL_TENANCY};
+
 use serde::de::{self, DeserializeOwned, SeqAccess, Visitor};
 use serde::{Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::marker::PhantomData;
-
-/// The cluster level from which specs may be stored as JSON, and snapshots are made of sections.
-pub const LEVEL_JSON: u32 = 3;
-/// The cluster level from which tenants are more than their names (docs/adr/0058-tenant-identity.md).
-pub const LEVEL_TENANCY: u32 = 4;
 
 /// The V1 layout of a spec.
 trait Layout: Serialize + DeserializeOwned + PartialEq {

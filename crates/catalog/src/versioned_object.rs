@@ -2,7 +2,12 @@
 
 use quorate_domain::{KeyId, LogTime, Name, Revision};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
+
+/// All objects of one kind.
+pub(crate) type Table<S> = BTreeMap<Name, Arc<Object<S>>>;
 
 /// One version of a named object. A new version is a new `Object`; whoever holds the old one keeps it whole.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,69 +1,10 @@
 //! The references between objects: that what is named exists, and that everybody is in one organisation.
 
-use crate::catalog::budget_subjects::has_end_users;
-use crate::catalog::generic_table_and_undo::Before;
-use crate::{ApiKey, Catalog, Claim, EndUser, KeySpec, ObjectId, Owner, Rejection};
-use quorate_domain::{KeyId, Name, Subject};
-use std::num::NonZeroU8;
+use super::generic_table_and_undo::Before;
+use crate::{ApiKey, Catalog, KeySpec, ObjectId, Owner, Rejection};
+use quorate_domain::{KeyId, Name};
 
 impl Catalog {
-    /// Those whose budgets a request with this key spends: the key, by itself and on the route, its user, team and
-    /// organisation, its tags, and its end user by itself and on the route.
-    #[must_use]
-    pub fn subjects_of(&self, key: &ApiKey, claim: &Claim) -> Vec<Subject> {
-        let tenants = self.tenants_of(&key.spec.owner);
-        let organisation = tenants.organisation.map(|it| &it.spec.name);
-        let mut subjects = Vec::with_capacity(8);
-        subjects.push(Subject::Key(key.id));
-        subjects.push(Subject::KeyModel(key.id, claim.route.clone()));
-        subjects.extend(key.spec.owner.user.clone().map(Subject::User));
-        subjects.extend(tenants.team.map(|it| Subject::Team(it.spec.name.clone())));
-        subjects.extend(organisation.cloned().map(Subject::Organisation));
-        subjects.extend(Self::tags_of(&key.spec, claim));
-        if let EndUser::Is(id) = &claim.end_user
-            && let Some(organisation) = organisation.filter(|name| has_end_users(name))
-        {
-            subjects.push(Subject::EndUser(organisation.clone(), id.clone()));
-            subjects.push(Subject::EndUserModel(organisation.clone(), id.clone(), claim.route.clone()));
-        }
-        subjects
-    }
-
-    /// Whether there is somebody whom a budget for this subject would limit.
-    #[must_use]
-    pub fn has_subject(&self, subject: &Subject) -> bool {
-        match subject {
-            // Of an organisation's end users nobody has a list.
-            Subject::Organisation(name) | Subject::EndUser(name, _) | Subject::EndUserDefault(name) => {
-                self.organisations.contains_key(name)
-            }
-            Subject::EndUserModel(name, _, route) => {
-                self.organisations.contains_key(name) && self.routes.contains_key(route)
-            }
-            Subject::Team(name) => self.teams.contains_key(name),
-            Subject::User(name) => self.users.contains_key(name),
-            Subject::Key(id) => self.keys.contains_key(id),
-            // A tag is there as soon as somebody names it.
-            Subject::Tag(_) => true,
-            Subject::Provider(name) => self.providers.contains_key(name),
-            Subject::Credential(provider, _) => self.subjects_at(provider).contains(subject),
-            Subject::Model(name) => self.models.contains_key(name),
-            Subject::KeyModel(id, route) => self.keys.contains_key(id) && self.routes.contains_key(route),
-        }
-    }
-
-    /// All whose budgets limit what is asked of a provider: itself, its models and its credentials.
-    #[must_use]
-    pub fn subjects_at(&self, provider: &Name) -> Vec<Subject> {
-        let models = self.models.values().filter(|model| model.spec.provider == *provider);
-        let models = models.map(|model| Subject::Model(model.spec.name.clone()));
-        let pool = self.providers.get(provider).and_then(|provider| provider.spec.credential.as_ref());
-        let numbers =
-            (1..=u8::MAX).filter_map(NonZeroU8::new).take(pool.map_or(0, |pool| pool.iter().count()));
-        let credentials = numbers.map(|number| Subject::Credential(provider.clone(), number));
-        models.chain(credentials).chain([Subject::Provider(provider.clone())]).collect()
-    }
-
     /// Checks what a new key would name, except for its user, who may be created with it.
     ///
     /// # Errors
@@ -286,20 +227,5 @@ impl Catalog {
             }),
             None => Ok(()),
         }
-    }
-
-    pub(crate) fn team_of<'a>(&'a self, owner: &'a Owner) -> Option<&'a Name> {
-        let of_user = || self.users.get(owner.user.as_ref()?)?.spec.team.as_ref();
-        owner.team.as_ref().or_else(of_user)
-    }
-
-    /// The organisation by every way there is: the owner's own, the team's, the user's, and the user's team's.
-    pub(crate) fn organisations_of<'a>(&'a self, owner: &'a Owner) -> impl Iterator<Item = &'a Name> {
-        let of_team = |team: &Name| self.teams.get(team).and_then(|team| team.spec.organisation.as_ref());
-        let user = owner.user.as_ref().and_then(|name| self.users.get(name)).map(|user| &user.spec);
-        let by_team = self.team_of(owner).and_then(of_team);
-        let by_user = user.and_then(|user| user.organisation.as_ref());
-        let by_users_team = user.and_then(|user| user.team.as_ref()).and_then(of_team);
-        [owner.organisation.as_ref(), by_team, by_user, by_users_team].into_iter().flatten()
     }
 }

@@ -1,5 +1,6 @@
 //! What the kinds of named objects have in common, so that putting and deleting is written once.
 
+use crate::versioned_object::Table;
 use crate::{
     ApiKey, Catalog, GuardrailSpec, ModelSpec, Object, ObjectId, OrganisationSpec, Owner, PromptSpec,
     ProviderSpec, Rejection, RouteSpec, TeamSpec, UserSpec,
@@ -7,9 +8,6 @@ use crate::{
 use quorate_domain::{KeyId, Name, Subject};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// All objects of one kind.
-pub(crate) type Table<S> = BTreeMap<Name, Arc<Object<S>>>;
 
 /// A kind of named object.
 pub(crate) trait Spec: Clone + PartialEq {

@@ -62,6 +62,39 @@ impl Catalog {
         key.spec.allowed_models.contains(route)
             && self.tenants_of(&key.spec.owner).model_lists().all(|routes| routes.contains(route))
     }
+
+    /// Returns an owner with the team and organisation that it inherits filled in.
+    #[must_use]
+    pub fn complete_owner(&self, owner: &Owner) -> Owner {
+        let organisation = self.organisations_of(owner).next().cloned();
+        Owner { organisation, team: self.team_of(owner).cloned(), user: owner.user.clone() }
+    }
+
+    pub(crate) fn team_of<'a>(&'a self, owner: &'a Owner) -> Option<&'a Name> {
+        let of_user = || self.users.get(owner.user.as_ref()?)?.spec.team.as_ref();
+        owner.team.as_ref().or_else(of_user)
+    }
+
+    /// The organisation by every way there is: the owner's own, the team's, the user's, and the user's team's.
+    pub(crate) fn organisations_of<'a>(&'a self, owner: &'a Owner) -> impl Iterator<Item = &'a Name> {
+        let of_team = |team: &Name| self.teams.get(team).and_then(|team| team.spec.organisation.as_ref());
+        let user = owner.user.as_ref().and_then(|name| self.users.get(name)).map(|user| &user.spec);
+        let by_team = self.team_of(owner).and_then(of_team);
+        let by_user = user.and_then(|user| user.organisation.as_ref());
+        let by_users_team = user.and_then(|user| user.team.as_ref()).and_then(of_team);
+        [owner.organisation.as_ref(), by_team, by_user, by_users_team].into_iter().flatten()
+    }
+
+    /// Returns the team and the organisation whose budgets a key spends.
+    #[must_use]
+    pub fn team_and_organisation<'a>(&'a self, key: &'a ApiKey) -> (Option<&'a Name>, Option<&'a Name>) {
+        (self.team_of(&key.spec.owner), self.organisations_of(&key.spec.owner).next())
+    }
+
+    /// Returns the guardrails of a key and of its team and organisation. Names may repeat.
+    pub fn guardrails_of<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = &'a Name> {
+        key.spec.guardrails.iter().chain(self.tenants_of(&key.spec.owner).guardrails())
+    }
 }
 
 impl<'a> Tenants<'a> {

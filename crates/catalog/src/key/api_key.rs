@@ -163,6 +163,19 @@ pub enum KeyState {
     },
 }
 
+/// A new API key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewKey {
+    /// Its id, drawn by the proposer ([`crate::ApiKeyText::draw_id`]).
+    pub id: KeyId,
+    /// What it is for.
+    pub role: Role,
+    /// What people decide about it.
+    pub spec: KeySpec,
+    /// The digest of its text.
+    pub digest: Digest,
+}
+
 impl AllowedModels {
     /// Whether the route may be used.
     #[must_use]
@@ -232,6 +245,12 @@ impl ApiKey {
         };
         current | before
     }
+
+    /// Returns the creator whose end also ends this key. Client keys, and the keys that an admin made, have none.
+    #[must_use]
+    pub fn depends_on(&self) -> Option<&Creator> {
+        self.spec.created_by.as_deref().filter(|it| self.role != Role::Client && it.role.is_delegated())
+    }
 }
 
 impl KeySpec {
@@ -252,5 +271,33 @@ impl KeySpec {
         let routes = self.allowed_models.listed().cloned().map(ObjectId::Route);
         let providers = self.passthrough.iter().cloned().map(ObjectId::Provider);
         self.owner.references().chain(routes).chain(providers).chain(guardrail::references(&self.guardrails))
+    }
+}
+
+impl Role {
+    /// Checks that a key's owner gives the role exactly one scope.
+    ///
+    /// # Errors
+    /// The message says what the role needs.
+    pub fn check(self, spec: &KeySpec) -> Result<(), String> {
+        let (has_organisation, has_team) = (spec.owner.organisation.is_some(), spec.owner.team.is_some());
+        let problem = match self {
+            Self::Client | Self::Scim if spec.read_bodies => "cannot have read_bodies",
+            Self::Operator | Self::Scim if has_organisation || has_team => {
+                "covers the cluster, and takes no team or organisation"
+            }
+            Self::OrgAdmin if !has_organisation || has_team => "needs an organisation, and takes no team",
+            Self::TeamAdmin if !has_team => "needs a team",
+            Self::Member if spec.owner.user.is_none() => "needs a user",
+            Self::Client
+            | Self::Admin
+            | Self::Operator
+            | Self::Viewer
+            | Self::OrgAdmin
+            | Self::TeamAdmin
+            | Self::Member
+            | Self::Scim => return Ok(()),
+        };
+        Err(format!("the role {self} {problem}"))
     }
 }

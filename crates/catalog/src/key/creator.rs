@@ -1,7 +1,7 @@
 //! The creators of keys. A key with a role that a scoped role created lasts only as long as that creator's access.
 
-use crate::{ApiKey, Catalog, Owner, Principal, Role, Tenants};
-use quorate_domain::{KeyId, LogTime, Name, Subject};
+use crate::Role;
+use quorate_domain::{KeyId, Name, Subject};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -28,16 +28,6 @@ impl Creator {
     /// The most creators that a key can depend on, each through the next.
     pub const CHAIN_MAX: usize = 16;
 
-    /// Describes a caller of the admin API.
-    #[must_use]
-    pub fn new(principal: &Principal, role: Role) -> Self {
-        let id = match principal {
-            Principal::Key(id, _) => CreatorId::Key(*id),
-            Principal::User(name, _) => CreatorId::User(name.clone()),
-        };
-        Self { id, role }
-    }
-
     /// Returns the key or the user as a subject.
     #[must_use]
     pub fn subject(&self) -> Subject {
@@ -51,76 +41,5 @@ impl Creator {
 impl fmt::Display for Creator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.subject().fmt(f)
-    }
-}
-
-impl ApiKey {
-    /// Returns the creator whose end also ends this key. Client keys, and the keys that an admin made, have none.
-    #[must_use]
-    pub fn depends_on(&self) -> Option<&Creator> {
-        self.spec.created_by.as_deref().filter(|it| self.role != Role::Client && it.role.is_delegated())
-    }
-}
-
-impl Catalog {
-    /// Returns the key and then each key that it depends on. The chain has a limit, so that a cycle ends too.
-    pub fn creator_chain<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = &'a ApiKey> {
-        let parent = |key: &&'a ApiKey| match key.depends_on()?.id {
-            CreatorId::Key(id) => self.keys.get(&id).map(|it| &**it),
-            CreatorId::User(_) => None,
-        };
-        std::iter::successors(Some(key), parent).take(Creator::CHAIN_MAX + 1)
-    }
-
-    /// Returns the disabled tenant, or the creator without access, that stops a key.
-    #[must_use]
-    pub fn stopped_by(&self, key: &ApiKey, now: LogTime) -> Option<Subject> {
-        if let Some(tenant) = self.disabled_owner(key) {
-            return Some(tenant);
-        }
-        key.depends_on()?;
-        self.creator_chain(key).enumerate().find_map(|(depth, key)| {
-            let creator = key.depends_on()?;
-            (depth == Creator::CHAIN_MAX || !self.still_delegates(creator, key, now))
-                .then(|| creator.subject())
-        })
-    }
-
-    pub(crate) fn disabled_owner(&self, key: &ApiKey) -> Option<Subject> {
-        self.disabled_tenant(key.role, &key.spec.owner)
-    }
-
-    /// Returns the disabled tenant that stops a role with this owner: its user, or a tenant of its scope.
-    #[must_use]
-    pub fn disabled_tenant(&self, role: Role, owner: &Owner) -> Option<Subject> {
-        let all = self.tenants_of(owner);
-        match role {
-            Role::Client | Role::Member => all,
-            Role::Admin | Role::Operator | Role::Scim => all.only_user(),
-            Role::Viewer | Role::OrgAdmin | Role::TeamAdmin => {
-                Tenants { user: all.user, ..self.tenants_of(&Owner { user: None, ..owner.clone() }) }
-            }
-        }
-        .disabled()
-    }
-
-    fn still_delegates(&self, creator: &Creator, key: &ApiKey, now: LogTime) -> bool {
-        match &creator.id {
-            CreatorId::User(name) => {
-                self.users.get(name).is_some_and(|user| !user.spec.disabled)
-                    && !self.access.is_deactivated(name)
-            }
-            CreatorId::Key(id) => self.keys.get(id).is_some_and(|parent| {
-                let (above, own) =
-                    (self.complete_owner(&parent.spec.owner), self.complete_owner(&key.spec.owner));
-                // Either key, or its team, may have moved since.
-                let is_in_scope = if parent.role == Role::OrgAdmin {
-                    above.organisation == own.organisation
-                } else {
-                    above.team == own.team
-                };
-                is_in_scope && parent.check_usable(now).is_ok() && self.disabled_owner(parent).is_none()
-            }),
-        }
     }
 }

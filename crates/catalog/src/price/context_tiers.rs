@@ -1,7 +1,6 @@
 //! Context tiers: the rates that apply to a whole request once its prompt passes a length.
 
-use super::multiplier::scale;
-use super::{Prices, TokenClass, usd_per_million};
+use super::{TokenClass, usd_per_million};
 use quorate_domain::{PicoUsdPerToken, Tokens};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -63,19 +62,6 @@ impl ContextTier {
             | TokenClass::CachedImageInput
             | TokenClass::ImageOutput => None,
         }
-    }
-
-    /// Returns this tier's rate, or else the base rate raised in proportion. `None` if neither is stated.
-    pub(super) fn stated_or_scaled(&self, base: &Prices, class: TokenClass) -> Option<PicoUsdPerToken> {
-        self.stated(class).or_else(|| {
-            let rate = base.stated(class)?;
-            let (to, from) =
-                if class.is_output() { (self.output, base.output) } else { (self.input, base.input) };
-            Some(match from.get() {
-                0 => rate.max(to),
-                from => PicoUsdPerToken::new(scale(rate.get(), to.get(), from)),
-            })
-        })
     }
 }
 

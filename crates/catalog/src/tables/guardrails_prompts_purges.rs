@@ -1,11 +1,10 @@
 //! The tables of guardrails, prompts and cache purges. Snapshots store them as a section of their own.
 
-use crate::catalog::generic_table_and_undo::Table;
-use crate::{Catalog, Guardrail, GuardrailSpec, ObjectId, Prompt, PromptSpec};
-use quorate_domain::{Name, Revision};
+use crate::versioned_object::Table;
+use crate::{GuardrailSpec, ObjectId, PromptSpec};
+use quorate_domain::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The revision of the latest purge of each route or owner. `None` stands for the whole cache.
 pub(crate) type Purges = BTreeMap<Option<ObjectId>, Revision>;
@@ -26,31 +25,5 @@ impl ContentTables {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.guardrails.is_empty() && self.prompts.is_empty() && self.purges.is_empty()
-    }
-}
-
-impl Catalog {
-    /// Returns all guardrails, by name.
-    #[must_use]
-    pub const fn guardrails(&self) -> &BTreeMap<Name, Arc<Guardrail>> {
-        &self.content.guardrails
-    }
-
-    /// Returns all prompts, by name.
-    #[must_use]
-    pub const fn prompts(&self) -> &BTreeMap<Name, Arc<Prompt>> {
-        &self.content.prompts
-    }
-
-    /// Returns the tables that the catalogue's own serialised form leaves out.
-    #[must_use]
-    pub const fn content_tables(&self) -> &ContentTables {
-        &self.content
-    }
-
-    /// Completes a catalogue that was read from a snapshot.
-    #[must_use]
-    pub fn with_content_tables(self, content: ContentTables) -> Self {
-        Self { content, ..self }
     }
 }

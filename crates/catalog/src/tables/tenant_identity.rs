@@ -1,8 +1,7 @@
 //! The tables of cluster level 4, which keep tenants and people apart when names are reused. Snapshots store them as one
 //! section (docs/adr/0058-tenant-identity.md).
 
-use crate::Catalog;
-use quorate_domain::{LogTime, Name, Subject};
+use quorate_domain::{LogTime, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -110,64 +109,5 @@ impl TenancyTables {
             self.external_ids.remove(&old);
         }
         self.external_ids.extend(new.map(|new| (new, user.clone())));
-    }
-}
-
-impl Catalog {
-    /// Returns the tables of level 4, or `None` below that level.
-    #[must_use]
-    pub const fn tenancy(&self) -> Option<&TenancyTables> {
-        self.tenancy.as_ref()
-    }
-
-    /// Completes a catalogue that was read from a snapshot.
-    #[must_use]
-    pub fn with_tenancy_tables(self, tenancy: Option<TenancyTables>) -> Self {
-        Self { tenancy, ..self }
-    }
-
-    /// Returns the person behind a user.
-    #[must_use]
-    pub fn link(&self, user: &Name) -> Option<&Link> {
-        self.tenancy.as_ref()?.links.get(user).map(|link| &**link)
-    }
-
-    /// Returns every user that is linked to a person.
-    pub fn links(&self) -> impl Iterator<Item = (&Name, &Link)> {
-        self.tenancy.iter().flat_map(|tables| &tables.links).map(|(user, link)| (user, &**link))
-    }
-
-    /// Returns the user that a person is linked to.
-    #[must_use]
-    pub fn user_of_person(&self, person: &Person) -> Option<&Name> {
-        self.tenancy.as_ref()?.people.get(&person.key())
-    }
-
-    /// Returns the user whose SCIM profile has this `externalId`, or had it when it was deleted.
-    #[must_use]
-    pub fn user_of_external_id(&self, id: &str) -> Option<&Name> {
-        self.tenancy.as_ref()?.external_ids.get(&id.trim().to_ascii_lowercase())
-    }
-
-    /// Returns whether SCIM has given a user an `externalId`.
-    #[must_use]
-    pub fn has_external_id(&self, user: &Name) -> bool {
-        self.tenancy.iter().flat_map(|tables| tables.external_ids.values()).any(|it| it == user)
-    }
-
-    /// Returns the lineage of the organisation that a deleted subject was in. It is empty for one that was in none.
-    #[must_use]
-    pub fn former_organisation(&self, subject: &Subject) -> Option<&str> {
-        self.tenancy.as_ref()?.former_organisations.get(&subject.to_string()).map(String::as_str)
-    }
-
-    /// Returns how much of the data from before level 4 belongs to the tenant that was created at this time.
-    #[must_use]
-    pub fn older_data_of(&self, tenant: &Subject, created_at: LogTime) -> OlderData {
-        match &self.tenancy {
-            Some(tables) if created_at > tables.since => OlderData::None,
-            Some(tables) if tables.reused_names.contains(&tenant.to_string()) => OlderData::AfterCreation,
-            Some(_) | None => OlderData::All,
-        }
     }
 }
