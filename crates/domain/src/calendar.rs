@@ -78,7 +78,15 @@ impl Calendar {
     }
 }
 
-pub(crate) fn window(period: Period, week_starts: Weekday, offsets: &Offsets, at: LogTime) -> Window {
+impl Window {
+    /// The window of this period that contains `at`, in UTC and with weeks from Monday.
+    #[must_use]
+    pub fn containing(period: Period, at: LogTime) -> Self {
+        window(period, Weekday::Monday, &Offsets::UTC, at)
+    }
+}
+
+fn window(period: Period, week_starts: Weekday, offsets: &Offsets, at: LogTime) -> Window {
     let at = i128::from(at.millis());
     let today = || offsets.latest_shown(at).div_euclid(DAY_MS);
     let (start, end) = match period {

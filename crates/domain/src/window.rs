@@ -1,6 +1,6 @@
 //! Windows: the stretches of log time in which a budget starts anew.
 
-use crate::{LogTime, Offsets, Weekday, calendar};
+use crate::LogTime;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -60,12 +60,6 @@ pub struct Window {
 impl Window {
     /// The window of a lifetime budget: always.
     pub const LIFETIME: Self = Self { id: WindowId::LIFETIME, end: None };
-
-    /// The window of this period that contains `at`, in UTC and with weeks from Monday.
-    #[must_use]
-    pub fn containing(period: Period, at: LogTime) -> Self {
-        calendar::window(period, Weekday::Monday, &Offsets::UTC, at)
-    }
 
     /// The same window, but for what of it lies before the end of an earlier one. The rules of a time zone may have changed
     /// since that one began.

@@ -2,14 +2,16 @@
 
 mod json;
 mod toml;
+mod tree;
 mod yaml;
 
+pub use tree::Document;
+
 use crate::problem::segments;
-use crate::{number, text};
+use crate::text;
 use serde_json::Value;
 use std::path::Path;
-
-const DEPTH_MAX: usize = 64;
+use tree::Content;
 
 /// The syntax of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,22 +20,6 @@ pub enum Format {
     Toml,
     Yaml,
     Json,
-}
-
-/// A value and the line on which it, or its key, begins.
-///
-/// A number with a point or an exponent is kept as text, so that money loses no digit.
-#[derive(Clone, Debug)]
-pub struct Document {
-    line: usize,
-    content: Content,
-}
-
-#[derive(Clone, Debug)]
-enum Content {
-    Scalar(Value),
-    List(Vec<Document>),
-    Table(Vec<(String, Document)>),
 }
 
 impl Format {
@@ -101,34 +87,6 @@ impl Document {
                 fields.iter().rfind(|(key, _)| key.replace("organiz", "organis") == segment).map(|(_, it)| it)
             }
         }
-    }
-}
-
-/// Returns a number as an integer if it is written as one, and otherwise as text without an exponent.
-fn exact_number(text: &str) -> Value {
-    let integer = text.parse::<u64>().map(Value::from).or_else(|_| text.parse::<i64>().map(Value::from));
-    let expanded = || number::decimal(text, 0).ok().filter(|_| text.contains(['e', 'E']));
-    integer.unwrap_or_else(|_| expanded().unwrap_or_else(|| text.to_owned()).into())
-}
-
-fn check_depth(depth: usize, line: usize) -> Result<(), String> {
-    if depth > DEPTH_MAX {
-        Err(format!("line {line}: values are nested more than {DEPTH_MAX} deep"))
-    } else {
-        Ok(())
-    }
-}
-
-/// The offsets at which lines end.
-struct LineEnds(Vec<usize>);
-
-impl LineEnds {
-    fn of(text: &str) -> Self {
-        Self(text.match_indices('\n').map(|(offset, _)| offset).collect())
-    }
-
-    fn line_at(&self, offset: usize) -> usize {
-        self.0.partition_point(|end| *end < offset) + 1
     }
 }
 

@@ -8,6 +8,7 @@ mod section;
 mod settings;
 mod vendors;
 
+pub use section::Environment;
 pub use vendors::key_variables;
 
 use crate::report::Report;
@@ -15,9 +16,6 @@ use crate::values::{free_name, items, push};
 use section::Section;
 use serde_json::{Value, json};
 use std::cell::RefCell;
-
-/// Looks an environment variable up.
-pub type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Returns our configuration. References to credentials stay references; others are read from `environment`.
 #[must_use]

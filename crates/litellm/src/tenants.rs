@@ -60,7 +60,7 @@ pub fn translate(tables: &Tables, destination: &Destination) -> Result<(Vec<Valu
     import.add_tenants("team", &tables.teams, ["team_id", "team_alias"])?;
     import.add_tenants("user", &tables.users, ["user_id", "user_email"])?;
     for (index, row) in tables.keys.iter().enumerate() {
-        let place = format!("key {}", keys::key_name(row, index));
+        let place = format!("key {}", key_name(row, index));
         import.add_key(&place, row).map_err(|cause| format!("{place}: {cause}"))?;
     }
     import.add_deleted_keys(tables);
@@ -236,4 +236,9 @@ impl<'a> Import<'a> {
 fn instant(value: &Value) -> Result<Option<(LogTime, String)>, String> {
     let read = |text: String| time::absolute(&text, time::End::From).map(|at| (at, text));
     (!is_unset(value)).then(|| read(text(value) + "Z").or_else(|_| read(text(value)))).transpose()
+}
+
+/// Returns the name by which a report refers to the key in this row of its table.
+fn key_name(row: &Value, index: usize) -> String {
+    label(&row["key_alias"]).or(label(&row["key_name"])).unwrap_or_else(|| format!("#{}", index + 1))
 }

@@ -3,7 +3,7 @@
 use crate::fill::{Take, fill};
 use crate::json::{flatten, to_json};
 use crate::vendor::Seller;
-use crate::{family, names};
+use crate::{embedded, family};
 use quorate_catalog::{Listing, ModelSpec, OutputLimitParameter, Prices, ProviderSpec, RequiredField};
 use quorate_domain::{LogTime, PicoUsdPerToken, Tokens};
 use std::collections::{BTreeMap, BTreeSet};
@@ -221,7 +221,7 @@ impl fmt::Display for Incomplete {
             Some(vendor) if self.is_listed => {
                 write!(f, "the model catalogue does not have it for {name} at {vendor}")
             }
-            Some(vendor) => match names::nearest(vendor, name).as_slice() {
+            Some(vendor) => match embedded::nearest(vendor, name).as_slice() {
                 [] => write!(f, "the model catalogue has no models of {vendor}"),
                 nearest => write!(
                     f,

@@ -1,8 +1,9 @@
 //! Price files: Quorate's own format in JSON or TOML, and the JSON files of genai-prices and LiteLLM.
 
-use crate::import;
 use crate::json::{from_json, to_json};
+use crate::names::key;
 use crate::vendor::table_name;
+use crate::{PriceFileError, import};
 use quorate_catalog::{Date, Listing};
 use quorate_domain::Tokens;
 use serde_json::{Value, json};
@@ -13,22 +14,6 @@ use std::collections::BTreeMap;
 pub struct PriceFile {
     /// By vendor and name in lower case.
     listings: BTreeMap<(String, String), Listing>,
-}
-
-/// The error for a price file that cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PriceFileError {
-    /// The file as a whole is wrong.
-    #[error("{0}")]
-    File(String),
-    /// One entry is wrong.
-    #[error("entry {entry}: {problem}")]
-    Entry {
-        /// The entry, by its name where it has one.
-        entry: String,
-        /// What is wrong with it.
-        problem: String,
-    },
 }
 
 impl PriceFile {
@@ -71,11 +56,6 @@ impl PriceFile {
     pub(crate) fn get(&self, vendor: &str, name: &str) -> Option<&Listing> {
         self.listings.get(&(vendor.to_owned(), name.to_ascii_lowercase()))
     }
-}
-
-/// Returns the key by which entries are told apart and sorted.
-pub(crate) fn key(listing: &Listing) -> (String, String) {
-    (listing.vendor.to_string(), listing.name.to_ascii_lowercase())
 }
 
 fn own_format(value: Value, today: Date) -> Result<Vec<Listing>, PriceFileError> {

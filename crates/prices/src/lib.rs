@@ -9,6 +9,7 @@ mod complete;
 mod embedded;
 mod family;
 mod file;
+mod file_error;
 mod fill;
 mod import;
 mod json;
@@ -21,7 +22,8 @@ mod written;
 
 pub use complete::{Completed, Incomplete, Source, complete, limits};
 pub use embedded::{embedded_date, embedded_listing, embedded_listings, embedded_names};
-pub use file::{PriceFile, PriceFileError};
+pub use file::PriceFile;
+pub use file_error::PriceFileError;
 pub use import::{Merged, merge};
 pub use prepare::{Unprepared, fit_to_level, prepare};
 pub use show::show;

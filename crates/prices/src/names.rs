@@ -1,9 +1,11 @@
-//! Model names: the listed names that a requested one may stand for, and suggestions for an unknown one.
+//! Finds the listed model names that a requested name may stand for.
 
-use crate::embedded;
+use quorate_catalog::Listing;
 
-/// The most names that an error suggests.
-const SUGGESTIONS_MAX: usize = 3;
+/// Returns the key by which entries are told apart and sorted.
+pub(crate) fn key(listing: &Listing) -> (String, String) {
+    (listing.vendor.to_string(), listing.name.to_ascii_lowercase())
+}
 
 /// Lists the names to look up for a model, in lower case and from the most specific one.
 ///
@@ -31,19 +33,6 @@ pub(crate) fn undated(name: &str) -> Option<&str> {
             |(byte, wanted): (u8, u8)| if wanted == b'd' { byte.is_ascii_digit() } else { byte == wanted };
         suffix.bytes().zip(pattern.bytes()).all(fits).then_some(rest)
     })
-}
-
-/// Returns the vendor's names that are most similar to an unknown one.
-pub(crate) fn nearest(vendor: &str, name: &str) -> Vec<&'static str> {
-    let name = name.to_ascii_lowercase();
-    let distance = |known: &str| {
-        let known = known.to_ascii_lowercase();
-        // A name may lack the vendor's prefix, as in `accounts/fireworks/models/…` or `us.anthropic.…`.
-        if known.ends_with(&name) { 1 } else { strsim::osa_distance(&known, &name) }
-    };
-    let mut names: Vec<_> = embedded::names_at(vendor).map(|known| (distance(known), known)).collect();
-    names.sort_unstable();
-    names.into_iter().take(SUGGESTIONS_MAX).map(|(_, known)| known).collect()
 }
 
 #[cfg(test)]

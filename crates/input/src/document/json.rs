@@ -1,6 +1,6 @@
 //! Parses JSON one level at a time, because a raw value shows its text and its position.
 
-use super::{Content, Document, LineEnds, check_depth, exact_number};
+use super::tree::{Content, Document, LineEnds, check_depth, exact_number};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
 //! Converts TOML's syntax tree.
 
-use super::{Content, Document, LineEnds, check_depth, exact_number};
+use super::tree::{Content, Document, LineEnds, check_depth, exact_number};
 use toml::de::{DeTable, DeValue};
 
 pub(super) fn parse(text: &str) -> Result<Document, String> {

@@ -1,6 +1,6 @@
 //! Builds the tree from YAML's events, with a limit on what aliases may add.
 
-use super::{Content, Document, check_depth, exact_number};
+use super::tree::{Content, Document, check_depth, exact_number};
 use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

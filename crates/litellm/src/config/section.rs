@@ -1,12 +1,14 @@
 //! A table of LiteLLM's file. A setting is reported when it is taken, and all others when the table is dropped.
 
-use super::Environment;
 use crate::report::Verdict::{Translated, Unnecessary, Unsupported};
 use crate::report::{Report, Verdict};
 use crate::values::{items, scaled, text};
 use quorate_input::misspelt;
 use serde_json::{Map, Value};
 use std::cell::RefCell;
+
+/// Looks an environment variable up.
+pub type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 const REFERENCE: &str = "os.environ/";
 

@@ -1,6 +1,6 @@
 //! Translates keys. Where one cannot be kept as it is, it gets less access and never more.
 
-use super::{Import, Tables, USER_TAG, instant, restrictions};
+use super::{Import, Tables, USER_TAG, instant, key_name, restrictions};
 use crate::limits::LIMITS;
 use crate::report::Verdict::Unnecessary;
 use crate::values::{is_true, is_unset, label, set, text, texts};
@@ -144,11 +144,6 @@ impl<'a> Import<'a> {
         set(key, "organisation", organisation.as_ref().map(|it| it.0.clone()));
         Ok(team.or(user).into_iter().chain(organisation).map(|(_, row)| row).collect())
     }
-}
-
-/// Returns the name by which a report refers to the key in this row of its table.
-pub(super) fn key_name(row: &Value, index: usize) -> String {
-    label(&row["key_alias"]).or(label(&row["key_name"])).unwrap_or_else(|| format!("#{}", index + 1))
 }
 
 fn check_hash(token: &str) -> Result<(), String> {

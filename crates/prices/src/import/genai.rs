@@ -91,7 +91,7 @@ pub(crate) fn listings(providers: &Value, today: Date) -> Result<Vec<Named>, Pri
     // A name belongs to the model whose id it is, or else to the first that matches it.
     all.sort_by_key(|named| named.is_alias);
     let mut seen = BTreeSet::new();
-    all.retain(|named| seen.insert(crate::file::key(&named.listing)));
+    all.retain(|named| seen.insert(crate::names::key(&named.listing)));
     Ok(all)
 }
 

@@ -130,7 +130,7 @@ pub(crate) fn listings(entries: &Value, today: Date) -> Result<Vec<Listing>, Pri
     Ok(all
         .into_iter()
         .map(|(_, listing)| listing)
-        .filter(|listing| seen.insert(crate::file::key(listing)))
+        .filter(|listing| seen.insert(crate::names::key(listing)))
         .collect())
 }
 

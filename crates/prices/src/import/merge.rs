@@ -1,9 +1,9 @@
 //! Merges the listings of both sources into the text of the embedded table.
 
 use super::{genai, litellm};
-use crate::file::key;
 use crate::fill::{Take, fill, rate_mut};
 use crate::json::{flatten, to_json};
+use crate::names::key;
 use crate::{PriceFileError, names};
 use quorate_catalog::{Date, Listing, Prices, TokenClass};
 use quorate_domain::Tokens;
