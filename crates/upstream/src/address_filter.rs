@@ -1,5 +1,8 @@
-//! Where providers may be. What operators write is a name; where it leads is for others to say, and may change at any time. So the
-//! address is judged, each time that a connection is made, and the connection goes to what was judged.
+//! Keeps provider connections away from metadata services and other forbidden addresses.
+//!
+//! An operator configures a host name, but others control its DNS records and can change them at any time. So
+//! the resolver filters the addresses for each new connection, and the connection uses exactly those that
+//! passed.
 
 use crate::error_chain::{BoxError, causes};
 use futures_util::future::{BoxFuture, TryFutureExt};
@@ -12,16 +15,16 @@ use std::task::{Context, Poll};
 use std::{io, vec};
 use tower::Service;
 
-/// Whether providers may be in private networks and on this machine, as models of one's own are.
+/// The policy for providers in private networks and on this machine, such as self-hosted models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PrivateAddresses {
-    /// They may.
+    /// Private addresses are allowed.
     Allowed,
-    /// They must be reached by public addresses.
+    /// Providers must have public addresses.
     Refused,
 }
 
-/// A place where no provider may be.
+/// An IP address that is forbidden for providers, with the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a provider may not use the address {address}, {place}")]
 pub struct AddressRefused {
@@ -29,7 +32,6 @@ pub struct AddressRefused {
     place: Place,
 }
 
-/// What an address is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 enum Place {
     #[error("which belongs to a cloud metadata service")]
@@ -46,7 +48,7 @@ enum Place {
     Public,
 }
 
-/// Looks names up, and gives out only addresses where providers may be.
+/// A DNS resolver that returns only the addresses that are allowed for providers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Guard(pub(crate) PrivateAddresses);
 
@@ -79,7 +81,7 @@ impl Service<dns::Name> for Guard {
 }
 
 impl PrivateAddresses {
-    /// Those where a provider may be.
+    /// Returns the allowed addresses among `found`. Fails if there are none.
     fn allowed(self, found: impl Iterator<Item = SocketAddr>) -> Result<Vec<SocketAddr>, BoxError> {
         let mut refused = None;
         let mut is_allowed = |address: &SocketAddr| match self.check(address.ip()) {
@@ -97,7 +99,7 @@ impl PrivateAddresses {
         }
     }
 
-    /// Judges a URL whose host is an address: nobody looks that up.
+    /// Checks a URL whose host is an IP address, because that never reaches the resolver. Host names pass.
     pub(crate) fn check_host(self, url: &Url) -> Result<(), AddressRefused> {
         let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
         host.parse().map_or(Ok(()), |address| self.check(address))
@@ -115,7 +117,7 @@ impl PrivateAddresses {
 }
 
 impl AddressRefused {
-    /// What stopped a connection, if it was this.
+    /// Returns the rejected address among the causes of `error`, if there is one.
     pub(crate) fn in_causes_of(error: &(dyn Error + 'static)) -> Option<Self> {
         causes(error).find_map(|cause| cause.downcast_ref().copied())
     }
@@ -145,7 +147,7 @@ fn place_v6(address: Ipv6Addr) -> Place {
     match address.segments() {
         // AWS, Oracle, Scaleway, Akamai; Google.
         [0xfd00, 0x0ec2 | 0x00c1 | 0x0042 | 0xa9fe, ..] | [0xfd20, 0x00ce, ..] => Place::Metadata,
-        // Of a network's own way to the older addresses nobody knows where it leads.
+        // NAT64 with a local prefix: the IPv4 address behind it cannot be determined.
         [0x64, 0xff9b, 1, ..] => Place::Nowhere,
         [0xfe80..=0xfebf, ..] => Place::LinkLocal,
         [0xff00..=0xffff, ..] | [0, 0, 0, 0, 0, 0, 0, 0] => Place::Nowhere,
@@ -154,7 +156,7 @@ fn place_v6(address: Ipv6Addr) -> Place {
     }
 }
 
-/// The older address that a newer one leads to, in each way that there is to write one.
+/// Returns the IPv4 address inside a mapped, compatible, translated, NAT64 or 6to4 address.
 fn embedded(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let (high, low) = match address.segments() {
         [0, 0, 0, 0, 0, 0, 0, 0 | 1] => return None,

@@ -1,37 +1,37 @@
-//! Until when an attempt may go on, and what it means when it has not come to an end by then.
+//! The deadlines of an attempt, and the error that each produces when it passes.
 
 use crate::{AttemptError, Sent, Timeouts};
 use quorate_domain::{MonoTime, Name, Span};
 use std::time::Duration;
 
-/// The times by which an attempt must have come so far.
+/// The deadlines of one attempt.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadlines {
     timeouts: Timeouts,
-    /// For the first byte, and the first content of a stream.
+    /// The deadline for the first byte, and for the first content of a stream.
     beginning: MonoTime,
-    /// For the end of the attempt.
+    /// The deadline for the end of the attempt.
     end: MonoTime,
-    /// For the end of the request that it is a part of.
+    /// The deadline of the client's request, across all attempts.
     request: MonoTime,
 }
 
-/// What an attempt waits for.
+/// The event that an attempt is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Awaited {
-    /// What proves us. Nothing was sent.
+    /// The temporary credential. Nothing has been sent.
     Proof,
-    /// The first byte.
+    /// The first byte of the response.
     Answer,
     /// The first content, after the first byte.
     Content,
-    /// The next piece.
+    /// The next chunk.
     More,
-    /// Nothing of the provider: a client that takes its time.
+    /// A slow client. The provider is not at fault for this wait.
     Client,
 }
 
-/// Which time is over.
+/// The kind of a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Over {
     Request,
@@ -41,23 +41,23 @@ pub(crate) enum Over {
 }
 
 impl Deadlines {
-    /// Those of an attempt that begins now.
+    /// Returns the deadlines of an attempt that starts at `now`.
     pub(crate) fn new(timeouts: Timeouts, now: MonoTime, request: MonoTime) -> Self {
         let end = now.plus(Span::of(timeouts.total));
         Self { timeouts, beginning: now.plus(Span::of(timeouts.first_byte)), end, request }
     }
 
-    /// The same once the request leaves: the provider's time begins.
+    /// Restarts the first-byte timeout when the request is sent.
     pub(crate) fn sent(self, now: MonoTime) -> Self {
         Self { beginning: now.plus(Span::of(self.timeouts.first_byte)), ..self }
     }
 
-    /// The same for who reads on when the time is over, within bounds of his own.
+    /// Removes the total and request deadlines, for a caller that reads on under its own time limit.
     pub(crate) fn lifted(self) -> Self {
         Self { end: MonoTime::NEVER, request: MonoTime::NEVER, ..self }
     }
 
-    /// How long to wait, and what is over then.
+    /// Returns the time until the next deadline that applies to `awaited`, and its kind.
     pub(crate) fn left(&self, awaited: Awaited, now: MonoTime) -> (Duration, Over) {
         let idle = now.plus(Span::of(self.timeouts.idle));
         let (beginning, idle) = match awaited {
@@ -66,7 +66,7 @@ impl Deadlines {
             Awaited::Content => (self.beginning, idle),
             Awaited::More => (MonoTime::NEVER, idle),
         };
-        // Of those that end together the first one counts.
+        // On a tie, the earlier entry wins.
         let all = [
             (self.request, Over::Request),
             (self.end, Over::Total),
@@ -77,7 +77,7 @@ impl Deadlines {
         (at.since(now), over)
     }
 
-    /// What an attempt ends with that waited in vain.
+    /// Returns the error for a deadline that has passed.
     pub(crate) fn missed(&self, over: Over, awaited: Awaited, provider: &Name) -> AttemptError {
         let provider = provider.clone();
         let sent = match awaited {

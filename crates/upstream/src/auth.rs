@@ -1,7 +1,8 @@
-//! Proves to a provider who we are, where that takes more than a fixed value in a header.
+//! Cloud authentication (AWS, Google, Entra), for providers that need more than a static header.
 //!
-//! An [`Issuer`] gets a proof: from this node's environment and files, and from whoever issues tokens. A [`Keeper`] holds it and
-//! renews it ahead of its end. A [`Proof`] is put into each request at the last moment.
+//! A [`CredentialRefresher`] obtains a [`TemporaryCredential`] from the node's environment, its files or an
+//! identity service. It caches the credential and renews it before it expires. Each request applies the
+//! credential just before it is sent.
 
 mod aws;
 mod aws_sigv4;

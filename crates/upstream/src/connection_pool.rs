@@ -1,7 +1,8 @@
-//! The connections to one origin: as many as its requests need, each used for a limited time.
+//! The connection pool of one origin. It opens as many connections as its requests need, and uses each for a
+//! limited time.
 //!
-//! No request waits for another to end. It takes an idle HTTP/1.1 connection or a free HTTP/2 stream, or else opens a
-//! connection.
+//! No request waits for another to end. It takes an idle HTTP/1.1 connection or a free HTTP/2 stream, or else
+//! opens a connection.
 
 mod connector;
 mod http1;
@@ -28,12 +29,12 @@ use state::{AGE_MAX, State};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// How often a request is sent again that the provider has read nothing of.
+/// The most resends of a request that the provider has not read.
 const RESENDS_MAX: usize = 2;
-/// How often connections are closed that have been idle too long, or that the provider has closed.
+/// The interval at which the pool drops connections that are idle for too long, or closed by the provider.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What the pool has for a request.
+/// The connection or stream that the pool assigns to a request.
 enum Offer {
     Idle(Box<http1::Connection>),
     Stream { slot: http2::Slot, is_established: bool },
@@ -41,7 +42,8 @@ enum Offer {
 }
 
 impl Pool {
-    /// Sends a request with an absolute URI, and waits for the head of its response. `request` is called for each try.
+    /// Sends a request with an absolute URI, and waits for the head of its response. `request` is called for
+    /// each try.
     pub(crate) async fn send(
         self: &Arc<Self>,
         request: impl Fn() -> Request<Guarded>,
@@ -61,7 +63,7 @@ impl Pool {
             now = self.clock.mono();
             match error {
                 None => {}
-                // That connection is gone now, and the pool has only so many.
+                // This retry is not counted: it has used up one of the pool's finitely many connections.
                 Some(SendError::Unsent(_)) if is_reused => {}
                 Some(SendError::Unsent(_)) if resends < RESENDS_MAX => {
                     connect_timeout = connect_timeout.saturating_sub(now.since(started));

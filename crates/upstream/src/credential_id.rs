@@ -4,18 +4,20 @@ use hmac::{Hmac, KeyInit, Mac};
 use quorate_domain::{CredentialId, Name, Secret};
 use sha2::Sha256;
 
-/// How credentials are named, so that nodes can speak of one without saying it.
+/// The key for deriving credential ids, by which nodes refer to a credential without revealing it.
 #[derive(Clone, Debug)]
 pub struct Naming {
-    /// The same on all nodes of a cluster, and known to nobody else.
+    /// A secret that all nodes of a cluster share.
     pub key: Secret<[u8; 16]>,
-    /// Another number on each node: what it finds where it runs, only it can speak of.
+    /// A number that is unique to this node. It distinguishes the identities that nodes get from their own
+    /// machines.
     pub node: u64,
 }
 
 impl Naming {
-    /// The name of a credential of this provider, which every node has that has the credential. Without one all are the same to it, unless it is
-    /// told who the machine is.
+    /// Returns the id of a provider's credential. It is the same on every node that has the same value.
+    ///
+    /// Without a credential, all nodes share one id, unless each authenticates as its own machine.
     pub(crate) fn name(
         &self,
         provider: &Name,
@@ -27,7 +29,7 @@ impl Naming {
         mac.update(provider.as_str().as_bytes());
         match credential {
             Some(value) => mac.update(value.expose().as_bytes()),
-            // No credential has a zero in it.
+            // This cannot collide with a credential, because none contains a zero byte.
             None if tells_machine => mac.update(&[[0; 8], self.node.to_be_bytes()].concat()),
             None => mac.update(&[0]),
         }

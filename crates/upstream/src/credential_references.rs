@@ -1,40 +1,41 @@
-//! Turns what the catalogue says about a credential into its value, on this node.
+//! Resolves the credential references in the catalogue, such as `${env:NAME}`, to their values on this node.
 
 use quorate_domain::Secret;
 use std::fmt;
 use std::io;
 
-/// What looks up an environment variable. Given at start: only the settings may read the environment.
+/// A lookup of environment variables. It is injected, because only the settings code may read the
+/// environment.
 type Environment = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
-/// Decrypts what follows `${encrypted:`.
+/// A function that decrypts the text after `${encrypted:`.
 type Decrypt = dyn Fn(&str) -> Option<Secret<String>> + Send + Sync;
 
-/// Resolves credentials written as `${env:NAME}`, `${file:/path}`, or as the value itself.
+/// A resolver for credentials that are written as `${env:NAME}`, `${file:/path}` or a literal value.
 pub struct Credentials {
     environment: Environment,
     decrypt: Box<Decrypt>,
 }
 
-/// Why a credential has no value on this node. Never says the value.
+/// A failure to resolve a credential on this node. It never contains the value.
 #[derive(Debug, thiserror::Error)]
 pub enum CredentialError {
-    /// The environment does not have it.
+    /// The environment variable is not set.
     #[error("the environment variable {0} is not set on this node")]
     NotInEnvironment(String),
     /// The file cannot be read.
     #[error("the credential file {path} cannot be read on this node")]
     Unreadable {
-        /// The file.
+        /// The file's path.
         path: String,
-        /// Why not.
+        /// The I/O error.
         #[source]
         source: io::Error,
     },
-    /// `${…}` of a kind that is not known.
+    /// The reference is malformed or of an unknown kind.
     #[error("a credential reference is written ${{env:NAME}} or ${{file:/path}}")]
     UnknownReference,
-    /// A value that no header can carry.
+    /// The value is not legal in a header.
     #[error("the credential is empty or holds characters that a header cannot carry")]
     NotAHeaderValue,
     /// The node lacks the key, or the value is damaged.
@@ -43,7 +44,7 @@ pub enum CredentialError {
 }
 
 impl Credentials {
-    /// Credentials whose environment variables are looked up by `environment`.
+    /// Creates a resolver that looks up variables with `environment`.
     pub fn new(environment: impl Fn(&str) -> Option<String> + Send + Sync + 'static) -> Self {
         Self { environment: Box::new(environment), decrypt: Box::new(|_| None) }
     }
@@ -57,15 +58,16 @@ impl Credentials {
         Self { decrypt: Box::new(decrypt), ..self }
     }
 
-    /// An environment variable of this node.
+    /// Returns an environment variable of this node.
     pub(crate) fn variable(&self, name: &str) -> Option<String> {
         (self.environment)(name)
     }
 
-    /// The value of a credential. Reads a file if it is one: call it when a provider changes, not for each request.
+    /// Returns the value of a credential. It may read a file, so call it when a provider changes, not for
+    /// each request.
     ///
     /// # Errors
-    /// When the reference leads nowhere.
+    /// The reference cannot be resolved.
     pub fn resolve(&self, written: &Secret<String>) -> Result<Secret<String>, CredentialError> {
         let Some(reference) = written.expose().strip_prefix("${") else { return Ok(written.clone()) };
         let reference = reference.strip_suffix('}').and_then(|inner| inner.split_once(':'));

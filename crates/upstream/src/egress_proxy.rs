@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 /// A proxy would reach its own machine and its own cloud identity at these addresses.
 const ALWAYS_DIRECT: &str = "localhost,127.0.0.0/8,::1,169.254.0.0/16,fd00:ec2::/32,metadata.google.internal";
 
-/// One for the process, like its TLS provider: it describes the machine's network.
+/// The proxy configuration is global, like the TLS provider, because it describes the machine's network.
 static INSTALLED: OnceLock<Egress> = OnceLock::new();
 
 /// The proxies for HTTP and HTTPS. The default has none.
@@ -47,7 +47,7 @@ impl Egress {
         Ok(Self { matcher: Some(Arc::new(matcher.build())), ..egress })
     }
 
-    /// Makes it the process's. Only the first call counts.
+    /// Installs these proxies for the whole process. Only the first call has an effect.
     pub fn install(self) {
         INSTALLED.get_or_init(|| self);
     }

@@ -1,4 +1,4 @@
-//! Why an attempt brought no answer, and what it may have cost.
+//! The errors of preparing a provider and of sending an attempt, and whether the provider may bill a failure.
 
 use crate::error_chain::BoxError;
 use crate::{AddressRefused, AuthError, CredentialError};
@@ -7,139 +7,140 @@ use quorate_domain::Name;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Why a provider cannot be used from this node. Nothing was sent.
+/// The reason why a provider cannot be used from this node. Nothing was sent.
 #[derive(Debug, thiserror::Error)]
 pub enum ProviderUnusable {
-    /// Its address is none.
+    /// The base URL is invalid.
     #[error("provider {provider}: {url:?} is not an http or https URL without user, query and fragment")]
     BaseUrl {
         /// The provider.
         provider: Name,
-        /// Its address.
+        /// The URL, without any user name and password.
         url: String,
     },
-    /// Its address is one where no provider may be.
+    /// The base URL names an IP address that is forbidden for providers.
     #[error("provider {provider}: {source}")]
     Address {
         /// The provider.
         provider: Name,
-        /// Why not.
+        /// The address and the reason.
         source: AddressRefused,
     },
-    /// This release knows no vendor of that name; a newer one may.
+    /// This release does not know the vendor. A newer one may.
     #[error("provider {provider}: this release does not support vendor {vendor}")]
     Vendor {
         /// The provider.
         provider: Name,
-        /// Whose API it is.
+        /// The vendor's name.
         vendor: Name,
     },
-    /// Its credential, or the value of one of its headers, has no value here.
+    /// A credential, header value or TLS file cannot be resolved on this node.
     #[error("provider {provider}: {source}")]
     Credential {
         /// The provider.
         provider: Name,
-        /// Why not.
+        /// The cause.
         source: CredentialError,
     },
-    /// A header of this name cannot be sent.
+    /// A configured header has an invalid name.
     #[error("provider {provider}: {header:?} is not a header name")]
     Header {
         /// The provider.
         provider: Name,
-        /// The name.
+        /// The header's name.
         header: String,
     },
-    /// The HTTP client could not be made, as when the machine has no certificate authorities.
+    /// The HTTP client cannot be built, for example because the machine has no certificate authorities.
     #[error("provider {provider}: no connection can be set up from this node")]
     Client {
         /// The provider.
         provider: Name,
-        /// What failed.
+        /// The cause.
         #[source]
         source: TransportError,
     },
 }
 
-/// An attempt that ended without a whole answer. The provider failed, unless the time given to the request ran out.
+/// The failure of an attempt to get a complete response.
 #[derive(Debug, thiserror::Error)]
 pub enum AttemptError {
-    /// No connection. Nothing was sent.
+    /// No connection could be opened. Nothing was sent.
     #[error("provider {provider} cannot be reached")]
     Connect {
         /// The provider.
         provider: Name,
-        /// What failed.
+        /// The cause.
         #[source]
         source: TransportError,
     },
-    /// Its name leads to where no provider may be. Nothing was sent.
+    /// The provider's host name resolves only to forbidden addresses. Nothing was sent.
     #[error("provider {provider}: {source}")]
     Misled {
         /// The provider.
         provider: Name,
-        /// Where that is.
+        /// The address and the reason.
         source: AddressRefused,
     },
-    /// This node cannot prove to the provider who it is. Nothing was sent.
+    /// The node could not obtain a temporary credential. Nothing was sent.
     #[error("cannot authenticate to provider {provider}: {source}")]
     Unproven {
         /// The provider.
         provider: Name,
-        /// Why not.
+        /// The cause.
         source: Arc<AuthError>,
     },
-    /// The provider has no word for something in the request. Nothing was sent.
+    /// The provider's format cannot express part of the request. Nothing was sent.
     #[error("provider {provider} does not support this request: {source}")]
     Untranslatable {
         /// The provider.
         provider: Name,
-        /// What it is.
+        /// The unsupported part.
         source: Untranslatable,
     },
-    /// The request was not let go at the last moment. Nothing was sent that a provider could work on.
+    /// The [`PreSendCheck`](crate::PreSendCheck) stopped the request. The provider received nothing that it
+    /// could work on.
     #[error("the request to provider {provider} was cancelled before it was sent")]
     Withheld {
         /// The provider.
         provider: Name,
     },
-    /// The provider kept silent, or said nothing of the answer.
+    /// The response, or the first content of a stream, did not arrive in time.
     #[error("provider {provider} did not respond within {after:?}")]
     FirstByteTimeout {
         /// The provider.
         provider: Name,
-        /// How long we waited.
+        /// The timeout.
         after: Duration,
-        /// How far the attempt was.
+        /// The attempt's progress.
         sent: Sent,
     },
-    /// The connection broke before the answer began.
+    /// The connection broke before the response began.
     #[error("provider {provider} closed the connection before it responded")]
     Broken {
         /// The provider.
         provider: Name,
-        /// What failed.
+        /// The cause.
         #[source]
         source: TransportError,
     },
-    /// The answer began and then stalled.
+    /// The response began and then stalled.
     #[error("provider {provider} stalled for {after:?} in the middle of its response")]
     IdleTimeout {
         /// The provider.
         provider: Name,
-        /// How long we waited for more.
+        /// The timeout.
         after: Duration,
     },
-    /// The answer began and broke off.
+    /// The connection broke during the response.
     #[error("provider {provider} closed the connection in the middle of its response")]
     Cut {
         /// The provider.
         provider: Name,
-        /// What failed.
+        /// The cause.
         #[source]
         source: TransportError,
     },
-    /// The answer is longer than we keep.
+    /// The response, or one event of a stream, exceeds the size limit.
     #[error("provider {provider} responded with more than {bytes_max} bytes")]
     TooLong {
         /// The provider.
@@ -147,38 +148,38 @@ pub enum AttemptError {
         /// The limit.
         bytes_max: usize,
     },
-    /// The attempt took longer than one at the provider may.
+    /// The attempt exceeded the provider's total timeout.
     #[error("provider {provider} did not finish its response within {after:?}")]
     TotalTimeout {
         /// The provider.
         provider: Name,
-        /// How long an attempt may take.
+        /// The timeout.
         after: Duration,
-        /// How far it was.
+        /// The attempt's progress.
         sent: Sent,
     },
-    /// The time for the whole request ran out.
+    /// The deadline of the client's request passed. This is not a failure of the provider.
     #[error("the request's deadline passed while calling provider {provider}")]
     OutOfTime {
         /// The provider.
         provider: Name,
-        /// How far the attempt was.
+        /// The attempt's progress.
         sent: Sent,
     },
 }
 
-/// How far an attempt was when it ended.
+/// The progress of an attempt when it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sent {
     /// Nothing left this node.
     Nothing,
     /// The provider may have the request.
     Request,
-    /// The answer had begun.
+    /// The response had begun.
     Answering,
 }
 
-/// What the network or the protocol did. Its text never holds an address, a header or a body.
+/// A network or protocol error. Its text never contains a URL, a header or a body.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct TransportError(Failure);
@@ -214,7 +215,7 @@ impl TransportError {
 }
 
 impl AttemptError {
-    /// How far the attempt was.
+    /// Returns the attempt's progress when it failed.
     #[must_use]
     pub const fn sent(&self) -> Sent {
         match self {
@@ -231,7 +232,8 @@ impl AttemptError {
         }
     }
 
-    /// The same of a request that waited for a connection in vain and was called off: nothing was sent.
+    /// Converts the error to one that reports [`Sent::Nothing`], for a request that was cancelled while it
+    /// still waited for a connection. Errors that only occur during a response stay as they are.
     #[must_use]
     pub fn unsent(self) -> Self {
         let sent = Sent::Nothing;
@@ -253,7 +255,8 @@ impl AttemptError {
         }
     }
 
-    /// Whether the provider may bill the attempt. If so its reservation is charged until usage says otherwise.
+    /// Returns whether the provider may bill the attempt. If so, its reservation is charged unless reported
+    /// usage says otherwise.
     #[must_use]
     pub const fn may_have_been_charged(&self) -> bool {
         match self.sent() {
@@ -262,7 +265,7 @@ impl AttemptError {
         }
     }
 
-    /// Whether another target may be asked, as long as the client has nothing of the answer yet.
+    /// Returns whether another target may be tried, provided that the client has received nothing yet.
     #[must_use]
     pub const fn is_worth_another_target(&self) -> bool {
         match self {

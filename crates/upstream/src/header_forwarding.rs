@@ -1,21 +1,22 @@
-//! Which headers cross the gateway, in both directions.
+//! Selects the headers that are forwarded from clients to providers, and from providers to clients.
 
 use http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use jiff::fmt::rfc2822;
 use quorate_domain::LogTime;
 use std::time::Duration;
 
-/// So many fields are named at most: a client can make up as many as it likes.
+/// The most fields that [`X_IGNORED`] lists. A client can invent any number of them.
 const IGNORED_MAX: usize = 32;
 /// Room for the headers that the gateway adds to a typical response.
 const ADDED_HEADERS: usize = 12;
 
-/// What also those providers are told that do not speak as the client does: the rest is about an API that they do not have.
+/// The headers that are also forwarded to providers with another API than the client's. The rest concern an
+/// API that those providers do not have.
 const FOR_EVERYBODY: [&str; 6] =
     ["anthropic-beta", "content-type", "openai-beta", "traceparent", "tracestate", "x-request-id"];
 
-/// What a client says to this gateway, or to whoever else is on the way, and not to a provider: about the body that it sends and those that it takes,
-/// about itself and its machine.
+/// Request headers that are meant for the gateway or another intermediary. They describe the body, the
+/// acceptable responses, or the client and its machine.
 const FOR_THE_GATEWAY: [&str; 21] = [
     "baggage",
     "cache-control",
@@ -40,7 +41,8 @@ const FOR_THE_GATEWAY: [&str; 21] = [
     "x-request-id",
 ];
 
-/// The same by how they begin; also what clouds and other gateways read in requests, as on whose bill they go, and what they add to those that pass their edge.
+/// Prefixes of further such headers. They include those that clouds and other gateways read, for example to
+/// choose the billed account, and those that they add at their edge.
 const FOR_THE_GATEWAY_ALL: [&str; 22] = [
     "accept",
     "access-control-",
@@ -66,8 +68,9 @@ const FOR_THE_GATEWAY_ALL: [&str; 22] = [
     "x-real-",
 ];
 
-/// Some of this is in the name of every header that proves or tells who somebody is, or says on whose account he acts, which at a provider is ours, or
-/// where the request is to go on to with our credential.
+/// Words that mark a header as sensitive. Such a header may identify or authenticate the client. It may
+/// choose an account, which at a provider must be the gateway's. It may also redirect the request together
+/// with the gateway's credential.
 const OF_SOMEBODY: [&str; 20] = [
     "account",
     "auth",
@@ -106,7 +109,8 @@ const OF_THE_CONNECTION: [HeaderName; 11] = [
     header::WWW_AUTHENTICATE,
 ];
 
-/// What would tell a client about our account, our session or the provider's own site.
+/// Response headers that would reveal the gateway's account or session, or that concern the provider's own
+/// site.
 const OF_OUR_ACCOUNT: [&str; 9] = [
     "keep-alive",
     "set-cookie",
@@ -119,13 +123,13 @@ const OF_OUR_ACCOUNT: [&str; 9] = [
     "retry-after-ms",
 ];
 
-/// How much providers still let this gateway ask.
+/// Prefixes of the headers that report the rate limits of the gateway's account.
 const OF_OUR_LIMITS: [&str; 2] = ["x-ratelimit-", "anthropic-ratelimit-"];
 
-/// Names what the provider had no word for.
+/// The header that lists the request fields that the provider's format cannot express.
 const X_IGNORED: HeaderName = HeaderName::from_static("x-quorate-ignored");
 
-/// Says in an answer which fields of the request its provider had no word for.
+/// Lists the ignored request fields in a response header.
 pub(crate) fn tell_ignored(answer: &mut HeaderMap, fields: &[String]) {
     let is_name =
         |field: &&String| field.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
@@ -137,8 +141,10 @@ pub(crate) fn tell_ignored(answer: &mut HeaderMap, fields: &[String]) {
     }
 }
 
-/// The headers of a client's request that a provider is to see which speaks as the client does: all, also those that nobody here has heard of, but for
-/// what is about the connection, the gateway, or who the client is.
+/// Returns the client's headers to forward to a provider with the same API.
+///
+/// Unknown headers are forwarded too. Only those about the connection, the gateway or the client's identity
+/// are dropped.
 #[must_use]
 pub fn forwardable(client: &HeaderMap) -> HeaderMap {
     let is_of_connection = of_connection(client);
@@ -158,7 +164,7 @@ pub fn forwardable(client: &HeaderMap) -> HeaderMap {
     forwarded
 }
 
-/// Those of them that also other providers are to see.
+/// Narrows the result of [`forwardable`] for a provider with another API than the client's.
 #[must_use]
 pub fn forwardable_to_others(forwardable: &HeaderMap) -> HeaderMap {
     let mut forwarded = HeaderMap::new();
@@ -168,7 +174,7 @@ pub fn forwardable_to_others(forwardable: &HeaderMap) -> HeaderMap {
     forwarded
 }
 
-/// Tells what ends with the connection, also by the message's own word.
+/// Returns a predicate for hop-by-hop headers, including those that the message's `connection` header names.
 fn of_connection(headers: &HeaderMap) -> impl Fn(&HeaderName) -> bool + use<> {
     let named: Vec<_> = headers.get_all(header::CONNECTION).iter().cloned().collect();
     move |name| {
@@ -179,19 +185,19 @@ fn of_connection(headers: &HeaderMap) -> impl Fn(&HeaderName) -> bool + use<> {
     }
 }
 
-/// The headers of a provider's answer that a client is to see.
+/// Returns the provider's response headers that the client may see.
 pub(crate) fn passed_back(answer: HeaderMap) -> HeaderMap {
     let is_of_connection = of_connection(&answer);
     let is_passed = |name: &HeaderName| {
         !is_of_connection(name)
             && !OF_OUR_ACCOUNT.contains(&name.as_str())
-            // Of a provider that is such a gateway, too: they would pass for ours.
+            // If the provider is a Quorate gateway too, its headers would be mistaken for this one's.
             && !name.as_str().starts_with("x-quorate-")
             && !OF_OUR_LIMITS.iter().any(|prefix| name.as_str().starts_with(prefix))
     };
     let mut passed = HeaderMap::with_capacity(answer.keys_len() + ADDED_HEADERS);
     let mut current = None;
-    // A header with several values names itself with the first alone.
+    // The iterator yields a header's name only with its first value.
     for (name, value) in answer {
         if let Some(name) = name {
             current = is_passed(&name).then_some(name);
@@ -203,7 +209,10 @@ pub(crate) fn passed_back(answer: HeaderMap) -> HeaderMap {
     passed
 }
 
-/// How long the provider asks us to stay away: for so many seconds, or up to a time of its own clock. `now` is for those who do not say what that shows.
+/// Returns the retry delay that the provider requests.
+///
+/// A date is compared with the response's `date` header, because both come from the provider's clock. `now`
+/// is used if that header is missing.
 pub(crate) fn retry_after(answer: &HeaderMap, now: LogTime) -> Option<Duration> {
     let text = |name: &str| answer.get(name)?.to_str().ok().map(str::trim);
     let number = |name: &str| text(name)?.parse::<f64>().ok();

@@ -1,4 +1,5 @@
-//! Connections: one pool for each address. They lead where [`crate::address_filter`] lets them.
+//! The node's connection pools and `reqwest` clients, cached by origin. Connections to providers go only to
+//! addresses that [`crate::address_filter`] allows.
 
 use crate::address_filter::{AddressRefused, Guard};
 use crate::connection_pool::{Connector, OUR_USER_AGENT, Pool};
@@ -13,10 +14,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The connections of a node to providers, and to those who issue what it proves itself by.
+/// A node's connections to providers and identity services.
 pub(crate) struct Connections {
     pool: PoolSettings,
-    /// Bounded by the number of providers in the catalogue.
+    /// For identity services and WebSockets. Bounded by the number of providers in the catalogue.
     clients: RwLock<BTreeMap<Key, Client>>,
     /// For requests to providers. Bounded in the same way.
     pools: RwLock<BTreeMap<PoolKey, Arc<Pool>>>,
@@ -24,18 +25,19 @@ pub(crate) struct Connections {
 
 type PoolKey = (Key, HttpVersion, TlsMaterial);
 
-/// Whom a connection is for.
+/// The use of a connection, which decides its address rules and HTTP version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reach {
-    /// A provider, at an address that operators wrote.
+    /// Requests to an address that an operator configured.
     Provider,
-    /// The same, for a connection that becomes a WebSocket: only HTTP/1 has upgrades.
+    /// A WebSocket to such an address. It uses HTTP/1.1, because only that version has upgrades.
     Socket,
-    /// An issuer of proofs. Machines have theirs where no provider may be.
+    /// Requests to an identity service. They bypass the filter, because metadata services are at addresses
+    /// that are forbidden for providers.
     Issuer,
 }
 
-/// What a pool of connections depends on: a change of anything else keeps the connections.
+/// The settings that identify a client or pool. A change to any other setting keeps the connections.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     reach: Reach,
@@ -49,7 +51,7 @@ impl Connections {
         Self { pool, clients: RwLock::default(), pools: RwLock::default() }
     }
 
-    /// Judges an address whose host nobody looks up.
+    /// Checks a URL whose host is an IP address, because that never reaches the filtering resolver.
     pub(crate) fn check(&self, reach: Reach, url: &Url) -> Result<(), AddressRefused> {
         match reach {
             Reach::Provider | Reach::Socket => self.pool.private_addresses.check_host(url),
@@ -57,10 +59,10 @@ impl Connections {
         }
     }
 
-    /// What sends to this address.
+    /// Returns the `reqwest` client for the origin of `url`.
     ///
     /// # Errors
-    /// When the machine has no certificate authorities, and the address needs them.
+    /// The origin needs TLS, and the machine has no certificate authorities.
     pub(crate) fn client(
         &self,
         reach: Reach,
@@ -75,10 +77,10 @@ impl Connections {
         Ok(self.clients.write().entry(key).or_insert(client).clone())
     }
 
-    /// Returns the pool for a provider at this address.
+    /// Returns the pool for a provider at the origin of `url`.
     ///
     /// # Errors
-    /// When the machine has no certificate authorities, and the address needs them.
+    /// The origin needs TLS, and the machine has no certificate authorities.
     pub(crate) fn pool(
         &self,
         url: &Url,
@@ -112,7 +114,7 @@ impl Connections {
     fn build(&self, key: &Key, scheme: &str) -> Result<Client, reqwest::Error> {
         let builder = builder(self.pool, key.reach, key.connect_timeout);
         match scheme {
-            // Without TLS the machine's certificates are not even looked for: it need not have any.
+            // Plain HTTP does not load the machine's certificates, because it may have none.
             "http" => builder.tls_certs_only([]).build(),
             _ => builder.build(),
         }

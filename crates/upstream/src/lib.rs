@@ -1,7 +1,15 @@
-//! Talks to providers: connections, authentication, streams, timeouts.
+//! The gateway's client for providers: connections, authentication, streams and timeouts.
 //!
-//! Never decides where to send or what to charge: it sends one attempt and says what came of it, above all whether the
-//! provider may have worked for it. Start with [`Upstream::provider`] and [`Provider::send`].
+//! This crate never chooses a target or a charge. It sends one attempt and reports the result, above all
+//! whether the provider may bill it. Start with [`Upstream::provider`] and [`Provider::send`].
+//!
+//! | Step | Modules |
+//! |---|---|
+//! | Prepare a provider | `provider_cache`, `provider`, `provider_settings` |
+//! | Authenticate | `provider_credentials`, `credential_references`, `credential_id`, `auth` (clouds) |
+//! | Connect | `http_client_cache`, `connection_pool`, `address_filter`, `egress_proxy`, `tls_config` |
+//! | Send | `send_attempt`, `send_guard`, `header_forwarding`, `share_request_body`, `websocket` |
+//! | Receive, or fail | `response`, `attempt_deadlines`, `error`, `error_chain` |
 
 mod address_filter;
 mod attempt_deadlines;

@@ -1,4 +1,4 @@
-//! One provider, prepared: its URLs parsed, its headers made, its connections pooled.
+//! A prepared provider, with its parsed URLs, credentials and connection pool.
 
 use crate::connection_pool::Pool;
 use crate::http_client_cache::Connections;
@@ -13,33 +13,33 @@ use std::num::NonZeroU8;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// For so long after a provider is prepared, its refusals do not make us ask for another proof.
+/// The time after preparation during which a rejection does not replace a provider's temporary credentials.
 const PROOFS_ARE_NEW_FOR: Duration = Duration::from_secs(30);
 
-/// So often a node looks for a credential that it does not have, while others do.
+/// The interval at which a node tries again to resolve a provider's missing credentials.
 const LOOKED_FOR_EVERY: Duration = Duration::from_secs(30);
 
 const TLS_FILES_READ_EVERY: Duration = Duration::from_secs(300);
 
-/// A provider ready to be sent to.
+/// A provider that is ready for requests.
 pub struct Provider {
     pub(crate) name: Name,
     pub(crate) dialect: Dialect,
-    /// Whose row says where its requests are not those of the dialect.
+    /// The vendor's entry, which lists how its requests differ from the dialect.
     pub(crate) vendor: Option<&'static Vendor>,
     pub(crate) timeouts: Timeouts,
     pub(crate) pool: Arc<Pool>,
-    /// For connections that become something else.
+    /// The source of clients for WebSockets.
     pub(crate) connections: Arc<Connections>,
-    /// Their TLS settings, if the provider has its own.
+    /// The TLS configuration for WebSockets, if the provider has its own TLS files.
     pub(crate) socket_tls: Option<rustls::ClientConfig>,
     pub(crate) clock: Arc<dyn Clock>,
     prepared_at: MonoTime,
-    /// At least one.
+    /// The credentials that resolve on this node. There is at least one.
     identities: Vec<Identity>,
-    /// Theirs, in the same order.
+    /// The ids of `prepared_credentials`, in the same order.
     credentials: Vec<CredentialId>,
-    /// How many credentials there are, those included that have no value on this node.
+    /// The number of credentials in the catalogue, including those that do not resolve on this node.
     n_written: usize,
     /// Ends with a slash.
     base_url: Url,
@@ -88,19 +88,19 @@ impl Provider {
         }
     }
 
-    /// Its name in the catalogue.
+    /// Returns the provider's name in the catalogue.
     #[must_use]
     pub const fn name(&self) -> &Name {
         &self.name
     }
 
-    /// The wire format it speaks. Whatever it is, requests and answers are OpenAI's on this side.
+    /// Returns the provider's wire format. This crate translates to and from it.
     #[must_use]
     pub const fn dialect(&self) -> Dialect {
         self.dialect
     }
 
-    /// Whether it has OpenAI's Responses API itself, and keeps responses.
+    /// Returns whether the provider supports OpenAI's Responses API natively, and stores responses.
     #[must_use]
     pub const fn has_responses(&self) -> bool {
         match self.vendor {
@@ -109,26 +109,29 @@ impl Provider {
         }
     }
 
-    /// The credentials that it can be asked by from this node. An [`Attempt`](crate::Attempt) says the place of one of them.
+    /// Returns the ids of the credentials that this node can use.
+    /// [`Attempt::credential`](crate::Attempt::credential) is an index into them.
     #[must_use]
     pub fn credentials(&self) -> &[CredentialId] {
         &self.credentials
     }
 
-    /// The first credential of all, alone: what the provider keeps is in its account. Nothing, if it has no value on this node.
+    /// Returns the id of the first configured credential, whose account holds the stored objects. The slice
+    /// is empty if that credential does not resolve on this node.
     #[must_use]
     pub fn main_credential(&self) -> &[CredentialId] {
         let is_there = self.identities.first().is_some_and(|identity| identity.place == 0);
         &self.credentials[..usize::from(is_there)]
     }
 
-    /// What people call the credential at this place of [`Provider::credentials`]: `2 of 3`.
+    /// Returns a label such as `2 of 3` for the credential at `index` of [`Provider::credentials`].
     #[must_use]
     pub fn credential_shown(&self, place: usize) -> String {
         provider_credentials::shown(self.identity(place).place, self.n_written)
     }
 
-    /// Whose budgets limit the credential at this place of [`Provider::credentials`]. The same on all nodes, whichever others they lack.
+    /// Returns the budget subject of the credential at `index` of [`Provider::credentials`]. It is the same
+    /// on all nodes, even if they lack other credentials.
     #[must_use]
     pub fn credential_subject(&self, place: usize) -> Subject {
         let written_at = u8::try_from(self.identity(place).place).unwrap_or(u8::MAX);
@@ -139,12 +142,12 @@ impl Provider {
         self.identities.get(place).unwrap_or(&self.identities[0])
     }
 
-    /// Whether what proves us was asked for only a moment ago.
+    /// Returns whether the provider uses temporary credentials and was prepared only recently.
     pub(crate) fn has_new_proofs(&self) -> bool {
         self.identities.iter().any(|identity| identity.keeper.is_some()) && self.age() < PROOFS_ARE_NEW_FOR
     }
 
-    /// Whether it is time to look again for credentials that had no value, or for renewed certificates.
+    /// Returns whether it is time to look again for missing credentials or renewed certificates.
     pub(crate) fn is_outdated(&self) -> bool {
         (self.identities.len() < self.n_written && self.age() >= LOOKED_FOR_EVERY)
             || (self.socket_tls.is_some() && self.age() >= TLS_FILES_READ_EVERY)
@@ -154,12 +157,12 @@ impl Provider {
         self.clock.mono().since(self.prepared_at)
     }
 
-    /// The address of a path, which may have a query.
+    /// Returns the URL of a path, which may have a query.
     pub(crate) fn url(&self, path: &str) -> Url {
         joined(&self.base_url, path)
     }
 
-    /// The same for a request. It fails if the address is too long.
+    /// Returns the URL of a path in both forms that a request needs. Fails if it is too long.
     pub(crate) fn address(&self, path: &str) -> Result<Arc<Address>, InvalidUri> {
         let common = COMMON_PATHS.iter().zip(&self.common_urls).find(|(common, _)| **common == path);
         common.and_then(|(_, address)| address.clone()).map_or_else(|| Address::of(self.url(path)), Ok)
@@ -176,7 +179,7 @@ impl fmt::Debug for Provider {
     }
 }
 
-/// The same address, below which others can be.
+/// Returns the URL with a trailing slash, so that relative paths are appended to its path.
 fn folder(url: &Url) -> Url {
     let mut folder = url.clone();
     folder.set_path(&format!("{}/", url.path().trim_end_matches('/')));

@@ -1,4 +1,4 @@
-//! All providers of a node, prepared once for each version.
+//! The node's cache of providers. Each is prepared once per revision of its settings.
 
 use crate::auth::Surroundings;
 use crate::error::TransportError;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// A node's connections to all providers.
+/// A node's prepared providers and their connections.
 pub struct Upstream {
     pool: PoolSettings,
     surroundings: Surroundings,
@@ -18,7 +18,7 @@ pub struct Upstream {
     providers: RwLock<BTreeMap<Name, Prepared>>,
 }
 
-/// A provider, and of which revision it is.
+/// A prepared provider, with the revision of its settings.
 struct Prepared {
     provider: Arc<Provider>,
     revision: Revision,
@@ -26,7 +26,7 @@ struct Prepared {
 }
 
 impl Prepared {
-    /// The provider, unless it is to be prepared anew.
+    /// Returns the provider, unless it must be prepared again.
     fn current(&self, revision: Revision) -> Option<Arc<Provider>> {
         let is_forgotten = self.has_refused_us && !self.provider.has_new_proofs();
         (self.revision == revision && !is_forgotten && !self.provider.is_outdated())
@@ -35,7 +35,7 @@ impl Prepared {
 }
 
 impl Upstream {
-    /// An upstream without connections yet.
+    /// Creates an empty cache. No connection is opened yet.
     #[must_use]
     pub fn new(pool: PoolSettings, credentials: Credentials, clock: Arc<dyn Clock>) -> Self {
         install_cryptography();
@@ -44,10 +44,11 @@ impl Upstream {
         Self { pool, surroundings, providers: RwLock::default() }
     }
 
-    /// The provider, prepared for sending. Prepared anew when its revision is another than last time.
+    /// Returns the prepared provider. It is prepared again if `revision` has changed, if it was invalidated,
+    /// or if its credentials or TLS files are due to be read again.
     ///
     /// # Errors
-    /// When the provider cannot be used from this node; another target may be.
+    /// The provider cannot be used from this node. Another target may still work.
     pub fn provider<S: Into<ProviderSetup>>(
         &self,
         name: &Name,
@@ -61,7 +62,8 @@ impl Upstream {
         }
         let provider = Arc::new(self.prepare(name, &settings().into())?);
         let mut providers = self.providers.write();
-        // Of two that were prepared at once one is kept, so that one alone asks for proofs.
+        // If two callers prepared the provider at once, the first copy wins, so that only one copy fetches
+        // temporary credentials.
         if let Some(first) = providers.get(name).and_then(|prepared| prepared.current(revision)) {
             return Ok(first);
         }
@@ -72,14 +74,17 @@ impl Upstream {
         Ok(provider)
     }
 
-    /// The provider as it was last prepared, if it ever was.
+    /// Returns the provider as it was last prepared, if it ever was.
     #[must_use]
     pub fn last_prepared(&self, name: &Name) -> Option<Arc<Provider>> {
         self.providers.read().get(name).map(|prepared| Arc::clone(&prepared.provider))
     }
 
-    /// Has the provider prepared anew, so that its credentials are read again: after a refusal by the provider. What was issued a moment ago is kept until it is no longer new: where one model refuses us, all others would have to
-    /// wait for another proof with each of its requests.
+    /// Marks a provider to be prepared again, so that its credentials are read again. Call it when the
+    /// provider rejects them.
+    ///
+    /// A provider with temporary credentials is kept until it is 30 seconds old. Otherwise each request to
+    /// one forbidden model would make the requests to all other models wait for a new credential.
     pub fn forget(&self, name: &Name) {
         if let Some(prepared) = self.providers.write().get_mut(name) {
             prepared.has_refused_us = true;
@@ -125,7 +130,8 @@ impl Upstream {
     }
 }
 
-/// Makes *ring* the process's cryptography. Whoever was first wins; both are good.
+/// Installs *ring* as the process's cryptography. If one is already installed, that one stays and works as
+/// well.
 fn install_cryptography() {
     let _ = rustls::crypto::ring::default_provider().install_default();
 }

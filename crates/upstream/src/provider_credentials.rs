@@ -1,4 +1,4 @@
-//! Who we are to a provider: one identity for each of its credentials that has a value on this node.
+//! Prepares the headers and the refresher for each of a provider's credentials that resolves on this node.
 
 use crate::auth::{Keeper, Surroundings};
 use crate::{CredentialError, ProviderSettings, ProviderUnusable};
@@ -8,17 +8,18 @@ use quorate_domain::{CredentialId, Name, Secret};
 
 /// One credential, ready to be sent with requests.
 pub(crate) struct Identity {
-    /// Where the credential stands in the catalogue.
+    /// The credential's index in the catalogue's list.
     pub(crate) place: usize,
     pub(crate) id: CredentialId,
     /// Every header that does not depend on the request.
     pub(crate) headers: HeaderMap,
-    /// Has what proves us, where that is no header that stays the same.
+    /// The source of temporary credentials, if the provider uses cloud authentication.
     pub(crate) keeper: Option<Keeper>,
 }
 
 impl ProviderSettings {
-    /// An identity for each credential that has a value here. What is missing of several is told in the log.
+    /// Prepares each credential that resolves on this node, and fails if none does. If the provider has
+    /// several, each unusable one is logged.
     pub(crate) fn identities(
         &self,
         provider: &Name,
@@ -59,7 +60,7 @@ impl ProviderSettings {
         let keeper = self.auth.as_ref().map(|auth| Keeper::of(provider, auth, credential, surroundings));
         let value = match value {
             Ok(value) => value,
-            // Its keeper looks for it again and again.
+            // The refresher keeps trying to resolve it.
             Err(_) if keeper.is_some() => None,
             Err(source) => return Err(unusable(source)),
         };
@@ -69,7 +70,7 @@ impl ProviderSettings {
         Ok(Identity { place, id, headers, keeper })
     }
 
-    /// Every header that does not depend on the request.
+    /// Returns the headers that do not depend on the request.
     fn request_headers(
         &self,
         provider: &Name,
@@ -99,12 +100,12 @@ impl ProviderSettings {
     }
 }
 
-/// What people call a credential.
+/// Formats a credential's position for display, such as `2 of 3`.
 pub(crate) fn shown(place: usize, count: usize) -> String {
     format!("{} of {}", place + 1, count.max(1))
 }
 
-/// A value that `Debug` does not print and HTTP/2 does not index.
+/// Returns a header value that `Debug` does not print and HTTP/2 does not index.
 fn secret_value(value: &Secret<String>) -> Result<HeaderValue, CredentialError> {
     let mut header = HeaderValue::from_str(value.expose()).map_err(|_| CredentialError::NotAHeaderValue)?;
     header.set_sensitive(true);

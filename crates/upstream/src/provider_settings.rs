@@ -6,37 +6,38 @@ use quorate_domain::{Name, Secret};
 use reqwest::Url;
 use std::time::Duration;
 
-/// How long we wait for a provider in each phase.
+/// The timeouts for each phase of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
-    /// For the connection, with its TLS handshake.
+    /// The time to connect, including the TLS handshake.
     pub connect: Duration,
-    /// From the sent request to the first byte of the answer, and to the first content of a stream.
+    /// The time from sending the request to the first byte of the response, and to the first content of a
+    /// stream.
     pub first_byte: Duration,
-    /// Between two pieces of an answer.
+    /// The time between two chunks of a response.
     pub idle: Duration,
-    /// For one attempt from beginning to end.
+    /// The time for a whole attempt.
     pub total: Duration,
 }
 
-/// What the catalogue says about a provider. Credentials are as they are written: references or values.
+/// A provider's settings from the catalogue. Credential references are not resolved yet.
 #[derive(Clone, Debug)]
 pub struct ProviderSettings {
-    /// Whose API it is, if that is said.
+    /// The vendor, if the catalogue names one.
     pub vendor: Option<Name>,
-    /// The wire format it speaks.
+    /// The provider's wire format.
     pub dialect: Dialect,
-    /// Where it is reached: an http or https URL, below which the dialect's paths lie.
+    /// The http or https URL to which the dialect's paths are appended.
     pub base_url: String,
-    /// What authenticates us, in each of our accounts there.
+    /// One credential for each of the operator's accounts at the provider.
     pub credentials: Vec<Secret<String>>,
-    /// What nodes call them.
+    /// The key for deriving the credentials' ids.
     pub naming: Naming,
-    /// How they do, where they are not simply sent along.
+    /// The cloud authentication method. Without one, a credential is sent as a header.
     pub auth: Option<Auth>,
-    /// Headers sent along with every request.
+    /// Headers that are added to every request.
     pub headers: Vec<(String, Secret<String>)>,
-    /// How long we wait.
+    /// The timeouts of an attempt.
     pub timeouts: Timeouts,
 }
 
@@ -76,7 +77,7 @@ impl ProviderSettings {
         });
         parsed.ok_or_else(|| ProviderUnusable::BaseUrl {
             provider: provider.clone(),
-            // A password in the address must not be told on.
+            // The error must not reveal a password in the URL.
             url: self.base_url.rsplit('@').next().unwrap_or_default().to_owned(),
         })
     }

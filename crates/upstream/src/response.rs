@@ -1,4 +1,4 @@
-//! A provider's answer: its head at once, its body piece by piece.
+//! Reads a provider's response: the head at once, and the body in chunks, decoded from the provider's format.
 
 use crate::attempt_deadlines::{Awaited, Deadlines};
 use crate::connection_pool::ResponseBody;
@@ -19,67 +19,70 @@ use std::task::{Poll, ready};
 use std::time::Duration;
 use tokio::time::{Sleep, sleep};
 
-/// The beginning of an answer.
+/// A response whose head has arrived.
 #[derive(Debug)]
 pub struct UpstreamResponse {
-    /// The provider's status. What the client is told is for the gateway to say: see [`UpstreamResponse::reply`].
+    /// The provider's status. The gateway decides which status the client gets: see
+    /// [`UpstreamResponse::kind`].
     pub status: StatusCode,
     /// The headers that a client may see.
     pub headers: HeaderMap,
-    /// How long the provider asks us to stay away.
+    /// The retry delay that the provider requests.
     pub retry_after: Option<Duration>,
-    /// The rest.
+    /// The unread body.
     pub body: UpstreamBody,
 }
 
-/// What was asked, as far as its answer depends on it.
+/// The parts of a request that are needed to decode its response.
 pub(crate) struct Asked {
     pub(crate) operation: Operation,
-    /// What the request is called.
+    /// The request id.
     pub(crate) id: String,
     /// The provider's name for the model, if the response's decoder needs it.
     pub(crate) model: String,
     /// The request, if it is for embeddings or a ranking, whose decoders read it.
     pub(crate) body: Bytes,
-    /// Which the client wants its answer in.
+    /// The format in which the client wants the response.
     pub(crate) words: Words,
     pub(crate) ignored: Vec<String>,
-    /// What gives the client ids of its own.
+    /// The sealer for the ids of stored objects.
     pub(crate) seal: Option<Arc<dyn Seal>>,
-    /// Decodes the response, if the body is a finished translation.
+    /// The translation that decodes the response, if the request body was already translated.
     pub(crate) translation: Option<Arc<Translation>>,
 }
 
-/// A refusal, read whole.
+/// A provider's error response, with its body read.
 #[derive(Debug)]
 pub struct Refusal {
-    /// What it means for us: some providers say in the body alone that it is our credentials which they refuse.
+    /// The kind of error. It takes the body into account, because some providers report rejected credentials
+    /// only there.
     pub reply: Reply,
     /// The provider's status.
     pub status: StatusCode,
     /// The headers that a client may see.
     pub headers: HeaderMap,
-    /// How long the provider asks us to stay away, wherever it says so.
+    /// The retry delay that the provider requests, in a header or in the body.
     pub retry_after: Option<Duration>,
-    /// What it says; nothing, if it broke off.
+    /// The decoded body. If it broke off or was too long, an empty body was decoded instead.
     pub body: Bytes,
 }
 
-/// What an answer means for us.
+/// The meaning of a provider's response for the gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// It answers the request.
+    /// The request succeeded.
     Answer,
-    /// It does not accept our credentials, or our account with it is empty: nothing the client could change. Must
-    /// never reach a client as a 401, 402 or 403 of its own.
+    /// The provider rejects the gateway's credentials, or the account has no funds. The client cannot fix
+    /// that, so it must never receive this as a 401, 402 or 403 of its own.
     CredentialsRefused,
-    /// It refuses the request, or cannot serve it now.
+    /// The provider rejects the request, or cannot serve it now.
     Refused,
-    /// A status that no such API gives, as a redirect: the provider's address is probably wrong.
+    /// A status that no supported API returns, such as a redirect. The base URL is probably wrong.
     Unexpected,
 }
 
-/// The body of an answer. Dropped before its end, it closes the connection, which tells the provider to stop.
+/// A response body. Dropping it early closes the connection or resets the stream, which tells the provider to
+/// stop.
 pub struct UpstreamBody {
     provider: Name,
     dialect: Dialect,
@@ -92,25 +95,25 @@ pub struct UpstreamBody {
     clock: Arc<dyn Clock>,
 }
 
-/// How what comes is made OpenAI's.
+/// The conversion that a response body needs.
 enum Rendering {
-    /// It is.
+    /// None.
     AsItIs,
-    /// Event by event.
+    /// A stream, translated event by event.
     Events(Box<Translator>),
-    /// As a whole answer.
+    /// A buffered response.
     Answer(Dialect, Words, Heading),
-    /// As vectors, written as this request wants them, with the tokens that a header said.
+    /// Embeddings, with their request and the token count from a response header.
     Vectors(Dialect, Bytes, Option<Tokens>),
-    /// As the vectors that a Gemini provider returns to a Gemini client.
+    /// Embeddings from a Gemini provider for a Gemini client.
     NativeVectors,
-    /// As a ranking, with what this request wants in it.
+    /// A rerank result, with its request.
     Ranking(Dialect, Bytes),
-    /// As a whole refusal of this status.
+    /// An error response with this status.
     Refusal(Dialect, u16, Words),
-    /// As the buffered response to a translated request.
+    /// The buffered response to a translated request.
     Translated(Arc<Translation>, Heading),
-    /// As the error response of this status to a translated request.
+    /// The error response with this status to a translated request.
     TranslatedError(Arc<Translation>, u16),
 }
 
@@ -189,7 +192,7 @@ impl UpstreamResponse {
             if status.is_success() { None } else { header_forwarding::retry_after(&headers, now) };
         let mut headers = header_forwarding::passed_back(headers);
         if matches!(rendering, Rendering::Events(_)) {
-            // Whatever they were before, events are told as lines from here on.
+            // The translator emits server-sent events, whichever framing the provider used.
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
         }
         header_forwarding::tell_ignored(&mut headers, &asked.ignored);
@@ -210,7 +213,7 @@ impl UpstreamResponse {
         }
     }
 
-    /// What the status means for us.
+    /// Classifies the response by its status.
     #[must_use]
     pub fn reply(&self) -> Reply {
         match self.status.as_u16() {
@@ -221,7 +224,7 @@ impl UpstreamResponse {
         }
     }
 
-    /// Reads a refusal to its end, which may be this far away.
+    /// Reads up to `bytes_max` bytes of an error response, and decodes them.
     pub async fn refusal(self, bytes_max: usize) -> Refusal {
         let reply = self.reply();
         let Self { status, headers, retry_after, mut body } = self;
@@ -244,30 +247,33 @@ impl UpstreamResponse {
 }
 
 impl UpstreamBody {
-    /// The next piece, or `None` after the last one.
+    /// Returns the next chunk, or `None` after the last.
     ///
     /// # Errors
-    /// When the answer stalls or breaks off, the time is over, or an event does not end.
+    /// The response stalls or breaks off, a deadline passes, or an event is too long.
     pub async fn piece(&mut self) -> Result<Option<Bytes>, AttemptError> {
         self.next(Awaited::More).await
     }
 
-    /// The same while a stream has no content yet. That must come within the time for the first byte, whatever else comes before it.
+    /// Works like [`UpstreamBody::next_chunk`], for a stream that has had no content yet. The content must
+    /// arrive within the first-byte timeout, even if other events precede it.
     ///
     /// # Errors
-    /// As [`UpstreamBody::piece`].
+    /// As [`UpstreamBody::next_chunk`].
     pub async fn piece_before_content(&mut self) -> Result<Option<Bytes>, AttemptError> {
         self.next(Awaited::Content).await
     }
 
-    /// How long the answer may still take, however much of it has come, and what it ends with then. For who waits for a client meanwhile.
+    /// Returns the time until the total or request deadline, and the error for missing it. A caller uses this
+    /// to bound its wait for a slow client.
     #[must_use]
     pub fn time_left(&self) -> (Duration, AttemptError) {
         let (left, over) = self.deadlines.left(Awaited::Client, self.clock.mono());
         (left, self.deadlines.missed(over, Awaited::Client, &self.provider))
     }
 
-    /// From here on no time of the answer is over: what has come can still be read. Whoever reads must bound how long.
+    /// Removes the total and request deadlines, so that the rest of the body can still be read. The caller
+    /// must apply its own time limit.
     pub fn lift_deadlines(&mut self) {
         self.deadlines = self.deadlines.lifted();
     }
@@ -312,10 +318,10 @@ impl UpstreamBody {
         }
     }
 
-    /// The whole body. One that comes in a single piece is not copied.
+    /// Reads and decodes the whole body. A body that arrives in one chunk is not copied.
     ///
     /// # Errors
-    /// As [`UpstreamBody::piece`], and when it is longer than `bytes_max`.
+    /// As [`UpstreamBody::next_chunk`], or the body is longer than `bytes_max`.
     pub async fn whole(mut self, bytes_max: usize) -> Result<Bytes, AttemptError> {
         let mut whole = self.joined(bytes_max).await?;
         if let Some(seal) = &self.seal {
@@ -335,7 +341,7 @@ impl UpstreamBody {
         })
     }
 
-    /// All pieces.
+    /// Reads all chunks into one buffer.
     async fn joined(&mut self, bytes_max: usize) -> Result<Bytes, AttemptError> {
         let mut first = Bytes::new();
         let mut joined = BytesMut::new();

@@ -1,4 +1,4 @@
-//! One attempt: a request sent to one provider, and the beginning of its answer.
+//! Sends one attempt: translates the request, authenticates it, and waits for the head of the response.
 
 use crate::attempt_deadlines::{Awaited, Deadlines};
 use crate::auth::Proof;
@@ -20,40 +20,41 @@ use std::time::Duration;
 
 const X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
-/// A request to a provider.
+/// One request to one provider.
 #[derive(Clone, Debug)]
 pub struct Attempt {
-    /// How.
+    /// The HTTP method.
     pub method: Method,
-    /// What is asked.
+    /// The API operation.
     pub operation: Operation,
-    /// By which credential, as its place among those of [`Provider::credentials`].
+    /// The index of the credential in [`Provider::credentials`].
     pub credential: usize,
-    /// The client's headers that go along; see [`crate::forwardable`]. The provider's own win, but for the type of the body.
+    /// The client's headers to forward (see [`crate::forwardable`]). The provider's configured headers
+    /// override them, except for `content-type`.
     pub headers: HeaderMap,
-    /// What is said.
+    /// The request body and its format.
     pub wording: Wording,
-    /// When the whole request, of which this is one attempt, must be over; [`MonoTime::NEVER`] if no one said.
+    /// The deadline of the client's request, across all attempts. It is [`MonoTime::NEVER`] if there is none.
     pub deadline: MonoTime,
-    /// Asked for leave at the last moment before the request leaves, when there is a connection.
+    /// The check that runs once a connection is ready, just before the request is written.
     pub permit: Arc<dyn Permit>,
-    /// Gives the client ids of its own for what the provider keeps, in answers in the provider's own words.
+    /// The sealer that replaces the ids of stored objects in native responses with ids for the client.
     pub seal: Option<Arc<dyn Seal>>,
 }
 
 impl Provider {
-    /// Sends the request and waits for the beginning of the answer, whatever its status.
+    /// Sends the request and waits for the head of the response, whichever status it has.
     ///
     /// # Errors
-    /// When there is no answer; the error says whether the provider may have begun to work.
+    /// No response arrived. The error says whether the provider may have started work.
     pub async fn send(&self, attempt: Attempt) -> Result<UpstreamResponse, AttemptError> {
         self.translate(attempt)?.await
     }
 
-    /// The same in two steps: puts the request into the provider's words now, and sends it when what is given back is awaited.
+    /// Translates the request into the provider's format now, and returns a future that sends it.
     ///
     /// # Errors
-    /// The provider has no word for something in it.
+    /// The provider's format cannot express part of the request.
     pub fn translate(
         &self,
         attempt: Attempt,
@@ -61,7 +62,8 @@ impl Provider {
         self.prepare(attempt, None)
     }
 
-    /// The same for a body that may be a finished translation, whose response `translation` decodes.
+    /// Works like [`Provider::translate`], for a body that may already be translated. In that case,
+    /// `translation` decodes the response.
     ///
     /// # Errors
     /// As [`Provider::translate`].
@@ -73,8 +75,8 @@ impl Provider {
         self.prepare_sharing(attempt, translation, None)
     }
 
-    /// The same for a body that was made from `original`, which the caller keeps anyway. The part that both have in
-    /// common is held in memory only once.
+    /// Works like [`Provider::prepare`], for a body that was made from `original`, which the caller keeps
+    /// anyway. The part that both have in common is held in memory only once.
     ///
     /// # Errors
     /// As [`Provider::translate`].
@@ -96,7 +98,7 @@ impl Provider {
         Ok(self.send_as(path, attempt, asked))
     }
 
-    /// Sends the attempt's body as it is.
+    /// Sends the attempt's body without further translation.
     async fn send_as(
         &self,
         path: Cow<'static, str>,
@@ -121,7 +123,9 @@ impl Provider {
         }
     }
 
-    /// What proves us now, if a header that stays the same does not. Waiting for it costs nothing: nothing was sent.
+    /// Waits for the temporary credential, or returns `None` if the provider takes a static header.
+    ///
+    /// A failure here costs nothing, because the request has not been sent.
     pub(crate) async fn proof(
         &self,
         credential: usize,
@@ -136,7 +140,7 @@ impl Provider {
         }
     }
 
-    /// What the provider is told, in its own words.
+    /// Returns the path and body in the provider's format, with the vendor's differences applied.
     fn told(&self, attempt: &Attempt) -> Result<Translated, AttemptError> {
         let Wording { body, own_path, ignored, form_model, is_unread, .. } = attempt.wording.clone();
         let told = match own_path {
@@ -151,7 +155,7 @@ impl Provider {
             }
         };
         Ok(match self.vendor {
-            // Whoever asks what nobody here reads has said where it goes.
+            // A request whose response is relayed undecoded already names its path.
             Some(vendor) if is_unread => told.with_version(vendor),
             Some(vendor) => told.with_vendor_path(vendor, form_model),
             None => told,

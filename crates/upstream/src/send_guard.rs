@@ -1,8 +1,9 @@
-//! Leave to send: asked for when the connection is there and the first byte is about to be written.
+//! A last check that can stop a request when its connection is ready and the first byte is about to be
+//! written.
 //!
-//! Before that a request may wait for a connection, and whatever allowed it may be over. The HTTP client asks for the
-//! body in the same step in which it writes the head of an HTTP/1 request, so that a refusal leaves nothing on the
-//! wire; over HTTP/2 the head alone may leave, and is taken back.
+//! A request may wait for a connection, and its authorisation may lapse meanwhile. With HTTP/1.1, hyper polls
+//! the body in the step in which it writes the head, so a failed check leaves nothing on the wire. With
+//! HTTP/2, the head alone may be sent, and the stream is then reset.
 
 use crate::error_chain::causes;
 use bytes::Bytes;
@@ -14,13 +15,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-/// Whether a request may leave.
+/// A check of whether a request may still be sent.
 pub trait Permit: fmt::Debug + Send + Sync + 'static {
-    /// Whether it may leave now. Asked once each time it is sent; must not wait.
+    /// Returns whether the request may be sent now. It is called once for each send, and must not block.
     fn holds(&self) -> bool;
 }
 
-/// A permit that always holds.
+/// A check that always passes.
 #[derive(Clone, Copy, Debug)]
 pub struct Unconditional;
 
@@ -30,34 +31,35 @@ impl Permit for Unconditional {
     }
 }
 
-/// The request was not let go.
+/// The error of a request that failed its [`PreSendCheck`].
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("the request was cancelled before it was sent")]
 pub(crate) struct Withheld;
 
-/// The body of a request, given out only with leave.
+/// A request body that yields its chunks only if the check passes.
 #[derive(Debug)]
 pub(crate) struct Guarded {
-    /// What was not given out yet.
+    /// The chunks that have not been yielded yet.
     pieces: VecDeque<Bytes>,
     permit: Arc<dyn Permit>,
-    /// Asked for once, before the first piece.
+    /// Whether the check has passed. It runs once, before the first chunk.
     has_leave: bool,
 }
 
 impl Guarded {
-    /// Drops empty chunks. HTTP/2 would send each as a frame, and a server closes a connection that has too many.
+    /// Drops empty chunks. HTTP/2 would send each as a frame, and a server closes a connection that has too
+    /// many.
     pub(crate) fn new(body: Bytes, rest: &[Bytes], permit: Arc<dyn Permit>) -> Self {
         let mut pieces: VecDeque<_> = std::iter::once(body).chain(rest.iter().cloned()).collect();
         pieces.retain(|piece| !piece.is_empty());
         if pieces.is_empty() {
-            // The permit is checked with the first chunk.
+            // The check runs with the first chunk, so there must be one.
             pieces.push_back(Bytes::new());
         }
         Self { pieces, permit, has_leave: false }
     }
 
-    /// Asks the permit, and returns the whole body.
+    /// Runs the check, and returns all chunks if it passes.
     pub(crate) fn into_pieces(self) -> Result<VecDeque<Bytes>, Withheld> {
         self.permit.holds().then_some(self.pieces).ok_or(Withheld)
     }
@@ -85,7 +87,7 @@ impl Body for Guarded {
     }
 }
 
-/// Whether an error came of a permit that did not hold.
+/// Returns whether a failed [`PreSendCheck`] caused `error`.
 pub(crate) fn was_withheld(error: &(dyn Error + 'static)) -> bool {
     causes(error).any(<dyn Error>::is::<Withheld>)
 }

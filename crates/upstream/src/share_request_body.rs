@@ -1,7 +1,8 @@
 //! Lets a provider's request body share memory with the client's.
 //!
-//! A native request is the client's body with a few short edits, such as the model's name. Both are needed for
-//! retries until the provider responds. Several stages edit a body, so the unchanged part is found by comparing.
+//! A native request is the client's body with a few short edits, such as the model's name. Both are needed
+//! for retries until the provider responds. Several stages edit a body, so the unchanged part is found by
+//! comparing.
 
 use bytes::Bytes;
 use std::ops::Range;
@@ -13,7 +14,8 @@ const SHIFT_MAX: usize = 256;
 /// Bodies are compared in blocks of this size.
 const BLOCK_BYTES: usize = 1 << 10;
 
-/// Returns `body` as three chunks, of which the second is a slice of `original`. Returns `None` if that saves little.
+/// Returns `body` as three chunks, of which the second is a slice of `original`. Returns `None` if that saves
+/// little.
 pub(crate) fn share(body: &[u8], original: &Bytes) -> Option<[Bytes; 3]> {
     if body.len() < BODY_BYTES_MIN || body.as_ptr() == original.as_ptr() {
         return None;

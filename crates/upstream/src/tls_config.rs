@@ -1,4 +1,4 @@
-//! A provider's private certificate authority, and the client certificate for it.
+//! Builds a provider's TLS configuration: its private authority, client certificate and HTTP versions.
 
 use crate::CredentialError;
 use rustls::pki_types::pem::PemObject;

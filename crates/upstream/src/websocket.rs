@@ -1,4 +1,4 @@
-//! A WebSocket to a provider, on the connections and with the credentials of every other request.
+//! WebSockets to a provider. They use the same credentials and address rules as other requests.
 
 use crate::attempt_deadlines::Deadlines;
 use crate::auth::Proof;
@@ -25,38 +25,39 @@ use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 /// Most events have a few kilobytes.
 const READ_BUFFER_BYTES: usize = 16 << 10;
 
-/// What came of a wish for a WebSocket.
+/// The result of a WebSocket handshake.
 #[derive(Debug)]
 pub enum Connected {
-    /// It is there.
+    /// The provider accepted the upgrade.
     Socket(Box<Socket>),
-    /// The provider said something else instead.
+    /// The provider sent another response instead.
     Refused(Box<UpstreamResponse>),
 }
 
-/// A WebSocket to a provider. Dropped, it is closed.
+/// A WebSocket to a provider. Dropping it closes the connection.
 pub struct Socket {
     provider: Name,
     stream: WebSocketStream<Upgraded>,
 }
 
-/// The half of a [`Socket`] that a provider is told things by.
+/// The sending half of a [`Socket`].
 pub struct Saying {
     provider: Name,
     sink: SplitSink<WebSocketStream<Upgraded>, Message>,
 }
 
-/// The half of a [`Socket`] that a provider tells things by.
+/// The receiving half of a [`Socket`].
 pub struct Hearing {
     provider: Name,
     stream: SplitStream<WebSocketStream<Upgraded>>,
 }
 
 impl Provider {
-    /// Opens a WebSocket at a path below the provider's base URL, by the credential at this place of [`Provider::credentials`].
+    /// Opens a WebSocket at a path below the base URL. `credential` is an index into
+    /// [`Provider::credentials`].
     ///
     /// # Errors
-    /// When there is no answer in time.
+    /// Authentication or the connection fails, or the provider does not respond in time.
     pub async fn connect(
         &self,
         credential: usize,
@@ -127,12 +128,12 @@ impl Provider {
         request
     }
 
-    /// What comes before there is a connection, or in its place, has so long.
+    /// Returns deadlines that end after `total`, for fetching the credential or reading a rejected handshake.
     fn within(&self, total: Duration) -> Deadlines {
         Deadlines::new(Timeouts { total, ..self.timeouts }, self.clock.mono(), MonoTime::NEVER)
     }
 
-    /// Nothing that costs anything was asked yet, however far it came.
+    /// Reports a failure as a connection error, because a handshake costs nothing however far it got.
     fn unconnected(&self, error: reqwest::Error) -> AttemptError {
         AttemptError::Connect { provider: self.name.clone(), source: TransportError::new(error) }
     }
@@ -146,7 +147,7 @@ fn is_upgraded(response: &Response, key: &str) -> bool {
 }
 
 impl Socket {
-    /// Both directions, apart.
+    /// Splits the socket into its sending and receiving halves.
     #[must_use]
     pub fn split(self) -> (Saying, Hearing) {
         let Self { provider, stream } = self;
@@ -156,10 +157,10 @@ impl Socket {
 }
 
 impl Saying {
-    /// Tells the provider something. Waits while it takes nothing.
+    /// Sends a text message. Waits while the provider is not reading.
     ///
     /// # Errors
-    /// When the connection is broken.
+    /// The connection is broken.
     pub async fn say(&mut self, text: String) -> Result<(), AttemptError> {
         let sent = self.sink.send(Message::text(text)).await;
         sent.map_err(|error| AttemptError::Cut {
@@ -168,17 +169,17 @@ impl Saying {
         })
     }
 
-    /// Says goodbye. A provider that is gone does not hear it.
+    /// Sends a close frame. A failure is ignored, because the provider may already be gone.
     pub async fn close(&mut self) {
         drop(self.sink.close().await);
     }
 }
 
 impl Hearing {
-    /// The next thing the provider says; `None` when it has hung up.
+    /// Returns the next text message, or `None` once the provider has closed the socket.
     ///
     /// # Errors
-    /// When the connection breaks.
+    /// The connection is broken.
     pub async fn hear(&mut self) -> Result<Option<Utf8Bytes>, AttemptError> {
         while let Some(message) = self.stream.next().await {
             match message {

@@ -1,4 +1,4 @@
-//! How this node proves to providers who it is: against a provider and issuers of proofs on this machine.
+//! Cloud authentication, tested against a provider and identity services on loopback.
 
 #![expect(
     clippy::unwrap_used,

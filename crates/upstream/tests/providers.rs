@@ -1,4 +1,4 @@
-//! Attempts against a provider on this machine that answers, refuses, stalls, cuts and keeps silent.
+//! Attempts against a local provider that responds, rejects, stalls, disconnects or stays silent.
 
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -110,10 +110,10 @@ fn copy(error: &io::Error) -> io::Error {
     error.kind().into()
 }
 
-/// A body that gives the pieces and then what `end` says.
+/// Returns a response that streams `chunks`, and then fails with `end` if that is set.
 fn body(pieces: &'static [&'static str], end: Option<io::Error>) -> Response {
     let pieces = stream::iter(pieces.iter().map(|piece| Ok(Bytes::from_static(piece.as_bytes()))));
-    // The server writes what it has when the stream makes it wait.
+    // The server flushes its buffer when the stream yields.
     let end = stream::once(tokio::task::yield_now())
         .flat_map(move |()| stream::iter(end.as_ref().map(copy).map(Err)));
     Body::from_stream(pieces.chain(end)).into_response()
@@ -266,7 +266,7 @@ async fn the_whole_time_is_bounded_too() {
     assert!(error.may_have_been_charged() && error.is_worth_another_target());
 }
 
-/// Leave that is taken back between two requests.
+/// A check that passes only the first time.
 #[derive(Debug, Default)]
 struct Once(AtomicU64);
 

@@ -1,6 +1,8 @@
-//! Keys of AWS: from the provider's credential, or wherever a machine of AWS has them; then those of a role.
+//! Obtains AWS keys from the provider's credential or the standard AWS sources, and then assumes the
+//! configured role.
 //!
-//! The first place that is there counts. If it fails nothing else is tried: other keys would be somebody else's.
+//! The first source that is present is used. If it fails, no other is tried, because other keys would belong
+//! to a different identity.
 
 mod profile;
 
@@ -23,29 +25,29 @@ const CONTAINER: &str = "AWS container credentials";
 const METADATA: &str = "AWS instance metadata";
 const ASSUME_ROLE: &str = "AssumeRole";
 const WEB_IDENTITY: &str = "AssumeRoleWithWebIdentity";
-/// Of the Security Token Service's API.
+/// The API version of the Security Token Service (STS).
 const VERSION: &str = "2011-06-15";
 const PROCESS_TIMEOUT: Duration = Duration::from_secs(30);
 /// Other tools rewrite the credentials file, so its keys are read again within this time.
 const FILE_KEYS_LAST: Duration = Duration::from_secs(300);
 
-/// Where keys of AWS come from.
+/// The AWS authentication settings of one provider.
 pub(super) struct Aws {
     pub(super) scope: Scope,
     pub(super) role: Option<AwsRole>,
-    /// By which sessions are found in logs of AWS.
+    /// The role session name, which identifies the provider in AWS logs.
     pub(super) session: String,
-    /// `ID:SECRET` or `ID:SECRET:SESSION`.
+    /// `ID:SECRET`, `ID:SECRET:SESSION` or `profile:NAME`.
     pub(super) credential: Option<Secret<String>>,
 }
 
-/// Keys, and for how long they are good.
+/// AWS keys and their lifetime.
 struct Lent {
     keys: AwsKeys,
     lasts: Option<Duration>,
 }
 
-/// Keys as the container's and the machine's metadata write them.
+/// Keys in the JSON format of container metadata, instance metadata and `credential_process`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Written {
@@ -66,7 +68,7 @@ impl Aws {
         Ok(Issued { proof: Proof::Keys(Arc::new((keys, self.scope.clone()))), lasts })
     }
 
-    /// The keys of this node.
+    /// Returns the node's keys from the first source that is present.
     async fn own(&self, surroundings: &Surroundings) -> Result<Lent, AuthError> {
         if let Some(written) = &self.credential {
             let resolved = surroundings
@@ -138,7 +140,7 @@ impl Aws {
         }
     }
 
-    /// The keys of a role that a token of somebody else's, as Kubernetes, opens.
+    /// Exchanges an identity provider's token, such as that of Kubernetes, for the keys of a role.
     async fn web_identity(
         &self,
         file: &str,
@@ -177,7 +179,7 @@ impl Aws {
         lent(&answer, surroundings).map_err(|fault| fault.at(ASSUME_ROLE))
     }
 
-    /// A question that the Security Token Service answers only to whom it knows.
+    /// Signs a request to STS with the node's own keys.
     fn signed(&self, mut request: Request, own: &AwsKeys, surroundings: &Surroundings) -> Request {
         let scope = Scope { service: "sts".to_owned(), ..self.scope.clone() };
         let body = BodyDigest::of(request.body().and_then(Body::as_bytes));
@@ -186,7 +188,7 @@ impl Aws {
         request
     }
 
-    /// The Security Token Service of the region.
+    /// Returns the URL of the region's STS endpoint.
     fn issuer(&self, surroundings: &Surroundings) -> String {
         let region = &self.scope.region;
         let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
@@ -195,7 +197,7 @@ impl Aws {
     }
 }
 
-/// What sessions of this provider are called: AWS takes fewer characters than we do.
+/// Returns the role session name for a provider. AWS allows fewer characters than a provider's name may have.
 pub(super) fn session_name(provider: &Name) -> String {
     const LENGTH_MAX: usize = 64;
     let is_taken = |char: char| char.is_ascii_alphanumeric() || "_+=,.@-".contains(char);
@@ -212,7 +214,7 @@ fn of_environment(surroundings: &Surroundings) -> Option<Lent> {
     })
 }
 
-/// The keys in a provider's credential.
+/// Parses the keys in a provider's credential.
 fn given(resolved: &Secret<String>) -> Result<Lent, Fault> {
     let mut parts = resolved.expose().splitn(3, ':').map(|part| part.trim().to_owned());
     match (parts.next(), parts.next(), parts.next()) {
@@ -224,7 +226,7 @@ fn given(resolved: &Secret<String>) -> Result<Lent, Fault> {
     }
 }
 
-/// Where a container finds its keys, if it has any.
+/// Returns the URL of the container credentials, if the environment has one.
 fn container(surroundings: &Surroundings) -> Option<String> {
     let path = surroundings.variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
     let path = path.map(|path| format!("http://169.254.170.2{path}"));
@@ -241,7 +243,8 @@ async fn of_container(address: &str, surroundings: &Surroundings) -> Result<Lent
     read(written, surroundings).map_err(|fault| fault.at(CONTAINER))
 }
 
-/// The keys of the machine's role, by the second version of its metadata: the first one can be asked by way of others.
+/// Fetches the keys of the instance's role through IMDSv2. Version 1 is not used, because it is open to
+/// request forgery.
 async fn of_machine(surroundings: &Surroundings) -> Result<Lent, AuthError> {
     const SESSION: [(&str, &str); 1] = [("x-aws-ec2-metadata-token-ttl-seconds", "300")];
     let metadata = surroundings.address(&["AWS_EC2_METADATA_SERVICE_ENDPOINT"], "http://169.254.169.254");
@@ -262,7 +265,7 @@ fn read(written: Written, surroundings: &Surroundings) -> Result<Lent, Fault> {
     Ok(Lent { keys: AwsKeys { id, secret, session }, lasts })
 }
 
-/// What the Security Token Service answers, in XML.
+/// Parses the keys in an XML response of STS.
 fn lent(answer: &Secret<String>, surroundings: &Surroundings) -> Result<Lent, Fault> {
     let value = |name| element(answer.expose(), name).map(str::to_owned).ok_or(Fault::Misunderstood);
     let written = Written {

@@ -1,7 +1,7 @@
-//! AWS Signature Version 4: proves a request by a key that never leaves this node.
+//! AWS Signature Version 4, which authenticates a request with a key that never leaves this node.
 //!
-//! Pure: the same request at the same time has the same signature. What is signed is what stands on the wire, so that a
-//! proxy that changes a path, a query or a body breaks it.
+//! Signing is pure: the same request at the same time has the same signature. The signature covers the
+//! request as it is sent, so a proxy that changes the path, query or body invalidates it.
 
 use hmac::{Hmac, KeyInit, Mac};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
@@ -12,7 +12,7 @@ use reqwest::Url;
 use sha2::{Digest, Sha256};
 use std::fmt::Write;
 
-/// What stays as it is in a query, and in the body of a form.
+/// The characters that are percent-encoded in a query or a form: all but the unreserved ones.
 pub(super) const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 const IN_PATH: &AsciiSet = &IN_QUERY.remove(b'/');
 
@@ -20,34 +20,34 @@ const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const DATE: HeaderName = HeaderName::from_static("x-amz-date");
 const SESSION: HeaderName = HeaderName::from_static("x-amz-security-token");
 
-/// What AWS knows somebody by.
+/// An AWS access key.
 #[derive(Clone, Debug)]
 pub(crate) struct AwsKeys {
     pub(super) id: String,
     pub(super) secret: Secret<String>,
-    /// Comes with keys that end.
+    /// The session token of temporary keys.
     pub(super) session: Option<Secret<String>>,
 }
 
-/// What a signature is good for.
+/// The region and service for which a signature is valid.
 #[derive(Clone, Debug)]
 pub(crate) struct Scope {
     pub(super) region: String,
     pub(super) service: String,
 }
 
-/// What stands for a body in a signature.
+/// The SHA-256 digest of a body, in hexadecimal.
 #[derive(Clone, Debug)]
 pub(super) struct BodyDigest(pub(super) String);
 
 impl BodyDigest {
-    /// Of a body that is sent in these pieces.
+    /// Hashes the concatenation of `chunks`.
     pub(super) fn of<'b>(pieces: impl IntoIterator<Item = &'b [u8]>) -> Self {
         Self(hex(&pieces.into_iter().fold(Sha256::new(), Sha256::chain_update).finalize()))
     }
 }
 
-/// A request as far as it is signed.
+/// The parts of a request that its signature covers.
 struct Signed<'r> {
     method: &'r Method,
     path: &'r str,
@@ -57,7 +57,7 @@ struct Signed<'r> {
 }
 
 impl AwsKeys {
-    /// Adds to the headers what proves the request.
+    /// Adds the date, the session token and the signature to `headers`.
     pub(super) fn sign(
         &self,
         scope: &Scope,
@@ -96,7 +96,7 @@ impl AwsKeys {
 }
 
 impl Signed<'_> {
-    /// The names of the headers, and the request in the one form that both sides write it in.
+    /// Returns the list of signed header names, and the canonical request.
     fn canonical(&self) -> (String, String) {
         let mut names: Vec<&str> = self.headers.keys().map(HeaderName::as_str).collect();
         names.sort_unstable();
@@ -112,7 +112,7 @@ impl Signed<'_> {
     }
 }
 
-/// Those that AWS demands. Others may be changed on the way.
+/// Returns the headers that AWS requires to be signed. The others may be changed in transit.
 fn to_be_signed(url: &Url, headers: &HeaderMap) -> HeaderMap {
     let host = match (url.host_str().unwrap_or_default(), url.port()) {
         (host, Some(port)) => format!("{host}:{port}"),
@@ -128,7 +128,7 @@ fn to_be_signed(url: &Url, headers: &HeaderMap) -> HeaderMap {
     signed
 }
 
-/// Encoded once more than on the wire, as every service but S3 wants it.
+/// Percent-encodes the path a second time, as every service except S3 requires.
 fn canonical_path(path: &str) -> String {
     let mut whole = String::new();
     for part in path.split('/').filter(|part| !part.is_empty()) {

@@ -1,5 +1,6 @@
-//! Keeps a proof of who we are, and renews it ahead of its end. One task for each provider, so that however many requests
-//! wait, one asks.
+//! Caches a temporary credential and renews it before it expires.
+//!
+//! One task fetches each credential, so that concurrent requests cause only one call to the issuer.
 
 use super::aws::{Aws, session_name};
 use super::aws_sigv4::Scope;
@@ -13,14 +14,14 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 
-/// After a failure we wait for so long, then for twice as long each time.
+/// The pause after a first failure. It doubles with each further failure.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// Whoever repairs something must not wait for long until it shows.
+/// The longest pause. It is short, so that an operator's repair takes effect soon.
 const PAUSE_MAX: Duration = Duration::from_secs(15);
-/// A proof that ends sooner is not asked for more often than this.
+/// The shortest time between two renewals, however short the credential's lifetime is.
 const RENEWAL_MIN: Duration = Duration::from_secs(1);
 
-/// Keeps the proof for one provider. Its task ends with it.
+/// The cache of one temporary credential. Dropping it stops the renewal task.
 pub(crate) struct Keeper {
     known: watch::Receiver<Known>,
     wanted: Arc<Notify>,
@@ -28,7 +29,7 @@ pub(crate) struct Keeper {
     _renewal: JoinSet<()>,
 }
 
-/// What is known at a time. A proof that still holds counts more than that it could not be renewed.
+/// The result of the latest renewals. An unexpired credential takes precedence over a failure to renew it.
 #[derive(Debug, Default)]
 struct Known {
     proof: Option<(Proof, MonoTime)>,
@@ -43,7 +44,8 @@ impl Known {
 }
 
 impl Keeper {
-    /// Keeps what proves us to a provider. Its credential is what the issuer is told, rather than the provider.
+    /// Spawns the renewal task, which stays idle until the first request. `credential` is presented to the
+    /// issuer, and never to the provider.
     pub(crate) fn of(
         provider: &Name,
         auth: &Auth,
@@ -73,10 +75,10 @@ impl Keeper {
         Self { known, wanted, clock, _renewal: tasks }
     }
 
-    /// The proof of now. Waits for the first one, or for the next if the node slept through the end of the last.
+    /// Returns the current credential. Waits if none has been issued yet, or if the last one has expired.
     ///
     /// # Errors
-    /// When there is none, and the last try to get one has just failed.
+    /// There is no valid credential, and the latest try to obtain one has just failed.
     pub(crate) async fn proof(&self) -> Result<Proof, Arc<AuthError>> {
         let mut known = self.known.clone();
         loop {
@@ -89,7 +91,7 @@ impl Keeper {
     }
 }
 
-/// Where proofs come from.
+/// The cloud that issues a provider's temporary credentials.
 enum Issuer {
     Aws(Aws),
     Google(Google),
@@ -106,7 +108,7 @@ impl Issuer {
     }
 }
 
-/// The task that renews.
+/// The state of the renewal task.
 struct Renewal {
     provider: Name,
     issuer: Issuer,
@@ -119,7 +121,7 @@ impl Renewal {
     async fn run(self) {
         let mut pause = PAUSE_MIN;
         loop {
-            // What nobody has used since it was issued is not renewed: the provider may be gone.
+            // An unused credential is not renewed, because its provider may have been deleted.
             self.wanted.notified().await;
             match self.issuer.issue(&self.surroundings).await.and_then(unexpired) {
                 Ok(issued) => {
@@ -132,14 +134,14 @@ impl Renewal {
                     self.told.send_modify(|known| known.failure = Some(Arc::new(error)));
                     tokio::time::sleep(pause).await;
                     pause = (pause * 2).min(PAUSE_MAX);
-                    // Whoever comes now waits for what the next try brings.
+                    // Requests that arrive from now on wait for the result of the next try.
                     self.told.send_modify(|known| known.failure = None);
                 }
             }
         }
     }
 
-    /// Publishes a proof. Returns after how long it is to be renewed.
+    /// Publishes a credential, and returns the delay until its renewal.
     fn tell(&self, Issued { proof, lasts }: Issued) -> Duration {
         let end = match lasts {
             Some(lasts) => self.surroundings.clock.mono().plus(Span::of(lasts)),
@@ -150,7 +152,8 @@ impl Renewal {
     }
 }
 
-/// A proof that has ended when it arrives is a failure: requests would wait for one after the other without end.
+/// Rejects a credential that has expired on arrival. Otherwise requests would wait for one renewal after
+/// another, without end.
 fn unexpired(issued: Issued) -> Result<Issued, AuthError> {
     if issued.lasts.is_some_and(|lasts| lasts.is_zero()) {
         return Err(Fault::Expired.at("the issued temporary credential"));
@@ -158,8 +161,11 @@ fn unexpired(issued: Issued) -> Result<Issued, AuthError> {
     Ok(issued)
 }
 
-/// Three to four fifths of its time: what is left is enough to try again and again, and a cluster does not ask all at once.
-/// Issuers that give out the same proof until shortly before its end are asked again after as large a part of the rest.
+/// Returns a random 60 to 80 % of `lifetime`. The rest leaves time for retries, and the jitter keeps the
+/// nodes of a cluster from renewing at once.
+///
+/// Some issuers return the same credential until shortly before it expires. Those are called again after the
+/// same share of the remaining time.
 fn renewed_after(lasts: Duration) -> Duration {
     let share = 0.6 + 0.2 * f64::from(getrandom::u32().unwrap_or_default()) / f64::from(u32::MAX);
     lasts.mul_f64(share).max(RENEWAL_MIN)

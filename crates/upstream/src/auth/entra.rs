@@ -1,5 +1,4 @@
-//! Access tokens of Microsoft Entra: by an application's secret, by a token that somebody else vouches with, or by the identity of
-//! the machine.
+//! Obtains Microsoft Entra access tokens with a client secret, a federated token or a managed identity.
 
 use super::Issued;
 use super::env_files_and_http::{Surroundings, form, pairs, request};
@@ -8,19 +7,19 @@ use super::oauth_token::Granted;
 use http::Method;
 use quorate_domain::Secret;
 
-/// Models of Azure.
+/// The default scope, which covers Azure's models.
 pub(super) const SCOPE: &str = "https://cognitiveservices.azure.com/.default";
 
 const SECRET: &str = "Entra token request with the client secret";
 const FEDERATED: &str = "Entra token request for the workload identity";
 const MACHINE: &str = "Entra token request for the managed identity";
 
-/// Where tokens of Entra come from.
+/// The Entra authentication settings of one provider.
 pub(super) struct Entra {
     pub(super) tenant: Option<String>,
     pub(super) client_id: Option<String>,
     pub(super) scope: String,
-    /// The application's secret.
+    /// The application's client secret.
     pub(super) credential: Option<Secret<String>>,
 }
 
@@ -45,7 +44,7 @@ impl Entra {
         Granted::asked(MACHINE, self.of_machine(surroundings), surroundings).await
     }
 
-    /// A token for an application that proves itself so.
+    /// Requests a token for an application, which authenticates with the form fields in `auth_fields`.
     async fn application(
         &self,
         step: &'static str,
@@ -69,14 +68,15 @@ impl Entra {
         Granted::asked(step, form(&address, &fields), surroundings).await
     }
 
-    /// Who is meant, where there is more than one.
+    /// Returns the client id, which names the application or selects one of several managed identities.
     fn client(&self, surroundings: &Surroundings) -> Option<String> {
         self.client_id.clone().or_else(|| surroundings.variable("AZURE_CLIENT_ID"))
     }
 
-    /// App Service and its relatives have an address of their own for each machine; virtual machines all have the same.
+    /// Builds the token request of a managed identity. App Service and similar services name their endpoint
+    /// in the environment. All virtual machines use the same address.
     fn of_machine(&self, surroundings: &Surroundings) -> Result<reqwest::Request, Fault> {
-        // Machines know resources, which are scopes without their last part.
+        // These endpoints take a resource, which is the scope without `/.default`.
         let resource = self.scope.strip_suffix("/.default").unwrap_or(&self.scope);
         let client = self.client(surroundings);
         let mut query = vec![("resource", resource)];

@@ -1,4 +1,4 @@
-//! What issuers need of this node: its environment, its files, its clock, and a way to ask others.
+//! Gives cloud authentication access to the node's environment, files and clock, and to identity services.
 
 use super::aws_sigv4::IN_QUERY;
 use super::error::{AuthError, Fault, Said};
@@ -13,13 +13,14 @@ use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What issues proofs is near, or fast. Instance metadata is silent where there is none, and requests wait for it.
+/// A short timeout suffices, because identity services are near or fast. It matters on a machine without
+/// instance metadata, where the address never responds and requests wait.
 const CONNECT_TIME: Duration = Duration::from_secs(2);
 const ANSWER_TIME: Duration = Duration::from_secs(5);
-/// No proof is longer.
+/// No valid response of an identity service is larger.
 const ANSWER_BYTES_MAX: usize = 256 << 10;
 
-/// What issuers need of this node.
+/// The node's resources that cloud authentication uses.
 #[derive(Clone)]
 pub(crate) struct Surroundings {
     pub(crate) credentials: Arc<Credentials>,
@@ -28,18 +29,18 @@ pub(crate) struct Surroundings {
 }
 
 impl Surroundings {
-    /// An environment variable that says something.
+    /// Returns an environment variable, unless it is unset or empty.
     pub(super) fn variable(&self, name: &str) -> Option<String> {
         self.credentials.variable(name).filter(|value| !value.is_empty())
     }
 
-    /// The address in the first of these variables that is set, or the usual one.
+    /// Returns the first of `variables` that is set, or else `default`, without a trailing slash.
     pub(super) fn address(&self, variables: &[&str], usual: &str) -> String {
         let own = variables.iter().find_map(|name| self.variable(name));
         own.unwrap_or_else(|| usual.to_owned()).trim_end_matches('/').to_owned()
     }
 
-    /// What a file says now: such tokens are replaced every hour.
+    /// Reads a file. The content is not cached, because token files are replaced every hour.
     pub(super) async fn file(&self, path: &str) -> Result<Secret<String>, Fault> {
         let text = tokio::fs::read(path).await.and_then(quorate_input::text::decode);
         let text = text.map(|text| Secret::new(text.trim().to_owned()));
@@ -59,24 +60,24 @@ impl Surroundings {
         self.variable(variable).or_else(|| Some(format!("{}/{in_home}", self.variable("HOME")?)))
     }
 
-    /// How long from now until a time of day, as `2027-01-31T12:00:00Z`.
+    /// Returns the time left until a timestamp such as `2027-01-31T12:00:00Z`.
     pub(super) fn until(&self, time: &str) -> Option<Duration> {
         let end = u64::try_from(time.parse::<jiff::Timestamp>().ok()?.as_millisecond()).ok()?;
         Some(Duration::from_millis(end.saturating_sub(self.clock.wall().millis())))
     }
 
-    /// Asks, and reads the answer.
+    /// Sends a request to an identity service, and parses the JSON response.
     pub(super) async fn asked<T: DeserializeOwned>(
         &self,
         step: &'static str,
         request: Result<Request, Fault>,
     ) -> Result<T, AuthError> {
         let answer = self.told(step, request).await?;
-        // The error would quote what it does not understand.
+        // The parse error is dropped, because it could quote a secret.
         serde_json::from_str(answer.expose()).map_err(|_| Fault::Misunderstood.at(step))
     }
 
-    /// Asks, and takes the answer as it is.
+    /// Sends a request to an identity service, and returns the response body.
     pub(super) async fn told(
         &self,
         step: &'static str,
@@ -85,7 +86,7 @@ impl Surroundings {
         self.told_by(Reach::Issuer, step, request).await
     }
 
-    /// The same of an address that may lead to fewer places.
+    /// Works like [`Self::fetch_text`], under the address rules of `purpose`.
     pub(super) async fn told_by(
         &self,
         reach: Reach,
@@ -120,7 +121,7 @@ impl Surroundings {
     }
 }
 
-/// A request with these headers and nothing to say.
+/// Builds a request without a body. The header values are marked as sensitive.
 pub(super) fn request(method: Method, address: &str, headers: &[(&str, &str)]) -> Result<Request, Fault> {
     let url = Url::parse(address)
         .map_err(|_| Fault::Malformed("the identity service's address is not a valid URL"))?;
@@ -136,7 +137,7 @@ pub(super) fn request(method: Method, address: &str, headers: &[(&str, &str)]) -
     Ok(request)
 }
 
-/// A form that is sent.
+/// Builds a POST request with a form as its body.
 pub(super) fn form(address: &str, fields: &[(&str, &str)]) -> Result<Request, Fault> {
     const FORM: HeaderValue = HeaderValue::from_static("application/x-www-form-urlencoded");
     let mut request = request(Method::POST, address, &[])?;
@@ -145,7 +146,7 @@ pub(super) fn form(address: &str, fields: &[(&str, &str)]) -> Result<Request, Fa
     Ok(request)
 }
 
-/// What stands in a query or in a form.
+/// Encodes fields for a query or a form.
 pub(super) fn pairs(fields: &[(&str, &str)]) -> String {
     let pair = |(name, value): &(&str, &str)| format!("{name}={}", utf8_percent_encode(value, IN_QUERY));
     fields.iter().map(pair).collect::<Vec<_>>().join("&")

@@ -1,4 +1,4 @@
-//! Why this node cannot prove to a provider who it is. Names the step that failed, never a secret.
+//! The errors of cloud authentication. They name the step that failed, and never contain a secret.
 
 use crate::CredentialError;
 use crate::error_chain::causes;
@@ -6,50 +6,48 @@ use http::StatusCode;
 use std::fmt;
 use std::time::Duration;
 
-/// Why there is no proof.
+/// A failure to obtain a temporary credential.
 #[derive(Debug, thiserror::Error)]
 #[error("{step}: {fault}")]
 pub struct AuthError {
-    /// What was tried, as `AssumeRole`.
+    /// The step that failed, such as `AssumeRole`.
     step: &'static str,
     fault: Fault,
 }
 
-/// What went wrong in a step.
+/// The reason why a step failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Fault {
-    /// A reference leads nowhere, or a file cannot be read.
+    /// A reference cannot be resolved, or a file cannot be read.
     #[error(transparent)]
     Credential(#[from] CredentialError),
-    /// What is there is not what the step takes.
+    /// The step's input is invalid.
     #[error("{0}")]
     Malformed(&'static str),
-    /// This node was told nothing to prove itself by.
+    /// The node has no credentials for this cloud.
     #[error("this node has no cloud identity: {0}")]
     Nothing(&'static str),
-    /// No answer.
+    /// The request to the identity service failed.
     #[error("no response: {0}")]
     Unreachable(String),
-    /// No answer in time.
+    /// The identity service or credential process did not respond in time.
     #[error("no response within {0:?}")]
     Late(Duration),
-    /// An answer that says no.
+    /// The identity service returned an error status.
     #[error("refused with status {}{said}", .status.as_u16())]
     Refused {
-        /// Its status.
         status: StatusCode,
-        /// Why, if it says so.
         said: Said,
     },
-    /// An answer of another form. What it holds is not repeated: it may be a secret.
+    /// The response has an unexpected format. Its content is left out, because it may be a secret.
     #[error("invalid response")]
     Misunderstood,
-    /// What was issued is of no use any more.
+    /// The credential had expired when it arrived.
     #[error("it has already expired")]
     Expired,
 }
 
-/// What an issuer says of its refusal.
+/// The error code and message in an identity service's response.
 #[derive(Debug)]
 pub(super) struct Said(String);
 
@@ -58,7 +56,7 @@ impl Fault {
         AuthError { step, fault: self }
     }
 
-    /// What the network did. The address stays out: it may have a query.
+    /// Keeps the root cause of a network error. The URL is dropped, because it may have a query.
     pub(super) fn unreachable(error: reqwest::Error) -> Self {
         let error = error.without_url();
         Self::Unreachable(causes(&error).last().map(ToString::to_string).unwrap_or_default())
@@ -66,8 +64,10 @@ impl Fault {
 }
 
 impl Said {
-    /// The codes and sentences of AWS, Google and Entra, by the names that they bear in JSON or XML. The first line alone, and
-    /// not all of it: AWS goes on with the request as it should have been signed, and that holds the session's token.
+    /// Extracts the error codes and messages of AWS, Google and Entra from JSON or XML.
+    ///
+    /// Keeps only the first line of each, and limits the length. AWS continues with the request as it should
+    /// have been signed, which contains the session token.
     pub(super) fn of(body: &str) -> Self {
         const NAMES: [&str; 6] = ["error", "code", "Code", "error_description", "message", "Message"];
         const LENGTH_MAX: usize = 300;
@@ -88,7 +88,7 @@ impl fmt::Display for Said {
     }
 }
 
-/// What stands in the first XML element of this name. Enough for answers whose values need no escapes.
+/// Returns the content of the first XML element called `name`. It does not decode escapes.
 pub(super) fn element<'x>(xml: &'x str, name: &str) -> Option<&'x str> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     rest.split_once(&format!("</{name}>")).map(|(value, _)| value)

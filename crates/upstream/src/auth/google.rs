@@ -1,4 +1,4 @@
-//! Google's access tokens: for a service account, for a workload that somebody else vouches for, for a user, or for the machine.
+//! Obtains Google access tokens for a service account, a federated workload, a user or the instance.
 
 use super::env_files_and_http::{Surroundings, form, request};
 use super::error::{AuthError, Fault};
@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// All that the account may do in Google's cloud. What that is, is for its roles to say.
+/// The scope for all of Google Cloud. The account's roles limit its permissions.
 const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
 const TOKENS: &str = "https://oauth2.googleapis.com/token";
 
@@ -25,7 +25,7 @@ const EXCHANGE: &str = "Google token exchange";
 const IMPERSONATION: &str = "impersonation of the service account";
 const METADATA: &str = "Google instance metadata";
 
-/// Where tokens of Google come from.
+/// The Google authentication settings of one provider.
 pub(super) struct Google {
     /// The contents of a credential file.
     pub(super) credential: Option<Secret<String>>,
@@ -38,7 +38,7 @@ enum Written {
     ServiceAccount(ServiceAccount),
     ExternalAccount(ExternalAccount),
     AuthorizedUser(AuthorizedUser),
-    /// What `gcloud auth application-default login --impersonate-service-account` writes.
+    /// The file that `gcloud auth application-default login --impersonate-service-account` writes.
     ImpersonatedServiceAccount {
         service_account_impersonation_url: String,
         source_credentials: Box<Self>,
@@ -46,7 +46,7 @@ enum Written {
     },
 }
 
-/// An account with a key of its own.
+/// A service account with its private key.
 #[derive(Deserialize)]
 struct ServiceAccount {
     client_email: String,
@@ -56,7 +56,7 @@ struct ServiceAccount {
     token_uri: String,
 }
 
-/// A workload that somebody else vouches for.
+/// A workload that uses workload identity federation.
 #[derive(Deserialize)]
 struct ExternalAccount {
     audience: String,
@@ -66,7 +66,7 @@ struct ExternalAccount {
     service_account_impersonation_url: Option<String>,
 }
 
-/// Where the token is that vouches for the workload.
+/// The location of a federated workload's subject token.
 #[derive(Deserialize)]
 struct Source {
     file: Option<String>,
@@ -77,13 +77,13 @@ struct Source {
     format: Format,
 }
 
-/// The token itself, or an object with it.
+/// The format of a subject token: plain text, or a field of a JSON object.
 #[derive(Default, Deserialize)]
 struct Format {
     subject_token_field_name: Option<String>,
 }
 
-/// Somebody who logged in on this machine.
+/// A user that has logged in on this machine.
 #[derive(Deserialize)]
 struct AuthorizedUser {
     client_id: String,
@@ -93,7 +93,7 @@ struct AuthorizedUser {
     token_uri: String,
 }
 
-/// What somebody is given who speaks for a service account.
+/// The response to a request to impersonate a service account.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Impersonated {
@@ -122,7 +122,7 @@ impl Google {
         let Some(written) = written.map_err(|fault| fault.at(CREDENTIAL))? else {
             return of_machine(surroundings).await;
         };
-        // The error would quote the key.
+        // The parse error is dropped, because it could quote the key.
         let unknown =
             |_| Fault::Malformed("it does not describe a service account, an external account or a user");
         let file: Written =
@@ -187,7 +187,8 @@ impl AuthorizedUser {
 
 impl ExternalAccount {
     async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
-        // A machine's own token is for Google alone, whoever wrote where it is to be sent.
+        // The subject token may come from the metadata service only if it goes to Google. Otherwise the
+        // author of the credential file could have the instance's own token sent anywhere.
         let is_googles = Url::parse(&self.token_url).is_ok_and(|url| {
             url.scheme() == "https" && url.host_str().is_some_and(|host| host.ends_with(".googleapis.com"))
         });

@@ -1,4 +1,4 @@
-//! Statements signed by a key of ours (RFC 7519), as Google wants them of a service account.
+//! Signs the JSON Web Tokens (RFC 7519) with which a service account authenticates to Google.
 
 use super::error::Fault;
 use base64::Engine;
@@ -10,7 +10,7 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
 
-/// The claims, signed by the RSA key in this PEM text, whose name is `id`.
+/// Returns a token with `claims`, signed with the RSA key in the PEM text `key`. `id` is the key's id.
 pub(super) fn signed(
     id: Option<&str>,
     claims: &Value,

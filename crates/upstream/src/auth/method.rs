@@ -1,35 +1,35 @@
 //! The cloud authentication methods that a provider can be configured with.
 
-/// How a provider is told who we are, where its `credential` is not simply what it wants to see.
+/// The cloud authentication method of a provider whose `credential` is not sent as a header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Auth {
-    /// Requests are signed by AWS Signature Version 4.
+    /// AWS Signature Version 4.
     Aws {
-        /// Where the provider is.
+        /// The provider's region.
         region: String,
-        /// What it is called in signatures.
+        /// The service name in signatures.
         service: String,
-        /// The role in which it is asked.
+        /// The role to assume before calling the provider.
         role: Option<AwsRole>,
     },
     /// Google's access tokens.
     Google,
-    /// Access tokens of Microsoft Entra.
+    /// Microsoft Entra's access tokens.
     Entra {
-        /// The directory; as the environment says, if it is missing.
+        /// The directory. The default is `AZURE_TENANT_ID`.
         tenant: Option<String>,
-        /// The application or the identity; as the environment says, if it is missing.
+        /// The application or managed identity. The default is `AZURE_CLIENT_ID`.
         client_id: Option<String>,
-        /// What the token is good for; models of Azure, if it is missing.
+        /// The token's scope. The default covers Azure's models.
         scope: Option<String>,
     },
 }
 
-/// A role to be assumed.
+/// An AWS role to assume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AwsRole {
-    /// Its ARN.
+    /// The role's ARN.
     pub arn: String,
-    /// What the owner of the role wants to be told with it.
+    /// The external id that the role's owner requires.
     pub external_id: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! Access tokens, as Google and Entra grant them (RFC 6749, section 5.1).
+//! The OAuth access token responses of Google and Entra (RFC 6749, section 5.1).
 
 use super::env_files_and_http::Surroundings;
 use super::error::{AuthError, Fault};
@@ -10,20 +10,20 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::time::Duration;
 
-/// What is granted.
+/// A successful response of a token endpoint.
 #[derive(Deserialize)]
 pub(super) struct Granted {
     pub(super) access_token: Secret<String>,
-    /// In seconds; Azure's machines write them as a text.
+    /// The lifetime in seconds. Azure's instance metadata sends it as a string.
     #[serde(default)]
     expires_in: Value,
-    /// In seconds since 1970, where some of Azure's services say nothing else.
+    /// The expiry in seconds since 1970. Some Azure services send only this field.
     #[serde(default)]
     expires_on: Value,
 }
 
 impl Granted {
-    /// Asks for a token.
+    /// Sends a token request, and returns the bearer token with its lifetime.
     pub(super) async fn asked(
         step: &'static str,
         request: Result<Request, Fault>,
@@ -42,7 +42,7 @@ impl Granted {
     }
 }
 
-/// What is sent along with requests.
+/// Wraps an access token as the value of an `authorization` header.
 pub(super) fn token(access_token: &Secret<String>, lasts: Duration) -> Result<Issued, Fault> {
     let value = HeaderValue::from_str(&format!("Bearer {}", access_token.expose()));
     let mut value = value.map_err(|_| Fault::Misunderstood)?;

@@ -22,8 +22,8 @@ impl S3Signer {
         }
     }
 
-    /// Returns the headers that authenticate a request. Its path must have no percent escapes, because S3 encodes
-    /// those differently from other services.
+    /// Returns the headers that authenticate a request. Its path must have no percent escapes, because S3
+    /// encodes those differently from other services.
     #[must_use]
     pub fn sign(&self, method: &Method, url: &Url, body: &[u8], now: LogTime) -> HeaderMap {
         let (digest, mut headers) = (BodyDigest::of([body]), HeaderMap::new());

@@ -8,16 +8,16 @@ use reqwest::Url;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What proves who we are.
+/// A credential that authenticates requests to a cloud provider.
 #[derive(Clone, Debug)]
 pub(crate) enum Proof {
-    /// Sent along.
+    /// The value of the `authorization` header.
     Token(HeaderValue),
-    /// Signs each request.
+    /// Keys that sign each request.
     Keys(Arc<(AwsKeys, Scope)>),
 }
 
-/// A proof, and for how long it is good; for ever, if nobody says so.
+/// A temporary credential and its lifetime. `None` means that it never expires.
 #[derive(Debug)]
 pub(super) struct Issued {
     pub(super) proof: Proof,
@@ -25,7 +25,7 @@ pub(super) struct Issued {
 }
 
 impl Proof {
-    /// Puts it into the headers of a request that is otherwise complete.
+    /// Adds the token or the signature to the headers. The rest of the request must be final.
     pub(crate) fn add_to<'b>(
         &self,
         headers: &mut HeaderMap,

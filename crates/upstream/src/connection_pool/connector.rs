@@ -40,7 +40,7 @@ pub(super) enum Negotiated {
     Http2(Socket),
 }
 
-/// The way to one origin.
+/// The settings for opening sockets to one origin.
 pub(crate) struct Connector {
     pub(super) origin: Uri,
     pub(super) timeout: Duration,
@@ -50,7 +50,8 @@ pub(crate) struct Connector {
 }
 
 impl Connector {
-    /// `tls` is called only if the origin or its proxy needs it, because a machine may have no authorities.
+    /// Creates a connector. It calls `tls` only if the origin or its proxy needs TLS, because a machine may
+    /// have no certificate authorities.
     pub(crate) fn new(
         origin: Uri,
         (timeout, private): (Duration, PrivateAddresses),
@@ -59,7 +60,7 @@ impl Connector {
         let mut tcp = HttpConnector::new_with_resolver(Guard(private));
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
-        // It divides the time between the addresses of a name.
+        // The connector divides this time between the addresses of a host name.
         tcp.set_connect_timeout(Some(timeout));
         tcp.set_keepalive(Some(KEEP_ALIVE));
         tcp.set_keepalive_interval(Some(KEEP_ALIVE));
@@ -77,7 +78,7 @@ impl Connector {
         is_https(&self.origin) && self.tls.as_ref().is_some_and(offers)
     }
 
-    /// Returns the proxy if it reads the requests. That of an HTTPS origin only carries a tunnel.
+    /// Returns the proxy if it forwards plain requests. The proxy of an HTTPS origin only carries a tunnel.
     pub(super) fn forwarding_proxy(&self) -> Option<&Intercept> {
         self.proxy.as_ref().filter(|_| !is_https(&self.origin))
     }

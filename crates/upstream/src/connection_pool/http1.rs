@@ -33,7 +33,8 @@ pub(super) struct Connection {
     waker: Waker,
 }
 
-/// Passes the socket's wake-ups to the task. Absorbs those that hyper's channels cause while the task polls both ends.
+/// A waker that passes the socket's wake-ups to the task. It absorbs those that hyper's channels cause while
+/// the task polls both ends.
 #[derive(Default)]
 struct Wakeups {
     state: AtomicU8,
@@ -76,13 +77,13 @@ impl Connection {
         })
     }
 
-    /// Handles what has arrived, without waiting. Returns whether the connection can take a request.
+    /// Processes pending input, without waiting. Returns whether the connection can take a request.
     pub(super) fn is_reusable(&mut self) -> bool {
         let _pending = self.drive(&Context::from_waker(Waker::noop()), |_| Poll::<()>::Pending);
         self.driver.is_some() && self.sender.is_ready()
     }
 
-    /// Runs the connection until `awaited` is ready, or the socket is not.
+    /// Drives the connection until `awaited` is ready or the socket would block.
     pub(super) fn drive<T>(
         &mut self,
         task: &Context<'_>,

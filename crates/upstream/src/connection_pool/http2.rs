@@ -28,7 +28,7 @@ const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 5 << 20;
 const HEADER_BYTES_MAX: u32 = 16 << 10;
 
-/// A connection from the moment at which it is wanted. It closes once it and its responses are dropped.
+/// An HTTP/2 connection, which may still be opening. It closes once it and its responses are dropped.
 pub(super) struct Connection {
     pub(super) created_at: MonoTime,
     phase: watch::Sender<Phase>,
@@ -50,7 +50,7 @@ pub(super) enum Phase {
     Declined,
 }
 
-/// A request's place on a connection. It is held until the response has been read.
+/// A request's reservation of a stream. It is held until the response has been read.
 pub(super) struct Slot {
     connection: Arc<Connection>,
     is_first: bool,
@@ -159,12 +159,12 @@ impl Slot {
         let take_pieces =
             |body: Guarded| body.into_pieces().map_err(|withheld| SendError::Broken(withheld.into()));
         let response = if body.size_hint().lower() == 0 {
-            // The head is the whole request, so the permit is asked before it.
+            // The head is the whole request, so the check runs before it is sent.
             take_pieces(body)?;
             sender.send_request(head, true).map_err(closed)?.0
         } else {
             let (response, mut stream) = sender.send_request(head, false).map_err(closed)?;
-            // The stream may have to wait, and the permit must be asked after that.
+            // The stream may have to wait, and the check must run after that.
             poll_fn(|context| sender.poll_ready(context)).await.map_err(closed)?;
             let mut pieces = take_pieces(body)?;
             // If the server has reset the stream, the response says why.

@@ -35,7 +35,7 @@ impl ResponseBody {
     }
 }
 
-/// A response's body, with its connection.
+/// An HTTP/1.1 response body. Dropping it returns its connection to the pool, or closes the connection.
 pub(crate) struct Http1Body {
     /// Taken only when it is dropped.
     pub(super) open: Option<(Incoming, Box<http1::Connection>)>,

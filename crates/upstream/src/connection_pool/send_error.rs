@@ -2,7 +2,7 @@
 
 use crate::error_chain::BoxError;
 
-/// Why a request got no response.
+/// The reason why a request got no response.
 pub(crate) enum SendError {
     /// No connection could be opened.
     Connect(BoxError),

@@ -12,10 +12,10 @@ use std::time::Duration;
 /// A connection older than this gets no new requests, so that the provider's name is resolved again.
 pub(super) const AGE_MAX: Duration = Duration::from_secs(300);
 
-/// How connections are kept.
+/// The settings of a node's connection pools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PoolSettings {
-    /// Idle connections kept for each provider. More may be open: a request never waits for one.
+    /// The most idle connections kept for each origin. More may be open, so a request never waits for one.
     pub idle_connections_max: usize,
     /// How long an idle connection is kept.
     pub idle_connection_time: Duration,
@@ -45,7 +45,7 @@ pub(crate) struct Pool {
 }
 
 pub(super) struct State {
-    /// Each with the time of its last use, the latest last.
+    /// The idle HTTP/1.1 connections, each with the time of its last use, the latest last.
     pub(super) idle: Vec<(Box<http1::Connection>, MonoTime)>,
     pub(super) shared: Vec<(Arc<http2::Connection>, MonoTime)>,
     /// Whether a new connection is expected to use HTTP/2.

@@ -1,4 +1,4 @@
-//! Keys of AWS, from wherever a machine has them.
+//! Each source of AWS keys, and the assumption of roles.
 
 use super::fixture::{Asked, Machine};
 use quorate_upstream::{Auth, AwsRole};
@@ -22,7 +22,7 @@ fn of_role(id: &str) -> String {
     )
 }
 
-/// By whose keys a request was signed, for what, and in which session.
+/// Returns the key id and scope of a request's signature, and its session token.
 fn signed(asked: &Asked) -> (&str, &str) {
     let authorization = asked.headers["authorization"].strip_prefix("AWS4-HMAC-SHA256 Credential=").unwrap();
     let session = asked.headers.get("x-amz-security-token").map_or("", String::as_str);

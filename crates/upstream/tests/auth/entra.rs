@@ -1,4 +1,4 @@
-//! Access tokens of Microsoft Entra.
+//! Each way to obtain a Microsoft Entra access token.
 
 use super::fixture::{Machine, bearer};
 use quorate_upstream::Auth;

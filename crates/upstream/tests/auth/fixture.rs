@@ -1,4 +1,4 @@
-//! A machine with an environment, a provider that says what it was sent, and issuers that give out what a test says.
+//! A node with a configurable environment, and a mock server that plays its provider and identity services.
 
 use axum::Router;
 use axum::body::Bytes;
@@ -21,7 +21,7 @@ use tokio::task::JoinSet;
 
 const LONG: Duration = Duration::from_secs(20);
 
-/// A clock that stands still until a test moves it. It shows noon of the first day of 2027.
+/// A clock that only the test advances. It starts at noon on 1 January 2027.
 #[derive(Default)]
 pub(super) struct Hands(AtomicU64);
 
@@ -41,16 +41,16 @@ impl Clock for Hands {
     }
 }
 
-/// What was asked of whoever is there.
+/// A request that the mock server received.
 #[derive(Clone, Debug)]
 pub(super) struct Asked {
-    /// As `GET /path?query`.
+    /// The method and target, such as `GET /path?query`.
     pub(super) line: String,
     pub(super) headers: BTreeMap<String, String>,
     pub(super) body: String,
 }
 
-/// What those do who listen.
+/// The mock server's scripted responses and recorded requests.
 #[derive(Default)]
 pub(super) struct World {
     answers: Mutex<BTreeMap<String, (u16, String)>>,
@@ -58,7 +58,7 @@ pub(super) struct World {
     was_asked: Notify,
 }
 
-/// The machine, whose server ends with the test.
+/// The node under test and its mock server, which stops when this is dropped.
 pub(super) struct Machine {
     pub(super) address: String,
     pub(super) clock: Arc<Hands>,
@@ -111,7 +111,7 @@ impl Machine {
         self
     }
 
-    /// From now on this is answered to a method and a path.
+    /// Sets the response to a method and path.
     pub(super) fn answers(&self, line: &str, body: impl ToString) {
         self.world.answers.lock().insert(line.to_owned(), (200, body.to_string()));
     }
@@ -120,7 +120,7 @@ impl Machine {
         self.world.answers.lock().insert(line.to_owned(), (status, body.to_string()));
     }
 
-    /// Sends a request to the provider. Returns what arrived there.
+    /// Sends a request to the provider, and returns it as the provider received it.
     pub(super) async fn send(&self) -> Result<Asked, AttemptError> {
         let upstream = Arc::clone(self.upstream.lock().get_or_insert_with(|| Arc::new(self.upstream())));
         let settings = || ProviderSettings {
@@ -149,7 +149,7 @@ impl Machine {
         Ok(self.asked("POST /v1/chat/completions").pop().unwrap())
     }
 
-    /// Does what the gateway does when the provider refuses it.
+    /// Invalidates the provider, as the gateway does when its credentials are rejected.
     pub(super) fn note_refusal(&self) {
         self.upstream.lock().as_ref().unwrap().forget(&Name::parse("acme/eu").unwrap());
     }
@@ -161,13 +161,13 @@ impl Machine {
         Upstream::new(PoolSettings::default(), credentials, clock)
     }
 
-    /// All that was asked by this method and path.
+    /// Returns the requests received for a method and path.
     pub(super) fn asked(&self, line: &str) -> Vec<Asked> {
         let asked = self.world.asked.lock();
         asked.iter().filter(|asked| asked.line.split('?').next() == Some(line)).cloned().collect()
     }
 
-    /// Waits until that was asked so often.
+    /// Waits until a method and path have been requested `times` times.
     pub(super) async fn was_asked(&self, line: &str, times: usize) {
         let enough = async {
             loop {

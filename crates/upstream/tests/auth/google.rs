@@ -1,4 +1,4 @@
-//! Access tokens of Google.
+//! Each way to obtain a Google access token.
 
 use super::fixture::{Machine, bearer};
 use quorate_upstream::Auth;
@@ -31,7 +31,7 @@ async fn a_service_account_signs_for_itself() {
     assert!(body.starts_with(beginning), "{body}");
 }
 
-/// A workload that is vouched for by an object in this file.
+/// Returns the credential file of a federated workload whose subject token is in the JSON file `subject`.
 fn external(subject: &Path, more: serde_json::Value) -> serde_json::Value {
     let mut contents = json!({
         "type": "external_account", "audience": "//iam.googleapis.com/pool", "token_url": "ADDRESS/exchange",

@@ -1,4 +1,4 @@
-//! Proofs are asked for once, renewed ahead of their end, and used while they hold.
+//! A temporary credential is fetched once, renewed before it expires, and used while it is valid.
 
 use super::fixture::Machine;
 use quorate_upstream::{Auth, Sent};
@@ -32,7 +32,7 @@ async fn a_proof_is_renewed_ahead_of_its_end_and_used_while_that_fails() {
     assert_eq!(machine.send().await.unwrap().headers["authorization"], "Bearer first");
     machine.refuses(TOKENS, 500, "");
     machine.was_asked(TOKENS, 2).await;
-    // For the node's clock the first one has not ended.
+    // By the node's clock, the first token has not expired.
     assert_eq!(machine.send().await.unwrap().headers["authorization"], "Bearer first");
     machine.answers(TOKENS, granted("second", 3_600));
     machine.was_asked(TOKENS, 3).await;
@@ -51,7 +51,7 @@ async fn a_proof_that_has_ended_is_not_used() {
     let error = machine.send().await.unwrap_err();
     assert_eq!(error.sent(), Sent::Nothing);
     assert!(error.to_string().ends_with("refused with status 500: server_error"), "{error}");
-    // It is tried again without a request that waits for it.
+    // The refresher tries again although no request is waiting.
     machine.answers(TOKENS, granted("second", 3_600));
     machine.was_asked(TOKENS, 3).await;
     let renewed = async { while machine.send().await.is_err() {} };

@@ -1,4 +1,5 @@
-//! When an HTTP/1.1 connection is used again, and when it is closed. The test plays the provider byte by byte.
+//! When an HTTP/1.1 connection is used again, and when it is closed. The test plays the provider byte by
+//! byte.
 
 use super::{Fixture, HttpVersion, JoinSet, Ordering, TcpListener, UpstreamResponse};
 use std::time::Duration;

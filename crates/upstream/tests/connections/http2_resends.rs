@@ -4,7 +4,7 @@ use super::*;
 use h2::Reason;
 use quorate_upstream::Sent;
 
-/// What the provider does with a request.
+/// The provider's reaction to a request.
 #[derive(Clone, Copy)]
 enum Action {
     Respond,

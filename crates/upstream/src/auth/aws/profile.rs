@@ -1,6 +1,7 @@
 //! The profiles in `~/.aws/config` and `~/.aws/credentials`.
 //!
-//! `aws-config` would bring the SDK's runtime and a second HTTP client, outside the node's proxy and address rules.
+//! `aws-config` would bring the SDK's runtime and a second HTTP client, outside the node's proxy and address
+//! rules.
 
 use crate::auth::error::{AuthError, Fault};
 use crate::auth::{AwsRole, Surroundings};
@@ -43,8 +44,8 @@ impl Profiles {
         }
     }
 
-    /// Returns the chosen or the default profile, unless it has only settings such as a region. A chosen one that is
-    /// missing is returned, and fails when it is used.
+    /// Returns the chosen or the default profile, unless it has only settings such as a region. A chosen one
+    /// that is missing is returned, and fails when it is used.
     pub(super) fn with_credentials(&self, chosen: Option<String>) -> Option<String> {
         let Some((name, profile)) = self.0.get_key_value(chosen.as_deref().unwrap_or("default")) else {
             return chosen;

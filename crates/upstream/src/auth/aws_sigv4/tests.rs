@@ -1,4 +1,4 @@
-//! Held against the requests and signatures that AWS publishes for whoever signs.
+//! Compares signatures with the test vectors that AWS publishes.
 
 use super::*;
 
@@ -13,7 +13,8 @@ fn scope() -> Scope {
     Scope { region: "us-east-1".to_owned(), service: "service".to_owned() }
 }
 
-/// Holds the signature of a request line with these headers, besides host and date, against the published one.
+/// Signs a request line with the headers in `more`, plus host and date, and compares the result with
+/// `signature`.
 fn check(line: &str, more: &[(&'static str, &str)], body: &str, signature: &str) {
     let (method, target) = line.split_once(' ').unwrap();
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
