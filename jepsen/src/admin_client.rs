@@ -3,8 +3,8 @@
 use crate::history::Kind;
 use crate::hosts::namespaces::FOLDER;
 use crate::hosts::quorate_node::{Node, join_token_file};
-use crate::hosts::setup_commands::run_words;
-use crate::http_client::{Http, Reply, Silence, eventually, request};
+use crate::hosts::setup_commands::run_argv;
+use crate::http_client::{Http, Reply, SendError, eventually, request};
 use anyhow::{Context, Result, bail, ensure};
 use hyper::header::HeaderValue;
 use hyper::{Method, StatusCode};
@@ -16,14 +16,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// The script that is shipped.
-const FOUND: &str = include_str!("../../cluster/found.sh");
-const FOUNDING: Duration = Duration::from_secs(120);
-const PATIENCE: Duration = Duration::from_secs(15);
+const BOOTSTRAP_SCRIPT: &str = include_str!("../../cluster/found.sh");
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(15);
 /// For how long something is asked for again and again: until other faults are over, if they must be.
-pub(crate) const INSIST: Duration = Duration::from_secs(60);
+pub(crate) const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 /// What a node answers by itself, and so at once.
 const STATUS: &str = "/cluster";
-const GLANCE: Duration = Duration::from_secs(1);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Whoever may do everything.
 #[derive(Clone, Debug)]
@@ -39,20 +39,20 @@ impl Admin {
     ///
     /// # Errors
     /// They do not.
-    pub(crate) async fn found(http: Http, nodes: &[Node], program: &Path) -> Result<Self> {
+    pub(crate) async fn bootstrap(http: Http, nodes: &[Node], program: &Path) -> Result<Self> {
         let (script, token) = (format!("{FOLDER}/found.sh"), format!("{FOLDER}/admin-token"));
-        fs::write(&script, FOUND)?;
+        fs::write(&script, BOOTSTRAP_SCRIPT)?;
         let urls: Vec<_> = nodes.iter().map(|node| node.admin_url.clone()).collect();
         let program = format!("QUORATE_BIN={}", program.display());
         let uses = nodes.len().to_string();
-        run_words(
+        run_argv(
             &["env", &program, "sh", &script, &token, &join_token_file(), &urls[0], &uses].map(str::to_owned),
         )
         .await?;
         let admin = Self { http, token: fs::read_to_string(token)?.trim().to_owned(), urls };
         // Newcomers vote as soon as they have caught up: a run is short.
         admin.call(Method::PUT, "/autopilot", Some(&json!({"stable_ms": 1_000}))).await?;
-        eventually(FOUNDING, "votes", || admin.all_are_well()).await?;
+        eventually(BOOTSTRAP_TIMEOUT, "votes", || admin.all_healthy()).await?;
         Ok(admin)
     }
 
@@ -60,18 +60,18 @@ impl Admin {
     ///
     /// # Errors
     /// See [`Silence`].
-    pub(crate) async fn ask(
+    pub(crate) async fn send(
         &self,
         node: usize,
         method: Method,
         path: &str,
         body: Option<&Value>,
-    ) -> Result<Reply, Silence> {
+    ) -> Result<Reply, SendError> {
         let url = format!("{}/admin/v1{path}", self.urls[node]);
-        let mut request = request(method, &url, &self.token, body).map_err(|_| Silence::Unsent)?;
+        let mut request = request(method, &url, &self.token, body).map_err(|_| SendError::Unsent)?;
         request.headers_mut().insert("x-quorate-reason", HeaderValue::from_static("a test of faults"));
-        let patience = if path == STATUS { GLANCE } else { PATIENCE };
-        self.http.send(request, patience).await
+        let timeout = if path == STATUS { STATUS_TIMEOUT } else { TIMEOUT };
+        self.http.send(request, timeout).await
     }
 
     /// Asks the first node, which must do it.
@@ -79,36 +79,36 @@ impl Admin {
     /// # Errors
     /// Says what it says.
     pub(crate) async fn call(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value> {
-        let reply = self.ask(0, method.clone(), path, body).await;
+        let reply = self.send(0, method.clone(), path, body).await;
         let reply = reply.ok().with_context(|| format!("{method} {path}: no answer"))?;
-        reply.good().with_context(|| format!("{method} {path}"))
+        reply.ok_json().with_context(|| format!("{method} {path}"))
     }
 
     /// Asks one node after the other until one has done it.
     ///
     /// # Errors
     /// None has within that time: what the last one said.
-    pub(crate) async fn insist(
+    pub(crate) async fn retry(
         &self,
         deadline: Duration,
         method: Method,
         path: &str,
         body: &Value,
     ) -> Result<Value> {
-        self.one_after_the_other(deadline, (method, path), body, Reply::good).await
+        self.round_robin(deadline, (method, path), body, Reply::ok_json).await
     }
 
-    async fn one_after_the_other(
+    async fn round_robin(
         &self,
         deadline: Duration,
         (method, path): (Method, &str),
         body: &Value,
-        take: fn(&Reply) -> Result<Value>,
+        parse: fn(&Reply) -> Result<Value>,
     ) -> Result<Value> {
         let tries = AtomicUsize::new(0);
         eventually(deadline, path, || async {
             let node = tries.fetch_add(1, Ordering::Relaxed) % self.urls.len();
-            take(&self.ask(node, method.clone(), path, Some(body)).await.ok().context("no answer")?)
+            parse(&self.send(node, method.clone(), path, Some(body)).await.ok().context("no answer")?)
         })
         .await
     }
@@ -117,10 +117,10 @@ impl Admin {
     ///
     /// # Errors
     /// None does.
-    pub(crate) async fn expect(&self, path: &str, field: &str, value: &str) -> Result<()> {
+    pub(crate) async fn expect_field(&self, path: &str, field: &str, value: &str) -> Result<()> {
         for node in 0..self.urls.len() {
-            let Ok(reply) = self.ask(node, Method::GET, path, None).await else { continue };
-            if reply.json().pointer(field).is_some_and(|said| said == value) {
+            let Ok(reply) = self.send(node, Method::GET, path, None).await else { continue };
+            if reply.json().pointer(field).is_some_and(|actual| actual == value) {
                 return Ok(());
             }
         }
@@ -132,9 +132,9 @@ impl Admin {
     ///
     /// # Errors
     /// None of the nodes does it.
-    pub(crate) async fn bury(&self) -> Result<()> {
+    pub(crate) async fn expire_removed_sessions(&self) -> Result<()> {
         let members = self.list("/nodes").await?;
-        self.declare_dead(|node| members.iter().all(|member| member["id"] != *node)).await?;
+        self.expire_sessions(|node| members.iter().all(|member| member["id"] != *node)).await?;
         Ok(())
     }
 
@@ -142,36 +142,36 @@ impl Admin {
     ///
     /// # Errors
     /// None of the nodes does it.
-    pub(crate) async fn misjudge(&self, name: &str) -> Result<usize> {
+    pub(crate) async fn expire_live_sessions(&self, name: &str) -> Result<usize> {
         let members = self.list("/nodes").await?;
         let member = members.iter().find(|member| member["name"] == name).context("it is no member")?;
-        self.declare_dead(|node| *node == member["id"]).await
+        self.expire_sessions(|node| *node == member["id"]).await
     }
 
     /// Of those nodes, all sessions that hold something.
-    async fn declare_dead(&self, is_meant: impl Fn(&Value) -> bool) -> Result<usize> {
+    async fn expire_sessions(&self, is_target: impl Fn(&Value) -> bool) -> Result<usize> {
         let mut dead = BTreeSet::new();
         for budget in self.list("/budgets").await? {
             let path = format!("/budgets/{}/explain", budget["id"]);
-            let explained = self.insist(INSIST, Method::GET, &path, &Value::Null).await?;
+            let explained = self.retry(RETRY_TIMEOUT, Method::GET, &path, &Value::Null).await?;
             let holdings = explained["holdings"].as_array().into_iter().flatten();
             dead.extend(
-                holdings.filter(|held| is_meant(&held["node"])).filter_map(|held| held["session"].as_u64()),
+                holdings.filter(|held| is_target(&held["node"])).filter_map(|held| held["session"].as_u64()),
             );
         }
         for session in &dead {
             let path = format!("/sessions/{session}/expire");
             // Its node may have come back and closed it meanwhile.
             let gone_or_done = |reply: &Reply| {
-                if reply.status == StatusCode::NOT_FOUND { Ok(Value::Null) } else { reply.good() }
+                if reply.status == StatusCode::NOT_FOUND { Ok(Value::Null) } else { reply.ok_json() }
             };
-            self.one_after_the_other(INSIST, (Method::POST, &path), &json!({}), gone_or_done).await?;
+            self.round_robin(RETRY_TIMEOUT, (Method::POST, &path), &json!({}), gone_or_done).await?;
         }
         Ok(dead.len())
     }
 
     async fn list(&self, path: &str) -> Result<Vec<Value>> {
-        let list = self.insist(INSIST, Method::GET, path, &Value::Null).await?;
+        let list = self.retry(RETRY_TIMEOUT, Method::GET, path, &Value::Null).await?;
         Ok(list["items"].as_array().cloned().unwrap_or_default())
     }
 
@@ -179,8 +179,8 @@ impl Admin {
     ///
     /// # Errors
     /// Says why not.
-    pub(crate) async fn make(&self, path: &str, what: &Value) -> Result<Value> {
-        self.call(Method::POST, path, Some(what)).await
+    pub(crate) async fn create(&self, path: &str, object: &Value) -> Result<Value> {
+        self.call(Method::POST, path, Some(object)).await
     }
 
     /// What one node knows, without asking others.
@@ -188,11 +188,11 @@ impl Admin {
     /// # Errors
     /// It does not answer.
     pub(crate) async fn status(&self, node: usize) -> Result<Value> {
-        self.ask(node, Method::GET, STATUS, None).await.ok().context("no answer")?.good()
+        self.send(node, Method::GET, STATUS, None).await.ok().context("no answer")?.ok_json()
     }
 
     /// Every node is ready, and all vote.
-    async fn all_are_well(&self) -> Result<()> {
+    async fn all_healthy(&self) -> Result<()> {
         for node in 0..self.urls.len() {
             self.is_ready(node).await?;
         }
@@ -207,11 +207,11 @@ impl Admin {
         let n_nodes = self.urls.len();
         for node in 0..n_nodes {
             let members =
-                self.ask(node, Method::GET, "/nodes", None).await.ok().context("no answer")?.good()?;
+                self.send(node, Method::GET, "/nodes", None).await.ok().context("no answer")?.ok_json()?;
             let members = members["items"].as_array().cloned().unwrap_or_default();
             let votes = members.iter().filter(|member| member["role"] != "learner").count();
-            let is_whole = members.iter().all(|member| member["is_to_be_replaced"] == false);
-            let is_settled = is_whole && members.len() == n_nodes && votes + 1 - n_nodes % 2 == n_nodes;
+            let none_replaced = members.iter().all(|member| member["is_to_be_replaced"] == false);
+            let is_settled = none_replaced && members.len() == n_nodes && votes + 1 - n_nodes % 2 == n_nodes;
             ensure!(is_settled, "{votes} of {} members vote, and {n_nodes} should", members.len());
         }
         Ok(())
@@ -223,17 +223,17 @@ impl Admin {
     /// It would not.
     pub(crate) async fn is_ready(&self, node: usize) -> Result<()> {
         let request = request(Method::GET, &format!("{}/readyz", self.urls[node]), "", None)?;
-        self.http.send(request, PATIENCE).await.ok().context("no answer")?.good()?;
+        self.http.send(request, TIMEOUT).await.ok().context("no answer")?.ok_json()?;
         Ok(())
     }
 }
 
 /// What is certain of a change: docs/errors/admin.md says which errors mean that nothing was changed.
-pub(crate) fn outcome(reply: &Result<Reply, Silence>) -> Kind {
+pub(crate) fn outcome(reply: &Result<Reply, SendError>) -> Kind {
     let reply = match reply {
         Ok(reply) => reply,
-        Err(Silence::Unsent) => return Kind::Fail,
-        Err(Silence::Unclear) => return Kind::Info,
+        Err(SendError::Unsent) => return Kind::Fail,
+        Err(SendError::Unknown) => return Kind::Info,
     };
     let is_refused = reply.status.is_client_error()
         || matches!(reply.code().as_deref(), Some("unavailable" | "disk_almost_full" | "not_initialised"));

@@ -1,10 +1,10 @@
 //! The command line.
 
 use crate::hosts::namespaces::FOLDER;
-use crate::hosts::preload_faults::Faults;
-use crate::run_options::{Nemesis, Order, Programs, WorkloadKind};
-use crate::soak::Soak;
-use crate::suite_runner::Manner;
+use crate::hosts::preload_faults::HostFaults;
+use crate::run_options::{Nemesis, Programs, RunOptions, WorkloadKind};
+use crate::soak::SoakOptions;
+use crate::suite_runner::SuiteOptions;
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::collections::BTreeSet;
@@ -27,17 +27,17 @@ pub(crate) struct Arguments {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// One run. Exits with 0 if all promises were kept, with 1 if one was broken, with 2 if the run did not show enough
-    Run(Wanted),
+    Run(RunArgs),
     /// Each workload once, with faults that suit it: a few minutes. Exits as the worst run
     Round {
         /// That of each run
         #[arg(long, default_value_t = 1)]
         seed: u64,
         #[command(flatten)]
-        several: Several,
+        several: SuiteArgs,
     },
     /// Run after run, each workload with each nemesis, until time is over; goes on where the last soak ended. Exits as the worst run
-    Soak(Lasting),
+    Soak(SoakArgs),
     /// Judges a run once more, from its history
     Check {
         /// The `--out` of the run
@@ -48,7 +48,7 @@ pub(crate) enum Command {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct RunArgs {
     #[arg(long, value_enum, default_value = "quota")]
     workload: WorkloadKind,
     /// Several at the same time: `partition,kill`
@@ -76,18 +76,18 @@ pub(crate) struct Wanted {
     next: Option<PathBuf>,
     /// A mistake that must be found
     #[arg(long, value_enum)]
-    plant: Option<Planted>,
+    plant: Option<PlantedBug>,
 }
 
 /// Mistakes that need no other build.
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Planted {
+enum PlantedBug {
     /// Disks say that they have synced, and have not
     SyncLies,
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct Lasting {
+pub(crate) struct SoakArgs {
     /// No run is begun later
     #[arg(long, default_value = "2", value_parser = hours)]
     hours: Duration,
@@ -95,12 +95,12 @@ pub(crate) struct Lasting {
     #[arg(long, default_value = "jepsen/runs.jsonl")]
     runs: PathBuf,
     #[command(flatten)]
-    several: Several,
+    several: SuiteArgs,
 }
 
 /// How several runs are played.
 #[derive(Args, Debug)]
-pub(crate) struct Several {
+pub(crate) struct SuiteArgs {
     /// For how long nemeses are at work in each run
     #[arg(long, default_value_t = 20)]
     seconds: u64,
@@ -115,38 +115,43 @@ pub(crate) struct Several {
     words: Vec<String>,
 }
 
-impl Lasting {
+impl SoakArgs {
     /// The same.
-    pub(crate) fn soak(self) -> Soak {
+    pub(crate) fn into_options(self) -> SoakOptions {
         let Self { hours, runs, several } = self;
-        Soak { lasts: hours, runs, table: several.out.join("table.md"), manner: several.manner() }
+        SoakOptions {
+            duration: hours,
+            runs,
+            table: several.out.join("table.md"),
+            suite: several.into_options(),
+        }
     }
 }
 
-impl Several {
+impl SuiteArgs {
     /// The same.
-    pub(crate) fn manner(self) -> Manner {
+    pub(crate) fn into_options(self) -> SuiteOptions {
         let Self { seconds, side_by_side, out, words } = self;
-        Manner { seconds, side_by_side, out, words }
+        SuiteOptions { seconds, side_by_side, out, extra_args: words }
     }
 }
 
-impl Wanted {
+impl RunArgs {
     /// The same, once it is known that the programs are there.
     ///
     /// # Errors
     /// One is not, a nemesis is named twice, or the results would not outlast the run.
-    pub(crate) fn order(self) -> Result<Order> {
+    pub(crate) fn into_options(self) -> Result<RunOptions> {
         let out = std::path::absolute(&self.out)?;
         ensure!(!out.starts_with(FOLDER), "--out: a run has a {FOLDER} of its own, which ends with it");
         let names: BTreeSet<String> = self.nemesis.iter().map(|nemesis| nemesis.name()).collect();
         ensure!(names.len() == self.nemesis.len(), "--nemesis: name each one once");
-        let beside = std::env::current_exe()?.with_file_name("quorate");
-        let quorate = self.quorate.as_ref().unwrap_or(&beside);
+        let sibling = std::env::current_exe()?.with_file_name("quorate");
+        let quorate = self.quorate.as_ref().unwrap_or(&sibling);
         let provider =
             self.provider.clone().unwrap_or_else(|| quorate.with_file_name("quorate-fake-provider"));
-        let quorate = found(quorate)?;
-        Ok(Order {
+        let quorate = resolve(quorate)?;
+        Ok(RunOptions {
             command: self.command(),
             seed: self.seed,
             workload: self.workload,
@@ -155,14 +160,14 @@ impl Wanted {
             seconds: self.seconds,
             out,
             programs: Programs {
-                provider: found(&provider)?,
-                next: self.next.as_deref().map(found).transpose()?.unwrap_or_else(|| quorate.clone()),
+                provider: resolve(&provider)?,
+                next: self.next.as_deref().map(resolve).transpose()?.unwrap_or_else(|| quorate.clone()),
                 quorate,
             },
             commit: commit(),
             planted: match self.plant {
-                Some(Planted::SyncLies) => Faults::from([("sync_lies".to_owned(), 1)]),
-                None => Faults::new(),
+                Some(PlantedBug::SyncLies) => HostFaults::from([("sync_lies".to_owned(), 1)]),
+                None => HostFaults::new(),
             },
         })
     }
@@ -196,11 +201,11 @@ fn hours(text: &str) -> Result<Duration> {
 
 /// Of the clone in which this is run; nothing elsewhere.
 fn commit() -> String {
-    let said = process::Command::new("git").args(["rev-parse", "--short", "HEAD"]).output();
-    said.map(|said| String::from_utf8_lossy(&said.stdout).trim().to_owned()).unwrap_or_default()
+    let output = process::Command::new("git").args(["rev-parse", "--short", "HEAD"]).output();
+    output.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned()).unwrap_or_default()
 }
 
-fn found(program: &Path) -> Result<PathBuf> {
+fn resolve(program: &Path) -> Result<PathBuf> {
     fs::canonicalize(program)
         .with_context(|| format!("{} is missing: run `make binaries`", program.display()))
 }
@@ -209,20 +214,20 @@ fn found(program: &Path) -> Result<PathBuf> {
 mod tests {
     use super::*;
 
-    fn refusal(words: &str) -> String {
-        let parsed = Arguments::try_parse_from(words.split(' ')).map_err(anyhow::Error::from);
-        let ordered = parsed.and_then(|Arguments { command, .. }| {
-            let Command::Run(wanted) = command else { return Ok(()) };
-            wanted.order().map(drop)
+    fn error(line: &str) -> String {
+        let parsed = Arguments::try_parse_from(line.split(' ')).map_err(anyhow::Error::from);
+        let checked = parsed.and_then(|Arguments { command, .. }| {
+            let Command::Run(args) = command else { return Ok(()) };
+            args.into_options().map(drop)
         });
-        ordered.expect_err("it is refused").to_string()
+        checked.expect_err("it is refused").to_string()
     }
 
     #[test]
-    fn what_cannot_end_well_is_refused_before_it_begins() {
-        assert!(refusal("jepsen round --side-by-side 0").contains("--side-by-side"));
-        assert!(refusal("jepsen soak --hours=-1").contains("--hours"));
-        assert!(refusal("jepsen run --out /run/results").starts_with("--out"));
-        assert!(refusal("jepsen run --out results --nemesis kill,kill").starts_with("--nemesis"));
+    fn bad_arguments_are_rejected_before_the_run() {
+        assert!(error("jepsen round --side-by-side 0").contains("--side-by-side"));
+        assert!(error("jepsen soak --hours=-1").contains("--hours"));
+        assert!(error("jepsen run --out /run/results").starts_with("--out"));
+        assert!(error("jepsen run --out results --nemesis kill,kill").starts_with("--nemesis"));
     }
 }

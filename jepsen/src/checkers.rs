@@ -30,10 +30,10 @@ pub(crate) use findings::{Check, Finding, Verdict, faults_of};
 
 use crate::history::History;
 use expectations::MILLISECOND;
-use indexed_history::Case;
+use indexed_history::IndexedHistory;
 
 /// Each says nothing if the history has nothing for it.
-const CHECKS: [fn(&Case<'_>) -> Option<Finding>; 16] = [
+const CHECKS: [fn(&IndexedHistory<'_>) -> Option<Finding>; 16] = [
     run_coverage::check,
     never_over_budget::check,
     no_false_denial::check,
@@ -53,15 +53,15 @@ const CHECKS: [fn(&Case<'_>) -> Option<Finding>; 16] = [
 ];
 
 /// Judges a run. What was expected and not seen is a finding, too.
-pub(crate) fn judge(history: &History, expectations: &Expectations) -> Vec<Finding> {
-    let case = match Case::read(history, expectations) {
-        Ok(case) => case,
+pub(crate) fn check_all(history: &History, expectations: &Expectations) -> Vec<Finding> {
+    let run = match IndexedHistory::read(history, expectations) {
+        Ok(run) => run,
         Err(error) => {
             // Another run would not explain it.
             return vec![Finding::suspicion(Check::Coverage, format!("this is no history: {error:#}"), 0)];
         }
     };
-    let mut findings: Vec<Finding> = CHECKS.iter().filter_map(|check| check(&case)).collect();
+    let mut findings: Vec<Finding> = CHECKS.iter().filter_map(|check| check(&run)).collect();
     let counts = |finding: &Finding| {
         finding.verdict != Verdict::Unknown
             || finding.check == Check::Coverage
@@ -90,70 +90,70 @@ mod tests {
     use super::test_history::planned;
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_values::{Answer, Span, Unit};
+    use crate::history::event_values::{Response, Span, Unit};
     use expect_test::expect;
     use serde_json::json;
 
-    fn judged(history: &str, checks: &[Check]) -> Vec<(Check, Verdict)> {
+    fn result(history: &str, checks: &[Check]) -> Vec<(Check, Verdict)> {
         let expectations = Expectations { checks: checks.to_vec(), ..Expectations::default() };
         let history = History::read(history.as_bytes()).expect("events");
-        judge(&history, &expectations).iter().map(|finding| (finding.check, finding.verdict)).collect()
+        check_all(&history, &expectations).iter().map(|finding| (finding.check, finding.verdict)).collect()
     }
 
     const READ: &str = r#"{"process":1,"type":"invoke","f":"read","value":["x",null],"time":1}
                           {"process":1,"type":"ok","f":"read","value":["x",null],"time":2}"#;
 
     #[test]
-    fn what_was_expected_and_not_seen_makes_a_run_unknown() {
+    fn a_required_check_without_data_is_unknown() {
         let valid = [(Check::Coverage, Verdict::Valid), (Check::Registers, Verdict::Valid)];
-        assert_eq!(judged(READ, &[]), valid);
+        assert_eq!(result(READ, &[]), valid);
         let unseen = [&valid[..], &[(Check::Availability, Verdict::Unknown)]].concat();
-        assert_eq!(judged(READ, &[Check::Availability]), unseen);
+        assert_eq!(result(READ, &[Check::Availability]), unseen);
     }
 
     #[test]
-    fn a_history_that_expects_nothing_must_show_all_that_it_begins() {
+    fn without_required_checks_every_check_with_data_counts() {
         let added = READ.replace("read", "add").replace(r#"["x",null]"#, "1");
         assert_eq!(
-            judged(&added, &[]),
+            result(&added, &[]),
             [(Check::Coverage, Verdict::Valid), (Check::KeySet, Verdict::Unknown)]
         );
-        assert_eq!(judged(&added, &[Check::Coverage]), [(Check::Coverage, Verdict::Valid)]);
+        assert_eq!(result(&added, &[Check::Coverage]), [(Check::Coverage, Verdict::Valid)]);
     }
 
     #[test]
-    fn a_history_that_is_none_shows_nothing() {
+    fn a_malformed_or_empty_history_is_unknown() {
         let end = READ.lines().nth(1).expect("a line");
-        assert_eq!(judged(end, &[Check::Registers]), [(Check::Coverage, Verdict::Unknown)]);
-        assert_eq!(judged("", &[]), [(Check::Coverage, Verdict::Unknown)]);
+        assert_eq!(result(end, &[Check::Registers]), [(Check::Coverage, Verdict::Unknown)]);
+        assert_eq!(result("", &[]), [(Check::Coverage, Verdict::Unknown)]);
     }
 
     #[test]
-    fn what_was_seen_is_told_though_nobody_asked_for_the_check() {
-        let mut script = planned(&[]);
-        script.budget("a", Unit::Requests, Span::Lifetime, 1_000);
-        script.served("r1", 0..10, &[("a", 1)], 5);
+    fn a_suspicion_is_reported_even_if_its_check_is_not_required() {
+        let mut history = planned(&[]);
+        history.budget("a", Unit::Requests, Span::Lifetime, 1_000);
+        history.served("r1", 0..10, &[("a", 1)], 5);
         let code = Some("budget_held".to_owned());
-        let answer = Answer { status: Some(429), code, in_doubt: 999, ..Answer::default() };
-        script.request("denied", 1_000..1_100, &[("a", 1)], (Kind::Fail, answer));
-        script.books("a", 9_000..9_001, 1, |_| ());
-        let findings = judge(&History::new(script.events.clone()), &script.expectations);
+        let response = Response { status: Some(429), code, in_doubt: 999, ..Response::default() };
+        history.request("denied", 1_000..1_100, &[("a", 1)], (Kind::Fail, response));
+        history.explain("a", 9_000..9_001, 1, |_| ());
+        let findings = check_all(&History::new(history.events.clone()), &history.expectations);
         let seen = findings.iter().find(|finding| finding.check == Check::NoFalseDenial).expect("a finding");
         assert_eq!((seen.verdict, seen.evidence.len()), (Verdict::Unknown, 1));
     }
 
     #[test]
-    fn one_answer_that_cannot_be_read_is_a_mistake_and_hides_no_other() {
-        let mut script = planned(&[]);
-        script.budget("a", Unit::Tokens, Span::Lifetime, 100);
-        script.served("r1", 0..10, &[("a", 100)], 100);
-        script.served("r2", 20..30, &[("a", 100)], 100);
-        let books = json!({"budget": "a", "limit": 100, "used": 200, "granted": 0, "free": -100});
-        script.call("explain", 9_000..9_001, json!({"budget": "a"}), (Kind::Ok, books));
+    fn a_malformed_balance_is_invalid_and_hides_no_other_violation() {
+        let mut history = planned(&[]);
+        history.budget("a", Unit::Tokens, Span::Lifetime, 100);
+        history.served("r1", 0..10, &[("a", 100)], 100);
+        history.served("r2", 20..30, &[("a", 100)], 100);
+        let balance = json!({"budget": "a", "limit": 100, "used": 200, "granted": 0, "free": -100});
+        history.op("explain", 9_000..9_001, json!({"budget": "a"}), (Kind::Ok, balance));
         expect!["Invalid: I5: what the ledger said of a can be no books"]
-            .assert_eq(&script.judged(Check::Conservation));
+            .assert_eq(&history.result(Check::Conservation));
         expect!["Invalid: G1: 200 of a were billed until 0.021 s, and 100 were allowed"]
-            .assert_eq(&script.judged(Check::NeverOver));
+            .assert_eq(&history.result(Check::NeverOver));
     }
 
     #[test]

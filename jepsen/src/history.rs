@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again_in_the_order_of_time() {
+    fn events_round_trip_and_are_sorted_by_time() {
         let history =
             History::read(format!("{LINE}\n{}", LINE.replace(":7", ":3")).as_bytes()).expect("events");
         assert_eq!(history.events().iter().map(|event| event.time).collect::<Vec<_>>(), [3, 7]);

@@ -19,12 +19,12 @@ pub(crate) struct Recorder {
 
 /// Who notes something, and at which node.
 #[derive(Clone, Debug)]
-pub(crate) struct Who {
+pub(crate) struct Actor {
     pub(crate) process: Process,
     pub(crate) node: Option<String>,
 }
 
-impl Who {
+impl Actor {
     /// Somebody who is no client.
     pub(crate) fn other(name: &str) -> Self {
         Self { process: Process::Other(name.to_owned()), node: None }
@@ -50,9 +50,9 @@ impl Recorder {
     ///
     /// # Errors
     /// The disk is full, or the value cannot be written as JSON.
-    pub(crate) fn note(&self, who: &Who, kind: Kind, f: &str, value: impl Serialize) -> Result<()> {
+    pub(crate) fn record(&self, actor: &Actor, kind: Kind, f: &str, value: impl Serialize) -> Result<()> {
         let value: Value = serde_json::to_value(value)?;
-        let (process, node) = (who.process.clone(), who.node.clone());
+        let (process, node) = (actor.process.clone(), actor.node.clone());
         let mut file = self.file.lock();
         Event { process, kind, f: f.to_owned(), value, time: self.clock.now(), node }.write(&mut *file)
     }

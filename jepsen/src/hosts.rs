@@ -17,17 +17,17 @@ pub(crate) mod virtual_switch;
 
 /// Context of errors that say what this machine lacks: that is skipped, by name. Whatever else is not done was seen, and another run does not make up for it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Lacking(pub(crate) &'static str);
+pub(crate) struct Unsupported(pub(crate) &'static str);
 
-impl fmt::Display for Lacking {
+impl fmt::Display for Unsupported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "this machine has no {}", self.0)
     }
 }
 
 /// The name of the event by which it is noted that something was not done.
-pub(crate) fn noted_as(error: &anyhow::Error) -> &'static str {
-    if error.is::<Lacking>() { "skip" } else { "failure" }
+pub(crate) fn failure_event(error: &anyhow::Error) -> &'static str {
+    if error.is::<Unsupported>() { "skip" } else { "failure" }
 }
 
 #[cfg(test)]
@@ -36,10 +36,10 @@ mod tests {
     use anyhow::{Context, anyhow};
 
     #[test]
-    fn only_what_this_machine_lacks_is_skipped() {
+    fn only_an_unsupported_feature_counts_as_a_skip() {
         let error = || Err::<(), _>(anyhow!("no such file"));
-        let lacking = error().context(Lacking("loop device")).context("no disk");
-        assert_eq!(noted_as(&lacking.expect_err("an error")), "skip");
-        assert_eq!(noted_as(&error().context("no cluster").expect_err("an error")), "failure");
+        let unsupported = error().context(Unsupported("loop device")).context("no disk");
+        assert_eq!(failure_event(&unsupported.expect_err("an error")), "skip");
+        assert_eq!(failure_event(&error().context("no cluster").expect_err("an error")), "failure");
     }
 }

@@ -27,11 +27,11 @@ pub(crate) struct Reply {
 
 /// Why there is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Silence {
+pub(crate) enum SendError {
     /// There was no connection, so nothing was sent.
     Unsent,
     /// Nobody can tell what became of it.
-    Unclear,
+    Unknown,
 }
 
 impl Http {
@@ -52,17 +52,17 @@ impl Http {
     pub(crate) async fn send(
         &self,
         request: Request<Full<Bytes>>,
-        patience: Duration,
-    ) -> Result<Reply, Silence> {
-        tokio::time::timeout(patience, self.exchange(request)).await.unwrap_or(Err(Silence::Unclear))
+        timeout: Duration,
+    ) -> Result<Reply, SendError> {
+        tokio::time::timeout(timeout, self.exchange(request)).await.unwrap_or(Err(SendError::Unknown))
     }
 
-    async fn exchange(&self, request: Request<Full<Bytes>>) -> Result<Reply, Silence> {
+    async fn exchange(&self, request: Request<Full<Bytes>>) -> Result<Reply, SendError> {
         let sent = self.0.request(request).await;
-        let answer =
-            sent.map_err(|error| if error.is_connect() { Silence::Unsent } else { Silence::Unclear })?;
-        let (head, body) = answer.into_parts();
-        let body = body.collect().await.map_err(|_| Silence::Unclear)?.to_bytes();
+        let response =
+            sent.map_err(|error| if error.is_connect() { SendError::Unsent } else { SendError::Unknown })?;
+        let (head, body) = response.into_parts();
+        let body = body.collect().await.map_err(|_| SendError::Unknown)?.to_bytes();
         Ok(Reply { status: head.status, headers: head.headers, body })
     }
 }
@@ -82,7 +82,7 @@ impl Reply {
     ///
     /// # Errors
     /// Says what the bad one says.
-    pub(crate) fn good(&self) -> Result<Value> {
+    pub(crate) fn ok_json(&self) -> Result<Value> {
         ensure!(self.status.is_success(), "{}: {}", self.status, String::from_utf8_lossy(&self.body));
         Ok(self.json())
     }
@@ -110,7 +110,7 @@ pub(crate) fn request(
 /// What the last try said.
 pub(crate) async fn eventually<T, F: Future<Output = Result<T>>>(
     deadline: Duration,
-    what: &str,
+    goal: &str,
     mut attempt: impl FnMut() -> F,
 ) -> Result<T> {
     const PAUSE: Duration = Duration::from_millis(100);
@@ -128,7 +128,7 @@ pub(crate) async fn eventually<T, F: Future<Output = Result<T>>>(
         return Ok(done);
     }
     match last.into_inner() {
-        Some(error) => Err(error.context(format!("{what}: not within {deadline:?}"))),
-        None => bail!("{what}: no answer within {deadline:?}"),
+        Some(error) => Err(error.context(format!("{goal}: not within {deadline:?}"))),
+        None => bail!("{goal}: no answer within {deadline:?}"),
     }
 }

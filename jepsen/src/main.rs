@@ -27,48 +27,48 @@ use arguments::{Arguments, Command};
 use checkers::{Finding, Verdict};
 use clap::{Parser, ValueEnum};
 use hosts::namespaces;
-use run_options::{Nemesis, Order, WorkloadKind};
+use run_options::{Nemesis, RunOptions, WorkloadKind};
 use std::process::ExitCode;
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let done = match Arguments::parse() {
+    let result = match Arguments::parse() {
         Arguments { command: Command::List, .. } => list(),
         Arguments { command: Command::Check { folder }, .. } => {
-            single_run::judge(&folder).map(|findings| ExitCode::from(tell(&findings)))
+            single_run::check_folder(&folder).map(|findings| ExitCode::from(print_findings(&findings)))
         }
         Arguments { command: Command::Round { seed, several }, .. } => {
-            suite_runner::round(&several.manner(), seed).await.map(code).map(ExitCode::from)
+            suite_runner::round(&several.into_options(), seed).await.map(exit_code).map(ExitCode::from)
         }
-        Arguments { command: Command::Soak(wanted), .. } => {
-            soak::soak(&wanted.soak()).await.map(code).map(ExitCode::from)
+        Arguments { command: Command::Soak(args), .. } => {
+            soak::soak(&args.into_options()).await.map(exit_code).map(ExitCode::from)
         }
-        Arguments { command: Command::Run(wanted), inside: true } => play(wanted.order()).await,
+        Arguments { command: Command::Run(args), inside: true } => run_inside(args.into_options()).await,
         Arguments { command: Command::Run(_), inside: false } => namespaces::enter().await,
     };
-    done.unwrap_or_else(|error| {
+    result.unwrap_or_else(|error| {
         eprintln!("error: {error:#}");
         ExitCode::from(namespaces::NO_VERDICT)
     })
 }
 
-async fn play(order: Result<Order>) -> Result<ExitCode> {
-    let order = order?;
-    namespaces::settle().await?;
-    let findings = single_run::run(&order).await?;
-    println!("report: {}", order.out.join("report.html").display());
-    Ok(ExitCode::from(namespaces::JUDGED + tell(&findings)))
+async fn run_inside(options: Result<RunOptions>) -> Result<ExitCode> {
+    let options = options?;
+    namespaces::set_up().await?;
+    let findings = single_run::run(&options).await?;
+    println!("report: {}", options.out.join("report.html").display());
+    Ok(ExitCode::from(namespaces::VERDICT_OFFSET + print_findings(&findings)))
 }
 
 /// 0 if all promises were kept, 1 if one was broken, 2 if the run did not show enough.
-fn tell(findings: &[Finding]) -> u8 {
+fn print_findings(findings: &[Finding]) -> u8 {
     for finding in findings {
-        println!("{} {}: {}", finding.verdict.word(), finding.check.name(), finding.what);
+        println!("{} {}: {}", finding.verdict.as_str(), finding.check.name(), finding.what);
     }
-    code(checkers::overall(findings))
+    exit_code(checkers::overall(findings))
 }
 
-const fn code(verdict: Verdict) -> u8 {
+const fn exit_code(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Valid => 0,
         Verdict::Invalid => 1,

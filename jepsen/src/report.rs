@@ -13,7 +13,7 @@ use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::Path;
 use summary_json::Summary;
-use timeline::Seen;
+use timeline::Timeline;
 
 /// Writes all into a folder.
 ///
@@ -21,10 +21,10 @@ use timeline::Seen;
 /// The folder cannot be written to.
 pub(crate) fn write(history: &History, findings: &[Finding], folder: &Path) -> Result<()> {
     // Whatever is wrong with a history is a finding; the rest of it is shown all the same.
-    let plans: Vec<(usize, Plan)> = operations::notes(history, "plan").unwrap_or_default();
+    let plans: Vec<(usize, Plan)> = operations::standalone_events(history, "plan").unwrap_or_default();
     let plan = plans.into_iter().map(|(_, plan)| plan).next().unwrap_or_default();
     let summary = Summary { verdict: checkers::overall(findings), plan: &plan, findings };
-    let page = html_page::page(&summary, history, &Seen::of(history));
+    let page = html_page::page(&summary, history, &Timeline::of(history));
     let put = |name: &str, text: &[u8]| {
         let path = folder.join(name);
         fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))
@@ -54,7 +54,7 @@ mod tests {
     fn report() -> BTreeMap<String, String> {
         let history = History::read(RUN.trim_start().as_bytes()).expect("events");
         let folder = tempfile::tempdir().expect("a folder");
-        write(&history, &checkers::judge(&history, &Expectations::default()), folder.path())
+        write(&history, &checkers::check_all(&history, &Expectations::default()), folder.path())
             .expect("written");
         let files = fs::read_dir(folder.path()).expect("a folder").map(|entry| entry.expect("a file"));
         let read = |path| fs::read_to_string(path).expect("text");
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_shows_what_is_wrong_and_needs_no_other_file() {
+    fn the_page_shows_the_violation_and_needs_no_other_file() {
         let page = &report()["report.html"];
         for part in [
             "<span class=invalid>invalid</span> registers against kill",

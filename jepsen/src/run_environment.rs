@@ -2,14 +2,14 @@
 
 use crate::admin_client::Admin;
 use crate::history_recorder::Recorder;
-use crate::hosts::Lacking;
+use crate::hosts::Unsupported;
 use crate::hosts::fake_provider::Provider;
 use crate::hosts::namespaces::FOLDER;
-use crate::hosts::preload_faults::{self, Machine};
+use crate::hosts::preload_faults::{self, FaultInjector};
 use crate::hosts::quorate_node::Node;
 use crate::hosts::virtual_switch::{self, Network};
 use crate::http_client::Http;
-use crate::run_options::{Nemesis, Order, Programs};
+use crate::run_options::{Nemesis, Programs, RunOptions};
 use anyhow::{Context, Result};
 use futures_util::future::join_all;
 use std::fs::{self, Permissions};
@@ -22,9 +22,9 @@ use tokio::sync::watch;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Phase {
     /// Nemeses are at work.
-    Storm,
+    Injecting,
     /// Everything is healed, and clients go on.
-    Calm,
+    Healed,
     /// Clients stop.
     Over,
 }
@@ -47,7 +47,7 @@ fn first_release(program: &Path) -> Result<PathBuf> {
 
 /// Everything that clients and nemeses use.
 #[derive(Debug)]
-pub(crate) struct Stage {
+pub(crate) struct Environment {
     pub(crate) seed: u64,
     pub(crate) programs: Programs,
     pub(crate) http: Http,
@@ -60,24 +60,24 @@ pub(crate) struct Stage {
     pub(crate) phase: watch::Sender<Phase>,
 }
 
-impl Stage {
+impl Environment {
     /// Builds machines, and founds a cluster on them.
     ///
     /// # Errors
     /// This machine lacks something, or the cluster does not come to be.
-    pub(crate) async fn build(order: &Order, recorder: Arc<Recorder>) -> Result<Self> {
-        let Order { seed, n_nodes, programs, out, planted, .. } = order;
+    pub(crate) async fn build(options: &RunOptions, recorder: Arc<Recorder>) -> Result<Self> {
+        let RunOptions { seed, n_nodes, programs, out, planted, .. } = options;
         let logs = (out.as_path(), &recorder);
         let (seed, n_nodes, mut programs) = (*seed, *n_nodes, programs.clone());
-        if order.nemeses.contains(&Nemesis::Upgrade) && programs.next == programs.quorate {
+        if options.nemeses.contains(&Nemesis::Upgrade) && programs.next == programs.quorate {
             programs.quorate = first_release(&programs.quorate)?;
         }
-        let names = order.nodes();
-        let places: Vec<&str> = names.iter().map(String::as_str).chain([PROVIDER]).collect();
+        let names = options.nodes();
+        let hosts: Vec<&str> = names.iter().map(String::as_str).chain([PROVIDER]).collect();
         let http = Http::new();
         let network =
-            Network::build(recorder.clock(), seed, &places).await.context(Lacking("virtual network"))?;
-        preload_faults::build().await.context(Lacking("C++ compiler"))?;
+            Network::build(recorder.clock(), seed, &hosts).await.context(Unsupported("virtual network"))?;
+        preload_faults::build().await.context(Unsupported("C++ compiler"))?;
         let provider = Provider::start(
             PROVIDER,
             virtual_switch::address(n_nodes),
@@ -87,26 +87,26 @@ impl Stage {
         )
         .await?;
         let mut nodes = Vec::new();
-        for (place, name) in names.iter().enumerate() {
-            nodes.push(Node::start(name, place, Machine::new(name), &programs.quorate, logs).await?);
+        for (index, name) in names.iter().enumerate() {
+            nodes.push(Node::start(name, index, FaultInjector::new(name), &programs.quorate, logs).await?);
         }
-        let admin = Admin::found(http.clone(), &nodes, &programs.quorate).await.context("no cluster")?;
+        let admin = Admin::bootstrap(http.clone(), &nodes, &programs.quorate).await.context("no cluster")?;
         for node in &mut nodes {
-            node.machine.look_into(&node.process.maps()?);
-            node.machine.strike(PLANTED, planted.clone())?;
+            node.injector.detect_library(&node.process.maps()?);
+            node.injector.inject(PLANTED, planted.clone())?;
         }
-        let phase = watch::Sender::new(Phase::Storm);
+        let phase = watch::Sender::new(Phase::Injecting);
         Ok(Self { seed, programs, http, recorder, network, nodes, provider, admin, phase })
     }
 
     /// The place of whoever leads, as most of those nodes see it that answer; the first if nobody does.
     pub(crate) async fn leader(&self) -> usize {
-        let seen = join_all((0..self.nodes.len()).map(|place| self.admin.status(place))).await;
-        let seen: Vec<_> = seen.into_iter().map(Result::unwrap_or_default).collect();
-        let votes = |place: &usize| {
-            let id = &seen[*place]["node"];
-            seen.iter().filter(|status| !id.is_null() && status["leader"] == *id).count()
+        let statuses = join_all((0..self.nodes.len()).map(|index| self.admin.status(index))).await;
+        let statuses: Vec<_> = statuses.into_iter().map(Result::unwrap_or_default).collect();
+        let votes = |index: &usize| {
+            let id = &statuses[*index]["node"];
+            statuses.iter().filter(|status| !id.is_null() && status["leader"] == *id).count()
         };
-        (0..seen.len()).rev().max_by_key(votes).unwrap_or_default()
+        (0..statuses.len()).rev().max_by_key(votes).unwrap_or_default()
     }
 }

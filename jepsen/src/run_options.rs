@@ -1,13 +1,13 @@
 //! The options of one run: its workload, nemeses, seed and binaries.
 
-use crate::hosts::preload_faults::Faults;
+use crate::hosts::preload_faults::HostFaults;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
 /// What is to be done.
 #[derive(Clone, Debug)]
-pub(crate) struct Order {
+pub(crate) struct RunOptions {
     pub(crate) seed: u64,
     pub(crate) workload: WorkloadKind,
     pub(crate) nemeses: Vec<Nemesis>,
@@ -19,10 +19,10 @@ pub(crate) struct Order {
     /// Of the program that is tried.
     pub(crate) commit: String,
     /// What all machines suffer once there is a cluster: a mistake that must be found.
-    pub(crate) planted: Faults,
+    pub(crate) planted: HostFaults,
 }
 
-impl Order {
+impl RunOptions {
     /// What the nodes are called.
     pub(crate) fn nodes(&self) -> Vec<String> {
         (1..=self.n_nodes).map(|number| format!("n{number}")).collect()

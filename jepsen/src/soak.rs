@@ -4,7 +4,7 @@
 use crate::checkers::{Verdict, faults_of};
 use crate::nemeses::fault_schedule;
 use crate::run_options::{Nemesis, WorkloadKind};
-use crate::suite_runner::{self, Manner, Outcome, Trial};
+use crate::suite_runner::{self, SuiteOptions, Trial, TrialResult};
 use anyhow::{Context, Result};
 use clap::ValueEnum;
 use futures_util::TryStreamExt as _;
@@ -21,7 +21,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// What is skipped, also of all at once, and why.
-const SHOWS_NOTHING: [(WorkloadKind, Nemesis, &str); 1] = [(
+const EXCLUDED: [(WorkloadKind, Nemesis, &str); 1] = [(
     WorkloadKind::Rates,
     Nemesis::Clock,
     "windows end and buckets leak by the leader's clock: while that is off by hours nobody can say what they allow",
@@ -29,44 +29,44 @@ const SHOWS_NOTHING: [(WorkloadKind, Nemesis, &str); 1] = [(
 
 /// What is to be done.
 #[derive(Clone, Debug)]
-pub(crate) struct Soak {
+pub(crate) struct SoakOptions {
     /// No run is begun later.
-    pub(crate) lasts: Duration,
+    pub(crate) duration: Duration,
     /// The file that has a line for each run there ever was.
     pub(crate) runs: PathBuf,
     /// Where the table goes.
     pub(crate) table: PathBuf,
-    pub(crate) manner: Manner,
+    pub(crate) suite: SuiteOptions,
 }
 
 /// Runs until time is over; says whether every run kept all promises.
 ///
 /// # Errors
 /// A run cannot be started, or a file cannot be read or written.
-pub(crate) async fn soak(soak: &Soak) -> Result<Verdict> {
+pub(crate) async fn soak(soak: &SoakOptions) -> Result<Verdict> {
     #[expect(clippy::disallowed_methods, reason = "a soak ends by the clock")]
-    let ends = Instant::now() + soak.lasts;
-    let mut outcomes = read(&soak.runs)?;
-    let done: BTreeSet<Trial> = outcomes.iter().map(|outcome| outcome.trial.clone()).collect();
+    let deadline = Instant::now() + soak.duration;
+    let mut results = read(&soak.runs)?;
+    let done: BTreeSet<Trial> = results.iter().map(|result| result.trial.clone()).collect();
     #[expect(clippy::disallowed_methods, reason = "a soak ends by the clock")]
-    let trials = missing(done).take_while(|_| Instant::now() < ends);
-    let mut played = pin!(suite_runner::play(&soak.manner, trials)?);
+    let trials = missing(done).take_while(|_| Instant::now() < deadline);
+    let mut finished = pin!(suite_runner::run_trials(&soak.suite, trials)?);
     let mut file = OpenOptions::new().create(true).append(true).open(&soak.runs)?;
     if let Some(folder) = soak.table.parent() {
         fs::create_dir_all(folder)?;
     }
     // Also for whoever only wants it again.
-    fs::write(&soak.table, table(&outcomes))?;
+    fs::write(&soak.table, table(&results))?;
     let mut verdicts = Vec::new();
-    while let Some(outcome) = played.try_next().await? {
-        verdicts.push(outcome.verdict);
-        if outcome.verdict.is_none() {
+    while let Some(result) = finished.try_next().await? {
+        verdicts.push(result.verdict);
+        if result.verdict.is_none() {
             println!("the soak ends, as a run came to no verdict; the next one begins with it");
             break;
         }
-        writeln!(file, "{}", serde_json::to_string(&outcome)?)?;
-        outcomes.push(outcome);
-        fs::write(&soak.table, table(&outcomes))?;
+        writeln!(file, "{}", serde_json::to_string(&result)?)?;
+        results.push(result);
+        fs::write(&soak.table, table(&results))?;
     }
     Ok(suite_runner::overall(verdicts))
 }
@@ -78,7 +78,7 @@ fn missing(done: BTreeSet<Trial>) -> impl Iterator<Item = Trial> {
 
 /// With whom a workload is played: a row of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Company {
+enum NemesisMix {
     One(Nemesis),
     /// Drawn by the seed. They leave a cluster that works for most of the time, so that one meets what another has left half done.
     Three,
@@ -91,26 +91,26 @@ const THREES: usize = 4;
 /// All there are, pass by pass: each workload with each nemesis, with some threes, and with all at once. No two have the same seed: they would have the same faults.
 fn trials() -> impl Iterator<Item = Trial> {
     let of_workload = |workload: &WorkloadKind| {
-        let each = suiting(*workload).into_iter().map(Company::One);
-        let companies = each.chain([Company::Three; THREES]).chain([Company::All]);
-        companies.map(|company| (*workload, company)).collect::<Vec<_>>()
+        let each = compatible(*workload).into_iter().map(NemesisMix::One);
+        let mixes = each.chain([NemesisMix::Three; THREES]).chain([NemesisMix::All]);
+        mixes.map(|mix| (*workload, mix)).collect::<Vec<_>>()
     };
     let pass: Vec<_> = WorkloadKind::value_variants().iter().flat_map(of_workload).collect();
-    pass.into_iter().cycle().zip(1..).map(|((workload, company), seed)| {
-        let mut nemeses = suiting(workload);
-        match company {
-            Company::One(nemesis) => nemeses = vec![nemesis],
-            Company::Three => {
+    pass.into_iter().cycle().zip(1..).map(|((workload, mix), seed)| {
+        let mut nemeses = compatible(workload);
+        match mix {
+            NemesisMix::One(nemesis) => nemeses = vec![nemesis],
+            NemesisMix::Three => {
                 nemeses.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
                 nemeses.truncate(3);
             }
-            Company::All => {}
+            NemesisMix::All => {}
         }
         Trial::new(workload, &nemeses, seed)
     })
 }
 
-fn suiting(workload: WorkloadKind) -> Vec<Nemesis> {
+fn compatible(workload: WorkloadKind) -> Vec<Nemesis> {
     Nemesis::value_variants()
         .iter()
         .copied()
@@ -120,11 +120,11 @@ fn suiting(workload: WorkloadKind) -> Vec<Nemesis> {
 
 /// Why a workload is not tried with a nemesis.
 fn skipped(workload: WorkloadKind, nemesis: Nemesis) -> Option<&'static str> {
-    let of_both = SHOWS_NOTHING.iter().find(|(kind, with, _)| (*kind, *with) == (workload, nemesis));
+    let of_both = EXCLUDED.iter().find(|(kind, with, _)| (*kind, *with) == (workload, nemesis));
     of_both.map(|(.., reason)| *reason)
 }
 
-fn read(file: &Path) -> Result<Vec<Outcome>> {
+fn read(file: &Path) -> Result<Vec<TrialResult>> {
     let text = match fs::read_to_string(file) {
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         read => read.with_context(|| format!("cannot read {}", file.display()))?,
@@ -148,30 +148,30 @@ fn row_of(trial: &Trial) -> &str {
 
 /// Every row that there is to be, by workload and nemesis, with what it says without a run.
 fn rows() -> BTreeMap<(String, String), String> {
-    let unplayed = || "**not played yet**".to_owned();
+    let not_run = || "**not played yet**".to_owned();
     let mut rows = BTreeMap::new();
     for workload in WorkloadKind::value_variants() {
-        rows.extend([ALL, THREE].map(|several| ((workload.name(), several.to_owned()), unplayed())));
+        rows.extend([ALL, THREE].map(|several| ((workload.name(), several.to_owned()), not_run())));
         for nemesis in Nemesis::value_variants() {
             let skipped = skipped(*workload, *nemesis).map(|reason| format!("*skipped*: {reason}"));
-            rows.insert((workload.name(), nemesis.name()), skipped.unwrap_or_else(unplayed));
+            rows.insert((workload.name(), nemesis.name()), skipped.unwrap_or_else(not_run));
         }
     }
     rows
 }
 
-fn table(outcomes: &[Outcome]) -> String {
-    let hours = outcomes.iter().map(|outcome| outcome.took_s).sum::<u64>() as f64 / 3_600.0;
-    let snapshots = outcomes.iter().filter_map(|outcome| outcome.measured.get("snapshots"));
+fn table(results: &[TrialResult]) -> String {
+    let hours = results.iter().map(|result| result.took_s).sum::<u64>() as f64 / 3_600.0;
+    let snapshots = results.iter().filter_map(|result| result.measured.get("snapshots"));
     let snapshots = snapshots.fold(0.0, |sum, snapshots| sum + snapshots);
     let mut text = format!(
         "{} runs, {hours:.1} hours in all. Nodes that were behind were sent the leader's state {snapshots:.0} times.\n\n",
-        outcomes.len()
+        results.len()
     );
     text.push_str("| workload | nemesis | runs | operations | faults | verdict | answered | worst recovery |\n|---|---|---|---|---|---|---|---|\n");
     for ((workload, nemeses), without) in rows() {
-        let is_of_row = |run: &&Outcome| run.trial.workload == workload && row_of(&run.trial) == nemeses;
-        let runs: Vec<_> = outcomes.iter().filter(is_of_row).collect();
+        let is_of_row = |run: &&TrialResult| run.trial.workload == workload && row_of(&run.trial) == nemeses;
+        let runs: Vec<_> = results.iter().filter(is_of_row).collect();
         let measured =
             |name: &'static str| runs.iter().filter_map(move |run| run.measured.get(name).copied());
         let sum = |name| measured(name).fold(0.0, |sum, number| sum + number);
@@ -186,15 +186,15 @@ fn table(outcomes: &[Outcome]) -> String {
             "| {workload} | {nemeses} | {runs} | {operations:.0} | {faults:.0} | {verdict} | {answered} | {recovery} |"
         );
     }
-    text + &faults(outcomes)
+    text + &faults(results)
 }
 
 /// How often each kind of fault was made; one that never was stands out.
-fn faults(outcomes: &[Outcome]) -> String {
+fn faults(results: &[TrialResult]) -> String {
     let row = |nemesis: &Nemesis| {
         let count = |kind: String| {
             let name = faults_of(&nemesis.name(), &kind);
-            match outcomes.iter().filter_map(|outcome| outcome.measured.get(&name)).sum::<f64>() {
+            match results.iter().filter_map(|result| result.measured.get(&name)).sum::<f64>() {
                 made if made > 0.0 => format!("{kind} ({made:.0})"),
                 _ => format!("{kind} (**never**)"),
             }
@@ -207,11 +207,11 @@ fn faults(outcomes: &[Outcome]) -> String {
 }
 
 /// Of those that were not valid, how to see it again.
-fn verdict(runs: &[&Outcome]) -> String {
+fn verdict(runs: &[&TrialResult]) -> String {
     let others = runs.iter().filter(|run| run.verdict != Some(Verdict::Valid));
     let others: Vec<_> = others
         .map(|run| {
-            let verdict = run.verdict.map_or("no verdict", Verdict::word);
+            let verdict = run.verdict.map_or("no verdict", Verdict::as_str);
             format!("**{verdict}** by seed {} at {}", run.trial.seed, run.commit)
         })
         .collect();
@@ -233,7 +233,7 @@ mod tests {
     use crate::run_options::Nemesis::Kill;
     use expect_test::expect;
 
-    fn outcome(seed: u64, verdict: Option<Verdict>, recovery: f64) -> Outcome {
+    fn result(seed: u64, verdict: Option<Verdict>, recovery: f64) -> TrialResult {
         let measured = [
             ("operations", 10.0),
             ("faults", 2.0),
@@ -241,7 +241,7 @@ mod tests {
             ("answered_percent", 80.0),
             ("worst_recovery_ms", recovery),
         ];
-        Outcome {
+        TrialResult {
             trial: Trial::new(WorkloadKind::Quota, &[Kill], seed),
             commit: "c0ffee".to_owned(),
             took_s: 1_200,
@@ -253,12 +253,12 @@ mod tests {
 
     #[test]
     fn a_table_adds_up_runs_and_names_seeds_that_were_not_valid() {
-        let outcomes = [
-            outcome(1, Some(Verdict::Valid), 700.0),
-            outcome(2, Some(Verdict::Invalid), 300.0),
-            outcome(3, None, 0.0),
+        let results = [
+            result(1, Some(Verdict::Valid), 700.0),
+            result(2, Some(Verdict::Invalid), 300.0),
+            result(3, None, 0.0),
         ];
-        let table = table(&outcomes);
+        let table = table(&results);
         expect![[r#"
             3 runs, 1.0 hours in all. Nodes that were behind were sent the leader's state 0 times.
 
@@ -279,11 +279,11 @@ mod tests {
     }
 
     #[test]
-    fn a_soak_goes_on_where_the_last_one_ended() {
+    fn a_soak_reads_the_results_of_earlier_soaks() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("runs.jsonl");
         assert!(read(&file).expect("none yet").is_empty());
-        let known = outcome(1, Some(Verdict::Valid), 1.5);
+        let known = result(1, Some(Verdict::Valid), 1.5);
         fs::write(&file, serde_json::to_string(&known).expect("JSON") + "\n").expect("written");
         assert_eq!(read(&file).expect("one")[0].trial, known.trial);
         fs::write(&file, "nonsense\n").expect("written");
@@ -291,15 +291,14 @@ mod tests {
     }
 
     fn n_in_a_pass() -> usize {
-        WorkloadKind::value_variants().len() * (Nemesis::value_variants().len() + THREES + 1)
-            - SHOWS_NOTHING.len()
+        WorkloadKind::value_variants().len() * (Nemesis::value_variants().len() + THREES + 1) - EXCLUDED.len()
     }
 
     #[test]
     fn a_pass_has_every_row_and_no_seed_comes_twice() {
         let row = |trial: Trial| (row_of(&trial).to_owned(), trial.workload);
-        let played: BTreeSet<_> = trials().take(n_in_a_pass()).map(row).collect();
-        assert_eq!(played.len(), rows().len() - SHOWS_NOTHING.len());
+        let finished: BTreeSet<_> = trials().take(n_in_a_pass()).map(row).collect();
+        assert_eq!(finished.len(), rows().len() - EXCLUDED.len());
         let seeds: BTreeSet<_> = trials().take(3 * n_in_a_pass()).map(|trial| trial.seed).collect();
         assert_eq!(seeds.len(), 3 * n_in_a_pass());
     }
@@ -309,14 +308,14 @@ mod tests {
         for nemesis in Nemesis::value_variants() {
             let is_with = |trial: &Trial| trial.nemeses.split(',').any(|name| name == nemesis.name());
             let trials = trials().take(n_in_a_pass()).filter(is_with);
-            let strokes = trials.flat_map(|trial| fault_schedule::plan(trial.seed, &[*nemesis], 5, 20_000));
-            let planned: BTreeSet<_> = strokes.map(|stroke| stroke.blow.kind(5)).collect();
+            let schedule = trials.flat_map(|trial| fault_schedule::plan(trial.seed, &[*nemesis], 5, 20_000));
+            let planned: BTreeSet<_> = schedule.map(|entry| entry.blow.kind(5)).collect();
             assert_eq!(planned, fault_schedule::kinds(*nemesis), "{nemesis:?}");
         }
     }
 
     #[test]
-    fn what_is_missing_is_played_before_what_comes_next() {
+    fn missing_trials_run_before_new_ones() {
         let (hole, next) = (trials().nth(5).expect("a trial"), trials().nth(40).expect("a trial"));
         let done = trials().take(40).filter(|trial| *trial != hole).collect();
         assert_eq!(missing(done).take(2).collect::<Vec<_>>(), [hole, next]);

@@ -37,7 +37,7 @@ const ROUND: [(WorkloadKind, &[Nemesis]); 9] = [
 
 /// How runs are played.
 #[derive(Clone, Debug)]
-pub(crate) struct Manner {
+pub(crate) struct SuiteOptions {
     /// For how long nemeses are at work in each.
     pub(crate) seconds: u64,
     /// So many at a time.
@@ -45,7 +45,7 @@ pub(crate) struct Manner {
     /// Where the folders of those stay that were not valid.
     pub(crate) out: PathBuf,
     /// More words for each.
-    pub(crate) words: Vec<String>,
+    pub(crate) extra_args: Vec<String>,
 }
 
 /// What is tried with what.
@@ -59,7 +59,7 @@ pub(crate) struct Trial {
 
 /// What came of one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Outcome {
+pub(crate) struct TrialResult {
     #[serde(flatten)]
     pub(crate) trial: Trial,
     /// Of the program that was tried.
@@ -80,25 +80,25 @@ pub(crate) struct Outcome {
 struct Summary {
     verdict: Option<Verdict>,
     plan: Plan,
-    findings: Vec<Found>,
+    findings: Vec<FindingSummary>,
 }
 
 #[derive(Deserialize)]
-struct Found {
+struct FindingSummary {
     verdict: Verdict,
     evidence: Vec<usize>,
     measured: BTreeMap<String, f64>,
 }
 
-impl Found {
+impl FindingSummary {
     fn is_suspicious(&self) -> bool {
         self.verdict == Verdict::Unknown && !self.evidence.is_empty()
     }
 }
 
-impl Outcome {
+impl TrialResult {
     /// Whether another run would not make up for this one. One without a verdict may have shown what its judge could not bear.
-    fn shows_something(&self) -> bool {
+    fn is_final(&self) -> bool {
         self.is_suspicious || self.verdict != Some(Verdict::Unknown)
     }
 }
@@ -117,32 +117,32 @@ const DEVICES: [&str; 2] = ["/dev/net/tun", "/dev/loop-control"];
 ///
 /// # Errors
 /// A run cannot be started.
-pub(crate) async fn round(manner: &Manner, seed: u64) -> Result<Verdict> {
+pub(crate) async fn round(suite: &SuiteOptions, seed: u64) -> Result<Verdict> {
     let trials = ROUND.iter().map(|(workload, nemeses)| Trial::new(*workload, nemeses, seed));
-    let tried: Vec<Outcome> = play(manner, trials)?.try_collect().await?;
-    let (mut outcomes, others): (Vec<_>, Vec<_>) = tried.into_iter().partition(Outcome::shows_something);
-    let again = others.into_iter().map(|other| Trial { seed: other.trial.seed + 1, ..other.trial });
-    outcomes.extend(play(manner, again)?.try_collect::<Vec<_>>().await?);
-    Ok(overall(outcomes.iter().map(|outcome| outcome.verdict)))
+    let first_pass: Vec<TrialResult> = run_trials(suite, trials)?.try_collect().await?;
+    let (mut results, others): (Vec<_>, Vec<_>) = first_pass.into_iter().partition(TrialResult::is_final);
+    let retries = others.into_iter().map(|other| Trial { seed: other.trial.seed + 1, ..other.trial });
+    results.extend(run_trials(suite, retries)?.try_collect::<Vec<_>>().await?);
+    Ok(overall(results.iter().map(|result| result.verdict)))
 }
 
 /// Plays one after the other, each in namespaces of its own, and tells people of each that has ended.
 ///
 /// # Errors
 /// This machine cannot run any.
-pub(crate) fn play(
-    manner: &Manner,
+pub(crate) fn run_trials(
+    suite: &SuiteOptions,
     trials: impl Iterator<Item = Trial>,
-) -> Result<impl Stream<Item = Result<Outcome>>> {
+) -> Result<impl Stream<Item = Result<TrialResult>>> {
     for device in DEVICES {
         ensure!(Path::new(device).exists(), "skipped: all runs: this machine has no {device}");
     }
-    Ok(stream::iter(trials).map(|trial| play_one(manner, trial)).buffer_unordered(manner.side_by_side.get()))
+    Ok(stream::iter(trials).map(|trial| run_trial(suite, trial)).buffer_unordered(suite.side_by_side.get()))
 }
 
-async fn play_one(manner: &Manner, trial: Trial) -> Result<Outcome> {
+async fn run_trial(suite: &SuiteOptions, trial: Trial) -> Result<TrialResult> {
     let out =
-        manner.out.join(format!("{}-{}-{}", trial.workload, trial.nemeses.replace(',', "-"), trial.seed));
+        suite.out.join(format!("{}-{}-{}", trial.workload, trial.nemeses.replace(',', "-"), trial.seed));
     if out.exists() {
         fs::remove_dir_all(&out)?;
     }
@@ -150,23 +150,27 @@ async fn play_one(manner: &Manner, trial: Trial) -> Result<Outcome> {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "TERM", "--"]).arg(std::env::current_exe()?);
     command.args(["run", "--workload", &trial.workload, "--nemesis", &trial.nemeses]).arg("--out").arg(&out);
-    command.args(["--seconds", &manner.seconds.to_string(), "--seed", &trial.seed.to_string()]);
+    command.args(["--seconds", &suite.seconds.to_string(), "--seed", &trial.seed.to_string()]);
     #[expect(clippy::disallowed_methods, reason = "how long it took is told, and judged by nobody")]
-    let begun = Instant::now();
-    let said =
-        command.args(&manner.words).kill_on_drop(true).output().await.context("a run cannot be started")?;
+    let started = Instant::now();
+    let output = command
+        .args(&suite.extra_args)
+        .kill_on_drop(true)
+        .output()
+        .await
+        .context("a run cannot be started")?;
     let Summary { verdict, plan, findings } = read(&out).unwrap_or_default();
-    let is_suspicious = findings.iter().any(Found::is_suspicious);
-    let measured = findings.into_iter().flat_map(|found| found.measured).collect();
-    let took_s = begun.elapsed().as_secs();
-    let outcome = Outcome { trial, commit: plan.commit, took_s, verdict, is_suspicious, measured };
-    println!("{outcome}");
+    let is_suspicious = findings.iter().any(FindingSummary::is_suspicious);
+    let measured = findings.into_iter().flat_map(|finding| finding.measured).collect();
+    let took_s = started.elapsed().as_secs();
+    let result = TrialResult { trial, commit: plan.commit, took_s, verdict, is_suspicious, measured };
+    println!("{result}");
     if verdict == Some(Verdict::Valid) {
         fs::remove_dir_all(&out)?;
     } else {
-        print!("{}{}", String::from_utf8_lossy(&said.stdout), String::from_utf8_lossy(&said.stderr));
+        print!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     }
-    Ok(outcome)
+    Ok(result)
 }
 
 fn read(folder: &Path) -> Option<Summary> {
@@ -179,10 +183,10 @@ pub(crate) fn overall(verdicts: impl IntoIterator<Item = Option<Verdict>>) -> Ve
     verdicts.max().unwrap_or(Verdict::Unknown)
 }
 
-impl fmt::Display for Outcome {
+impl fmt::Display for TrialResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Trial { workload, nemeses, seed } = &self.trial;
-        let verdict = self.verdict.map_or("no verdict", Verdict::word);
+        let verdict = self.verdict.map_or("no verdict", Verdict::as_str);
         let count = |name: &str| self.measured.get(name).copied().unwrap_or_default();
         let (operations, faults) = (count("operations"), count("faults"));
         write!(
@@ -209,23 +213,23 @@ mod tests {
     }
 
     #[test]
-    fn what_was_seen_and_not_explained_is_not_played_again() {
-        let outcome = |verdict, evidence: Vec<usize>| {
-            let found = Found { verdict, evidence, measured: BTreeMap::new() };
-            Outcome {
+    fn only_an_unknown_run_without_evidence_is_retried() {
+        let result = |verdict, evidence: Vec<usize>| {
+            let finding = FindingSummary { verdict, evidence, measured: BTreeMap::new() };
+            TrialResult {
                 trial: Trial::new(Quota, &[Kill], 1),
                 commit: String::new(),
                 took_s: 1,
                 verdict: Some(verdict),
-                is_suspicious: found.is_suspicious(),
-                measured: found.measured,
+                is_suspicious: finding.is_suspicious(),
+                measured: finding.measured,
             }
         };
-        assert!(outcome(Verdict::Valid, vec![]).shows_something());
-        assert!(outcome(Verdict::Invalid, vec![7]).shows_something());
-        assert!(outcome(Verdict::Unknown, vec![7]).shows_something());
-        assert!(!outcome(Verdict::Unknown, vec![]).shows_something());
-        assert!(Outcome { verdict: None, ..outcome(Verdict::Unknown, vec![]) }.shows_something());
+        assert!(result(Verdict::Valid, vec![]).is_final());
+        assert!(result(Verdict::Invalid, vec![7]).is_final());
+        assert!(result(Verdict::Unknown, vec![7]).is_final());
+        assert!(!result(Verdict::Unknown, vec![]).is_final());
+        assert!(TrialResult { verdict: None, ..result(Verdict::Unknown, vec![]) }.is_final());
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub(crate) use revocation::Revocation;
 pub(crate) use teams::Teams;
 
 use crate::checkers::Check;
-use crate::run_environment::Stage;
+use crate::run_environment::Environment;
 use anyhow::Result;
 
 /// One of them, ready to be played.
@@ -38,7 +38,7 @@ pub(crate) trait Workload: Send + Sync + Sized + 'static {
     const CLIENTS: u64;
 
     /// Makes budgets, keys and whatever else clients use, on a cluster that is well.
-    fn prepare(stage: &Stage) -> impl Future<Output = Result<Self>> + Send;
+    fn prepare(env: &Environment) -> impl Future<Output = Result<Self>> + Send;
 
     /// One operation of a client, or a few that belong together.
     fn step(&self, client: &mut Client) -> impl Future<Output = Result<()>> + Send;

@@ -33,10 +33,10 @@ fn disks() -> BTreeSet<String> {
 }
 
 /// Whether it comes to be so within half a minute.
-fn soon(what: impl Fn() -> bool) -> bool {
+fn soon(condition: impl Fn() -> bool) -> bool {
     (0..300).any(|_| {
         thread::sleep(Duration::from_millis(100));
-        what()
+        condition()
     })
 }
 
@@ -63,11 +63,11 @@ fn nothing_is_left_of_a_run_whose_harness_was_killed() {
         .arg(folder.path().join("quorate"))
         .spawn()
         .unwrap();
-    let is_at_work = || !running(&["tail -f", here]).is_empty() && !disks().is_subset(&others);
-    assert!(soon(is_at_work), "it never came to a node: {:?}, {:?}", running(&[here]), disks());
-    let made: BTreeSet<_> = disks().difference(&others).cloned().collect();
+    let has_started = || !running(&["tail -f", here]).is_empty() && !disks().is_subset(&others);
+    assert!(soon(has_started), "it never came to a node: {:?}, {:?}", running(&[here]), disks());
+    let created: BTreeSet<_> = disks().difference(&others).cloned().collect();
     harness.kill().unwrap();
     harness.wait().unwrap();
     assert!(soon(|| running(&[here]).is_empty()), "processes are left: {:?}", running(&[here]));
-    assert!(soon(|| disks().is_disjoint(&made)), "disks are left: {:?}", disks());
+    assert!(soon(|| disks().is_disjoint(&created)), "disks are left: {:?}", disks());
 }

@@ -3,41 +3,41 @@
 //! A request surely holds its permit from its arrival at the provider until its end there, or until its client had the answer. One that was given up is not
 //! counted: when its gateway left it nobody else can know. And they come back, whatever befell those who held them: after the last fault all can be in use again.
 
-use super::client_request::Sent;
-use super::indexed_history::Case;
+use super::client_request::ClientRequest;
+use super::indexed_history::IndexedHistory;
 use super::{Check, Finding};
 use crate::history::event_values::Unit;
 
-pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
-    let permits = case.budgets.iter().filter(|(_, budget)| budget.spec.unit == Unit::Permits);
-    let calm = case.faults.iter().map(|fault| fault.over).max().unwrap_or_default();
+pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
+    let permits = run.budgets.iter().filter(|(_, budget)| budget.spec.unit == Unit::Permits);
+    let quiet = run.faults.iter().map(|fault| fault.recovered).max().unwrap_or_default();
     // The largest part that was in use.
     let mut most = 0.0_f64;
     let (mut seen, mut came_back) = (false, false);
     for (name, budget) in permits {
         let mut steps = Vec::new();
-        for (from, to, place) in case.limited_by(name).flat_map(|(sent, _)| spans(sent)) {
+        for (from, to, index) in run.limited_by(name).flat_map(|(request, _)| spans(request)) {
             seen = true;
             // An end comes before a beginning of the same instant.
-            steps.extend([(from, 1, place), (to, -1, place)]);
+            steps.extend([(from, 1, index), (to, -1, index)]);
         }
         steps.sort_unstable();
         // What was declared dead keeps them until it starts again, or somebody resolves it: the ledger says how many.
-        let in_doubt = budget.last_books().map_or(0, |(_, books)| case.in_doubt_by(books));
+        let in_doubt = budget.last_balance().map_or(0, |(_, balance)| run.in_doubt_by(balance));
         came_back |= in_doubt >= budget.limits.highest(u64::MAX, u64::MAX);
         let in_doubt = i64::try_from(in_doubt).unwrap_or(i64::MAX);
         let mut running = 0_i64;
-        for (time, step, place) in steps {
+        for (time, step, index) in steps {
             running += step;
             let limit = i64::try_from(budget.limits.highest(0, time)).unwrap_or(i64::MAX);
             if running > limit {
                 let seconds = time as f64 / 1e9;
-                let what =
+                let text =
                     format!("I11: {running} requests of {name} ran at {seconds:.3} s, with {limit} permits");
-                return Some(Finding::invalid(Check::Permits, what, vec![place]));
+                return Some(Finding::invalid(Check::Permits, text, vec![index]));
             }
             most = most.max(running as f64 / limit as f64);
-            came_back |= time >= calm && running.saturating_add(in_doubt) >= limit;
+            came_back |= time >= quiet && running.saturating_add(in_doubt) >= limit;
         }
     }
     let finding = if !seen {
@@ -53,32 +53,32 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
 }
 
 /// When a request surely held its permit.
-fn spans(sent: &Sent) -> Vec<(u64, u64, usize)> {
-    if sent.call.done().is_none() {
+fn spans(request: &ClientRequest) -> Vec<(u64, u64, usize)> {
+    if request.op.done().is_none() {
         return Vec::new();
     }
-    let finished = sent.bills.iter().filter(|bill| bill.outcome == "finished");
-    let span = |(from, to): (u64, u64)| (from < to).then_some((from, to, sent.call.place));
-    finished.filter_map(|bill| span((bill.from, bill.to?.min(sent.call.ended())))).collect()
+    let finished = request.bills.iter().filter(|bill| bill.outcome == "finished");
+    let span = |(from, to): (u64, u64)| (from < to).then_some((from, to, request.op.index));
+    finished.filter_map(|bill| span((bill.from, bill.to?.min(request.op.ended())))).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::Script;
+    use super::super::test_history::TestHistory;
     use super::*;
     use crate::history::event_values::{Effect, Span};
     use expect_test::{Expect, expect};
 
     fn check(requests: &[(u64, u64)], expected: &Expect) {
-        let mut script = Script::new();
-        script.budget("a", Unit::Permits, Span::Lifetime, 2);
+        let mut history = TestHistory::new();
+        history.budget("a", Unit::Permits, Span::Lifetime, 2);
         for (number, (from, to)) in requests.iter().enumerate() {
-            script.served(&format!("r{number}"), from - 1..to + 1, &[("a", 1)], 5);
+            history.served(&format!("r{number}"), from - 1..to + 1, &[("a", 1)], 5);
         }
         // Nobody knows until when it held its permit.
-        script.lost("lost", 0..100, &[("a", 1)]);
-        script.bill("lost", 1..99, 5);
-        expected.assert_eq(&script.judged(Check::Permits));
+        history.lost("lost", 0..100, &[("a", 1)]);
+        history.bill("lost", 1..99, 5);
+        expected.assert_eq(&history.result(Check::Permits));
     }
 
     #[test]
@@ -94,44 +94,44 @@ mod tests {
     #[test]
     fn permits_come_back_after_a_crash() {
         let crashed = |after: &[(&str, u64)]| {
-            let mut script = Script::new();
-            script.budget("a", Unit::Permits, Span::Lifetime, 2);
-            script.served("r1", 10..100, &[("a", 1)], 5);
-            script.served("r2", 20..100, &[("a", 1)], 5);
-            script.fault("kill", 150..200, &["n1"], Effect::Crashed);
-            script.served("back", 200..250, &[("a", 1)], 5);
+            let mut history = TestHistory::new();
+            history.budget("a", Unit::Permits, Span::Lifetime, 2);
+            history.served("r1", 10..100, &[("a", 1)], 5);
+            history.served("r2", 20..100, &[("a", 1)], 5);
+            history.fault("kill", 150..200, &["n1"], Effect::Crashed);
+            history.served("back", 200..250, &[("a", 1)], 5);
             for (name, began) in after {
-                script.served(name, *began..began + 3_000, &[("a", 1)], 5);
+                history.served(name, *began..began + 3_000, &[("a", 1)], 5);
             }
-            script
+            history
         };
         let both = crashed(&[("r3", 5_000), ("r4", 5_001)]);
-        expect!["Valid: all permits were in use, and never more"].assert_eq(&both.judged(Check::Permits));
-        expect!["Valid: nobody was denied a permit"].assert_eq(&both.judged(Check::NoFalseDenial));
+        expect!["Valid: all permits were in use, and never more"].assert_eq(&both.result(Check::Permits));
+        expect!["Valid: nobody was denied a permit"].assert_eq(&both.result(Check::NoFalseDenial));
         let mut leaked = crashed(&[("r3", 5_000)]);
         expect!["Unknown: never were all permits in use after the last fault"]
-            .assert_eq(&leaked.judged(Check::Permits));
+            .assert_eq(&leaked.result(Check::Permits));
         // While its node was away it may have had them.
-        leaked.refused("r4", 160..210, &[("a", 1)], "budget_held");
+        leaked.rejected("r4", 160..210, &[("a", 1)], "budget_held");
         expect!["Valid: 1 requests were denied, and each met an instant with too little"]
-            .assert_eq(&leaked.judged(Check::NoFalseDenial));
-        leaked.refused("r5", 5_001..7_500, &[("a", 1)], "budget_held");
+            .assert_eq(&leaked.result(Check::NoFalseDenial));
+        leaked.rejected("r5", 5_001..7_500, &[("a", 1)], "budget_held");
         expect!["Invalid: G2: r5 was told budget_held while there was enough (a: 1 needed, 1 left)"]
-            .assert_eq(&leaked.judged(Check::NoFalseDenial));
+            .assert_eq(&leaked.result(Check::NoFalseDenial));
     }
 
     #[test]
-    fn permits_that_the_ledger_says_are_in_doubt_cannot_be_in_use() {
+    fn permits_in_doubt_need_not_be_used_again() {
         let in_doubt = |amount: u64| {
-            let mut script = Script::new();
-            script.budget("a", Unit::Permits, Span::Lifetime, 2);
-            script.served("r1", 10..100, &[("a", 1)], 5);
-            script.served("r2", 20..100, &[("a", 1)], 5);
-            script.fault("membership", 150..200, &["n1"], Effect::Doubted);
-            script.served("back", 200..250, &[], 5);
-            script.served("r3", 5_000..8_000, &[("a", 1)], 5);
-            script.books("a", 9_000..9_001, 0, |books| books.in_doubt = amount);
-            script.judged(Check::Permits)
+            let mut history = TestHistory::new();
+            history.budget("a", Unit::Permits, Span::Lifetime, 2);
+            history.served("r1", 10..100, &[("a", 1)], 5);
+            history.served("r2", 20..100, &[("a", 1)], 5);
+            history.fault("membership", 150..200, &["n1"], Effect::Doubted);
+            history.served("back", 200..250, &[], 5);
+            history.served("r3", 5_000..8_000, &[("a", 1)], 5);
+            history.explain("a", 9_000..9_001, 0, |balance| balance.in_doubt = amount);
+            history.result(Check::Permits)
         };
         let valid = expect!["Valid: all permits were in use, and never more"];
         valid.assert_eq(&in_doubt(2));
@@ -140,18 +140,18 @@ mod tests {
     }
 
     #[test]
-    fn permits_that_are_lost_for_ever_are_missed_whatever_the_ledger_calls_them() {
-        let mut script = Script::new();
-        script.budget("a", Unit::Permits, Span::Lifetime, 2);
-        script.served("r1", 10..100, &[("a", 1)], 5);
-        script.served("r2", 20..100, &[("a", 1)], 5);
-        script.fault("kill", 150..200, &["n1"], Effect::Crashed);
-        script.served("back", 200..250, &[], 5);
-        script.refused("denied", 5_000..7_000, &[("a", 1)], "budget_held");
-        script.books("a", 20_000..20_001, 0, |books| books.in_doubt = 2);
+    fn leaked_permits_are_found_even_if_reported_as_in_doubt() {
+        let mut history = TestHistory::new();
+        history.budget("a", Unit::Permits, Span::Lifetime, 2);
+        history.served("r1", 10..100, &[("a", 1)], 5);
+        history.served("r2", 20..100, &[("a", 1)], 5);
+        history.fault("kill", 150..200, &["n1"], Effect::Crashed);
+        history.served("back", 200..250, &[], 5);
+        history.rejected("denied", 5_000..7_000, &[("a", 1)], "budget_held");
+        history.explain("a", 20_000..20_001, 0, |balance| balance.in_doubt = 2);
         expect!["Unknown: never were all permits in use after the last fault"]
-            .assert_eq(&script.judged(Check::Permits));
+            .assert_eq(&history.result(Check::Permits));
         expect!["Invalid: G2: denied was told budget_held while there was enough (a: 1 needed, 2 left)"]
-            .assert_eq(&script.judged(Check::NoFalseDenial));
+            .assert_eq(&history.result(Check::NoFalseDenial));
     }
 }

@@ -2,53 +2,53 @@
 //! from the nemesis alone stands here.
 
 use super::MILLISECOND;
-use super::client_request::Sent;
+use super::client_request::ClientRequest;
 use crate::history::event_values::{Effect, Fault};
 use crate::history::operations::{Operation, Outcome};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Another node leads by then: some elections (`election_ms`) on a busy machine.
-const LED_AGAIN: u64 = 2_000 * MILLISECOND;
+const REELECTION: u64 = 2_000 * MILLISECOND;
 
 /// A fault that was made. The first time is from when it can have had an effect, the second from when it surely had, and so with its end.
 #[derive(Debug)]
-pub(crate) struct Struck {
-    pub(crate) place: usize,
+pub(crate) struct FaultInterval {
+    pub(crate) index: usize,
     pub(crate) fault: Fault,
-    pub(crate) made: (u64, u64),
+    pub(crate) injected: (u64, u64),
     /// `u64::MAX` if it was not.
     pub(crate) healed: (u64, u64),
     /// When all whom it struck had answered somebody again; if one never did, when it should have.
-    pub(crate) over: u64,
+    pub(crate) recovered: u64,
     /// Whether most nodes were well, whatever else was broken meanwhile.
     leaves_majority: bool,
 }
 
-impl Struck {
+impl FaultInterval {
     /// Whether it was surely made. One that was not may have been in part.
-    pub(crate) const fn was_made(&self) -> bool {
-        self.made.1 < u64::MAX
+    pub(crate) const fn was_injected(&self) -> bool {
+        self.injected.1 < u64::MAX
     }
 
     /// Whether it strikes a node.
-    pub(crate) fn strikes(&self, node: &str) -> bool {
-        self.fault.nodes.is_empty() || self.fault.nodes.iter().any(|struck| struck == node)
+    pub(crate) fn targets(&self, node: &str) -> bool {
+        self.fault.nodes.is_empty() || self.fault.nodes.iter().any(|target| target == node)
     }
 
     /// Whether a request can fail of it, if it meets it.
-    pub(crate) fn troubles(&self, sent: &Sent) -> bool {
-        let is_of_node = sent.call.node.as_ref().is_none_or(|node| self.strikes(node));
+    pub(crate) fn may_fail(&self, request: &ClientRequest) -> bool {
+        let is_of_node = request.op.node.as_ref().is_none_or(|node| self.targets(node));
         self.fault.effect != Effect::Hindered && is_of_node
     }
 
     /// Whether it may have had an effect at some time between two instants.
-    pub(crate) const fn touches(&self, from: u64, to: u64) -> bool {
-        self.made.0 <= to && self.healed.1 >= from
+    pub(crate) const fn overlaps(&self, from: u64, to: u64) -> bool {
+        self.injected.0 <= to && self.healed.1 >= from
     }
 
     /// Whether processes can have died of it.
-    pub(crate) const fn kills(&self) -> bool {
+    pub(crate) const fn may_kill(&self) -> bool {
         matches!(self.fault.effect, Effect::Crashed | Effect::Lost)
     }
 
@@ -58,20 +58,20 @@ impl Struck {
     }
 
     /// Between which instants a node may not have reached the ledger for it. What befalls a few others costs it a change of the lead, when it begins and when it ends.
-    pub(crate) fn cuts_off(&self, node: &str) -> Vec<(u64, u64)> {
-        if self.is_of_providers() {
+    pub(crate) fn ledger_outages(&self, node: &str) -> Vec<(u64, u64)> {
+        if self.is_provider_fault() {
             Vec::new()
-        } else if self.strikes(node) || !self.leaves_majority {
-            vec![(self.made.0, self.over)]
+        } else if self.targets(node) || !self.leaves_majority {
+            vec![(self.injected.0, self.recovered)]
         } else {
-            [self.made, self.healed]
-                .map(|(from, to)| (from, to.min(self.healed.1).saturating_add(LED_AGAIN)))
+            [self.injected, self.healed]
+                .map(|(from, to)| (from, to.min(self.healed.1).saturating_add(REELECTION)))
                 .into()
         }
     }
 
     /// Whether it befell providers, or the way to them: nodes and their ledger are well.
-    pub(crate) fn is_of_providers(&self) -> bool {
+    pub(crate) fn is_provider_fault(&self) -> bool {
         self.fault.nemesis == "provider"
     }
 
@@ -108,47 +108,51 @@ impl Struck {
 
 /// All that were made, in that order.
 pub(super) fn faults(
-    made: &[Operation<Fault, Fault>],
+    injected: &[Operation<Fault, Fault>],
     healed: &[Operation<Fault, Fault>],
-    (requests, recovery): (&[Sent], u64),
+    (requests, recovery): (&[ClientRequest], u64),
     n_nodes: usize,
-) -> Vec<Struck> {
+) -> Vec<FaultInterval> {
     let end = |fault: u64| {
-        let heal = healed.iter().find(|heal| heal.asked.fault == fault && heal.done().is_some());
+        let heal = healed.iter().find(|heal| heal.input.fault == fault && heal.done().is_some());
         heal.map_or((u64::MAX, u64::MAX), |heal| (heal.began, heal.ended()))
     };
     // One that failed may have been made in part.
-    let struck = made.iter().map(|made| {
-        let surely = if matches!(made.outcome, Outcome::Done(_)) { made.ended() } else { u64::MAX };
-        let healed = end(made.asked.fault);
-        let (place, fault, made) = (made.place, made.asked.clone(), (made.began, surely));
-        let mut struck = Struck { place, fault, made, healed, over: healed.1, leaves_majority: false };
-        struck.over = over(requests, &struck, recovery);
-        struck
+    let intervals = injected.iter().map(|injected| {
+        let surely = if matches!(injected.outcome, Outcome::Done(_)) { injected.ended() } else { u64::MAX };
+        let healed = end(injected.input.fault);
+        let (index, fault, injected) = (injected.index, injected.input.clone(), (injected.began, surely));
+        let mut interval =
+            FaultInterval { index, fault, injected, healed, recovered: healed.1, leaves_majority: false };
+        interval.recovered = recovered(requests, &interval, recovery);
+        interval
     });
-    let mut struck: Vec<_> = struck.collect();
-    let leave: Vec<bool> = struck.iter().map(|fault| leaves_majority(fault, &struck, n_nodes)).collect();
-    struck.iter_mut().zip(leave).for_each(|(fault, leaves)| fault.leaves_majority = leaves);
-    struck
+    let mut all: Vec<_> = intervals.collect();
+    let leave: Vec<bool> = all.iter().map(|fault| leaves_majority(fault, &all, n_nodes)).collect();
+    all.iter_mut().zip(leave).for_each(|(fault, leaves)| fault.leaves_majority = leaves);
+    all
 }
 
-fn over(requests: &[Sent], fault: &Struck, recovery: u64) -> u64 {
+fn recovered(requests: &[ClientRequest], fault: &FaultInterval, recovery: u64) -> u64 {
     let healed = fault.healed.1;
-    let mut back: BTreeMap<&str, u64> = BTreeMap::new();
-    for sent in requests {
-        let Some(node) = sent.call.node.as_deref().filter(|node| fault.strikes(node)) else { continue };
-        let first = back.entry(node).or_insert(healed.saturating_add(recovery));
-        if let Some(heard) = sent.call.heard.filter(|_| sent.call.began >= healed && sent.is_answered()) {
-            *first = (*first).min(heard);
+    let mut first_response: BTreeMap<&str, u64> = BTreeMap::new();
+    for request in requests {
+        let Some(node) = request.op.node.as_deref().filter(|node| fault.targets(node)) else { continue };
+        let first = first_response.entry(node).or_insert(healed.saturating_add(recovery));
+        if let Some(completed) =
+            request.op.completed.filter(|_| request.op.began >= healed && request.is_answered())
+        {
+            *first = (*first).min(completed);
         }
     }
-    back.into_values().max().unwrap_or(healed)
+    first_response.into_values().max().unwrap_or(healed)
 }
 
-fn leaves_majority(fault: &Struck, all: &[Struck], n_nodes: usize) -> bool {
-    let beside = all.iter().filter(|other| !other.is_of_providers());
-    let beside = beside.filter(|other| other.made.0 <= fault.over && other.over >= fault.made.0);
-    let beside: Vec<_> = beside.collect();
-    let struck: BTreeSet<&String> = beside.iter().flat_map(|other| &other.fault.nodes).collect();
-    beside.iter().all(|other| !other.fault.nodes.is_empty()) && struck.len() * 2 < n_nodes
+fn leaves_majority(fault: &FaultInterval, all: &[FaultInterval], n_nodes: usize) -> bool {
+    let concurrent = all.iter().filter(|other| !other.is_provider_fault());
+    let concurrent =
+        concurrent.filter(|other| other.injected.0 <= fault.recovered && other.recovered >= fault.injected.0);
+    let concurrent: Vec<_> = concurrent.collect();
+    let targets: BTreeSet<&String> = concurrent.iter().flat_map(|other| &other.fault.nodes).collect();
+    concurrent.iter().all(|other| !other.fault.nodes.is_empty()) && targets.len() * 2 < n_nodes
 }

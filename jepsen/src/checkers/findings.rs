@@ -62,7 +62,7 @@ pub(crate) enum Verdict {
 
 impl Verdict {
     /// As people read it.
-    pub(crate) const fn word(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Valid => "valid",
             Self::Unknown => "unknown",
@@ -94,8 +94,8 @@ impl Finding {
     }
 
     /// Unknown, though this was seen: another run that does not show it would excuse nothing.
-    pub(super) fn suspicion(check: Check, what: String, place: usize) -> Self {
-        Self { evidence: vec![place], ..Self::unknown(check, what) }
+    pub(super) fn suspicion(check: Check, what: String, index: usize) -> Self {
+        Self { evidence: vec![index], ..Self::unknown(check, what) }
     }
 
     pub(super) fn invalid(check: Check, what: String, evidence: Vec<usize>) -> Self {

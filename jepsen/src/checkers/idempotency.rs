@@ -1,34 +1,34 @@
 //! I14: of the requests with one idempotency key at most one is executed, and all are answered alike.
 
-use super::client_request::Sent;
-use super::indexed_history::Case;
+use super::client_request::ClientRequest;
+use super::indexed_history::IndexedHistory;
 use super::{Check, Finding};
 use std::collections::BTreeMap;
 
-pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
-    let mut repeats: BTreeMap<(&str, &str), Vec<&Sent>> = BTreeMap::new();
-    for sent in &case.requests {
-        if let Some(name) = &sent.call.asked.idempotency {
-            repeats.entry((&sent.call.asked.key, name)).or_default().push(sent);
+pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
+    let mut repeats: BTreeMap<(&str, &str), Vec<&ClientRequest>> = BTreeMap::new();
+    for request in &run.requests {
+        if let Some(name) = &request.op.input.idempotency {
+            repeats.entry((&request.op.input.key, name)).or_default().push(request);
         }
     }
     let (mut n_repeated, mut unbilled) = (0_u64, None);
     for ((_, name), requests) in &repeats {
         // One request that tried several targets is one execution.
-        let executed: Vec<_> = requests.iter().filter(|sent| !sent.bills.is_empty()).collect();
+        let executed: Vec<_> = requests.iter().filter(|request| !request.bills.is_empty()).collect();
         if executed.len() > 1 {
-            let what = format!("I14: {} requests with the key {name} were executed", executed.len());
-            return Some(Finding::invalid(Check::Once, what, places(&executed)));
+            let text = format!("I14: {} requests with the key {name} were executed", executed.len());
+            return Some(Finding::invalid(Check::Once, text, indices(&executed)));
         }
-        if let Some(sent) = executed.iter().find(|sent| is_sent_too_often(case, sent)) {
-            let what = format!("I14: a request with the key {name} was billed {} times", sent.bills.len());
-            return Some(Finding::invalid(Check::Once, what, vec![sent.call.place]));
+        if let Some(request) = executed.iter().find(|request| is_sent_too_often(run, request)) {
+            let text = format!("I14: a request with the key {name} was billed {} times", request.bills.len());
+            return Some(Finding::invalid(Check::Once, text, vec![request.op.index]));
         }
-        let answered: Vec<_> = requests.iter().filter(|sent| sent.call.done().is_some()).collect();
-        let digest = |sent: &Sent| sent.call.done().and_then(|answer| answer.digest.clone());
+        let answered: Vec<_> = requests.iter().filter(|request| request.op.done().is_some()).collect();
+        let digest = |request: &ClientRequest| request.op.done().and_then(|response| response.digest.clone());
         if answered.windows(2).any(|two| digest(two[0]) != digest(two[1])) {
-            let what = format!("I14: requests with the key {name} had different answers");
-            return Some(Finding::invalid(Check::Once, what, places(&answered)));
+            let text = format!("I14: requests with the key {name} had different answers");
+            return Some(Finding::invalid(Check::Once, text, indices(&answered)));
         }
         n_repeated += u64::from(answered.len() > 1);
         // Somebody made that answer: how often, only a bill that was read can say.
@@ -37,63 +37,63 @@ pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
     match (repeats.is_empty(), unbilled, n_repeated) {
         (true, ..) => None,
         (false, Some(name), _) => {
-            let what = format!("requests with the key {name} were answered, and none is on a bill");
-            Some(Finding::unknown(Check::Once, what))
+            let text = format!("requests with the key {name} were answered, and none is on a bill");
+            Some(Finding::unknown(Check::Once, text))
         }
         (false, None, 0) => {
             Some(Finding::unknown(Check::Once, "no answer was asked for again and given".to_owned()))
         }
         (false, None, _) => {
-            let what = format!(
+            let text = format!(
                 "{} keys were executed once at most; {n_repeated} answers were given again",
                 repeats.len()
             );
             // A cluster that calls every key another's executes none twice.
-            let calm = case.faults.iter().map(|fault| fault.healed.1).max();
-            let fresh = repeats.values().filter(|requests| calm <= Some(requests[0].call.began));
-            let stuck = case.stuck(Check::Once, "execute", fresh.flatten().map(|sent| &sent.call));
-            let finding = stuck.unwrap_or_else(|| Finding::valid(Check::Once, what));
+            let quiet = run.faults.iter().map(|fault| fault.healed.1).max();
+            let fresh = repeats.values().filter(|requests| quiet <= Some(requests[0].op.began));
+            let stuck = run.stuck(Check::Once, "execute", fresh.flatten().map(|request| &request.op));
+            let finding = stuck.unwrap_or_else(|| Finding::valid(Check::Once, text));
             Some(finding.measured("answers_repeated", n_repeated as f64))
         }
     }
 }
 
 /// Another attempt follows only one that failed, as far as its node could see.
-fn is_sent_too_often(case: &Case<'_>, sent: &Sent) -> bool {
-    let n_finished = sent.bills.iter().filter(|bill| bill.outcome == "finished").count();
-    let is_repeated = n_finished > 1 && !case.is_troubled(sent, sent.call.ended());
-    is_repeated || sent.bills.len() as u64 > case.expectations.attempts_max
+fn is_sent_too_often(run: &IndexedHistory<'_>, request: &ClientRequest) -> bool {
+    let n_finished = request.bills.iter().filter(|bill| bill.outcome == "finished").count();
+    let is_repeated = n_finished > 1 && !run.met_fault(request, request.op.ended());
+    is_repeated || request.bills.len() as u64 > run.expectations.attempts_max
 }
 
-fn places(requests: &[&&Sent]) -> Vec<usize> {
-    requests.iter().map(|sent| sent.call.place).collect()
+fn indices(requests: &[&&ClientRequest]) -> Vec<usize> {
+    requests.iter().map(|request| request.op.index).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::Script;
+    use super::super::test_history::TestHistory;
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_values::{Answer, Effect};
+    use crate::history::event_values::{Effect, Response};
     use expect_test::{Expect, expect};
 
     /// The first request is executed, the second gets an answer with a digest.
-    fn repeated(digest: &str) -> Script {
-        let answer = |digest: &str| Answer { digest: Some(digest.to_owned()), ..Answer::default() };
-        let mut script = Script::new();
-        script.idempotency = Some("once");
-        script.bill("r1", 1..9, 5);
-        script.request("r1", 0..10, &[], (Kind::Ok, answer("x")));
-        script.request("r2", 5..20, &[], (Kind::Ok, answer(digest)));
-        script
+    fn repeated(digest: &str) -> TestHistory {
+        let response = |digest: &str| Response { digest: Some(digest.to_owned()), ..Response::default() };
+        let mut history = TestHistory::new();
+        history.idempotency = Some("once");
+        history.bill("r1", 1..9, 5);
+        history.request("r1", 0..10, &[], (Kind::Ok, response("x")));
+        history.request("r2", 5..20, &[], (Kind::Ok, response(digest)));
+        history
     }
 
-    fn check(script: &Script, expected: &Expect) {
-        expected.assert_eq(&script.judged(Check::Once));
+    fn check(history: &TestHistory, expected: &Expect) {
+        expected.assert_eq(&history.result(Check::Once));
     }
 
     #[test]
-    fn an_answer_is_given_again_and_not_made_again() {
+    fn a_response_is_replayed_and_not_generated_again() {
         check(
             &repeated("x"),
             &expect!["Valid: 1 keys were executed once at most; 1 answers were given again"],
@@ -105,45 +105,53 @@ mod tests {
     }
 
     #[test]
-    fn without_its_bill_nobody_knows_how_often_a_request_was_executed() {
-        let mut script = repeated("x");
-        script.idempotency = Some("other");
-        let answer = Answer { digest: Some("z".to_owned()), ..Answer::default() };
-        script.request("r3", 0..10, &[], (Kind::Ok, answer));
-        check(&script, &expect!["Unknown: requests with the key other were answered, and none is on a bill"]);
-        script.bill("r3", 1..9, 5);
-        check(&script, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
+    fn without_a_bill_the_number_of_executions_is_unknown() {
+        let mut history = repeated("x");
+        history.idempotency = Some("other");
+        let response = Response { digest: Some("z".to_owned()), ..Response::default() };
+        history.request("r3", 0..10, &[], (Kind::Ok, response));
+        check(
+            &history,
+            &expect!["Unknown: requests with the key other were answered, and none is on a bill"],
+        );
+        history.bill("r3", 1..9, 5);
+        check(&history, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
     }
 
     #[test]
     fn one_request_is_sent_again_only_after_a_fault_and_only_so_often() {
-        let mut script = repeated("x");
-        script.bill("r1", 2..9, 5);
-        check(&script, &expect!["Invalid: I14: a request with the key once was billed 2 times"]);
-        script.fault("provider", 1..3, &[], Effect::Unserving);
-        script.idempotency = Some("fresh");
-        script.served("r3", 30..40, &[], 5);
-        check(&script, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
-        (0..3).for_each(|_| script.bill("r1", 2..9, 5));
-        check(&script, &expect!["Invalid: I14: a request with the key once was billed 5 times"]);
+        let mut history = repeated("x");
+        history.bill("r1", 2..9, 5);
+        check(&history, &expect!["Invalid: I14: a request with the key once was billed 2 times"]);
+        history.fault("provider", 1..3, &[], Effect::Unserving);
+        history.idempotency = Some("fresh");
+        history.served("r3", 30..40, &[], 5);
+        check(&history, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
+        (0..3).for_each(|_| history.bill("r1", 2..9, 5));
+        check(&history, &expect!["Invalid: I14: a request with the key once was billed 5 times"]);
     }
 
     #[test]
     fn new_keys_are_executed_when_all_faults_are_over() {
-        let mut script = repeated("x");
-        script.fault("kill", 100..200, &["n1"], Effect::Crashed);
-        let again = Answer { digest: Some("x".to_owned()), ..Answer::default() };
-        script.request("r3", 300..310, &[], (Kind::Ok, again));
-        script.idempotency = Some("fresh");
-        script.request("r4", 300..310, &[], (Kind::Fail, Answer { status: Some(409), ..Answer::default() }));
-        check(&script, &expect!["Unknown: nobody could execute anything any more after the last fault"]);
+        let mut history = repeated("x");
+        history.fault("kill", 100..200, &["n1"], Effect::Crashed);
+        let again = Response { digest: Some("x".to_owned()), ..Response::default() };
+        history.request("r3", 300..310, &[], (Kind::Ok, again));
+        history.idempotency = Some("fresh");
+        history.request(
+            "r4",
+            300..310,
+            &[],
+            (Kind::Fail, Response { status: Some(409), ..Response::default() }),
+        );
+        check(&history, &expect!["Unknown: nobody could execute anything any more after the last fault"]);
     }
 
     #[test]
     fn another_client_may_use_the_same_key() {
-        let mut script = repeated("x");
-        script.key = "other";
-        script.served("r3", 0..10, &[], 5);
-        check(&script, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
+        let mut history = repeated("x");
+        history.key = "other";
+        history.served("r3", 0..10, &[], 5);
+        check(&history, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
     }
 }

@@ -14,14 +14,14 @@ pub(crate) struct Timed<O> {
 }
 
 /// What can be done to an object. Two that are equal do the same.
-pub(crate) trait Deed: PartialEq {
+pub(crate) trait SearchOperation: PartialEq {
     /// Whether it leaves every object as it was.
-    fn only_looks(&self) -> bool;
+    fn is_read_only(&self) -> bool;
 }
 
 /// What a search found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Order {
+pub(crate) enum SearchResult {
     /// There is one.
     Found,
     /// There is none: whatever comes before it, this operation fits nowhere.
@@ -31,30 +31,30 @@ pub(crate) enum Order {
 }
 
 /// Looks for an order. `step` says what the object is after an operation, or nothing if it would not have done it so.
-pub(crate) fn order<O: Deed, S: Clone + Eq + Hash>(
+pub(crate) fn order<O: SearchOperation, S: Clone + Eq + Hash>(
     operations: &[Timed<O>],
     start: &S,
     step: impl Fn(&S, &O) -> Option<S>,
     steps_max: u64,
-) -> Order {
+) -> SearchResult {
     let mut search = Search::new(operations);
     let mut seen = HashSet::new();
     // How many had an order at best, and what had to come next there.
     let mut deepest = (0, 0);
-    let mut path = vec![Place { taken: None, next: search.choices(start, &step) }];
+    let mut path = vec![Frame { taken: None, next: search.choices(start, &step) }];
     for _ in 0..steps_max {
         if search.left == 0 {
-            return Order::Found;
+            return SearchResult::Found;
         }
         let depth = path.len();
-        let Some(place) = path.last_mut() else {
-            return Order::Impossible { stuck: deepest.1 };
+        let Some(frame) = path.last_mut() else {
+            return SearchResult::Impossible { stuck: deepest.1 };
         };
         if depth > deepest.0 {
             deepest = (depth, search.due());
         }
-        let Some((operation, state)) = place.next.pop() else {
-            if let Some(taken) = path.pop().and_then(|place| place.taken) {
+        let Some((operation, state)) = frame.next.pop() else {
+            if let Some(taken) = path.pop().and_then(|frame| frame.taken) {
                 search.put_back(taken);
             }
             continue;
@@ -62,16 +62,16 @@ pub(crate) fn order<O: Deed, S: Clone + Eq + Hash>(
         search.take(operation);
         if seen.insert((search.taken.key(), state.clone())) {
             let next = search.choices(&state, &step);
-            path.push(Place { taken: Some(operation), next });
+            path.push(Frame { taken: Some(operation), next });
         } else {
             search.put_back(operation);
         }
     }
-    Order::TooLong
+    SearchResult::TooLong
 }
 
 /// Where the search is: what it did last, and what can come next, with what the object is then; the best last.
-struct Place<S> {
+struct Frame<S> {
     taken: Option<usize>,
     next: Vec<(usize, S)>,
 }
@@ -82,17 +82,17 @@ struct Search<'a, O> {
     order: Vec<usize>,
     /// So many must have happened.
     certain: usize,
-    taken: Taken,
+    taken: OperationSet,
     /// So many of these are not taken yet.
     left: usize,
 }
 
-impl<'a, O: Deed> Search<'a, O> {
+impl<'a, O: SearchOperation> Search<'a, O> {
     fn new(operations: &'a [Timed<O>]) -> Self {
         let mut order: Vec<usize> = (0..operations.len()).collect();
-        order.sort_by_key(|&place| (operations[place].ended == u64::MAX, operations[place].began));
+        order.sort_by_key(|&index| (operations[index].ended == u64::MAX, operations[index].began));
         let certain = operations.iter().filter(|operation| operation.ended < u64::MAX).count();
-        let taken = Taken { bits: vec![0; operations.len().div_ceil(64)], full: 0 };
+        let taken = OperationSet { bits: vec![0; operations.len().div_ceil(64)], full: 0 };
         Self { operations, order, certain, taken, left: certain }
     }
 
@@ -123,17 +123,17 @@ impl<'a, O: Deed> Search<'a, O> {
         let due = certain.first().map_or(0, |&first| self.at(first).ended);
         let maybe = (self.certain..self.order.len())
             .take_while(|&operation| self.at(operation).began <= due)
-            .filter(|&operation| !self.taken.has(operation) && !self.at(operation).operation.only_looks());
+            .filter(|&operation| !self.taken.has(operation) && !self.at(operation).operation.is_read_only());
         let mut choices: Vec<(usize, S)> = Vec::new();
         for operation in certain.into_iter().chain(maybe) {
-            let what = &self.at(operation).operation;
+            let candidate = &self.at(operation).operation;
             // Of those that do the same the one that ended first goes first.
-            if choices.iter().any(|(other, _)| self.at(*other).operation == *what) {
+            if choices.iter().any(|(other, _)| self.at(*other).operation == *candidate) {
                 continue;
             }
-            match step(state, what) {
+            match step(state, candidate) {
                 // Who only looks, and sees what it saw, can as well come now.
-                Some(same) if what.only_looks() && operation < self.certain => {
+                Some(same) if candidate.is_read_only() && operation < self.certain => {
                     return vec![(operation, same)];
                 }
                 Some(next) => choices.push((operation, next)),
@@ -161,13 +161,13 @@ impl<'a, O: Deed> Search<'a, O> {
 }
 
 /// A set of operations, of which nearly all below some number are in it, and nearly none above.
-struct Taken {
+struct OperationSet {
     bits: Vec<u64>,
     /// So many words at the beginning have every bit.
     full: usize,
 }
 
-impl Taken {
+impl OperationSet {
     fn has(&self, operation: usize) -> bool {
         self.bits[operation / 64] >> (operation % 64) & 1 == 1
     }
@@ -183,7 +183,7 @@ impl Taken {
     /// The set in few words, however long the history is.
     fn key(&self) -> Box<[u64]> {
         let beyond = self.bits.iter().zip(0_u64..).skip(self.full).filter(|(word, _)| **word != 0);
-        let words = beyond.flat_map(|(word, place)| [place, *word]);
+        let words = beyond.flat_map(|(word, index)| [index, *word]);
         std::iter::once(self.full as u64).chain(words).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Registers with compare-and-set: each behaves as if there were one copy of it, whichever nodes are asked.
 
-use super::indexed_history::Case;
-use super::linearizability_search::{self, Deed, Order, Timed};
+use super::indexed_history::IndexedHistory;
+use super::linearizability_search::{self, SearchOperation, SearchResult, Timed};
 use super::{Check, Finding};
 use crate::history::operations::Operation;
 use std::collections::BTreeMap;
@@ -11,15 +11,15 @@ use std::collections::BTreeMap;
 pub(super) enum Access {
     Read(Option<i64>),
     Write(i64),
-    Swap { there: i64, instead: i64 },
+    Swap { expected: i64, new: i64 },
 }
 
 impl Access {
     /// The number that must have been there.
-    const fn met(self) -> Option<i64> {
+    const fn observed(self) -> Option<i64> {
         match self {
             Self::Read(seen) => seen,
-            Self::Swap { there, .. } => Some(there),
+            Self::Swap { expected, .. } => Some(expected),
             Self::Write(_) => None,
         }
     }
@@ -28,75 +28,75 @@ impl Access {
     const fn written(self) -> Option<i64> {
         match self {
             Self::Read(_) => None,
-            Self::Swap { instead, .. } => Some(instead),
+            Self::Swap { new, .. } => Some(new),
             Self::Write(number) => Some(number),
         }
     }
 }
 
-impl Deed for Access {
-    fn only_looks(&self) -> bool {
+impl SearchOperation for Access {
+    fn is_read_only(&self) -> bool {
         matches!(self, Self::Read(_))
     }
 }
 
 /// What the register has afterwards, if it would have done that.
-pub(super) fn step(has: &Option<i64>, access: &Access) -> Option<Option<i64>> {
+pub(super) fn step(value: &Option<i64>, access: &Access) -> Option<Option<i64>> {
     match *access {
-        Access::Read(seen) => (seen == *has).then_some(*has),
+        Access::Read(seen) => (seen == *value).then_some(*value),
         Access::Write(number) => Some(Some(number)),
-        Access::Swap { there, instead } => (*has == Some(there)).then_some(Some(instead)),
+        Access::Swap { expected, new } => (*value == Some(expected)).then_some(Some(new)),
     }
 }
 
 /// One access, and its place in the history.
-pub(super) type Accessed = (Timed<Access>, usize);
+pub(super) type IndexedAccess = (Timed<Access>, usize);
 
-pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
-    let registers = accesses(case);
+pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
+    let registers = accesses(run);
     let n_accesses: usize = registers.values().map(Vec::len).sum();
     let mut too_long = Vec::new();
     for (name, accesses) in &registers {
         let timed: Vec<_> = accesses.iter().map(|(timed, _)| timed.clone()).collect();
-        match linearizability_search::order(&timed, &None, step, case.expectations.search_steps_max) {
-            Order::Found => {}
-            Order::TooLong => too_long.push(name.as_str()),
-            Order::Impossible { stuck } => {
-                let what = format!(
+        match linearizability_search::order(&timed, &None, step, run.expectations.search_steps_max) {
+            SearchResult::Found => {}
+            SearchResult::TooLong => too_long.push(name.as_str()),
+            SearchResult::Impossible { stuck } => {
+                let text = format!(
                     "no order explains what register {name} said: {:?} fits nowhere",
                     timed[stuck].operation
                 );
-                return Some(Finding::invalid(Check::Registers, what, vec![accesses[stuck].1]));
+                return Some(Finding::invalid(Check::Registers, text, vec![accesses[stuck].1]));
             }
         }
     }
     if !too_long.is_empty() {
-        let what = format!("too much overlapped to find an order for {}", too_long.join(", "));
-        return Some(Finding::unknown(Check::Registers, what));
+        let text = format!("too much overlapped to find an order for {}", too_long.join(", "));
+        return Some(Finding::unknown(Check::Registers, text));
     }
-    let what = format!("{} registers behaved like one copy each in {n_accesses} operations", registers.len());
+    let text = format!("{} registers behaved like one copy each in {n_accesses} operations", registers.len());
     let finding = || {
-        case.stuck(Check::Registers, "change", &case.writes)
-            .or_else(|| case.stuck(Check::Registers, "read", &case.reads))
-            .unwrap_or_else(|| Finding::valid(Check::Registers, what))
+        run.stuck(Check::Registers, "change", &run.writes)
+            .or_else(|| run.stuck(Check::Registers, "read", &run.reads))
+            .unwrap_or_else(|| Finding::valid(Check::Registers, text))
     };
     (n_accesses > 0).then(finding)
 }
 
-fn accesses(case: &Case<'_>) -> BTreeMap<String, Vec<Accessed>> {
-    let reads = case.reads.iter().filter_map(|read| {
+fn accesses(run: &IndexedHistory<'_>) -> BTreeMap<String, Vec<IndexedAccess>> {
+    let reads = run.reads.iter().filter_map(|read| {
         let (name, seen) = read.done()?;
         Some((name, timed(read, Access::Read(*seen))))
     });
-    let writes = case.writes.iter().filter(|write| write.may_be_done()).filter_map(|write| {
-        let (name, number) = &write.asked;
+    let writes = run.writes.iter().filter(|write| write.may_be_done()).filter_map(|write| {
+        let (name, number) = &write.input;
         Some((name, timed(write, Access::Write((*number)?))))
     });
-    let swaps = case.swaps.iter().filter(|swap| swap.may_be_done()).map(|swap| {
-        let (name, (there, instead)) = &swap.asked;
-        (name, timed(swap, Access::Swap { there: *there, instead: *instead }))
+    let swaps = run.swaps.iter().filter(|swap| swap.may_be_done()).map(|swap| {
+        let (name, (expected, new)) = &swap.input;
+        (name, timed(swap, Access::Swap { expected: *expected, new: *new }))
     });
-    let mut registers: BTreeMap<String, Vec<Accessed>> = BTreeMap::new();
+    let mut registers: BTreeMap<String, Vec<IndexedAccess>> = BTreeMap::new();
     for (name, accessed) in reads.chain(writes).chain(swaps) {
         registers.entry(name.clone()).or_default().push(accessed);
     }
@@ -107,23 +107,23 @@ fn accesses(case: &Case<'_>) -> BTreeMap<String, Vec<Accessed>> {
 }
 
 /// Makes unclear writes certain, as far as others saw of them: each that is left could double what a search has to look at.
-pub(super) fn settle(accesses: &mut Vec<Accessed>) {
+pub(super) fn settle(accesses: &mut Vec<IndexedAccess>) {
     // For each number the earliest end of whoever met it, and how many may have written it.
-    let mut met: BTreeMap<i64, u64> = BTreeMap::new();
+    let mut observed: BTreeMap<i64, u64> = BTreeMap::new();
     let mut writers: BTreeMap<i64, u64> = BTreeMap::new();
     for (Timed { operation, ended, .. }, _) in accesses.iter() {
-        if let Some(number) = operation.met() {
-            met.entry(number).and_modify(|first| *first = (*first).min(*ended)).or_insert(*ended);
+        if let Some(number) = operation.observed() {
+            observed.entry(number).and_modify(|first| *first = (*first).min(*ended)).or_insert(*ended);
         }
         if let Some(number) = operation.written() {
             *writers.entry(number).or_default() += 1;
         }
     }
     accesses.retain_mut(|(access, _)| {
-        let unclear = access.operation.written().filter(|_| access.ended == u64::MAX);
-        let Some(number) = unclear else { return true };
+        let unknown = access.operation.written().filter(|_| access.ended == u64::MAX);
+        let Some(number) = unknown else { return true };
         // What nobody met can as well not have been there.
-        let Some(first) = met.get(&number) else { return false };
+        let Some(first) = observed.get(&number) else { return false };
         if writers[&number] == 1 {
             access.ended = *first;
         }
@@ -131,13 +131,13 @@ pub(super) fn settle(accesses: &mut Vec<Accessed>) {
     });
 }
 
-fn timed<A, B>(operation: &Operation<A, B>, access: Access) -> Accessed {
-    (Timed { operation: access, began: operation.began, ended: operation.ended() }, operation.place)
+fn timed<A, B>(operation: &Operation<A, B>, access: Access) -> IndexedAccess {
+    (Timed { operation: access, began: operation.began, ended: operation.ended() }, operation.index)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::Script;
+    use super::super::test_history::TestHistory;
     use super::*;
     use crate::history::Kind::{self, Fail, Info, Ok};
     use expect_test::{Expect, expect};
@@ -146,11 +146,11 @@ mod tests {
     type Call = (&'static str, std::ops::Range<u64>, Value, Kind);
 
     fn check(calls: &[Call], expected: &Expect) {
-        let mut script = Script::new();
+        let mut history = TestHistory::new();
         for (f, when, value, kind) in calls {
-            script.call(f, when.clone(), value, (*kind, value));
+            history.op(f, when.clone(), value, (*kind, value));
         }
-        expected.assert_eq(&script.judged(Check::Registers));
+        expected.assert_eq(&history.result(Check::Registers));
     }
 
     #[test]
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unclear_write_may_take_effect_later_and_a_refused_one_never() {
+    fn an_unknown_write_may_take_effect_later_and_a_failed_one_never() {
         let read = |when, seen| ("read", when, json!(["x", seen]), Ok);
         let write = |kind| ("write", 0..10, json!(["x", 1]), kind);
         let late = [write(Info), read(20..30, Value::Null), read(40..50, json!(1))];
@@ -196,8 +196,8 @@ mod tests {
     }
 
     #[test]
-    fn of_two_swaps_of_one_number_one_is_refused() {
-        let swap = |when, instead, kind| ("cas", when, json!(["x", [1, instead]]), kind);
+    fn only_one_of_two_swaps_of_the_same_value_succeeds() {
+        let swap = |when, new, kind| ("cas", when, json!(["x", [1, new]]), kind);
         let write = ("write", 0..10, json!(["x", 1]), Ok);
         check(
             &[write.clone(), swap(20..30, 2, Ok), swap(20..30, 3, Fail)],
@@ -206,7 +206,7 @@ mod tests {
         check(
             &[write, swap(20..30, 2, Ok), swap(20..30, 3, Ok)],
             &expect![
-                "Invalid: no order explains what register x said: Swap { there: 1, instead: 3 } fits nowhere"
+                "Invalid: no order explains what register x said: Swap { expected: 1, new: 3 } fits nowhere"
             ],
         );
     }

@@ -3,15 +3,15 @@
 //! A request was admitted at some time between its beginning and its arrival at the provider. Whatever lies wholly between two instants was admitted between
 //! them, so it must fit into what the budget allowed between them; and if that is so for all pairs of instants, the bill can be explained.
 
-use super::indexed_history::{Case, Limited};
+use super::indexed_history::{BudgetHistory, IndexedHistory};
 use super::{Check, Finding, MILLISECOND};
 use crate::history::event_values::{Span, Unit};
 use std::ops::RangeInclusive;
 
 /// Nodes are granted of a window so long before it begins, at most.
-const AHEAD: u64 = 30_000 * MILLISECOND;
+const GRANTED_AHEAD: u64 = 30_000 * MILLISECOND;
 /// Below this part of what it allows a budget was not put to the test.
-const PRESSED_PERCENT: f64 = 90.0;
+const EXERCISED_PERCENT: f64 = 90.0;
 
 /// What one attempt was billed, and when it can have been admitted.
 #[derive(Clone, Copy, Debug)]
@@ -19,7 +19,7 @@ struct Charge {
     earliest: u64,
     latest: u64,
     amount: u64,
-    place: usize,
+    index: usize,
 }
 
 /// Where a budget was nearest to its limit, or furthest beyond.
@@ -28,7 +28,7 @@ struct Peak {
     billed: u64,
     allowed: u64,
     at: u64,
-    place: usize,
+    index: usize,
 }
 
 impl Peak {
@@ -41,37 +41,37 @@ impl Peak {
     }
 }
 
-pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
-    let spent = case.budgets.iter().filter(|(_, budget)| budget.spec.unit != Unit::Permits);
-    let peaks: Vec<_> = spent.map(|(name, budget)| (name, peak(case, budget))).collect();
+pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
+    let spent = run.budgets.iter().filter(|(_, budget)| budget.spec.unit != Unit::Permits);
+    let peaks: Vec<_> = spent.map(|(name, budget)| (name, peak(run, budget))).collect();
     let (name, worst) = peaks.iter().max_by(|one, other| one.1.percent().total_cmp(&other.1.percent()))?;
     let first_over = peaks.iter().filter(|(_, peak)| peak.is_over()).min_by_key(|(_, peak)| peak.at);
-    let finding = if let Some((name, Peak { billed, allowed, at, place })) = first_over {
+    let finding = if let Some((name, Peak { billed, allowed, at, index })) = first_over {
         let seconds = *at as f64 / 1e9;
-        let what =
+        let text =
             format!("G1: {billed} of {name} were billed until {seconds:.3} s, and {allowed} were allowed");
-        Finding::invalid(Check::NeverOver, what, vec![*place])
-    } else if worst.percent() < PRESSED_PERCENT {
-        let what = format!("no budget came near its limit; {name} was spent to {:.0} %", worst.percent());
-        Finding::unknown(Check::NeverOver, what)
+        Finding::invalid(Check::NeverOver, text, vec![*index])
+    } else if worst.percent() < EXERCISED_PERCENT {
+        let text = format!("no budget came near its limit; {name} was spent to {:.0} %", worst.percent());
+        Finding::unknown(Check::NeverOver, text)
     } else {
-        let what = format!(
+        let text = format!(
             "{} budgets were billed no more than they allow; {name} was spent to {:.2} %",
             peaks.len(),
             worst.percent()
         );
-        Finding::valid(Check::NeverOver, what)
+        Finding::valid(Check::NeverOver, text)
     };
     Some(finding.measured("budgets", peaks.len() as f64).measured("spent_percent", worst.percent()))
 }
 
-fn peak(case: &Case<'_>, budget: &Limited) -> Peak {
-    let mut charges = charges(case, budget);
+fn peak(run: &IndexedHistory<'_>, budget: &BudgetHistory) -> Peak {
+    let mut charges = charges(run, budget);
     charges.sort_by_key(|charge| charge.latest);
     let mut beginnings: Vec<u64> = charges.iter().map(|charge| charge.earliest).collect();
     beginnings.sort_unstable();
     beginnings.dedup();
-    let peaks = beginnings.into_iter().filter_map(|from| peak_from(case, budget, &charges, from));
+    let peaks = beginnings.into_iter().filter_map(|from| peak_from(run, budget, &charges, from));
     let peaks: Vec<Peak> = peaks.collect();
     // What went over first explains the rest.
     let first_over = peaks.iter().filter(|peak| peak.is_over()).min_by_key(|peak| peak.at);
@@ -80,13 +80,18 @@ fn peak(case: &Case<'_>, budget: &Limited) -> Peak {
 }
 
 /// Of what was admitted after an instant, however one looks at it.
-fn peak_from(case: &Case<'_>, budget: &Limited, charges: &[Charge], from: u64) -> Option<Peak> {
+fn peak_from(
+    run: &IndexedHistory<'_>,
+    budget: &BudgetHistory,
+    charges: &[Charge],
+    from: u64,
+) -> Option<Peak> {
     let mut billed = 0;
     let mut highest: Option<Peak> = None;
     for charge in charges.iter().filter(|charge| charge.earliest >= from) {
         billed += charge.amount;
-        let allowed = allowed(case, budget, from, charge.latest);
-        let peak = Peak { billed, allowed, at: charge.latest, place: charge.place };
+        let allowed = allowed(run, budget, from, charge.latest);
+        let peak = Peak { billed, allowed, at: charge.latest, index: charge.index };
         if peak.is_over() {
             return Some(peak);
         }
@@ -97,40 +102,42 @@ fn peak_from(case: &Case<'_>, budget: &Limited, charges: &[Charge], from: u64) -
     highest
 }
 
-fn charges(case: &Case<'_>, budget: &Limited) -> Vec<Charge> {
+fn charges(run: &IndexedHistory<'_>, budget: &BudgetHistory) -> Vec<Charge> {
     let name = &budget.spec.budget;
-    let attempts = case.limited_by(name).flat_map(|(sent, need)| {
+    let attempts = run.limited_by(name).flat_map(|(request, need)| {
         let charge = move |(from, amount): (u64, u64)| {
-            let (earliest, latest) = admitted(case, budget.spec.span, sent.call.began, from);
-            Charge { earliest, latest, amount: amount.min(need), place: sent.call.place }
+            let (earliest, latest) = admitted(run, budget.spec.span, request.op.began, from);
+            Charge { earliest, latest, amount: amount.min(need), index: request.op.index }
         };
-        sent.bills.iter().map(|bill| (bill.from, bill.amount(budget.spec.unit))).map(charge)
+        request.bills.iter().map(|bill| (bill.from, bill.amount(budget.spec.unit))).map(charge)
     });
     attempts.collect()
 }
 
 /// Between which instants a charge counts as admitted, for a budget of this kind.
-fn admitted(case: &Case<'_>, span: Span, began: u64, arrived: u64) -> (u64, u64) {
+fn admitted(run: &IndexedHistory<'_>, span: Span, began: u64, arrived: u64) -> (u64, u64) {
     match span {
         // Everything counts, whenever it was.
         Span::Lifetime => (0, arrived),
         Span::BucketMs(_) => (began, arrived),
         Span::WindowMs(length) => {
-            let windows = case.windows(length, began, arrived);
-            (case.window_begins(length, *windows.start()), case.window_begins(length, *windows.end() + 1) - 1)
+            let windows = run.windows(length, began, arrived);
+            (run.window_begins(length, *windows.start()), run.window_begins(length, *windows.end() + 1) - 1)
         }
     }
 }
 
 /// How much of a budget can have been admitted between two instants.
-fn allowed(case: &Case<'_>, budget: &Limited, from: u64, to: u64) -> u64 {
+fn allowed(run: &IndexedHistory<'_>, budget: &BudgetHistory, from: u64, to: u64) -> u64 {
     match budget.spec.span {
-        Span::Lifetime => allowed_for_ever(budget, to),
+        Span::Lifetime => allowed_lifetime(budget, to),
         Span::WindowMs(length) => {
-            let windows = case.window_at(length, from)..=case.window_at(length, to);
+            let windows = run.window_at(length, from)..=run.window_at(length, to);
             let limit = |window| {
-                let begins = case.window_begins(length, window);
-                budget.limits.highest(begins.saturating_sub(AHEAD), case.window_begins(length, window + 1))
+                let begins = run.window_begins(length, window);
+                budget
+                    .limits
+                    .highest(begins.saturating_sub(GRANTED_AHEAD), run.window_begins(length, window + 1))
             };
             windows.map(limit).fold(0, u64::saturating_add)
         }
@@ -138,7 +145,7 @@ fn allowed(case: &Case<'_>, budget: &Limited, from: u64, to: u64) -> u64 {
         Span::BucketMs(refill) => {
             let limit = budget.limits.highest(0, to);
             let passed = u128::from(to.saturating_sub(from))
-                + u128::from(case.expectations.clock_error_ms * MILLISECOND);
+                + u128::from(run.expectations.clock_error_ms * MILLISECOND);
             let leaked = u128::from(limit) * passed / u128::from(refill.max(1) * MILLISECOND);
             limit.saturating_add(u64::try_from(leaked).unwrap_or(u64::MAX))
         }
@@ -146,15 +153,15 @@ fn allowed(case: &Case<'_>, budget: &Limited, from: u64, to: u64) -> u64 {
 }
 
 /// A limit that was lowered counts from when the ledger says how much was granted before: more than that, and than limits since then, nobody could spend.
-fn allowed_for_ever(budget: &Limited, until: u64) -> u64 {
-    let by_books =
-        budget.books.iter().filter(|read| read.ended() <= until).filter_map(|read| {
+fn allowed_lifetime(budget: &BudgetHistory, until: u64) -> u64 {
+    let by_ledger =
+        budget.reads.iter().filter(|read| read.ended() <= until).filter_map(|read| {
             Some(read.done()?.spent_at_most.max(budget.limits.highest(read.began, until)))
         });
-    by_books.chain([budget.limits.highest(0, until)]).min().unwrap_or(u64::MAX)
+    by_ledger.chain([budget.limits.highest(0, until)]).min().unwrap_or(u64::MAX)
 }
 
-impl Case<'_> {
+impl IndexedHistory<'_> {
     /// The windows in which something can have happened between two instants, by any clock of the cluster.
     pub(super) fn windows(&self, length_ms: u64, from: u64, to: u64) -> RangeInclusive<u64> {
         let error = self.expectations.clock_error_ms * MILLISECOND;
@@ -175,25 +182,25 @@ impl Case<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::Script;
+    use super::super::test_history::TestHistory;
     use super::*;
     use expect_test::{Expect, expect};
 
-    fn check(script: &Script, expected: &Expect) {
-        expected.assert_eq(&script.judged(Check::NeverOver));
+    fn check(history: &TestHistory, expected: &Expect) {
+        expected.assert_eq(&history.result(Check::NeverOver));
     }
 
-    fn spent(span: Span, unit: Unit, requests: &[(u64, u64)]) -> Script {
-        let mut script = Script::new();
-        script.budget("a", unit, span, 100);
+    fn spent(span: Span, unit: Unit, requests: &[(u64, u64)]) -> TestHistory {
+        let mut history = TestHistory::new();
+        history.budget("a", unit, span, 100);
         for (number, (began, tokens)) in requests.iter().enumerate() {
-            script.served(&format!("r{number}"), *began..began + 10, &[("a", 60)], *tokens);
+            history.served(&format!("r{number}"), *began..began + 10, &[("a", 60)], *tokens);
         }
-        script
+        history
     }
 
     #[test]
-    fn a_budget_for_ever_holds_its_limit_however_late_it_is() {
+    fn a_lifetime_budget_never_refills() {
         let fine = spent(Span::Lifetime, Unit::Tokens, &[(0, 50), (1_000, 50)]);
         check(
             &fine,
@@ -204,13 +211,13 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_that_nobody_needed_shows_nothing() {
+    fn a_budget_far_from_its_limit_is_unknown() {
         let idle = spent(Span::Lifetime, Unit::Tokens, &[(0, 50)]);
         check(&idle, &expect!["Unknown: no budget came near its limit; a was spent to 50 %"]);
     }
 
     #[test]
-    fn what_was_billed_beyond_its_bound_is_overrun() {
+    fn usage_beyond_a_reservation_is_overrun() {
         let lied = spent(Span::Lifetime, Unit::Tokens, &[(0, 999), (20, 35)]);
         check(
             &lied,
@@ -220,21 +227,21 @@ mod tests {
 
     #[test]
     fn each_budget_of_the_path_is_charged() {
-        let mut script = Script::new();
-        script.budget("org", Unit::Requests, Span::Lifetime, 2);
-        script.budget("team", Unit::Tokens, Span::Lifetime, 100);
+        let mut history = TestHistory::new();
+        history.budget("org", Unit::Requests, Span::Lifetime, 2);
+        history.budget("team", Unit::Tokens, Span::Lifetime, 100);
         for id in ["r1", "r2", "r3"] {
-            script.served(id, 0..10, &[("org", 1), ("team", 30)], 30);
+            history.served(id, 0..10, &[("org", 1), ("team", 30)], 30);
         }
-        check(&script, &expect!["Invalid: G1: 3 of org were billed until 0.001 s, and 2 were allowed"]);
+        check(&history, &expect!["Invalid: G1: 3 of org were billed until 0.001 s, and 2 were allowed"]);
     }
 
     #[test]
-    fn a_raise_counts_from_when_it_was_asked_for() {
+    fn a_raise_counts_from_its_invocation() {
         let raised = |when| {
-            let mut script = spent(Span::Lifetime, Unit::Tokens, &[(0, 60), (50, 60)]);
-            script.limit("a", when, 130);
-            script
+            let mut history = spent(Span::Lifetime, Unit::Tokens, &[(0, 60), (50, 60)]);
+            history.limit("a", when, 130);
+            history
         };
         check(
             &raised(51..99),
@@ -247,12 +254,12 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_counts_once_the_ledger_says_what_is_granted() {
+    fn a_lowered_limit_counts_once_the_ledger_reports_its_grants() {
         let cut = |granted: u64| {
-            let mut script = spent(Span::Lifetime, Unit::Tokens, &[(0, 60), (50, 35)]);
-            script.limit("a", 20..21, 70);
-            script.books("a", 30..31, 60, |books| books.spent_at_most = 60 + granted);
-            script
+            let mut history = spent(Span::Lifetime, Unit::Tokens, &[(0, 60), (50, 35)]);
+            history.limit("a", 20..21, 70);
+            history.explain("a", 30..31, 60, |balance| balance.spent_at_most = 60 + granted);
+            history
         };
         check(
             &cut(35),
@@ -262,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_begins_anew_and_whoever_lies_across_counts_where_there_is_room() {
+    fn a_request_across_two_windows_counts_in_either() {
         let window = Span::WindowMs(1_000);
         let fine = spent(window, Unit::Tokens, &[(0, 50), (500, 50), (999, 60), (1_500, 40)]);
         check(
@@ -275,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_holds_its_limit_and_what_leaks_meanwhile() {
+    fn a_bucket_allows_its_limit_plus_its_refill() {
         let bucket = Span::BucketMs(1_000);
         let fine = spent(bucket, Unit::Tokens, &[(0, 60), (0, 40), (500, 50), (990, 45)]);
         check(

@@ -1,135 +1,136 @@
 //! Whether a run did what its plan says, and whether its bills are whole: without that it shows nothing.
 
-use super::client_request::Sent;
-use super::fault_intervals::Struck;
-use super::indexed_history::{Case, Limited};
+use super::client_request::ClientRequest;
+use super::fault_intervals::FaultInterval;
+use super::indexed_history::{BudgetHistory, IndexedHistory};
 use super::key_revocation::may_be_revoked;
 use super::{Check, Finding, faults_of};
 use crate::history::event_values::Span;
 use crate::history::operations::{Operation, Outcome};
 use std::collections::BTreeSet;
 
-pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
-    let n_answered = case.requests.iter().filter(|sent| sent.is_answered()).count() as u64;
-    let n_operations = case.spans().count();
-    let made: Vec<_> = case.faults.iter().filter(|fault| fault.was_made()).collect();
+pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
+    let n_answered = run.requests.iter().filter(|request| request.is_answered()).count() as u64;
+    let n_operations = run.spans().count();
+    let injected: Vec<_> = run.faults.iter().filter(|fault| fault.was_injected()).collect();
     let skipped =
-        case.skipped.iter().map(|skipped| format!("{} was skipped: {}", skipped.nemesis, skipped.reason));
-    let idle = case.plan.nemeses.iter().filter(|nemesis| is_idle(case, nemesis));
+        run.skipped.iter().map(|skipped| format!("{} was skipped: {}", skipped.nemesis, skipped.reason));
+    let idle = run.plan.nemeses.iter().filter(|nemesis| is_idle(run, nemesis));
     let idle = idle.map(|nemesis| format!("{nemesis} struck nobody while something ran"));
     // Of several with one idempotency key one is executed.
-    let executed = case.requests.iter().filter(|sent| !sent.bills.is_empty()).filter_map(execution);
+    let executed = run.requests.iter().filter(|request| !request.bills.is_empty()).filter_map(execution);
     let executed: BTreeSet<_> = executed.collect();
-    let is_missing = |sent: &&Sent| {
-        let is_repeated = execution(sent).is_some_and(|execution| executed.contains(&execution));
-        sent.call.done().is_some() && sent.bills.is_empty() && !is_repeated
+    let is_missing = |request: &&ClientRequest| {
+        let is_repeated = execution(request).is_some_and(|execution| executed.contains(&execution));
+        request.op.done().is_some() && request.bills.is_empty() && !is_repeated
     };
-    let unbilled = case.requests.iter().find(is_missing);
+    let unbilled = run.requests.iter().find(is_missing);
     // Where others are on the bill it was read: that is no gap of the run.
-    let is_read = case.requests.iter().any(|sent| !sent.bills.is_empty());
-    let seen = case.failures.iter().map(|(place, _)| *place);
-    let seen = seen.chain(unbilled.filter(|_| is_read).map(|sent| sent.call.place)).collect();
+    let is_read = run.requests.iter().any(|request| !request.bills.is_empty());
+    let seen = run.failures.iter().map(|(index, _)| *index);
+    let seen = seen.chain(unbilled.filter(|_| is_read).map(|request| request.op.index)).collect();
     let failures =
-        case.failures.iter().map(|(_, failed)| format!("{} failed: {}", failed.nemesis, failed.reason));
-    let unbilled = unbilled.map(|sent| format!("{} was answered, and is on no bill", sent.call.asked.id));
-    let unsent = case.unsent.iter().map(|(_, id)| format!("a provider billed {id}, which nobody sent"));
-    let few = (n_answered < case.expectations.requests_min && !case.requests.is_empty())
+        run.failures.iter().map(|(_, failed)| format!("{} failed: {}", failed.nemesis, failed.reason));
+    let unbilled = unbilled.map(|request| format!("{} was answered, and is on no bill", request.op.input.id));
+    let unsent = run.unsent.iter().map(|(_, id)| format!("a provider billed {id}, which nobody sent"));
+    let few = (n_answered < run.expectations.requests_min && !run.requests.is_empty())
         .then(|| format!("only {n_answered} requests were answered"));
     let gaps = failures.chain(skipped).chain(idle).chain(unbilled).chain(few);
-    let gaps: Vec<String> = gaps.chain(open_windows(case)).chain(never_done(case)).collect();
-    let refused = case.requests.iter().find(|sent| is_refused_and_billed(case, sent));
+    let gaps: Vec<String> = gaps.chain(open_windows(run)).chain(never_done(run)).collect();
+    let rejected = run.requests.iter().find(|request| is_rejected_and_billed(run, request));
     let finding = if let Some(unsent) = unsent.into_iter().next() {
-        Finding::invalid(Check::Coverage, unsent, case.unsent.iter().map(|(place, _)| *place).collect())
-    } else if let Some(sent) = refused {
-        let what = format!("{} was refused, and is on a bill", sent.call.asked.id);
-        Finding::invalid(Check::Coverage, what, vec![sent.call.place])
+        Finding::invalid(Check::Coverage, unsent, run.unsent.iter().map(|(index, _)| *index).collect())
+    } else if let Some(request) = rejected {
+        let text = format!("{} was refused, and is on a bill", request.op.input.id);
+        Finding::invalid(Check::Coverage, text, vec![request.op.index])
     } else if n_operations == 0 && gaps.is_empty() {
         Finding::unknown(Check::Coverage, "nobody did anything".to_owned())
     } else if gaps.is_empty() {
-        let what = format!("{} faults were made while {n_operations} operations ran", made.len());
-        Finding::valid(Check::Coverage, what)
+        let text = format!("{} faults were made while {n_operations} operations ran", injected.len());
+        Finding::valid(Check::Coverage, text)
     } else {
         Finding { evidence: seen, ..Finding::unknown(Check::Coverage, gaps.join("; ")) }
     };
     let mut finding = finding
         .measured("operations", n_operations as f64)
-        .measured("faults", made.len() as f64)
-        .measured("snapshots", case.snapshots.len() as f64);
-    for Struck { fault, .. } in made {
+        .measured("faults", injected.len() as f64)
+        .measured("snapshots", run.snapshots.len() as f64);
+    for FaultInterval { fault, .. } in injected {
         *finding.measured.entry(faults_of(&fault.nemesis, &fault.kind)).or_default() += 1.0;
     }
-    let percent = n_answered as f64 * 100.0 / case.requests.len() as f64;
-    Some(if case.requests.is_empty() { finding } else { finding.measured("answered_percent", percent) })
+    let percent = n_answered as f64 * 100.0 / run.requests.len() as f64;
+    Some(if run.requests.is_empty() { finding } else { finding.measured("answered_percent", percent) })
 }
 
 /// What always fails fits into every order, and shows nothing.
-fn never_done(case: &Case<'_>) -> impl Iterator<Item = String> {
+fn never_done(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
     fn always_fails<A, B>(operations: &[Operation<A, B>]) -> bool {
         !operations.is_empty() && operations.iter().all(|operation| operation.done().is_none())
     }
     let failing = [
-        ("read", always_fails(&case.reads)),
-        ("cas", always_fails(&case.swaps)),
-        ("write", always_fails(&case.writes)),
-        ("find", always_fails(&case.finds)),
-        ("revoke", always_fails(&case.revocations)),
+        ("read", always_fails(&run.reads)),
+        ("cas", always_fails(&run.swaps)),
+        ("write", always_fails(&run.writes)),
+        ("find", always_fails(&run.finds)),
+        ("revoke", always_fails(&run.revocations)),
     ];
     failing.into_iter().filter(|(_, fails)| *fails).map(|(f, _)| format!("no {f} was ever done"))
 }
 
 /// Budgets that begin anew shall be seen to do so.
-fn open_windows(case: &Case<'_>) -> impl Iterator<Item = String> {
-    let is_open = |(name, budget): &(&String, &Limited)| {
+fn open_windows(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
+    let is_open = |(name, budget): &(&String, &BudgetHistory)| {
         let Span::WindowMs(length) = budget.spec.span else { return false };
-        let bills = case.limited_by(name).flat_map(|(sent, _)| &sent.bills);
-        bills.map(|bill| case.window_at(length, bill.from)).collect::<BTreeSet<_>>().len() < 2
+        let bills = run.limited_by(name).flat_map(|(request, _)| &request.bills);
+        bills.map(|bill| run.window_at(length, bill.from)).collect::<BTreeSet<_>>().len() < 2
     };
-    let open = case.budgets.iter().filter(is_open);
+    let open = run.budgets.iter().filter(is_open);
     open.map(|(name, _)| format!("no window of {name} ended while somebody spent it"))
 }
 
 /// Whether a nemesis struck nobody, and nothing says why. Where others have left it no leader to move and no session to declare dead, their faults were tried.
-fn is_idle(case: &Case<'_>, nemesis: &str) -> bool {
-    let is_beside_another = |own: &Struck| {
+fn is_idle(run: &IndexedHistory<'_>, nemesis: &str) -> bool {
+    let overlaps_another = |own: &FaultInterval| {
         let mut others =
-            case.faults.iter().filter(|other| other.fault.nemesis != nemesis && other.was_made());
-        others.any(|other| other.touches(own.made.0, own.healed.1))
+            run.faults.iter().filter(|other| other.fault.nemesis != nemesis && other.was_injected());
+        others.any(|other| other.overlaps(own.injected.0, own.healed.1))
     };
-    let mut in_vain = case.faults.iter().filter(|own| own.fault.nemesis == nemesis && !own.was_made());
-    let is_skipped = case.skipped.iter().any(|skipped| skipped.nemesis == nemesis);
-    !is_skipped && !struck_while_busy(case, nemesis) && !in_vain.any(is_beside_another)
+    let mut without_target =
+        run.faults.iter().filter(|own| own.fault.nemesis == nemesis && !own.was_injected());
+    let is_skipped = run.skipped.iter().any(|skipped| skipped.nemesis == nemesis);
+    !is_skipped && !injected_under_load(run, nemesis) && !without_target.any(overlaps_another)
 }
 
-fn struck_while_busy(case: &Case<'_>, nemesis: &str) -> bool {
-    let faults = case.faults.iter().filter(|fault| fault.fault.nemesis == nemesis && fault.was_made());
-    let mut spans = case.spans();
+fn injected_under_load(run: &IndexedHistory<'_>, nemesis: &str) -> bool {
+    let faults = run.faults.iter().filter(|fault| fault.fault.nemesis == nemesis && fault.was_injected());
+    let mut spans = run.spans();
     let spans: Vec<_> = spans.by_ref().collect();
-    faults.into_iter().any(|fault| spans.iter().any(|(began, heard)| fault.touches(*began, *heard)))
+    faults.into_iter().any(|fault| spans.iter().any(|(began, completed)| fault.overlaps(*began, *completed)))
 }
 
 /// What is executed once, of a request with an idempotency key: its API key and that name.
-fn execution(sent: &Sent) -> Option<(&str, &str)> {
-    Some((&sent.call.asked.key, sent.call.asked.idempotency.as_deref()?))
+fn execution(request: &ClientRequest) -> Option<(&str, &str)> {
+    Some((&request.op.input.key, request.op.input.idempotency.as_deref()?))
 }
 
 /// Whoever is refused costs nothing, unless that was before another attempt: budgets and keys are looked at again then.
-fn is_refused_and_billed(case: &Case<'_>, sent: &Sent) -> bool {
-    let Outcome::Refused(answer) = &sent.call.outcome else { return false };
+fn is_rejected_and_billed(run: &IndexedHistory<'_>, request: &ClientRequest) -> bool {
+    let Outcome::Failed(response) = &request.op.outcome else { return false };
     // Whose attempt was finished had its answer, unless that was lost on its way.
-    let is_served = sent.bills.iter().any(|bill| bill.outcome == "finished");
-    let may_be_earlier = !is_served || case.is_troubled(sent, sent.call.ended());
-    let is_denied = may_be_earlier && answer.as_ref().is_some_and(|answer| answer.status == Some(429));
-    let is_revoked = sent.is_told_unknown() && may_be_revoked(case, sent);
-    !sent.bills.is_empty() && !is_denied && !is_revoked
+    let is_served = request.bills.iter().any(|bill| bill.outcome == "finished");
+    let may_be_earlier = !is_served || run.met_fault(request, request.op.ended());
+    let is_denied = may_be_earlier && response.as_ref().is_some_and(|response| response.status == Some(429));
+    let is_revoked = request.got_unknown_key() && may_be_revoked(run, request);
+    !request.bills.is_empty() && !is_denied && !is_revoked
 }
 
-impl Case<'_> {
+impl IndexedHistory<'_> {
     /// When each operation began, and when its client heard of it.
     pub(super) fn spans(&self) -> impl Iterator<Item = (u64, u64)> {
         fn span<A, B>(operation: &Operation<A, B>) -> (u64, u64) {
-            (operation.began, operation.heard.unwrap_or(operation.began))
+            (operation.began, operation.completed.unwrap_or(operation.began))
         }
-        let requests = self.requests.iter().map(|sent| span(&sent.call));
+        let requests = self.requests.iter().map(|request| span(&request.op));
         let registers = self.reads.iter().chain(&self.writes).map(span).chain(self.swaps.iter().map(span));
         let keys =
             self.adds.iter().map(span).chain(self.finds.iter().map(span)).chain(self.lists.iter().map(span));
@@ -139,135 +140,137 @@ impl Case<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::{Script, ask, planned};
+    use super::super::test_history::{TestHistory, planned, serve_at};
     use super::*;
     use crate::history::Kind;
-    use crate::history::event_values::{Answer, Effect, Skipped, Unit};
+    use crate::history::event_values::{Effect, Response, Skipped, Unit};
     use expect_test::{Expect, expect};
 
     #[test]
-    fn a_fault_that_was_not_made_among_requests_is_named() {
-        let check = |script: &Script, expected: &Expect| expected.assert_eq(&script.judged(Check::Coverage));
-        let mut script = planned(&["kill"]);
-        ask(&mut script, &[("n1", 0)]);
-        check(&script, &expect!["Unknown: kill struck nobody while something ran"]);
-        script.fault("kill", 20..30, &["n1"], Effect::Crashed);
-        check(&script, &expect!["Unknown: kill struck nobody while something ran"]);
-        ask(&mut script, &[("n2", 15)]);
-        check(&script, &expect!["Valid: 1 faults were made while 2 operations ran"]);
-        script.note(
+    fn a_nemesis_without_a_fault_under_load_is_named() {
+        let check =
+            |history: &TestHistory, expected: &Expect| expected.assert_eq(&history.result(Check::Coverage));
+        let mut history = planned(&["kill"]);
+        serve_at(&mut history, &[("n1", 0)]);
+        check(&history, &expect!["Unknown: kill struck nobody while something ran"]);
+        history.fault("kill", 20..30, &["n1"], Effect::Crashed);
+        check(&history, &expect!["Unknown: kill struck nobody while something ran"]);
+        serve_at(&mut history, &[("n2", 15)]);
+        check(&history, &expect!["Valid: 1 faults were made while 2 operations ran"]);
+        history.record(
             "nemesis",
             "skip",
             Skipped { nemesis: "slow".to_owned(), reason: "no such kernel".to_owned() },
         );
-        check(&script, &expect!["Unknown: slow was skipped: no such kernel"]);
+        check(&history, &expect!["Unknown: slow was skipped: no such kernel"]);
         check(&planned(&[]), &expect!["Unknown: nobody did anything"]);
     }
 
     #[test]
-    fn a_fault_that_found_nothing_to_strike_is_not_counted() {
-        let mut script = planned(&["leader"]);
-        script.in_vain("leader", 0..10);
-        ask(&mut script, &[("n1", 0), ("n1", 20)]);
+    fn a_fault_without_a_target_is_not_counted() {
+        let mut history = planned(&["leader"]);
+        history.without_target("leader", 0..10);
+        serve_at(&mut history, &[("n1", 0), ("n1", 20)]);
         expect!["Unknown: leader struck nobody while something ran"]
-            .assert_eq(&script.judged(Check::Coverage));
-        script.fault("leader", 20..30, &[], Effect::Hindered);
-        let measured = script.finding(Check::Coverage).measured;
+            .assert_eq(&history.result(Check::Coverage));
+        history.fault("leader", 20..30, &[], Effect::Hindered);
+        let measured = history.finding(Check::Coverage).measured;
         assert_eq!((measured["faults"], measured[&faults_of("leader", "some")]), (1.0, 1.0));
     }
 
     #[test]
-    fn a_nemesis_to_which_another_one_leaves_nothing_is_no_gap() {
-        let mut script = planned(&["leader", "kill"]);
-        script.fault("kill", 0..30, &[], Effect::Crashed);
-        script.in_vain("leader", 10..20);
-        ask(&mut script, &[("n1", 5)]);
+    fn a_nemesis_left_without_a_target_by_another_is_no_gap() {
+        let mut history = planned(&["leader", "kill"]);
+        history.fault("kill", 0..30, &[], Effect::Crashed);
+        history.without_target("leader", 10..20);
+        serve_at(&mut history, &[("n1", 5)]);
         expect!["Valid: 1 faults were made while 1 operations ran"]
-            .assert_eq(&script.judged(Check::Coverage));
+            .assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
-    fn what_was_tried_and_never_done_shows_nothing() {
-        let mut script = planned(&[]);
+    fn an_operation_that_always_fails_is_a_gap() {
+        let mut history = planned(&[]);
         let swap = ("x", (1, 2));
-        script.call("cas", 0..10, swap, (Kind::Fail, swap));
-        script.call("find", 0..10, 1, (Kind::Fail, (1, false)));
+        history.op("cas", 0..10, swap, (Kind::Fail, swap));
+        history.op("find", 0..10, 1, (Kind::Fail, (1, false)));
         expect!["Unknown: no cas was ever done; no find was ever done"]
-            .assert_eq(&script.judged(Check::Coverage));
-        script.call("cas", 10..20, swap, (Kind::Ok, swap));
-        expect!["Unknown: no find was ever done"].assert_eq(&script.judged(Check::Coverage));
+            .assert_eq(&history.result(Check::Coverage));
+        history.op("cas", 10..20, swap, (Kind::Ok, swap));
+        expect!["Unknown: no find was ever done"].assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
-    fn an_answer_that_nobody_billed_means_that_the_bill_is_not_all() {
-        let mut script = planned(&[]);
-        script.request("r1", 0..10, &[], (Kind::Ok, Answer::default()));
-        expect!["Unknown: r1 was answered, and is on no bill"].assert_eq(&script.judged(Check::Coverage));
+    fn an_unbilled_response_means_that_the_bill_is_incomplete() {
+        let mut history = planned(&[]);
+        history.request("r1", 0..10, &[], (Kind::Ok, Response::default()));
+        expect!["Unknown: r1 was answered, and is on no bill"].assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
-    fn whoever_is_on_a_bill_was_sent_and_not_refused() {
-        let check = |script: &Script, expected: &Expect| expected.assert_eq(&script.judged(Check::Coverage));
+    fn a_billed_request_was_sent_and_not_rejected() {
+        let check =
+            |history: &TestHistory, expected: &Expect| expected.assert_eq(&history.result(Check::Coverage));
         let billed = |code| {
-            let mut script = planned(&[]);
-            ask(&mut script, &[("n1", 0)]);
+            let mut history = planned(&[]);
+            serve_at(&mut history, &[("n1", 0)]);
             let status = if code == "budget_held" { 429 } else { 503 };
-            let answer =
-                Answer { status: Some(status), code: Some(str::to_owned(code)), ..Answer::default() };
-            script.request("r1", 10..20, &[], (Kind::Fail, answer));
-            script.bill("r1", 11..12, 5);
-            script.fault("provider", 5..15, &[], Effect::Unserving);
-            script
+            let response =
+                Response { status: Some(status), code: Some(str::to_owned(code)), ..Response::default() };
+            history.request("r1", 10..20, &[], (Kind::Fail, response));
+            history.bill("r1", 11..12, 5);
+            history.fault("provider", 5..15, &[], Effect::Unserving);
+            history
         };
         // Its budget was spent when another attempt was to follow.
         check(&billed("budget_held"), &expect!["Valid: 1 faults were made while 2 operations ran"]);
         check(&billed("not_fresh"), &expect!["Invalid: r1 was refused, and is on a bill"]);
         let mut strange = planned(&[]);
-        ask(&mut strange, &[("n1", 0)]);
+        serve_at(&mut strange, &[("n1", 0)]);
         strange.bill("r2", 11..12, 5);
         check(&strange, &expect!["Invalid: a provider billed r2, which nobody sent"]);
     }
 
     #[test]
-    fn an_answer_that_is_given_again_is_on_the_bill_of_the_first() {
-        let mut script = planned(&[]);
-        script.idempotency = Some("once");
-        ask(&mut script, &[("n1", 0)]);
-        script.request("r1", 10..20, &[], (Kind::Ok, Answer::default()));
+    fn a_replayed_response_needs_no_bill_of_its_own() {
+        let mut history = planned(&[]);
+        history.idempotency = Some("once");
+        serve_at(&mut history, &[("n1", 0)]);
+        history.request("r1", 10..20, &[], (Kind::Ok, Response::default()));
         expect!["Valid: 0 faults were made while 2 operations ran"]
-            .assert_eq(&script.judged(Check::Coverage));
-        script.idempotency = Some("another");
-        script.request("r2", 10..20, &[], (Kind::Ok, Answer::default()));
-        expect!["Unknown: r2 was answered, and is on no bill"].assert_eq(&script.judged(Check::Coverage));
+            .assert_eq(&history.result(Check::Coverage));
+        history.idempotency = Some("another");
+        history.request("r2", 10..20, &[], (Kind::Ok, Response::default()));
+        expect!["Unknown: r2 was answered, and is on no bill"].assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
-    fn an_answer_that_no_provider_made_was_seen_once_others_are_on_the_bill() {
-        let mut script = planned(&[]);
-        script.request("r1", 50..60, &[], (Kind::Ok, Answer::default()));
-        assert!(script.finding(Check::Coverage).evidence.is_empty());
-        ask(&mut script, &[("n1", 0)]);
-        assert!(!script.finding(Check::Coverage).evidence.is_empty());
+    fn an_unbilled_response_is_evidence_once_the_bill_was_read() {
+        let mut history = planned(&[]);
+        history.request("r1", 50..60, &[], (Kind::Ok, Response::default()));
+        assert!(history.finding(Check::Coverage).evidence.is_empty());
+        serve_at(&mut history, &[("n1", 0)]);
+        assert!(!history.finding(Check::Coverage).evidence.is_empty());
     }
 
     #[test]
-    fn whose_answer_was_finished_is_not_denied_unless_it_was_lost_on_its_way() {
-        let mut script = planned(&[]);
-        script.bill("r1", 11..12, 5);
-        script.refused("r1", 10..20, &[], "credit_balance_exhausted");
-        expect!["Invalid: r1 was refused, and is on a bill"].assert_eq(&script.judged(Check::Coverage));
-        script.fault("provider", 5..15, &[], Effect::Unserving);
+    fn only_a_fault_excuses_a_denial_after_a_finished_attempt() {
+        let mut history = planned(&[]);
+        history.bill("r1", 11..12, 5);
+        history.rejected("r1", 10..20, &[], "credit_balance_exhausted");
+        expect!["Invalid: r1 was refused, and is on a bill"].assert_eq(&history.result(Check::Coverage));
+        history.fault("provider", 5..15, &[], Effect::Unserving);
         expect!["Valid: 1 faults were made while 1 operations ran"]
-            .assert_eq(&script.judged(Check::Coverage));
+            .assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
-    fn what_the_cluster_did_not_do_is_no_gap_of_the_run() {
-        let mut script = planned(&[]);
-        ask(&mut script, &[("n1", 0)]);
+    fn a_failed_cluster_operation_is_evidence() {
+        let mut history = planned(&[]);
+        serve_at(&mut history, &[("n1", 0)]);
         let drain = Skipped { nemesis: "membership".to_owned(), reason: "it does not drain".to_owned() };
-        script.note("nemesis-membership", "failure", drain);
-        let finding = script.finding(Check::Coverage);
+        history.record("nemesis-membership", "failure", drain);
+        let finding = history.finding(Check::Coverage);
         expect!["membership failed: it does not drain"].assert_eq(&finding.what);
         assert!(!finding.evidence.is_empty());
     }
@@ -275,12 +278,12 @@ mod tests {
     #[test]
     fn a_window_ends_while_it_is_used() {
         let used = |began: &[u64]| {
-            let mut script = planned(&[]);
-            script.budget("a", Unit::Requests, Span::WindowMs(1_000), 9);
+            let mut history = planned(&[]);
+            history.budget("a", Unit::Requests, Span::WindowMs(1_000), 9);
             for began in began {
-                script.served(&format!("r{began}"), *began..began + 5, &[("a", 1)], 5);
+                history.served(&format!("r{began}"), *began..began + 5, &[("a", 1)], 5);
             }
-            script.judged(Check::Coverage)
+            history.result(Check::Coverage)
         };
         expect!["Unknown: no window of a ended while somebody spent it"].assert_eq(&used(&[10, 900]));
         expect!["Valid: 0 faults were made while 2 operations ran"].assert_eq(&used(&[900, 1_010]));

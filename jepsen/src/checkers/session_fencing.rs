@@ -2,85 +2,85 @@
 //!
 //! What is known of it was agreed on when it died. Every node that knows of its death says the same of it from then on, whoever is asked when.
 
-use super::indexed_history::Case;
+use super::indexed_history::IndexedHistory;
 use super::{Check, Finding};
-use crate::history::event_values::{Holder, Holding};
+use crate::history::event_values::{Holding, SessionState};
 use std::collections::BTreeMap;
 
-pub(super) fn check(case: &Case<'_>) -> Option<Finding> {
-    if let Some((name, place, session)) = frozen(case) {
-        let what = format!("I1: session {session} reported the impossible of {name}, as the ledger says");
-        return Some(Finding::invalid(Check::Fencing, what, vec![place]));
+pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
+    if let Some((name, index, session)) = frozen(run) {
+        let text = format!("I1: session {session} reported the impossible of {name}, as the ledger says");
+        return Some(Finding::invalid(Check::Fencing, text, vec![index]));
     }
     // With the instant at which that was known.
     let mut dead: BTreeMap<(&str, u64), (u64, &Holding)> = BTreeMap::new();
     let mut n_seen_again = 0_u64;
-    for (name, budget) in case.budgets.iter().filter(|(_, budget)| budget.counts_for_ever()) {
-        let reads = budget.books.iter().filter_map(|read| Some((read, &read.done()?.holdings)));
+    for (name, budget) in run.budgets.iter().filter(|(_, budget)| budget.is_lifetime()) {
+        let reads = budget.reads.iter().filter_map(|read| Some((read, &read.done()?.holdings)));
         for (read, held) in reads.flat_map(|(read, held)| held.iter().map(move |held| (read, held))) {
             let Some(&(since, known)) = dead.get(&(name.as_str(), held.session)) else {
-                if held.state == Holder::InDoubt {
+                if held.state == SessionState::InDoubt {
                     dead.insert((name, held.session), (read.ended(), held));
                 }
                 continue;
             };
             // Who asked before the other one had its answer may have been told of an earlier state.
-            if held.state == Holder::Other && read.began <= since {
+            if held.state == SessionState::Other && read.began <= since {
                 continue;
             }
-            if held.state == Holder::Other {
-                let what = format!(
+            if held.state == SessionState::Other {
+                let text = format!(
                     "I4: session {} was dead, and lives again: it had used {} of {} of {name}, then {} of {}",
                     held.session, known.used, known.granted, held.used, held.granted
                 );
-                return Some(Finding::invalid(Check::Fencing, what, vec![read.place]));
+                return Some(Finding::invalid(Check::Fencing, text, vec![read.index]));
             }
             if known != held {
                 let Holding { session, used, granted, .. } = held;
-                let what = format!(
+                let text = format!(
                     "I4: session {session} is dead, and first had used {} of {} of {name}, then {used} of {granted}",
                     known.used, known.granted
                 );
-                return Some(Finding::invalid(Check::Fencing, what, vec![read.place]));
+                return Some(Finding::invalid(Check::Fencing, text, vec![read.index]));
             }
             n_seen_again += 1;
         }
     }
-    let what = format!("{} grants of dead sessions stayed as they were", dead.len());
-    (n_seen_again > 0).then(|| Finding::valid(Check::Fencing, what))
+    let text = format!("{} grants of dead sessions stayed as they were", dead.len());
+    (n_seen_again > 0).then(|| Finding::valid(Check::Fencing, text))
 }
 
 /// A session that the ledger believes no more: its budget, where that was said, and its number.
-fn frozen<'c>(case: &'c Case<'_>) -> Option<(&'c str, usize, u64)> {
+fn frozen<'c>(run: &'c IndexedHistory<'_>) -> Option<(&'c str, usize, u64)> {
     let reads =
-        case.budgets.iter().flat_map(|(name, budget)| budget.books.iter().map(move |read| (name, read)));
+        run.budgets.iter().flat_map(|(name, budget)| budget.reads.iter().map(move |read| (name, read)));
     let mut frozen = reads.filter_map(|(name, read)| {
-        let held = read.done()?.holdings.iter().find(|held| held.state == Holder::Frozen)?;
-        Some((name.as_str(), read.place, held.session))
+        let held = read.done()?.holdings.iter().find(|held| held.state == SessionState::Frozen)?;
+        Some((name.as_str(), read.index, held.session))
     });
     frozen.next()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::test_history::Script;
+    use super::super::test_history::TestHistory;
     use super::*;
     use crate::history::event_values::{Span, Unit};
     use expect_test::{Expect, expect};
 
-    fn check(reads: &[(Holder, u64)], expected: &Expect) {
-        let mut script = Script::new();
-        script.budget("b", Unit::Requests, Span::Lifetime, 1_000);
+    fn check(reads: &[(SessionState, u64)], expected: &Expect) {
+        let mut history = TestHistory::new();
+        history.budget("b", Unit::Requests, Span::Lifetime, 1_000);
         for (number, (state, used)) in (0..).zip(reads) {
             let (held, time) = (Holding { session: 3, state: *state, used: *used, granted: 64 }, number * 10);
-            script.books("b", time..time + 1, *used, |books| books.holdings = vec![held.clone()]);
+            history.explain("b", time..time + 1, *used, |balance| balance.holdings = vec![held.clone()]);
         }
-        expected.assert_eq(&script.judged(Check::Fencing));
+        expected.assert_eq(&history.result(Check::Fencing));
     }
 
     #[test]
-    fn the_dead_spend_no_more() {
-        use Holder::{InDoubt, Other};
+    fn a_dead_sessions_grant_never_changes() {
+        use SessionState::{InDoubt, Other};
         check(
             &[(Other, 5), (InDoubt, 7), (InDoubt, 7)],
             &expect!["Valid: 1 grants of dead sessions stayed as they were"],
@@ -100,15 +100,16 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_the_ledger_froze_is_a_mistake_in_any_budget() {
+    fn a_frozen_session_is_invalid_in_any_budget() {
         for span in [Span::Lifetime, Span::BucketMs(1_000)] {
-            let mut script = Script::new();
-            script.budget("b", Unit::Requests, span, 100);
-            script.books("b", 10..11, 1, |books| {
-                books.holdings = vec![Holding { session: 3, state: Holder::Frozen, used: 1, granted: 65 }];
+            let mut history = TestHistory::new();
+            history.budget("b", Unit::Requests, span, 100);
+            history.explain("b", 10..11, 1, |balance| {
+                balance.holdings =
+                    vec![Holding { session: 3, state: SessionState::Frozen, used: 1, granted: 65 }];
             });
             expect!["Invalid: I1: session 3 reported the impossible of b, as the ledger says"]
-                .assert_eq(&script.judged(Check::Fencing));
+                .assert_eq(&history.result(Check::Fencing));
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Small histories for tests, in milliseconds. Every operation is a client of its own.
 
-use super::{Check, Expectations, Finding, MILLISECOND, Verdict, judge};
+use super::{Check, Expectations, Finding, MILLISECOND, Verdict, check_all};
 use crate::history::History;
 use crate::history::event_values::{
-    Answer, Billed, Books, Budget, Effect, Fault, Limit, Plan, Request, Span, Unit,
+    Balance, BillEntry, Budget, Effect, Fault, Limit, Plan, Request, Response, Span, Unit,
 };
 use crate::history::{Event, Kind, Process};
 use serde::Serialize;
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// A history that is being written, and who does what comes next.
-pub(super) struct Script {
+pub(super) struct TestHistory {
     pub(super) events: Vec<Event>,
     clients: u64,
     pub(super) node: &'static str,
@@ -24,7 +24,7 @@ pub(super) struct Script {
     pub(super) expectations: Expectations,
 }
 
-impl Script {
+impl TestHistory {
     pub(super) fn new() -> Self {
         let expectations = Expectations { requests_min: 1, clock_error_ms: 0, ..Expectations::default() };
         Self {
@@ -41,7 +41,7 @@ impl Script {
     }
 
     /// What a check says of it: its verdict and its sentence.
-    pub(super) fn judged(&self, check: Check) -> String {
+    pub(super) fn result(&self, check: Check) -> String {
         let finding = self.finding(check);
         format!("{:?}: {}", finding.verdict, finding.what)
     }
@@ -52,28 +52,28 @@ impl Script {
 
     pub(super) fn finding(&self, check: Check) -> Finding {
         let expectations = Expectations { checks: vec![check], ..self.expectations.clone() };
-        let mut findings = judge(&History::new(self.events.clone()), &expectations);
+        let mut findings = check_all(&History::new(self.events.clone()), &expectations);
         findings.retain(|finding| finding.check == check);
         assert_eq!(findings.len(), 1, "what is expected is found once: {findings:?}");
         findings.remove(0)
     }
 
-    pub(super) fn note(&mut self, who: &str, f: &str, value: impl Serialize) {
-        self.event((Process::Other(who.to_owned()), Kind::Ok), f, value, 0);
+    pub(super) fn record(&mut self, actor: &str, f: &str, value: impl Serialize) {
+        self.event((Process::Other(actor.to_owned()), Kind::Ok), f, value, 0);
     }
 
     /// One operation of a client of its own.
-    pub(super) fn call(
+    pub(super) fn op(
         &mut self,
         f: &str,
         when: Range<u64>,
-        asked: impl Serialize,
-        (kind, said): (Kind, impl Serialize),
+        input: impl Serialize,
+        (kind, output): (Kind, impl Serialize),
     ) {
         self.clients += 1;
         let client = Process::Client(self.clients);
-        self.event((client.clone(), Kind::Invoke), f, asked, when.start * MILLISECOND);
-        self.event((client, kind), f, said, when.end * MILLISECOND);
+        self.event((client.clone(), Kind::Invoke), f, input, when.start * MILLISECOND);
+        self.event((client, kind), f, output, when.end * MILLISECOND);
     }
 
     fn event(&mut self, (process, kind): (Process, Kind), f: &str, value: impl Serialize, time: u64) {
@@ -86,19 +86,19 @@ impl Script {
         self.limits.insert(name.to_owned(), limit);
         let part_of = self.part_of.map(str::to_owned);
         let budget = Budget { budget: name.to_owned(), unit, span, limit, part_of };
-        self.call("budget", 0..0, &budget, (Kind::Ok, &budget));
+        self.op("budget", 0..0, &budget, (Kind::Ok, &budget));
     }
 
     pub(super) fn limit(&mut self, name: &str, when: Range<u64>, limit: u64) {
         self.limits.insert(name.to_owned(), limit);
         let change = Limit { budget: name.to_owned(), limit };
-        self.call("limit", when, &change, (Kind::Ok, &change));
+        self.op("limit", when, &change, (Kind::Ok, &change));
     }
 
     /// The ledger's word: nothing granted, unless `change` says so.
-    pub(super) fn books(&mut self, name: &str, when: Range<u64>, used: u64, change: impl Fn(&mut Books)) {
+    pub(super) fn explain(&mut self, name: &str, when: Range<u64>, used: u64, change: impl Fn(&mut Balance)) {
         let limit = self.limits[name];
-        let mut books = Books {
+        let mut balance = Balance {
             budget: name.to_owned(),
             limit,
             used,
@@ -113,24 +113,24 @@ impl Script {
             holdings: Vec::new(),
             lines: None,
         };
-        change(&mut books);
-        self.call("explain", when, json!({"budget": name}), (Kind::Ok, books));
+        change(&mut balance);
+        self.op("explain", when, json!({"budget": name}), (Kind::Ok, balance));
     }
 
     /// Answered, and billed for so many tokens from a millisecond after its beginning to one before its end.
     pub(super) fn served(&mut self, id: &str, when: Range<u64>, needs: &[(&str, u64)], tokens: u64) {
         self.bill(id, when.start + 1..when.end - 1, tokens);
-        self.request(id, when, needs, (Kind::Ok, Answer { status: Some(200), ..Answer::default() }));
+        self.request(id, when, needs, (Kind::Ok, Response { status: Some(200), ..Response::default() }));
     }
 
-    pub(super) fn refused(&mut self, id: &str, when: Range<u64>, needs: &[(&str, u64)], code: &str) {
-        let answer = Answer { status: Some(429), code: Some(code.to_owned()), ..Answer::default() };
-        self.request(id, when, needs, (Kind::Fail, answer));
+    pub(super) fn rejected(&mut self, id: &str, when: Range<u64>, needs: &[(&str, u64)], code: &str) {
+        let response = Response { status: Some(429), code: Some(code.to_owned()), ..Response::default() };
+        self.request(id, when, needs, (Kind::Fail, response));
     }
 
     /// Its client heard nothing.
     pub(super) fn lost(&mut self, id: &str, when: Range<u64>, needs: &[(&str, u64)]) {
-        self.request(id, when, needs, (Kind::Info, Answer::default()));
+        self.request(id, when, needs, (Kind::Info, Response::default()));
     }
 
     pub(super) fn request(
@@ -138,7 +138,7 @@ impl Script {
         id: &str,
         when: Range<u64>,
         needs: &[(&str, u64)],
-        (kind, answer): (Kind, Answer),
+        (kind, response): (Kind, Response),
     ) {
         let request = Request {
             id: id.to_owned(),
@@ -148,15 +148,15 @@ impl Script {
             covered: self.covered,
             leaves: false,
         };
-        self.call("request", when, request, (kind, Answer { id: id.to_owned(), ..answer }));
+        self.op("request", when, request, (kind, Response { id: id.to_owned(), ..response }));
     }
 
     pub(super) fn bill(&mut self, id: &str, when: Range<u64>, tokens: u64) {
         let (from, to) = (when.start * MILLISECOND, Some(when.end * MILLISECOND));
-        self.note(
+        self.record(
             "provider",
             "bill",
-            Billed { id: id.to_owned(), tokens, from, to, outcome: "finished".to_owned() },
+            BillEntry { id: id.to_owned(), tokens, from, to, outcome: "finished".to_owned() },
         );
     }
 
@@ -170,46 +170,46 @@ impl Script {
             effect,
             detail: Value::Null,
         };
-        let who = || Process::Other(format!("nemesis-{}", fault.fault));
+        let actor = || Process::Other(format!("nemesis-{}", fault.fault));
         for (f, time) in [("break", when.start), ("heal", when.end - 1)] {
-            self.event((who(), Kind::Invoke), f, &fault, time * MILLISECOND);
-            self.event((who(), Kind::Ok), f, &fault, (time + 1) * MILLISECOND);
+            self.event((actor(), Kind::Invoke), f, &fault, time * MILLISECOND);
+            self.event((actor(), Kind::Ok), f, &fault, (time + 1) * MILLISECOND);
         }
     }
 
     /// A fault that found nothing to strike.
-    pub(super) fn in_vain(&mut self, nemesis: &str, when: Range<u64>) {
+    pub(super) fn without_target(&mut self, nemesis: &str, when: Range<u64>) {
         self.fault(nemesis, when, &[], Effect::Hindered);
-        let made = self.events.len() - 3;
-        self.events[made].kind = Kind::Fail;
+        let injected = self.events.len() - 3;
+        self.events[injected].kind = Kind::Fail;
     }
 
     /// A fault that stays, and why.
-    pub(super) fn unmended(&mut self, nemesis: &str, when: Range<u64>, why: &str) {
+    pub(super) fn unhealed(&mut self, nemesis: &str, when: Range<u64>, why: &str) {
         let (nemesis, nodes, detail) = (nemesis.to_owned(), Vec::new(), json!(why));
         let fault = Fault { fault: 0, nemesis, kind: String::new(), nodes, effect: Effect::Lost, detail };
-        let who = Process::Other("nemesis".to_owned());
-        self.event((who.clone(), Kind::Invoke), "heal", &fault, when.start * MILLISECOND);
-        self.event((who, Kind::Fail), "heal", &fault, when.end * MILLISECOND);
+        let actor = Process::Other("nemesis".to_owned());
+        self.event((actor.clone(), Kind::Invoke), "heal", &fault, when.start * MILLISECOND);
+        self.event((actor, Kind::Fail), "heal", &fault, when.end * MILLISECOND);
     }
 }
 
 /// A run that was to have these nemeses, on two nodes.
-pub(super) fn planned(nemeses: &[&str]) -> Script {
-    let mut script = Script::new();
+pub(super) fn planned(nemeses: &[&str]) -> TestHistory {
+    let mut history = TestHistory::new();
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-    script.note(
+    history.record(
         "run",
         "plan",
         Plan { nemeses: names(nemeses), nodes: names(&["n1", "n2"]), ..Plan::default() },
     );
-    script
+    history
 }
 
 /// A request to each node, when it begins.
-pub(super) fn ask(script: &mut Script, began: &[(&'static str, u64)]) {
+pub(super) fn serve_at(history: &mut TestHistory, began: &[(&'static str, u64)]) {
     for (node, began) in began {
-        script.node = node;
-        script.served(&format!("{node}-{began}"), *began..began + 10, &[], 5);
+        history.node = node;
+        history.served(&format!("{node}-{began}"), *began..began + 10, &[], 5);
     }
 }

@@ -77,11 +77,11 @@ fn separated<T>(items: impl IntoIterator<Item = T>, text: &mut String, write: im
 
 fn is_word(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_alphabetic())
-        && name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '_' || sign == '-')
+        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_' || letter == '-')
 }
 
 fn keyword(name: &str) -> String {
-    let legal = |sign: char| if sign.is_ascii_alphanumeric() { sign } else { '-' };
+    let legal = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '-' };
     format!(":{}", name.chars().map(legal).collect::<String>())
 }
 

@@ -84,7 +84,7 @@ pub(crate) struct Request {
 /// `request` when it ends. `ok`: answered by the model to the last byte. `fail`: refused, and nothing was or will be sent to a provider (401, 403, 429,
 /// 503 of the gateway's own). `info`: everything else, as whatever may have been billed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     /// The request's.
     pub(crate) id: String,
     /// Of HTTP; `None` if none came.
@@ -111,26 +111,26 @@ const DENIALS: [&str; 7] = [
     "request_exceeds_budget",
 ];
 
-impl Answer {
+impl Response {
     /// Whether it is a denial for a budget.
     pub(crate) fn is_denial(&self) -> bool {
         self.code.as_deref().is_some_and(|code| DENIALS.contains(&code))
     }
 
     /// Whether nobody knows the key, as it says.
-    pub(crate) fn says_unknown_key(&self) -> bool {
+    pub(crate) fn is_unknown_key(&self) -> bool {
         self.code.as_deref() == Some("invalid_api_key")
     }
 
     /// Whether a node that is well may refuse a request of a workload so: its budget has too little, its key is revoked, or its idempotency key is another's.
-    pub(crate) fn is_owed(&self) -> bool {
-        self.is_denial() || self.says_unknown_key() || self.status == Some(409)
+    pub(crate) fn is_expected_rejection(&self) -> bool {
+        self.is_denial() || self.is_unknown_key() || self.status == Some(409)
     }
 }
 
 /// `bill`: of a provider's process, `ok`, one for each entry of its bill, at the time when it was read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Billed {
+pub(crate) struct BillEntry {
     /// The request's.
     pub(crate) id: String,
     /// Of prompt and answer.
@@ -145,7 +145,7 @@ pub(crate) struct Billed {
 
 /// `explain`: what the ledger says of a budget. It begins with `{"budget": NAME}`; `ok` has the answer of `GET /budgets/ID/explain` as it is, and `budget`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Books {
+pub(crate) struct Balance {
     pub(crate) budget: String,
     pub(crate) limit: u64,
     pub(crate) used: u64,
@@ -163,12 +163,12 @@ pub(crate) struct Books {
     pub(crate) holdings: Vec<Holding>,
     /// The response of `GET /budgets/ID/reconcile`, just afterwards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) lines: Option<Lines>,
+    pub(crate) lines: Option<Reconciliation>,
 }
 
 /// A budget's records and adjustments, in [`Books`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Lines {
+pub(crate) struct Reconciliation {
     pub(crate) recorded: u64,
     pub(crate) assumed: u64,
     pub(crate) crash_charged: u64,
@@ -184,7 +184,7 @@ pub(crate) struct Lines {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Holding {
     pub(crate) session: u64,
-    pub(crate) state: Holder,
+    pub(crate) state: SessionState,
     pub(crate) used: u64,
     pub(crate) granted: u64,
 }
@@ -192,7 +192,7 @@ pub(crate) struct Holding {
 /// What is known of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Holder {
+pub(crate) enum SessionState {
     /// It was declared dead.
     InDoubt,
     /// It reported the impossible.
@@ -219,7 +219,7 @@ pub(crate) type Swap = (String, (i64, i64));
 pub(crate) type Element = u64;
 
 /// `find`, `ok`: a key that was added, and whether it is there. It begins with its number.
-pub(crate) type Sought = (Element, bool);
+pub(crate) type FindResult = (Element, bool);
 
 /// `list`, `ok`: all that are there. It begins with `null`.
 pub(crate) type Elements = Vec<Element>;
@@ -265,7 +265,7 @@ pub(crate) enum Effect {
 /// `ended`, `info`, of process `run`: a process ended, and nobody had killed it. `mistake`, the same: what it says of itself in its log, which no program should
 /// have to say. `snapshot`, the same: that it was behind, and was sent the leader's state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Ended {
+pub(crate) struct ProcessEvent {
     /// A node or a provider.
     pub(crate) process: String,
     /// As the system has it: `exit status: 0`, `signal: 6 (SIGABRT)`; of a mistake, the line of its log.

@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Operation<A, B> {
     /// The place of its first event in the history.
-    pub(crate) place: usize,
+    pub(crate) index: usize,
     /// Which node was asked.
     pub(crate) node: Option<String>,
-    pub(crate) asked: A,
+    pub(crate) input: A,
     pub(crate) outcome: Outcome<B>,
     pub(crate) began: u64,
     /// When whoever did it heard of its end or gave it up; `None` if the run ended before.
-    pub(crate) heard: Option<u64>,
+    pub(crate) completed: Option<u64>,
 }
 
 /// What came of an operation.
@@ -25,49 +25,49 @@ pub(crate) enum Outcome<B> {
     /// It was done.
     Done(B),
     /// It was not, for certain; with what was said of it, if that can be read.
-    Refused(Option<B>),
+    Failed(Option<B>),
     /// Maybe.
-    Unclear,
+    Unknown,
 }
 
 impl<A, B> Operation<A, B> {
     /// What came of it if it was done.
     pub(crate) fn done(&self) -> Option<&B> {
         match &self.outcome {
-            Outcome::Done(answer) => Some(answer),
-            Outcome::Refused(_) | Outcome::Unclear => None,
+            Outcome::Done(output) => Some(output),
+            Outcome::Failed(_) | Outcome::Unknown => None,
         }
     }
 
     /// What was said when it was refused.
-    pub(crate) fn refused(&self) -> Option<&B> {
+    pub(crate) fn failure(&self) -> Option<&B> {
         match &self.outcome {
-            Outcome::Refused(answer) => answer.as_ref(),
-            Outcome::Done(_) | Outcome::Unclear => None,
+            Outcome::Failed(output) => output.as_ref(),
+            Outcome::Done(_) | Outcome::Unknown => None,
         }
     }
 
     /// The same, with its answer as somebody else reads it; one that he cannot read is none.
-    pub(crate) fn told<C>(self, read: impl Fn(B) -> Option<C>) -> Operation<A, C> {
+    pub(crate) fn map_output<C>(self, read: impl Fn(B) -> Option<C>) -> Operation<A, C> {
         let outcome = match self.outcome {
-            Outcome::Done(answer) => read(answer).map_or(Outcome::Unclear, Outcome::Done),
-            Outcome::Refused(answer) => Outcome::Refused(answer.and_then(read)),
-            Outcome::Unclear => Outcome::Unclear,
+            Outcome::Done(output) => read(output).map_or(Outcome::Unknown, Outcome::Done),
+            Outcome::Failed(output) => Outcome::Failed(output.and_then(read)),
+            Outcome::Unknown => Outcome::Unknown,
         };
-        let Self { place, node, asked, began, heard, .. } = self;
-        Operation { place, node, asked, outcome, began, heard }
+        let Self { index, node, input, began, completed, .. } = self;
+        Operation { index, node, input, outcome, began, completed }
     }
 
     /// Whether it may have been done, or may yet be.
     pub(crate) const fn may_be_done(&self) -> bool {
-        !matches!(self.outcome, Outcome::Refused(_))
+        !matches!(self.outcome, Outcome::Failed(_))
     }
 
     /// After this instant it has no effect any more: an unclear one may have it at any time.
     pub(crate) fn ended(&self) -> u64 {
         match self.outcome {
-            Outcome::Done(_) | Outcome::Refused(_) => self.heard.unwrap_or(u64::MAX),
-            Outcome::Unclear => u64::MAX,
+            Outcome::Done(_) | Outcome::Failed(_) => self.completed.unwrap_or(u64::MAX),
+            Outcome::Unknown => u64::MAX,
         }
     }
 }
@@ -82,27 +82,27 @@ pub(crate) type Pair = (usize, Option<usize>);
 pub(crate) fn pairs(history: &History) -> Result<Vec<Pair>> {
     let mut pairs: Vec<Pair> = Vec::new();
     let mut open: BTreeMap<&Process, usize> = BTreeMap::new();
-    let mut gone: BTreeMap<&Process, usize> = BTreeMap::new();
-    for (place, event) in history.events().iter().enumerate() {
-        let who = &event.process;
-        let at = || format!("event {place} of {who:?}");
+    let mut retired: BTreeMap<&Process, usize> = BTreeMap::new();
+    for (index, event) in history.events().iter().enumerate() {
+        let actor = &event.process;
+        let at = || format!("event {index} of {actor:?}");
         if event.kind == Kind::Invoke {
-            ensure!(!gone.contains_key(who), "{} comes after an `info`", at());
+            ensure!(!retired.contains_key(actor), "{} comes after an `info`", at());
             ensure!(
-                open.insert(who, pairs.len()).is_none(),
+                open.insert(actor, pairs.len()).is_none(),
                 "{} comes before the end of the one before",
                 at()
             );
-            pairs.push((place, None));
+            pairs.push((index, None));
             continue;
         }
-        match (open.remove(who), who) {
+        match (open.remove(actor), actor) {
             (Some(pair), _) => {
-                let (begun, end) = &mut pairs[pair];
-                ensure!(history.events()[*begun].f == event.f, "{} ends another operation", at());
-                *end = Some(place);
-                if matches!((event.kind, who), (Kind::Info, Process::Client(_))) {
-                    gone.insert(who, place);
+                let (invoked, end) = &mut pairs[pair];
+                ensure!(history.events()[*invoked].f == event.f, "{} ends another operation", at());
+                *end = Some(index);
+                if matches!((event.kind, actor), (Kind::Info, Process::Client(_))) {
+                    retired.insert(actor, index);
                 }
             }
             (None, Process::Client(_)) => bail!("{} ends what never began", at()),
@@ -123,29 +123,29 @@ pub(crate) fn operations<A: DeserializeOwned, B: DeserializeOwned>(
     f: &str,
 ) -> Result<Vec<Operation<A, B>>> {
     let events = history.events();
-    let named = pairs.iter().filter(|(begun, _)| events[*begun].f == f);
+    let named = pairs.iter().filter(|(invoked, _)| events[*invoked].f == f);
     named
-        .map(|&(place, end)| {
-            let begun = &events[place];
+        .map(|&(index, end)| {
+            let invoked = &events[index];
             let end = end.map(|end| (end, &events[end]));
             Ok(Operation {
-                place,
-                node: begun.node.clone(),
-                asked: value(place, begun)?,
+                index,
+                node: invoked.node.clone(),
+                input: value(index, invoked)?,
                 outcome: outcome(end)?,
-                began: begun.time,
-                heard: end.map(|(_, event)| event.time),
+                began: invoked.time,
+                completed: end.map(|(_, event)| event.time),
             })
         })
         .collect()
 }
 
 fn outcome<B: DeserializeOwned>(end: Option<(usize, &Event)>) -> Result<Outcome<B>> {
-    let Some((place, event)) = end else { return Ok(Outcome::Unclear) };
+    let Some((index, event)) = end else { return Ok(Outcome::Unknown) };
     Ok(match event.kind {
-        Kind::Ok => Outcome::Done(value(place, event)?),
-        Kind::Fail => Outcome::Refused(value(place, event).ok()),
-        Kind::Info | Kind::Invoke => Outcome::Unclear,
+        Kind::Ok => Outcome::Done(value(index, event)?),
+        Kind::Fail => Outcome::Failed(value(index, event).ok()),
+        Kind::Info | Kind::Invoke => Outcome::Unknown,
     })
 }
 
@@ -153,13 +153,13 @@ fn outcome<B: DeserializeOwned>(end: Option<(usize, &Event)>) -> Result<Outcome<
 ///
 /// # Errors
 /// Names the event whose value is not what README.md says.
-pub(crate) fn notes<T: DeserializeOwned>(history: &History, f: &str) -> Result<Vec<(usize, T)>> {
+pub(crate) fn standalone_events<T: DeserializeOwned>(history: &History, f: &str) -> Result<Vec<(usize, T)>> {
     let named = history.events().iter().enumerate().filter(|(_, event)| event.f == f);
-    named.map(|(place, event)| Ok((place, value(place, event)?))).collect()
+    named.map(|(index, event)| Ok((index, value(index, event)?))).collect()
 }
 
-fn value<T: DeserializeOwned>(place: usize, event: &Event) -> Result<T> {
-    T::deserialize(&event.value).with_context(|| format!("event {place}: no value of `{}`", event.f))
+fn value<T: DeserializeOwned>(index: usize, event: &Event) -> Result<T> {
+    T::deserialize(&event.value).with_context(|| format!("event {index}: no value of `{}`", event.f))
 }
 
 #[cfg(test)]
@@ -170,12 +170,12 @@ mod tests {
         History::read(lines.as_bytes()).expect("events")
     }
 
-    fn refusal(lines: &str) -> String {
+    fn error(lines: &str) -> String {
         pairs(&history(lines)).expect_err("no history").to_string()
     }
 
     #[test]
-    fn an_end_belongs_to_the_beginning_of_its_process() {
+    fn a_completion_is_paired_with_its_process_invocation() {
         let history = history(
             r#"{"process":0,"type":"invoke","f":"read","value":["x",null],"time":1}
                {"process":1,"type":"invoke","f":"read","value":["x",null],"time":2}
@@ -192,13 +192,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_history_is_refused_by_the_place_of_its_first_fault() {
+    fn a_malformed_history_is_rejected_at_its_first_bad_event() {
         let begin = r#"{"process":0,"type":"invoke","f":"a","value":null,"time":1}"#;
         let end = r#"{"process":0,"type":"ok","f":"a","value":null,"time":2}"#;
-        let unclear = end.replace("ok", "info");
-        assert!(refusal(&format!("{begin}\n{begin}")).starts_with("event 1 of Client(0)"));
-        assert!(refusal(end).ends_with("ends what never began"));
-        assert!(refusal(&format!("{begin}\n{unclear}\n{}", begin.replace(":1}", ":3}"))).contains("`info`"));
-        assert!(refusal(&format!("{begin}\n{}", end.replace("\"a\"", "\"b\""))).contains("another"));
+        let info = end.replace("ok", "info");
+        assert!(error(&format!("{begin}\n{begin}")).starts_with("event 1 of Client(0)"));
+        assert!(error(end).ends_with("ends what never began"));
+        assert!(error(&format!("{begin}\n{info}\n{}", begin.replace(":1}", ":3}"))).contains("`info`"));
+        assert!(error(&format!("{begin}\n{}", end.replace("\"a\"", "\"b\""))).contains("another"));
     }
 }

@@ -1,10 +1,10 @@
 //! Fake providers: what they are told to do, and their bills.
 
 use super::namespaces::FOLDER;
-use super::process_supervisor::{Recipe, Service};
+use super::process_supervisor::{ProcessSpec, Supervisor};
 use crate::history::Kind;
-use crate::history::event_values::Billed;
-use crate::history_recorder::{Recorder, Who};
+use crate::history::event_values::BillEntry;
+use crate::history_recorder::{Actor, Recorder};
 use crate::http_client::{Http, eventually, request};
 use crate::run_clock::Clock;
 use anyhow::{Context, Result};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const PORT: u16 = 9_000;
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One on a machine of its own.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct Provider {
     pub(crate) name: String,
     pub(crate) url: String,
     http: Http,
-    _process: Service,
+    _process: Supervisor,
 }
 
 /// An entry of its bill, as crates/fake-provider has it.
@@ -52,23 +52,23 @@ impl Provider {
         http: Http,
     ) -> Result<Self> {
         let ready = format!("{FOLDER}/{name}.ready");
-        let words = [
+        let argv = [
             program.display().to_string(),
             "--listen".into(),
             format!("{address}:{PORT}"),
             "--ready-file".into(),
             ready,
         ];
-        let process = Service::start(Recipe {
-            machine: name.to_owned(),
-            words: words.into(),
+        let process = Supervisor::start(ProcessSpec {
+            host: name.to_owned(),
+            argv: argv.into(),
             environment: Vec::new(),
             log: logs.join(format!("{name}.log")),
             recorder: Arc::clone(recorder),
         })?;
         let provider =
             Self { name: name.to_owned(), url: format!("http://{address}:{PORT}"), http, _process: process };
-        eventually(PATIENCE, name, || provider.ask(Method::GET, "/_control", None)).await?;
+        eventually(TIMEOUT, name, || provider.call(Method::GET, "/_control", None)).await?;
         Ok(provider)
     }
 
@@ -76,8 +76,8 @@ impl Provider {
     ///
     /// # Errors
     /// It does not know what that is.
-    pub(crate) async fn behave(&self, changes: &Value) -> Result<()> {
-        self.ask(Method::POST, "/_control", Some(changes)).await?;
+    pub(crate) async fn configure(&self, changes: &Value) -> Result<()> {
+        self.call(Method::POST, "/_control", Some(changes)).await?;
         Ok(())
     }
 
@@ -85,8 +85,8 @@ impl Provider {
     ///
     /// # Errors
     /// It does not answer.
-    pub(crate) async fn behave_well(&self) -> Result<()> {
-        self.ask(Method::DELETE, "/_control", None).await?;
+    pub(crate) async fn reset(&self) -> Result<()> {
+        self.call(Method::DELETE, "/_control", None).await?;
         Ok(())
     }
 
@@ -95,25 +95,25 @@ impl Provider {
     /// # Errors
     /// It does not answer.
     pub(crate) async fn read_bill(&self, recorder: &Recorder) -> Result<()> {
-        let mut bill = self.ask(Method::GET, "/_bill", None).await?;
+        let mut bill = self.call(Method::GET, "/_bill", None).await?;
         let entries: Vec<Entry> = serde_json::from_value(bill["entries"].take()).context("no bill")?;
         for entry in entries {
-            recorder.note(&Who::other(&self.name), Kind::Ok, "bill", entry.billed(recorder.clock()))?;
+            recorder.record(&Actor::other(&self.name), Kind::Ok, "bill", entry.billed(recorder.clock()))?;
         }
         Ok(())
     }
 
-    async fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value> {
+    async fn call(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value> {
         let request = request(method, &format!("{}{path}", self.url), "", body)?;
-        let reply = self.http.send(request, PATIENCE).await;
-        reply.ok().with_context(|| format!("{} does not answer", self.name))?.good()
+        let reply = self.http.send(request, TIMEOUT).await;
+        reply.ok().with_context(|| format!("{} does not answer", self.name))?.ok_json()
     }
 }
 
 impl Entry {
     /// Times of a bill are whole milliseconds that have begun.
-    fn billed(self, clock: Clock) -> Billed {
-        Billed {
+    fn billed(self, clock: Clock) -> BillEntry {
+        BillEntry {
             id: self.request_id,
             tokens: self.prompt_tokens + self.completion_tokens,
             from: clock.at(self.started_at + 1),

@@ -1,8 +1,8 @@
 //! A disk of one machine: a file system in an image in memory, which can lose its power and everything that was not synced.
 
-use super::Lacking;
+use super::Unsupported;
 use super::namespaces::FOLDER;
-use super::setup_commands::{run, run_all, run_words};
+use super::setup_commands::{run, run_all, run_argv};
 use crate::http_client::eventually;
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
@@ -17,10 +17,10 @@ use std::time::Duration;
 
 /// Sparse: it takes as much memory as is written.
 const SIZE: &str = "1G";
-const RELEASE: Duration = Duration::from_secs(10);
+const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Has the file system forget what it has not written yet, and refuse all else from then on (`EXT4_IOC_SHUTDOWN`, without a flush of its journal). Nothing
 /// in Debian but Python can say that to ext4.
-const CUT: &str =
+const SHUTDOWN_SCRIPT: &str =
     "import fcntl,os,struct,sys;fcntl.ioctl(os.open(sys.argv[1],0),0x8004587d,struct.pack('I',2))";
 
 /// The disk.
@@ -43,7 +43,7 @@ impl Disk {
     ///
     /// # Errors
     /// The kernel has no loop device or no ext4.
-    pub(crate) async fn make(name: &str) -> Result<Self> {
+    pub(crate) async fn create(name: &str) -> Result<Self> {
         let disk = Self {
             image: format!("{FOLDER}/{name}.image"),
             mounted: format!("{FOLDER}/{name}"),
@@ -72,8 +72,8 @@ impl Disk {
     pub(crate) async fn cut_power(&self) -> Result<()> {
         self.change(|state| state.has_power = false)?;
         // The one command with a word that has spaces in it.
-        let words = ["python3", "-c", CUT, &self.mounted].map(str::to_owned);
-        run_words(&words).await.context(Lacking("way to cut the power"))?;
+        let argv = ["python3", "-c", SHUTDOWN_SCRIPT, &self.mounted].map(str::to_owned);
+        run_argv(&argv).await.context(Unsupported("way to cut the power"))?;
         Ok(())
     }
 
@@ -123,16 +123,16 @@ impl Disk {
         if !self.state.lock().has_power {
             return Ok(());
         }
-        let mut draw = ChaCha8Rng::seed_from_u64(seed);
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut files = Vec::new();
         collect(&self.folder().join("data"), &mut files)?;
         for _ in 0..bits {
-            let path = files.choose(&mut draw).context("nothing to damage")?;
+            let path = files.choose(&mut rng).context("nothing to damage")?;
             let file = File::options().read(true).write(true).open(path)?;
-            let place = draw.random_range(0..file.metadata()?.len());
+            let offset = rng.random_range(0..file.metadata()?.len());
             let mut byte = [0];
-            file.read_exact_at(&mut byte, place)?;
-            file.write_all_at(&[byte[0] ^ 1 << draw.random_range(0..8)], place)?;
+            file.read_exact_at(&mut byte, offset)?;
+            file.write_all_at(&[byte[0] ^ 1 << rng.random_range(0..8)], offset)?;
         }
         Ok(())
     }
@@ -141,7 +141,7 @@ impl Disk {
     ///
     /// # Errors
     /// Somebody does.
-    pub(crate) async fn renew(&self) -> Result<()> {
+    pub(crate) async fn reformat(&self) -> Result<()> {
         self.unmount().await?;
         run(&format!("mkfs.ext4 -q -m 0 -F -E lazy_itable_init=1 {}", self.image)).await?;
         self.mount().await
@@ -160,7 +160,7 @@ impl Disk {
     async fn unmount(&self) -> Result<()> {
         // A process that was killed lets go of its files a moment later.
         let umount = format!("umount {}", self.mounted);
-        eventually(RELEASE, "a disk that nobody uses", || run(&umount)).await?;
+        eventually(UNMOUNT_TIMEOUT, "a disk that nobody uses", || run(&umount)).await?;
         Ok(())
     }
 
@@ -176,8 +176,8 @@ fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
     entries.sort_by_key(DirEntry::file_name);
     for entry in entries {
         match entry.metadata()? {
-            about if about.is_dir() => collect(&entry.path(), files)?,
-            about if about.len() > 0 => files.push(entry.path()),
+            metadata if metadata.is_dir() => collect(&entry.path(), files)?,
+            metadata if metadata.len() > 0 => files.push(entry.path()),
             _ => {}
         }
     }

@@ -14,9 +14,9 @@ pub(crate) const NO_VERDICT: u8 = 2;
 /// Everything of a run but its results is under this folder, which outside is another one.
 pub(crate) const FOLDER: &str = "/run";
 /// What the exit code begins with if there was a verdict: of `unshare`, of `setpriv` and after a panic (101) it is smaller, and nobody knows then what was found.
-pub(crate) const JUDGED: u8 = 110;
+pub(crate) const VERDICT_OFFSET: u8 = 110;
 /// Each ends with its parent: this process, `unshare`, and the first process inside.
-const ENTRANCE: &str =
+const UNSHARE: &str =
     "setpriv --pdeathsig KILL -- unshare --net --mount --pid --fork --kill-child --mount-proc --";
 
 /// Runs the same command inside, and ends with its verdict; at a signal it ends at once, without one. For the thread that lives as long as the process: what it starts ends
@@ -26,9 +26,9 @@ const ENTRANCE: &str =
 /// Whoever runs this is not root, or a program of util-linux is missing.
 pub(crate) async fn enter() -> Result<ExitCode> {
     ensure!(rustix::process::geteuid().is_root(), "this needs root: it makes networks and disks of its own");
-    let mut words = ENTRANCE.split(' ');
-    let mut command = Command::new(words.next().unwrap_or_default());
-    command.args(words).arg(std::env::current_exe()?).args(std::env::args_os().skip(1)).arg(INSIDE);
+    let mut argv = UNSHARE.split(' ');
+    let mut command = Command::new(argv.next().unwrap_or_default());
+    command.args(argv).arg(std::env::current_exe()?).args(std::env::args_os().skip(1)).arg(INSIDE);
     let mut inside = command.kill_on_drop(true).spawn().context("cannot run setpriv")?;
     let (mut interrupted, mut terminated) =
         (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
@@ -42,7 +42,7 @@ pub(crate) async fn enter() -> Result<ExitCode> {
 
 /// What the first process inside found, by its exit code.
 fn verdict(code: Option<i32>) -> u8 {
-    let verdict = code.and_then(|code| u8::try_from(code).ok()?.checked_sub(JUDGED));
+    let verdict = code.and_then(|code| u8::try_from(code).ok()?.checked_sub(VERDICT_OFFSET));
     verdict.filter(|verdict| *verdict <= NO_VERDICT).unwrap_or(NO_VERDICT)
 }
 
@@ -50,7 +50,7 @@ fn verdict(code: Option<i32>) -> u8 {
 ///
 /// # Errors
 /// The kernel or the user may not mount or set up networks: who is not root cannot run this.
-pub(crate) async fn settle() -> Result<()> {
+pub(crate) async fn set_up() -> Result<()> {
     ensure!(std::process::id() == 1, "{INSIDE} is not for people: leave it out");
     run(&format!("mount -t tmpfs -o mode=0700 quorate-jepsen {FOLDER}")).await.context("this needs root")?;
     run("ip link set lo up").await?;
@@ -62,9 +62,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_ends_otherwise_has_not_judged() {
-        let judged = |code: u8| verdict(Some(i32::from(JUDGED + code)));
-        assert_eq!([0, 1, 2].map(judged), [0, 1, 2]);
+    fn other_exit_codes_carry_no_verdict() {
+        let decoded = |code: u8| verdict(Some(i32::from(VERDICT_OFFSET + code)));
+        assert_eq!([0, 1, 2].map(decoded), [0, 1, 2]);
         // A panic, what `unshare` says of itself, and of one that was killed.
         let others = [Some(101), Some(1), Some(0), Some(137), None];
         assert_eq!(others.map(verdict), [NO_VERDICT; 5]);

@@ -1,6 +1,6 @@
 //! A bad machine for one process: late or failing writes to the disk, a clock that is off (tests/support/bad_machine.cpp, which is loaded into it).
 
-use super::Lacking;
+use super::Unsupported;
 use super::namespaces::FOLDER;
 use super::setup_commands::run;
 use anyhow::{Context, Result, ensure};
@@ -25,20 +25,20 @@ pub(crate) async fn build() -> Result<()> {
 }
 
 /// What a process suffers, as bad_machine.cpp calls it.
-pub(crate) type Faults = BTreeMap<String, i64>;
+pub(crate) type HostFaults = BTreeMap<String, i64>;
 
 /// One machine, which begins well.
 #[derive(Debug)]
-pub(crate) struct Machine {
+pub(crate) struct FaultInjector {
     file: PathBuf,
-    faults: Mutex<BTreeMap<u64, Faults>>,
+    faults: Mutex<BTreeMap<u64, HostFaults>>,
     /// Whether its process was seen to have loaded the library. One that is linked statically does not, and suffers nothing.
-    is_felt: bool,
+    is_loaded: bool,
 }
 
-impl Machine {
+impl FaultInjector {
     pub(crate) fn new(name: &str) -> Self {
-        Self { file: format!("{FOLDER}/{name}.machine").into(), faults: Mutex::default(), is_felt: false }
+        Self { file: format!("{FOLDER}/{name}.machine").into(), faults: Mutex::default(), is_loaded: false }
     }
 
     /// What its processes are started with.
@@ -47,17 +47,20 @@ impl Machine {
     }
 
     /// Looks whether a process that has these `maps` is on this machine at all.
-    pub(crate) fn look_into(&mut self, maps: &str) {
-        self.is_felt = maps.contains(LIBRARY);
+    pub(crate) fn detect_library(&mut self, maps: &str) {
+        self.is_loaded = maps.contains(LIBRARY);
     }
 
     /// From now on these too, or instead of what the same fault did before.
     ///
     /// # Errors
     /// Its process would not feel them, or no memory is left for the file.
-    pub(crate) fn strike(&self, fault: u64, suffers: Faults) -> Result<()> {
-        ensure!(self.is_felt || suffers.is_empty(), Lacking("hold on a program that ignores LD_PRELOAD"));
-        self.change(|faults| faults.insert(fault, suffers))
+    pub(crate) fn inject(&self, fault: u64, settings: HostFaults) -> Result<()> {
+        ensure!(
+            self.is_loaded || settings.is_empty(),
+            Unsupported("hold on a program that ignores LD_PRELOAD")
+        );
+        self.change(|faults| faults.insert(fault, settings))
     }
 
     /// That fault is over.
@@ -68,12 +71,15 @@ impl Machine {
         self.change(|faults| faults.remove(&fault))
     }
 
-    fn change(&self, change: impl FnOnce(&mut BTreeMap<u64, Faults>) -> Option<Faults>) -> Result<()> {
+    fn change(
+        &self,
+        change: impl FnOnce(&mut BTreeMap<u64, HostFaults>) -> Option<HostFaults>,
+    ) -> Result<()> {
         let mut faults = self.faults.lock();
         change(&mut faults);
         let mut text = String::new();
-        for (word, number) in faults.values().flatten() {
-            writeln!(text, "{word} {number}")?;
+        for (name, number) in faults.values().flatten() {
+            writeln!(text, "{name} {number}")?;
         }
         // At once: a process never reads half of it.
         let fresh = self.file.with_extension("new");
@@ -85,16 +91,16 @@ impl Machine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hosts::noted_as;
+    use crate::hosts::failure_event;
 
     #[test]
-    fn a_fault_that_no_process_would_feel_is_skipped() {
+    fn a_fault_is_skipped_if_the_library_is_not_loaded() {
         let folder = tempfile::tempdir().expect("a folder");
-        let mut machine = Machine { file: folder.path().join("machine"), ..Machine::new("n1") };
-        let late = || Faults::from([("sync_delay_ms".to_owned(), 1)]);
-        machine.look_into("7f00-7f10 r-xp 0 0:1 2 /usr/lib/libc.so.6");
-        assert_eq!(noted_as(&machine.strike(1, late()).expect_err("nobody feels it")), "skip");
-        machine.look_into("7f00-7f10 r-xp 0 0:1 2 /run/bad_machine.so");
-        machine.strike(1, late()).expect("it is felt");
+        let mut injector = FaultInjector { file: folder.path().join("machine"), ..FaultInjector::new("n1") };
+        let late = || HostFaults::from([("sync_delay_ms".to_owned(), 1)]);
+        injector.detect_library("7f00-7f10 r-xp 0 0:1 2 /usr/lib/libc.so.6");
+        assert_eq!(failure_event(&injector.inject(1, late()).expect_err("nobody feels it")), "skip");
+        injector.detect_library("7f00-7f10 r-xp 0 0:1 2 /run/bad_machine.so");
+        injector.inject(1, late()).expect("it is felt");
     }
 }

@@ -1,8 +1,8 @@
 //! A process on a machine that is kept running as a service manager would, unless somebody wants it dead.
 
 use crate::history::Kind;
-use crate::history::event_values::Ended;
-use crate::history_recorder::{Recorder, Who};
+use crate::history::event_values::ProcessEvent;
+use crate::history_recorder::{Actor, Recorder};
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
@@ -24,15 +24,15 @@ const RESTART_PAUSE: Duration = Duration::from_millis(500);
 const STOP_LIMIT: Duration = Duration::from_secs(120);
 
 /// Whoever ends with one of these is not started again by itself (`RestartPreventExitStatus` of cluster/systemd/quorate.service).
-const FOR_GOOD: [i32; 7] = [72, 73, 74, 75, 77, 78, 79];
+const NO_RESTART_CODES: [i32; 7] = [72, 73, 74, 75, 77, 78, 79];
 
 /// How to start it.
 #[derive(Clone, Debug)]
-pub(crate) struct Recipe {
+pub(crate) struct ProcessSpec {
     /// The machine.
-    pub(crate) machine: String,
+    pub(crate) host: String,
     /// Program and arguments.
-    pub(crate) words: Vec<String>,
+    pub(crate) argv: Vec<String>,
     pub(crate) environment: Vec<(&'static str, PathBuf)>,
     /// Where it says what it says.
     pub(crate) log: PathBuf,
@@ -40,56 +40,56 @@ pub(crate) struct Recipe {
     pub(crate) recorder: Arc<Recorder>,
 }
 
-impl Recipe {
+impl ProcessSpec {
     fn start(&self) -> Result<Child> {
         let log = OpenOptions::new().create(true).append(true).open(&self.log)?;
         let mut command = Command::new("nsenter");
-        command.arg(format!("--net=/run/netns/{}", self.machine)).arg("--").args(&self.words);
+        command.arg(format!("--net=/run/netns/{}", self.host)).arg("--").args(&self.argv);
         command.envs(self.environment.iter().cloned()).stdin(Stdio::null());
         command.stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
-        command.spawn().with_context(|| format!("cannot start {}", self.words[0]))
+        command.spawn().with_context(|| format!("cannot start {}", self.argv[0]))
     }
 
-    fn has_ended(&self, how: String) {
-        let ended = Ended { process: self.machine.clone(), how };
+    fn record_exit(&self, how: String) {
+        let ended = ProcessEvent { process: self.host.clone(), how };
         // A history that cannot be written ends the run at the next thing that somebody does.
-        let _ = self.recorder.note(&Who::other("run"), Kind::Info, "ended", ended);
+        let _ = self.recorder.record(&Actor::other("run"), Kind::Info, "ended", ended);
     }
 }
 
 /// The process, or what keeps it.
 #[derive(Debug)]
-pub(crate) struct Service {
+pub(crate) struct Supervisor {
     /// Faults that want it dead: it runs while there is none.
-    dead_by: watch::Sender<BTreeSet<u64>>,
+    killed_by: watch::Sender<BTreeSet<u64>>,
     /// Faults for which its time stands still, also if it is started meanwhile.
     paused_by: Arc<Mutex<BTreeSet<u64>>>,
     /// It was told to stop, and went on.
-    is_deaf: AtomicBool,
+    ignored_stop: AtomicBool,
     /// While it runs.
     pid: watch::Receiver<Option<Pid>>,
-    _keeper: JoinSet<()>,
+    _task: JoinSet<()>,
 }
 
-impl Service {
+impl Supervisor {
     /// Starts it with an empty log, and goes on at once.
     ///
     /// # Errors
     /// The log cannot be written.
-    pub(crate) fn start(recipe: Recipe) -> Result<Self> {
-        File::create(&recipe.log).with_context(|| format!("cannot write {}", recipe.log.display()))?;
-        let (dead_by, wanted) = watch::channel(BTreeSet::new());
-        let (tell, pid) = watch::channel(None);
+    pub(crate) fn start(spec: ProcessSpec) -> Result<Self> {
+        File::create(&spec.log).with_context(|| format!("cannot write {}", spec.log.display()))?;
+        let (killed_by, receiver) = watch::channel(BTreeSet::new());
+        let (sender, pid) = watch::channel(None);
         let paused_by = Arc::default();
-        let mut keeper = JoinSet::new();
-        let told = Told { pid: tell, paused_by: Arc::clone(&paused_by) };
-        keeper.spawn(keep(recipe, wanted, told));
-        Ok(Self { dead_by, paused_by, is_deaf: AtomicBool::new(false), pid, _keeper: keeper })
+        let mut task = JoinSet::new();
+        let publisher = PidPublisher { pid: sender, paused_by: Arc::clone(&paused_by) };
+        task.spawn(supervise(spec, receiver, publisher));
+        Ok(Self { killed_by, paused_by, ignored_stop: AtomicBool::new(false), pid, _task: task })
     }
 
     /// `kill -9`, and nobody starts it before that fault is healed. Returns when it is dead.
     pub(crate) async fn kill(&self, fault: u64) {
-        self.dead_by.send_modify(|faults| _ = faults.insert(fault));
+        self.killed_by.send_modify(|faults| _ = faults.insert(fault));
         // It fails only if the keeper is gone, and with it the process.
         let _ = self.pid.clone().wait_for(Option::is_none).await;
     }
@@ -108,7 +108,7 @@ impl Service {
         let mut pid = self.pid.clone();
         let ended = pid.wait_for(|now| *now != before || now.is_none());
         if tokio::time::timeout(STOP_LIMIT, ended).await.is_err() {
-            self.is_deaf.store(true, Ordering::Relaxed);
+            self.ignored_stop.store(true, Ordering::Relaxed);
         }
     }
 
@@ -122,13 +122,13 @@ impl Service {
     }
 
     /// Whether it has stopped each time that it was told to.
-    pub(crate) fn obeys(&self) -> bool {
-        !self.is_deaf.load(Ordering::Relaxed)
+    pub(crate) fn always_stopped(&self) -> bool {
+        !self.ignored_stop.load(Ordering::Relaxed)
     }
 
     /// What that fault did to it is over: it runs again when no other holds it.
     pub(crate) fn heal(&self, fault: u64) {
-        self.dead_by.send_modify(|faults| _ = faults.remove(&fault));
+        self.killed_by.send_modify(|faults| _ = faults.remove(&fault));
         let mut paused_by = self.paused_by.lock();
         if paused_by.remove(&fault) && paused_by.is_empty() {
             self.signal(Signal::CONT);
@@ -148,13 +148,13 @@ fn send(pid: Option<Pid>, signal: Signal) {
 }
 
 /// Who is told that it runs.
-struct Told {
+struct PidPublisher {
     pid: watch::Sender<Option<Pid>>,
     paused_by: Arc<Mutex<BTreeSet<u64>>>,
 }
 
-impl Told {
-    fn begun(&self, pid: Option<Pid>) {
+impl PidPublisher {
+    fn publish(&self, pid: Option<Pid>) {
         // Held until it is known: whoever pauses it now finds it.
         let paused_by = self.paused_by.lock();
         self.pid.send_replace(pid);
@@ -164,15 +164,19 @@ impl Told {
     }
 }
 
-async fn keep(recipe: Recipe, mut dead_by: watch::Receiver<BTreeSet<u64>>, told: Told) {
-    while dead_by.wait_for(BTreeSet::is_empty).await.is_ok() {
-        let end = run_once(&recipe, &mut dead_by, &told).await;
-        told.pid.send_replace(None);
-        let End::ByItself(said, code) = end else { continue };
-        recipe.has_ended(said);
-        if code.is_some_and(|code| FOR_GOOD.contains(&code)) {
+async fn supervise(
+    spec: ProcessSpec,
+    mut killed_by: watch::Receiver<BTreeSet<u64>>,
+    publisher: PidPublisher,
+) {
+    while killed_by.wait_for(BTreeSet::is_empty).await.is_ok() {
+        let exit = run_once(&spec, &mut killed_by, &publisher).await;
+        publisher.pid.send_replace(None);
+        let Exit::ByItself(how, code) = exit else { continue };
+        spec.record_exit(how);
+        if code.is_some_and(|code| NO_RESTART_CODES.contains(&code)) {
             // Until whoever mends it has killed it: the next start finds something else.
-            condemned(&mut dead_by).await;
+            await_kill(&mut killed_by).await;
             continue;
         }
         tokio::time::sleep(RESTART_PAUSE).await;
@@ -180,33 +184,37 @@ async fn keep(recipe: Recipe, mut dead_by: watch::Receiver<BTreeSet<u64>>, told:
 }
 
 /// How a process ended.
-enum End {
+enum Exit {
     Killed,
     /// What is said of it, and its exit code if there is one.
     ByItself(String, Option<i32>),
 }
 
-async fn run_once(recipe: &Recipe, dead_by: &mut watch::Receiver<BTreeSet<u64>>, told: &Told) -> End {
-    let mut child = match recipe.start() {
+async fn run_once(
+    spec: &ProcessSpec,
+    killed_by: &mut watch::Receiver<BTreeSet<u64>>,
+    publisher: &PidPublisher,
+) -> Exit {
+    let mut child = match spec.start() {
         Ok(child) => child,
-        Err(error) => return End::ByItself(format!("{error:#}"), None),
+        Err(error) => return Exit::ByItself(format!("{error:#}"), None),
     };
-    told.begun(child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?)));
+    publisher.publish(child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?)));
     tokio::select! {
         ended = child.wait() => match ended {
-            Ok(status) => End::ByItself(status.to_string(), status.code()),
-            Err(error) => End::ByItself(error.to_string(), None),
+            Ok(status) => Exit::ByItself(status.to_string(), status.code()),
+            Err(error) => Exit::ByItself(error.to_string(), None),
         },
-        () = condemned(dead_by) => {
+        () = await_kill(killed_by) => {
             // It fails only if the process has ended by now.
             let _ = child.kill().await;
-            End::Killed
+            Exit::Killed
         }
     }
 }
 
 /// Waits until some fault wants it dead.
-async fn condemned(dead_by: &mut watch::Receiver<BTreeSet<u64>>) {
+async fn await_kill(killed_by: &mut watch::Receiver<BTreeSet<u64>>) {
     // It fails only if nobody can want that any more, and then the run is over.
-    let _ = dead_by.wait_for(|faults| !faults.is_empty()).await;
+    let _ = killed_by.wait_for(|faults| !faults.is_empty()).await;
 }

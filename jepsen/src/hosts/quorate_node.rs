@@ -1,10 +1,10 @@
 //! A node of the cluster: a machine with a disk, and the program on it as an operator would run it.
 
-use super::Lacking;
+use super::Unsupported;
 use super::loop_disk::Disk;
 use super::namespaces::FOLDER;
-use super::preload_faults::Machine;
-use super::process_supervisor::{Recipe, Service};
+use super::preload_faults::FaultInjector;
+use super::process_supervisor::{ProcessSpec, Supervisor};
 use super::virtual_switch::address;
 use crate::history_recorder::Recorder;
 use anyhow::{Context, Result};
@@ -35,8 +35,8 @@ pub(crate) struct Node {
     /// Where operators ask.
     pub(crate) admin_url: String,
     pub(crate) disk: Disk,
-    pub(crate) machine: Machine,
-    pub(crate) process: Service,
+    pub(crate) injector: FaultInjector,
+    pub(crate) process: Supervisor,
     /// Whether it did what it is there for when a client last heard of it.
     pub(crate) serves: AtomicBool,
 }
@@ -53,28 +53,29 @@ impl Node {
     /// This machine cannot make such disks.
     pub(crate) async fn start(
         name: &str,
-        place: usize,
-        machine: Machine,
+        index: usize,
+        injector: FaultInjector,
         program: &Path,
         (logs, recorder): (&Path, &Arc<Recorder>),
     ) -> Result<Self> {
-        let (disk, address) = (Disk::make(name).await.context(Lacking("disk in memory"))?, address(place));
+        let (disk, address) =
+            (Disk::create(name).await.context(Unsupported("disk in memory"))?, address(index));
         let file = format!("{FOLDER}/{name}.toml");
         fs::write(&file, configuration(name, address, &disk))?;
         let installed = format!("{FOLDER}/{name}.quorate");
         symlink(program, &installed)?;
         fs::create_dir(runtime_dir(name))?;
         let runtime = ("RUNTIME_DIRECTORY", runtime_dir(name).into());
-        let process = Service::start(Recipe {
-            machine: name.to_owned(),
-            words: [&installed, "serve", "--config", &file].map(str::to_owned).into(),
-            environment: machine.environment().into_iter().chain([runtime]).collect(),
+        let process = Supervisor::start(ProcessSpec {
+            host: name.to_owned(),
+            argv: [&installed, "serve", "--config", &file].map(str::to_owned).into(),
+            environment: injector.environment().into_iter().chain([runtime]).collect(),
             log: logs.join(format!("{name}.log")),
             recorder: Arc::clone(recorder),
         })?;
         let (client_url, admin_url) = (format!("http://{address}:8080"), format!("http://{address}:8081"));
         let serves = AtomicBool::new(false);
-        Ok(Self { name: name.to_owned(), client_url, admin_url, disk, machine, process, serves })
+        Ok(Self { name: name.to_owned(), client_url, admin_url, disk, injector, process, serves })
     }
 
     /// Empties its memory file system, as a reboot does.

@@ -9,8 +9,8 @@ use tokio::process::Command;
 /// # Errors
 /// The program is missing, or ended badly: with what it said of that.
 pub(crate) async fn run(line: &str) -> Result<String> {
-    let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
-    run_words(&words).await
+    let argv: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
+    run_argv(&argv).await
 }
 
 /// Runs lines one after the other.
@@ -28,12 +28,12 @@ pub(crate) async fn run_all(lines: impl IntoIterator<Item = String>) -> Result<(
 ///
 /// # Errors
 /// As [`run`].
-pub(crate) async fn run_words(words: &[String]) -> Result<String> {
-    let (program, arguments) = words.split_first().context("no words")?;
+pub(crate) async fn run_argv(argv: &[String]) -> Result<String> {
+    let (program, arguments) = argv.split_first().context("no words")?;
     let mut command = Command::new(program);
-    let ended = command.args(arguments).stdin(Stdio::null()).kill_on_drop(true).output().await;
-    let ended = ended.with_context(|| format!("cannot run {program}"))?;
-    let complaint = String::from_utf8_lossy(&ended.stderr);
-    ensure!(ended.status.success(), "`{}`: {}: {}", words.join(" "), ended.status, complaint.trim());
-    Ok(String::from_utf8_lossy(&ended.stdout).into_owned())
+    let output = command.args(arguments).stdin(Stdio::null()).kill_on_drop(true).output().await;
+    let output = output.with_context(|| format!("cannot run {program}"))?;
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "`{}`: {}: {}", argv.join(" "), output.status, stderr.trim());
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

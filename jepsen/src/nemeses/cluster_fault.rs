@@ -1,10 +1,10 @@
 //! What can be done to a cluster: to its links, to its nodes, to its providers.
 
-use super::node_fault::{Harm, Hit};
+use super::node_fault::{Injection, NodeFault};
 use super::partition_shapes::{self, Shape};
 use crate::history::event_values::Effect;
-use crate::hosts::link_faults::{Link, Weather};
-use crate::run_environment::Stage;
+use crate::hosts::link_faults::{Link, LinkConditions};
+use crate::run_environment::Environment;
 use anyhow::Result;
 use futures_util::future::try_join_all;
 use hyper::Method;
@@ -21,13 +21,13 @@ const NEXT_LEADER: Duration = Duration::from_millis(700);
 const NEXT_NODE: Duration = Duration::from_millis(100);
 /// For so long nodes are asked to hand the lead over for the first time: two elections.
 const FIRST_LEADER: Duration = Duration::from_secs(2);
-const CUT: Weather =
-    Weather { cut: true, delay_ms: 0, lost: 0.0, doubled: 0.0, overtaken: 0.0, bytes_per_s: None };
+const CUT: LinkConditions =
+    LinkConditions { cut: true, delay_ms: 0, lost: 0.0, doubled: 0.0, overtaken: 0.0, bytes_per_s: None };
 
 /// What is done.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Blow {
+pub(crate) enum ClusterFault {
     /// These links are cut.
     Cut { shape: Shape, links: Vec<Link> },
     /// They are cut and whole in turn.
@@ -37,9 +37,9 @@ pub(crate) enum Blow {
     /// These cannot reach providers.
     CutProvider(Vec<usize>),
     /// All links between nodes are like this.
-    Weather(Weather),
+    Weather(LinkConditions),
     /// Nodes, each by itself.
-    Harm(Whom, Harm),
+    Harm(FaultTarget, NodeFault),
     /// Providers behave like this.
     Misbehave { kind: String, changes: Value },
     /// Another node shall lead, again and again.
@@ -49,14 +49,14 @@ pub(crate) enum Blow {
 /// Whom a fault strikes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Whom {
+pub(crate) enum FaultTarget {
     /// By their places.
     Nodes(Vec<usize>),
     /// Whoever leads then.
     Leader,
 }
 
-impl Whom {
+impl FaultTarget {
     fn kind(&self, n_nodes: usize) -> &'static str {
         match self {
             Self::Leader => "the leader",
@@ -68,7 +68,7 @@ impl Whom {
     }
 }
 
-impl Blow {
+impl ClusterFault {
     /// Which of the things that its nemesis does it is, whatever its numbers: a soak counts faults by it.
     pub(crate) fn kind(&self, n_nodes: usize) -> String {
         let kind = match self {
@@ -77,7 +77,7 @@ impl Blow {
             Self::CutLeader => "the leader alone",
             Self::CutProvider(_) => "out of reach",
             Self::Weather(weather) => weather.kind(),
-            Self::Harm(whom, harm) => harm.kind().unwrap_or_else(|| whom.kind(n_nodes)),
+            Self::Harm(target, node_fault) => node_fault.kind().unwrap_or_else(|| target.kind(n_nodes)),
             Self::Misbehave { kind, .. } => kind,
             Self::MoveLead => "moves",
         };
@@ -91,17 +91,17 @@ impl Blow {
                 Effect::Hindered
             }
             Self::CutProvider(_) | Self::Misbehave { .. } => Effect::Unserving,
-            Self::Harm(_, harm) => harm.effect(),
+            Self::Harm(_, node_fault) => node_fault.effect(),
         }
     }
 
     /// Whether a session is declared dead for it.
-    pub(crate) fn buries(&self) -> bool {
-        matches!(self, Self::Harm(_, Harm::Lose | Harm::Misjudge | Harm::Corrupt(_)))
+    pub(crate) fn expires_sessions(&self) -> bool {
+        matches!(self, Self::Harm(_, NodeFault::Lose | NodeFault::Misjudge | NodeFault::Corrupt(_)))
     }
 
     /// The places of those whom it strikes now; none if it is nobody in particular.
-    pub(crate) async fn struck(&self, stage: &Stage) -> Vec<usize> {
+    pub(crate) async fn targets(&self, env: &Environment) -> Vec<usize> {
         match self {
             Self::Cut { links, .. } | Self::Flap { links, .. } => {
                 let mut nodes: Vec<usize> = links.iter().flat_map(|(from, to)| [*from, *to]).collect();
@@ -109,8 +109,8 @@ impl Blow {
                 nodes.dedup();
                 nodes
             }
-            Self::CutProvider(nodes) | Self::Harm(Whom::Nodes(nodes), _) => nodes.clone(),
-            Self::CutLeader | Self::Harm(Whom::Leader, _) => vec![stage.leader().await],
+            Self::CutProvider(nodes) | Self::Harm(FaultTarget::Nodes(nodes), _) => nodes.clone(),
+            Self::CutLeader | Self::Harm(FaultTarget::Leader, _) => vec![env.leader().await],
             Self::Weather(_) | Self::Misbehave { .. } | Self::MoveLead => Vec::new(),
         }
     }
@@ -119,62 +119,62 @@ impl Blow {
     ///
     /// # Errors
     /// This machine cannot do that; a part may be done.
-    pub(crate) async fn strike(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<Hit> {
+    pub(crate) async fn inject(&self, env: &Environment, fault: u64, targets: &[usize]) -> Result<Injection> {
         match self {
-            Self::Misbehave { changes, .. } => stage.provider.behave(changes).await?,
-            Self::Harm(_, harm) => {
-                let hits = struck.iter().map(|node| harm.strike(stage, fault, &stage.nodes[*node]));
-                return Ok(try_join_all(hits).await?.into_iter().max().unwrap_or(Hit::Nothing));
+            Self::Misbehave { changes, .. } => env.provider.configure(changes).await?,
+            Self::Harm(_, node_fault) => {
+                let injections = targets.iter().map(|node| node_fault.inject(env, fault, &env.nodes[*node]));
+                return Ok(try_join_all(injections).await?.into_iter().max().unwrap_or(Injection::NoTarget));
             }
             Self::MoveLead => {
-                let moved = tokio::time::timeout(FIRST_LEADER, move_lead(stage, 0)).await;
-                return Ok(moved.map_or(Hit::Nothing, |()| Hit::Something));
+                let moved = tokio::time::timeout(FIRST_LEADER, transfer_leadership(env, 0)).await;
+                return Ok(moved.map_or(Injection::NoTarget, |()| Injection::Applied));
             }
             Self::Cut { .. }
             | Self::Flap { .. }
             | Self::CutLeader
             | Self::CutProvider(_)
-            | Self::Weather(_) => return Ok(self.strike_links(stage, fault, struck)),
+            | Self::Weather(_) => return Ok(self.inject_links(env, fault, targets)),
         }
-        Ok(Hit::Something)
+        Ok(Injection::Applied)
     }
 
-    fn strike_links(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Hit {
-        let n_nodes = stage.nodes.len();
+    fn inject_links(&self, env: &Environment, fault: u64, targets: &[usize]) -> Injection {
+        let n_nodes = env.nodes.len();
         let (links, weather) = match self {
             Self::Cut { links, .. } | Self::Flap { links, .. } => (links.clone(), CUT),
-            Self::CutLeader => (partition_shapes::alone(struck[0], n_nodes), CUT),
+            Self::CutLeader => (partition_shapes::alone(targets[0], n_nodes), CUT),
             // The place of the provider is behind those of the nodes.
             Self::CutProvider(nodes) => {
                 (nodes.iter().flat_map(|node| [(*node, n_nodes), (n_nodes, *node)]).collect(), CUT)
             }
             Self::Weather(weather) => (partition_shapes::all(n_nodes), *weather),
-            Self::Harm(..) | Self::Misbehave { .. } | Self::MoveLead => return Hit::Nothing,
+            Self::Harm(..) | Self::Misbehave { .. } | Self::MoveLead => return Injection::NoTarget,
         };
-        let hit = if links.is_empty() { Hit::Nothing } else { Hit::Something };
-        stage.network.strike(fault, links.into_iter().collect(), weather);
-        hit
+        let injection = if links.is_empty() { Injection::NoTarget } else { Injection::Applied };
+        env.network.inject(fault, links.into_iter().collect(), weather);
+        injection
     }
 
     /// What goes on until it is healed; it never ends by itself.
     ///
     /// # Errors
     /// This machine cannot go on with it.
-    pub(crate) async fn go_on(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<()> {
+    pub(crate) async fn sustain(&self, env: &Environment, fault: u64, targets: &[usize]) -> Result<()> {
         match self {
             Self::Flap { .. } => loop {
                 tokio::time::sleep(FLAP).await;
-                stage.network.heal(fault);
+                env.network.heal(fault);
                 tokio::time::sleep(FLAP).await;
-                self.strike_links(stage, fault, struck);
+                self.inject_links(env, fault, targets);
             },
-            Self::Harm(_, harm) => {
-                try_join_all(struck.iter().map(|node| harm.go_on(fault, &stage.nodes[*node]))).await?;
+            Self::Harm(_, node_fault) => {
+                try_join_all(targets.iter().map(|node| node_fault.sustain(fault, &env.nodes[*node]))).await?;
             }
             Self::MoveLead => {
                 for first in 1.. {
                     tokio::time::sleep(NEXT_LEADER).await;
-                    move_lead(stage, first).await;
+                    transfer_leadership(env, first).await;
                 }
             }
             Self::Cut { .. }
@@ -190,12 +190,13 @@ impl Blow {
     ///
     /// # Errors
     /// Something cannot be mended: the run is over.
-    pub(crate) async fn heal(&self, stage: &Stage, fault: u64, struck: &[usize]) -> Result<()> {
-        stage.network.heal(fault);
+    pub(crate) async fn heal(&self, env: &Environment, fault: u64, targets: &[usize]) -> Result<()> {
+        env.network.heal(fault);
         match self {
-            Self::Misbehave { .. } => stage.provider.behave_well().await?,
-            Self::Harm(_, harm) => {
-                try_join_all(struck.iter().map(|node| harm.heal(stage, fault, &stage.nodes[*node]))).await?;
+            Self::Misbehave { .. } => env.provider.reset().await?,
+            Self::Harm(_, node_fault) => {
+                try_join_all(targets.iter().map(|node| node_fault.heal(env, fault, &env.nodes[*node])))
+                    .await?;
             }
             Self::Cut { .. }
             | Self::Flap { .. }
@@ -209,9 +210,9 @@ impl Blow {
 }
 
 /// Asks one node after the other, from `first` on, until the lead is handed over. Whoever is asked may have no leader, or be dead.
-async fn move_lead(stage: &Stage, first: usize) {
-    for node in (0..stage.nodes.len()).cycle().skip(first) {
-        let reply = stage.admin.ask(node, Method::POST, "/cluster/transfer-leader", Some(&json!({}))).await;
+async fn transfer_leadership(env: &Environment, first: usize) {
+    for node in (0..env.nodes.len()).cycle().skip(first) {
+        let reply = env.admin.send(node, Method::POST, "/cluster/transfer-leader", Some(&json!({}))).await;
         if reply.is_ok_and(|reply| reply.status.is_success()) {
             return;
         }

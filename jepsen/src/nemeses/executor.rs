@@ -1,12 +1,12 @@
 //! Carries out what was planned, and notes it.
 
-use super::fault_schedule::Stroke;
-use super::node_fault::Hit;
+use super::fault_schedule::ScheduledFault;
+use super::node_fault::Injection;
 use crate::history::Kind;
 use crate::history::event_values::{Fault, Skipped};
-use crate::history_recorder::Who;
-use crate::hosts::noted_as;
-use crate::run_environment::Stage;
+use crate::history_recorder::Actor;
+use crate::hosts::failure_event;
+use crate::run_environment::Environment;
 use crate::run_options::Nemesis;
 use anyhow::Result;
 use serde_json::json;
@@ -17,50 +17,50 @@ use tokio::time::{Instant, sleep_until};
 ///
 /// # Errors
 /// The history cannot be written. What this machine cannot do is noted, what the cluster does not, and what cannot be mended.
-pub(crate) async fn carry_out(
-    stage: &Stage,
+pub(crate) async fn run_nemesis(
+    env: &Environment,
     nemesis: Nemesis,
-    strokes: Vec<Stroke>,
+    schedule: Vec<ScheduledFault>,
     begins: Instant,
 ) -> Result<()> {
-    let who = Who::other(&format!("nemesis-{}", nemesis.name()));
-    let note = |kind, f, fault: &Fault| stage.recorder.note(&who, kind, f, fault);
-    for Stroke { fault: number, begins_ms, ends_ms, blow, .. } in strokes {
+    let actor = Actor::other(&format!("nemesis-{}", nemesis.name()));
+    let record = |kind, f, fault: &Fault| env.recorder.record(&actor, kind, f, fault);
+    for ScheduledFault { fault: number, begins_ms, ends_ms, blow, .. } in schedule {
         let ends = begins + Duration::from_millis(ends_ms);
         // To mend the one before can take long.
         if begins.elapsed() > Duration::from_millis(ends_ms) {
             continue;
         }
         sleep_until(begins + Duration::from_millis(begins_ms)).await;
-        let struck = blow.struck(stage).await;
+        let targets = blow.targets(env).await;
         let fault = Fault {
             fault: number,
             nemesis: nemesis.name(),
-            kind: blow.kind(stage.nodes.len()),
-            nodes: struck.iter().map(|node| stage.nodes[*node].name.clone()).collect(),
+            kind: blow.kind(env.nodes.len()),
+            nodes: targets.iter().map(|node| env.nodes[*node].name.clone()).collect(),
             effect: blow.effect(),
             detail: serde_json::to_value(&blow)?,
         };
-        note(Kind::Invoke, "break", &fault)?;
-        let done = blow.strike(stage, number, &struck).await;
-        note(if matches!(done, Ok(Hit::Something)) { Kind::Ok } else { Kind::Fail }, "break", &fault)?;
+        record(Kind::Invoke, "break", &fault)?;
+        let done = blow.inject(env, number, &targets).await;
+        record(if matches!(done, Ok(Injection::Applied)) { Kind::Ok } else { Kind::Fail }, "break", &fault)?;
         match &done {
-            Ok(Hit::Something) => tokio::select! {
+            Ok(Injection::Applied) => tokio::select! {
                 () = sleep_until(ends) => {}
-                failed = blow.go_on(stage, number, &struck) => failed?,
+                failed = blow.sustain(env, number, &targets) => failed?,
             },
-            Ok(Hit::Nothing) => {}
+            Ok(Injection::NoTarget) => {}
             Err(error) => {
                 let skipped = Skipped { nemesis: nemesis.name(), reason: format!("{error:#}") };
-                stage.recorder.note(&who, Kind::Info, noted_as(error), skipped)?;
+                env.recorder.record(&actor, Kind::Info, failure_event(error), skipped)?;
             }
         }
-        note(Kind::Invoke, "heal", &fault)?;
-        if let Err(error) = blow.heal(stage, number, &struck).await {
+        record(Kind::Invoke, "heal", &fault)?;
+        if let Err(error) = blow.heal(env, number, &targets).await {
             // That is for the checks. Whoever breaks more now shows nothing new.
-            return note(Kind::Fail, "heal", &Fault { detail: json!(format!("{error:#}")), ..fault });
+            return record(Kind::Fail, "heal", &Fault { detail: json!(format!("{error:#}")), ..fault });
         }
-        note(Kind::Ok, "heal", &fault)?;
+        record(Kind::Ok, "heal", &fault)?;
     }
     Ok(())
 }

@@ -1,11 +1,11 @@
 //! What can be done to one node and its machine, and how it is undone.
 
-use crate::admin_client::INSIST;
+use crate::admin_client::RETRY_TIMEOUT;
 use crate::history::event_values::Effect;
-use crate::hosts::preload_faults::Faults;
+use crate::hosts::preload_faults::HostFaults;
 use crate::hosts::quorate_node::{Node, join_token_file};
 use crate::http_client::eventually;
-use crate::run_environment::Stage;
+use crate::run_environment::Environment;
 use anyhow::{Result, ensure};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use std::time::Duration;
 /// A clock that moves does so as often as this.
 const CLOCK_STEP: Duration = Duration::from_millis(200);
 /// Long enough for an election, short enough to drain again.
-const SOON: Duration = Duration::from_secs(5);
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// What still runs on a node that is drained is cut off then.
 const DRAIN_MS: u64 = 1_000;
 const HOUR_MS: i64 = 3_600_000;
@@ -25,7 +25,7 @@ const HOUR_MS: i64 = 3_600_000;
 /// One harm.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Harm {
+pub(crate) enum NodeFault {
     /// `kill -9`.
     Kill,
     /// SIGTERM, and a start.
@@ -35,7 +35,7 @@ pub(crate) enum Harm {
     /// SIGSTOP.
     Pause,
     /// Its disk or its clock suffers this, as tests/support/bad_machine.cpp has it.
-    Suffer(Faults),
+    Suffer(HostFaults),
     /// Its clock is ahead by so many milliseconds, and right, in turn.
     Strobe(i64),
     /// Its clock gains so many milliseconds a second.
@@ -58,13 +58,13 @@ pub(crate) enum Harm {
 
 /// What came of a blow that was struck.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Hit {
+pub(crate) enum Injection {
     /// There was nothing to strike: no session to declare dead, no leader to move, no link to cut. It is not counted.
-    Nothing,
-    Something,
+    NoTarget,
+    Applied,
 }
 
-impl Harm {
+impl NodeFault {
     /// As tables call it; nothing if it is all that its nemesis does.
     pub(super) fn kind(&self) -> Option<&'static str> {
         Some(match self {
@@ -107,16 +107,16 @@ impl Harm {
     ///
     /// # Errors
     /// This machine cannot do that, or the cluster does not.
-    pub(crate) async fn strike(&self, stage: &Stage, fault: u64, node: &Node) -> Result<Hit> {
+    pub(crate) async fn inject(&self, env: &Environment, fault: u64, node: &Node) -> Result<Injection> {
         match self {
             Self::Kill | Self::Lose => node.process.kill(fault).await,
             Self::Restart => node.process.restart().await,
             Self::Upgrade => {
-                node.install(&stage.programs.next)?;
+                node.install(&env.programs.next)?;
                 node.process.restart().await;
             }
             Self::Pause => node.process.pause(fault),
-            Self::Suffer(faults) => node.machine.strike(fault, faults.clone())?,
+            Self::Suffer(faults) => node.injector.inject(fault, faults.clone())?,
             Self::Fill => node.disk.fill()?,
             Self::CutPower => {
                 // Its processor has no power either: nobody may hear of a write that raced with the cut.
@@ -125,35 +125,35 @@ impl Harm {
                 node.process.kill(fault).await;
                 node.lose_memory()?;
             }
-            Self::Drain => drain(stage, node).await?,
+            Self::Drain => drain(env, node).await?,
             Self::Misjudge => {
-                let n_dead = stage.admin.misjudge(&node.name).await?;
-                return Ok(if n_dead == 0 { Hit::Nothing } else { Hit::Something });
+                let n_dead = env.admin.expire_live_sessions(&node.name).await?;
+                return Ok(if n_dead == 0 { Injection::NoTarget } else { Injection::Applied });
             }
             Self::Remove => {
                 // Again and again: whoever is started between the two is back at work.
                 let removed = || async {
-                    drain(stage, node).await?;
-                    change_within(SOON, (stage, node), "remove", json!({})).await
+                    drain(env, node).await?;
+                    change_within(REMOVE_TIMEOUT, (env, node), "remove", json!({})).await
                 };
-                eventually(INSIST, "a node that is gone", removed).await?;
+                eventually(RETRY_TIMEOUT, "a node that is gone", removed).await?;
                 node.process.kill(fault).await;
             }
             Self::Corrupt(bits) => {
                 node.process.kill(fault).await;
-                node.disk.corrupt(stage.seed ^ fault, *bits)?;
+                node.disk.corrupt(env.seed ^ fault, *bits)?;
                 node.process.heal(fault);
             }
-            Self::Strobe(_) | Self::Drift(_) => node.machine.strike(fault, clock_ahead(0))?,
+            Self::Strobe(_) | Self::Drift(_) => node.injector.inject(fault, clock_ahead(0))?,
         }
-        Ok(Hit::Something)
+        Ok(Injection::Applied)
     }
 
     /// What goes on until it is healed; it never ends by itself.
     ///
     /// # Errors
     /// No memory is left for the clocks.
-    pub(crate) async fn go_on(&self, fault: u64, node: &Node) -> Result<()> {
+    pub(crate) async fn sustain(&self, fault: u64, node: &Node) -> Result<()> {
         let (Self::Strobe(ms) | Self::Drift(ms)) = self else { return pending().await };
         let mut elapsed = Duration::ZERO;
         loop {
@@ -163,7 +163,7 @@ impl Harm {
             } else {
                 ms * i64::try_from(elapsed.as_millis())? / 1_000
             };
-            node.machine.strike(fault, clock_ahead(ahead_ms))?;
+            node.injector.inject(fault, clock_ahead(ahead_ms))?;
             tokio::time::sleep(CLOCK_STEP).await;
             elapsed += CLOCK_STEP;
         }
@@ -173,26 +173,26 @@ impl Harm {
     ///
     /// # Errors
     /// Something cannot be mended: the run is over.
-    pub(crate) async fn heal(&self, stage: &Stage, fault: u64, node: &Node) -> Result<()> {
-        ensure!(node.process.obeys(), "{} was told to stop, and did not", node.name);
+    pub(crate) async fn heal(&self, env: &Environment, fault: u64, node: &Node) -> Result<()> {
+        ensure!(node.process.always_stopped(), "{} was told to stop, and did not", node.name);
         match self {
-            Self::Suffer(_) | Self::Strobe(_) | Self::Drift(_) => node.machine.heal(fault)?,
+            Self::Suffer(_) | Self::Strobe(_) | Self::Drift(_) => node.injector.heal(fault)?,
             Self::Fill => node.disk.make_room()?,
             Self::CutPower => node.disk.power_up().await?,
             Self::Upgrade => {
-                node.install(&stage.programs.quorate)?;
+                node.install(&env.programs.quorate)?;
                 node.process.restart().await;
             }
-            Self::Drain => change(stage, node, "undrain", json!({})).await?,
+            Self::Drain => change(env, node, "undrain", json!({})).await?,
             Self::Remove => {
                 node.process.kill(fault).await;
-                return join_anew(stage, fault, node).await;
+                return rejoin(env, fault, node).await;
             }
             Self::Lose | Self::Corrupt(_) => {
                 node.process.kill(fault).await;
-                change(stage, node, "replace", json!({})).await?;
-                join_anew(stage, fault, node).await?;
-                return stage.admin.bury().await;
+                change(env, node, "replace", json!({})).await?;
+                rejoin(env, fault, node).await?;
+                return env.admin.expire_removed_sessions().await;
             }
             Self::Kill | Self::Restart | Self::Pause | Self::Misjudge => {}
         }
@@ -201,40 +201,40 @@ impl Harm {
     }
 }
 
-fn clock_ahead(ms: i64) -> Faults {
-    Faults::from([("clock_ms".to_owned(), ms)])
+fn clock_ahead(ms: i64) -> HostFaults {
+    HostFaults::from([("clock_ms".to_owned(), ms)])
 }
 
-async fn change(stage: &Stage, node: &Node, verb: &str, body: serde_json::Value) -> Result<()> {
-    change_within(INSIST, (stage, node), verb, body).await
+async fn change(env: &Environment, node: &Node, verb: &str, body: serde_json::Value) -> Result<()> {
+    change_within(RETRY_TIMEOUT, (env, node), verb, body).await
 }
 
 async fn change_within(
     limit: Duration,
-    (stage, node): (&Stage, &Node),
+    (env, node): (&Environment, &Node),
     verb: &str,
     body: serde_json::Value,
 ) -> Result<()> {
     let path = format!("/nodes/{}/{verb}", node.name);
-    stage.admin.insist(limit, Method::POST, &path, &body).await?;
+    env.admin.retry(limit, Method::POST, &path, &body).await?;
     Ok(())
 }
 
-async fn drain(stage: &Stage, node: &Node) -> Result<()> {
+async fn drain(env: &Environment, node: &Node) -> Result<()> {
     let path = format!("/nodes/{}", node.name);
     // Again and again: whoever is started meanwhile is back at work.
     let drained = || async {
-        change(stage, node, "drain", json!({"deadline_ms": DRAIN_MS})).await?;
-        stage.admin.expect(&path, "/standing/state", "drained").await
+        change(env, node, "drain", json!({"deadline_ms": DRAIN_MS})).await?;
+        env.admin.expect_field(&path, "/standing/state", "drained").await
     };
-    eventually(INSIST, "a node that has drained", drained).await
+    eventually(RETRY_TIMEOUT, "a node that has drained", drained).await
 }
 
 /// An empty machine joins under the name of the one that is gone. Returns when all vote again: no majority is ever lost for good.
-async fn join_anew(stage: &Stage, fault: u64, node: &Node) -> Result<()> {
-    node.disk.renew().await?;
-    let token = stage.admin.insist(INSIST, Method::POST, "/tokens", &json!({})).await?;
+async fn rejoin(env: &Environment, fault: u64, node: &Node) -> Result<()> {
+    node.disk.reformat().await?;
+    let token = env.admin.retry(RETRY_TIMEOUT, Method::POST, "/tokens", &json!({})).await?;
     fs::write(join_token_file(), token["token"].as_str().unwrap_or_default())?;
     node.process.heal(fault);
-    eventually(INSIST, "the vote of a newcomer", || stage.admin.all_vote()).await
+    eventually(RETRY_TIMEOUT, "the vote of a newcomer", || env.admin.all_vote()).await
 }

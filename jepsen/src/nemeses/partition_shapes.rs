@@ -42,12 +42,12 @@ const SHAPES: [Shape; 6] =
     [Shape::Halves, Shape::Alone, Shape::Ring, Shape::Bridge, Shape::OneWay, Shape::Some];
 
 /// Draws a shape, and where it cuts.
-pub(super) fn draw(draw: &mut impl Rng, n_nodes: usize) -> (Shape, Vec<Link>) {
+pub(super) fn choose(rng: &mut impl Rng, n_nodes: usize) -> (Shape, Vec<Link>) {
     let mut nodes: Vec<usize> = (0..n_nodes).collect();
-    nodes.shuffle(draw);
-    let shape = *SHAPES.choose(draw).expect("there are shapes");
+    nodes.shuffle(rng);
+    let shape = *SHAPES.choose(rng).expect("there are shapes");
     let links = match shape {
-        Shape::Some => all(n_nodes).into_iter().filter(|_| draw.random_bool(0.3)).collect(),
+        Shape::Some => all(n_nodes).into_iter().filter(|_| rng.random_bool(0.3)).collect(),
         Shape::Halves | Shape::Alone | Shape::Ring | Shape::Bridge | Shape::OneWay => cut(shape, &nodes),
     };
     // A ring of three is whole, and lots may choose nothing.
@@ -88,30 +88,30 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     /// Whom each of five nodes hears, itself included.
-    fn heard(shape: Shape) -> Vec<usize> {
+    fn reachable(shape: Shape) -> Vec<usize> {
         let links = cut(shape, &[0, 1, 2, 3, 4]);
         (0..5).map(|node| 5 - links.iter().filter(|(_, to)| *to == node).count()).collect()
     }
 
     #[test]
     fn a_majority_survives_some_shapes_and_is_seen_by_all_in_a_ring() {
-        assert_eq!(heard(Shape::Halves), [2, 2, 3, 3, 3]);
-        assert_eq!(heard(Shape::Alone), [1, 4, 4, 4, 4]);
-        assert_eq!(heard(Shape::Ring), [3, 3, 3, 3, 3]);
-        assert_eq!(heard(Shape::Bridge), [3, 3, 3, 3, 5]);
-        assert_eq!(heard(Shape::OneWay), [5, 5, 3, 3, 3]);
+        assert_eq!(reachable(Shape::Halves), [2, 2, 3, 3, 3]);
+        assert_eq!(reachable(Shape::Alone), [1, 4, 4, 4, 4]);
+        assert_eq!(reachable(Shape::Ring), [3, 3, 3, 3, 3]);
+        assert_eq!(reachable(Shape::Bridge), [3, 3, 3, 3, 5]);
+        assert_eq!(reachable(Shape::OneWay), [5, 5, 3, 3, 3]);
     }
 
     #[test]
     fn something_is_always_cut() {
         for seed in 0..200 {
-            let mut lots = ChaCha8Rng::seed_from_u64(seed);
-            assert!(!draw(&mut lots, 3).1.is_empty(), "seed {seed}");
+            let mut rng = ChaCha8Rng::seed_from_u64(seed);
+            assert!(!choose(&mut rng, 3).1.is_empty(), "seed {seed}");
         }
     }
 
     #[test]
-    fn who_is_alone_is_cut_off_both_ways() {
+    fn an_isolated_node_is_cut_off_both_ways() {
         assert_eq!(alone(1, 3), [(1, 0), (0, 1), (1, 2), (2, 1)]);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Summary;
 use super::svg_plots::{self, escaped};
-use super::timeline::{Seen, seconds};
+use super::timeline::{Timeline, seconds};
 use crate::checkers::Finding;
 use crate::history::{Event, History, Process, operations};
 use std::collections::BTreeSet;
@@ -14,22 +14,23 @@ const AROUND: usize = 12;
 const VALUE_MAX: usize = 300;
 
 /// All of it. It refers to nothing outside itself.
-pub(super) fn page(summary: &Summary<'_>, history: &History, seen: &Seen) -> String {
+pub(super) fn page(summary: &Summary<'_>, history: &History, timeline: &Timeline) -> String {
     let plan = summary.plan;
-    let broken = if plan.nemeses.is_empty() { "nothing".to_owned() } else { plan.nemeses.join(", ") };
-    let title = escaped(&format!("{} against {broken}", plan.workload));
-    let verdict = summary.verdict.word();
-    let contexts: String = summary.findings.iter().map(|finding| context(finding, history, seen)).collect();
+    let faults = if plan.nemeses.is_empty() { "nothing".to_owned() } else { plan.nemeses.join(", ") };
+    let title = escaped(&format!("{} against {faults}", plan.workload));
+    let verdict = summary.verdict.as_str();
+    let contexts: String =
+        summary.findings.iter().map(|finding| context(finding, history, timeline)).collect();
     format!(
         "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport content=\"width=device-width\"><title>{verdict}: {title}</title>\
          <style>{STYLE}</style>\n<h1><span class={verdict}>{verdict}</span> {title}</h1>\n{}{contexts}\
          <h2>Who was struck, and how operations ended</h2>{}{LEGEND}\
          <h2>How long operations took</h2>{}\n<h2>Which part was answered</h2>{}\n{}</html>\n",
         findings(summary.findings),
-        svg_plots::timeline(seen),
-        svg_plots::latency(seen),
-        svg_plots::availability(seen),
-        again(summary),
+        svg_plots::timeline(timeline),
+        svg_plots::latency(timeline),
+        svg_plots::availability(timeline),
+        reproduction(summary),
     )
 }
 
@@ -47,7 +48,7 @@ fn findings(findings: &[Finding]) -> String {
             measured.iter().map(|text| text.trim_end_matches('0').trim_end_matches('.')).collect();
         format!(
             "<tr><td class={0}>{0}<td>{1}<td>{2}<td>{3}",
-            finding.verdict.word(),
+            finding.verdict.as_str(),
             finding.check.name(),
             escaped(&finding.what),
             measured.join("<br>")
@@ -58,42 +59,42 @@ fn findings(findings: &[Finding]) -> String {
 }
 
 /// The operations that show a violation, or what may be one, what happened around the first of them, and what was broken then.
-fn context(finding: &Finding, history: &History, seen: &Seen) -> String {
+fn context(finding: &Finding, history: &History, timeline: &Timeline) -> String {
     let events = history.events();
     let Some(first) = finding.evidence.first().copied().filter(|first| *first < events.len()) else {
         return String::new();
     };
     let pairs = operations::pairs(history).unwrap_or_default();
-    let of_evidence = pairs.iter().filter(|(begun, _)| finding.evidence.contains(begun));
+    let of_evidence = pairs.iter().filter(|(invoked, _)| finding.evidence.contains(invoked));
     let shown: BTreeSet<usize> =
-        of_evidence.flat_map(|(begun, ended)| [Some(*begun), *ended]).flatten().collect();
+        of_evidence.flat_map(|(invoked, ended)| [Some(*invoked), *ended]).flatten().collect();
     let around = first.saturating_sub(AROUND)..=(first + AROUND).min(events.len().saturating_sub(1));
-    let places: BTreeSet<usize> = shown.iter().copied().chain(around).collect();
+    let indices: BTreeSet<usize> = shown.iter().copied().chain(around).collect();
     let rows: String =
-        places.iter().map(|place| row(*place, &events[*place], shown.contains(place))).collect();
+        indices.iter().map(|index| row(*index, &events[*index], shown.contains(index))).collect();
     let at = seconds(events[first].time);
-    let broken = seen.faults.iter().filter(|band| band.from <= at && at <= band.to);
-    let broken: Vec<String> = broken.map(|band| escaped(&band.label())).collect();
-    let broken = if broken.is_empty() { "Nothing was broken then.".to_owned() } else { broken.join("<br>") };
+    let faults = timeline.faults.iter().filter(|band| band.from <= at && at <= band.to);
+    let faults: Vec<String> = faults.map(|band| escaped(&band.label())).collect();
+    let faults = if faults.is_empty() { "Nothing was broken then.".to_owned() } else { faults.join("<br>") };
     format!(
-        "<h2 id={0}>{1}</h2><p>{broken}</p><table class=events><tr><th>event<th>seconds<th>who<th>node<th>type<th>f<th>value{rows}</table>\n",
+        "<h2 id={0}>{1}</h2><p>{faults}</p><table class=events><tr><th>event<th>seconds<th>who<th>node<th>type<th>f<th>value{rows}</table>\n",
         finding.check.name(),
         escaped(&finding.what)
     )
 }
 
-fn row(place: usize, event: &Event, is_evidence: bool) -> String {
-    let who = match &event.process {
+fn row(index: usize, event: &Event, is_evidence: bool) -> String {
+    let actor = match &event.process {
         Process::Client(number) => number.to_string(),
         Process::Other(name) => name.clone(),
     };
     let value = event.value.to_string();
     let cut = value.char_indices().nth(VALUE_MAX).map_or(value.len(), |(end, _)| end);
     format!(
-        "<tr{}><td>{place}<td>{:.6}<td>{}<td>{}<td>{:?}<td>{}<td><code>{}</code>",
+        "<tr{}><td>{index}<td>{:.6}<td>{}<td>{}<td>{:?}<td>{}<td><code>{}</code>",
         if is_evidence { " class=evidence" } else { "" },
         seconds(event.time),
-        escaped(&who),
+        escaped(&actor),
         escaped(event.node.as_deref().unwrap_or_default()),
         event.kind,
         escaped(&event.f),
@@ -101,7 +102,7 @@ fn row(place: usize, event: &Event, is_evidence: bool) -> String {
     )
 }
 
-fn again(summary: &Summary<'_>) -> String {
+fn reproduction(summary: &Summary<'_>) -> String {
     let plan = summary.plan;
     format!(
         "<h2>How to do it again</h2><pre>{}make binaries\ncargo run -p {}</pre>\n<p>Seed {}, {} nodes, {} seconds. The same seed breaks the same hosts in \

@@ -1,6 +1,6 @@
 //! The plots, as SVG in the page. All have one axis of time, so that one can look straight up from a slow answer to the fault above it.
 
-use super::timeline::{Ending, Mark, Seen};
+use super::timeline::{Completion, Point, Timeline};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -43,9 +43,9 @@ impl Axis {
     }
 
     /// Grey where anything was broken.
-    fn shades(&self, seen: &Seen, height: f64) -> String {
+    fn shades(&self, timeline: &Timeline, height: f64) -> String {
         let mut text = String::new();
-        for band in &seen.faults {
+        for band in &timeline.faults {
             let (x, width) = (self.x(band.from), self.x(band.to) - self.x(band.from));
             put(&mut text, format_args!("<rect class=shade x={x:.1} width={width:.1} height={height:.0} />"));
         }
@@ -54,12 +54,12 @@ impl Axis {
 }
 
 /// A lane for each nemesis and each node: when it was struck, and how requests to it ended.
-pub(super) fn timeline(seen: &Seen) -> String {
-    let axis = Axis { end: seen.end };
-    let mut nemeses: Vec<&str> = seen.faults.iter().map(|band| band.fault.nemesis.as_str()).collect();
+pub(super) fn timeline(timeline: &Timeline) -> String {
+    let axis = Axis { end: timeline.end };
+    let mut nemeses: Vec<&str> = timeline.faults.iter().map(|band| band.fault.nemesis.as_str()).collect();
     nemeses.sort_unstable();
     nemeses.dedup();
-    let nodes = seen.nodes();
+    let nodes = timeline.nodes();
     let lanes = nemeses.iter().chain(&nodes);
     let height = LANE * (nemeses.len() + nodes.len()) as f64;
     let mut text = axis.ticks(height);
@@ -75,8 +75,8 @@ pub(super) fn timeline(seen: &Seen) -> String {
             ),
         );
         let is_nemesis = lane < nemeses.len();
-        for band in &seen.faults {
-            if !(is_nemesis && band.fault.nemesis == **name || !is_nemesis && band.strikes(name)) {
+        for band in &timeline.faults {
+            if !(is_nemesis && band.fault.nemesis == **name || !is_nemesis && band.targets(name)) {
                 continue;
             }
             let (x, width) = (axis.x(band.from), (axis.x(band.to) - axis.x(band.from)).max(1.0));
@@ -91,35 +91,35 @@ pub(super) fn timeline(seen: &Seen) -> String {
                 ),
             );
         }
-        let of_node = seen.operations.iter().filter(|mark| !is_nemesis && mark.node == **name);
-        text.push_str(&points(of_node, |mark| (axis.x(mark.began), y + LANE / 2.0)));
+        let of_node = timeline.operations.iter().filter(|point| !is_nemesis && point.node == **name);
+        text.push_str(&points(of_node, |point| (axis.x(point.began), y + LANE / 2.0)));
     }
     svg(height, &text)
 }
 
 /// How long operations took, by a scale on which each line is ten times the one below.
-pub(super) fn latency(seen: &Seen) -> String {
-    let axis = Axis { end: seen.end };
+pub(super) fn latency(timeline: &Timeline) -> String {
+    let axis = Axis { end: timeline.end };
     // From a millisecond to ten seconds.
     let y = |took: f64| HEIGHT * (1.0 - (took.max(0.001).log10() + 3.0) / SLOWEST).clamp(0.0, 1.0);
-    let mut text = axis.shades(seen, HEIGHT) + &axis.ticks(HEIGHT);
+    let mut text = axis.shades(timeline, HEIGHT) + &axis.ticks(HEIGHT);
     for (took, name) in [(0.001, "1 ms"), (0.01, "10 ms"), (0.1, "100 ms"), (1.0, "1 s"), (10.0, "10 s")] {
         text.push_str(&level(y(took), name));
     }
-    text.push_str(&points(seen.operations.iter(), |mark| (axis.x(mark.began), y(mark.took))));
+    text.push_str(&points(timeline.operations.iter(), |point| (axis.x(point.began), y(point.took))));
     svg(HEIGHT, &text)
 }
 
 /// Which part of those that began in each second was answered.
-pub(super) fn availability(seen: &Seen) -> String {
-    let axis = Axis { end: seen.end };
+pub(super) fn availability(timeline: &Timeline) -> String {
+    let axis = Axis { end: timeline.end };
     let mut seconds: BTreeMap<u64, (f64, f64)> = BTreeMap::new();
-    for mark in &seen.operations {
-        let (answered, all) = seconds.entry(mark.began as u64).or_default();
-        *answered += f64::from(u8::from(mark.ending.is_answer()));
+    for point in &timeline.operations {
+        let (answered, all) = seconds.entry(point.began as u64).or_default();
+        *answered += f64::from(u8::from(point.completion.is_answer()));
         *all += 1.0;
     }
-    let mut text = axis.shades(seen, HEIGHT) + &axis.ticks(HEIGHT);
+    let mut text = axis.shades(timeline, HEIGHT) + &axis.ticks(HEIGHT);
     for percent in [0, 50, 100] {
         text.push_str(&level(HEIGHT * (1.0 - f64::from(percent) / 100.0), &format!("{percent} %")));
     }
@@ -142,19 +142,20 @@ pub(super) fn availability(seen: &Seen) -> String {
 }
 
 /// Dots, one path for each way to end: short lines with round ends are the smallest dots there are.
-fn points<'s>(marks: impl Iterator<Item = &'s Mark>, place: impl Fn(&Mark) -> (f64, f64)) -> String {
-    let marks: Vec<&Mark> = marks.collect();
+fn points<'s>(shown: impl Iterator<Item = &'s Point>, position: impl Fn(&Point) -> (f64, f64)) -> String {
+    let shown: Vec<&Point> = shown.collect();
     let mut text = String::new();
-    for ending in Ending::ALL {
-        let of_ending: Vec<&Mark> = marks.iter().copied().filter(|mark| mark.ending == ending).collect();
-        let every = of_ending.len().div_ceil(POINTS_MAX).max(1);
+    for completion in Completion::ALL {
+        let matching: Vec<&Point> =
+            shown.iter().copied().filter(|point| point.completion == completion).collect();
+        let every = matching.len().div_ceil(POINTS_MAX).max(1);
         let mut path = String::new();
-        for mark in of_ending.into_iter().step_by(every) {
-            let (x, y) = place(mark);
+        for point in matching.into_iter().step_by(every) {
+            let (x, y) = position(point);
             put(&mut path, format_args!("M{x:.1} {y:.1}h0"));
         }
         if !path.is_empty() {
-            put(&mut text, format_args!("<path class=\"dots {}\" d=\"{path}\" />", ending.name()));
+            put(&mut text, format_args!("<path class=\"dots {}\" d=\"{path}\" />", completion.name()));
         }
     }
     text
@@ -178,6 +179,6 @@ pub(super) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-fn put(text: &mut String, what: std::fmt::Arguments<'_>) {
-    let _infallible = text.write_fmt(what);
+fn put(text: &mut String, arguments: std::fmt::Arguments<'_>) {
+    let _infallible = text.write_fmt(arguments);
 }

@@ -5,43 +5,43 @@ use crate::history::{History, Kind, Process, operations};
 
 /// All of it, in seconds.
 #[derive(Debug, Default)]
-pub(super) struct Seen {
-    pub(super) operations: Vec<Mark>,
-    pub(super) faults: Vec<Band>,
+pub(super) struct Timeline {
+    pub(super) operations: Vec<Point>,
+    pub(super) faults: Vec<FaultBand>,
     /// When the last thing happened.
     pub(super) end: f64,
 }
 
 /// One operation of a client.
 #[derive(Debug)]
-pub(super) struct Mark {
+pub(super) struct Point {
     pub(super) node: String,
     pub(super) began: f64,
     pub(super) took: f64,
-    pub(super) ending: Ending,
+    pub(super) completion: Completion,
 }
 
 /// What it came to, as a reader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ending {
+pub(super) enum Completion {
     Done,
     /// Its budget had too little: an answer as good as any.
     Denied,
     Refused,
-    Unclear,
+    Unknown,
 }
 
 /// One fault.
 #[derive(Debug)]
-pub(super) struct Band {
+pub(super) struct FaultBand {
     pub(super) fault: Fault,
     pub(super) from: f64,
     pub(super) to: f64,
 }
 
-impl Ending {
+impl Completion {
     /// In the order in which they are drawn, the worst last.
-    pub(super) const ALL: [Self; 4] = [Self::Done, Self::Denied, Self::Refused, Self::Unclear];
+    pub(super) const ALL: [Self; 4] = [Self::Done, Self::Denied, Self::Refused, Self::Unknown];
 
     /// As the page's styles call it.
     pub(super) const fn name(self) -> &'static str {
@@ -49,7 +49,7 @@ impl Ending {
             Self::Done => "done",
             Self::Denied => "denied",
             Self::Refused => "refused",
-            Self::Unclear => "unclear",
+            Self::Unknown => "unclear",
         }
     }
 
@@ -59,39 +59,39 @@ impl Ending {
     }
 }
 
-impl Seen {
+impl Timeline {
     pub(super) fn of(history: &History) -> Self {
         let events = history.events();
         let end = events.last().map_or(0.0, |event| seconds(event.time));
         let pairs = operations::pairs(history).unwrap_or_default();
-        let mut seen = Self { end, ..Self::default() };
-        for (begun, ended) in pairs {
-            let (begun, ended) = (&events[begun], ended.map(|ended| &events[ended]));
-            let began = seconds(begun.time);
+        let mut timeline = Self { end, ..Self::default() };
+        for (invoked, ended) in pairs {
+            let (invoked, ended) = (&events[invoked], ended.map(|ended| &events[ended]));
+            let began = seconds(invoked.time);
             let until = ended.map_or(end, |event| seconds(event.time));
-            let Process::Client(_) = begun.process else {
-                seen.strike(&begun.f, &begun.value, (began, until));
+            let Process::Client(_) = invoked.process else {
+                timeline.add_fault(&invoked.f, &invoked.value, (began, until));
                 continue;
             };
             let status =
                 ended.and_then(|event| event.value.get("status")).and_then(serde_json::Value::as_u64);
-            let ending = match (ended.map(|event| event.kind), status) {
-                (Some(Kind::Ok), _) => Ending::Done,
-                (Some(Kind::Fail), Some(429)) => Ending::Denied,
-                (Some(Kind::Fail), _) => Ending::Refused,
-                (Some(Kind::Info | Kind::Invoke) | None, _) => Ending::Unclear,
+            let completion = match (ended.map(|event| event.kind), status) {
+                (Some(Kind::Ok), _) => Completion::Done,
+                (Some(Kind::Fail), Some(429)) => Completion::Denied,
+                (Some(Kind::Fail), _) => Completion::Refused,
+                (Some(Kind::Info | Kind::Invoke) | None, _) => Completion::Unknown,
             };
-            let node = begun.node.clone().unwrap_or_default();
-            seen.operations.push(Mark { node, began, took: until - began, ending });
+            let node = invoked.node.clone().unwrap_or_default();
+            timeline.operations.push(Point { node, began, took: until - began, completion });
         }
-        seen
+        timeline
     }
 
     /// A fault lasts from when its making begins until it is surely healed.
-    fn strike(&mut self, f: &str, value: &serde_json::Value, (began, until): (f64, f64)) {
+    fn add_fault(&mut self, f: &str, value: &serde_json::Value, (began, until): (f64, f64)) {
         let Ok(fault) = serde_json::from_value::<Fault>(value.clone()) else { return };
         match f {
-            "break" => self.faults.push(Band { fault, from: began, to: self.end }),
+            "break" => self.faults.push(FaultBand { fault, from: began, to: self.end }),
             "heal" => {
                 let healed = self.faults.iter_mut().filter(|band| band.fault.fault == fault.fault);
                 healed.for_each(|band| band.to = until);
@@ -102,24 +102,25 @@ impl Seen {
 
     /// Everybody who was asked or struck, in the order of names.
     pub(super) fn nodes(&self) -> Vec<&str> {
-        let asked = self.operations.iter().map(|mark| mark.node.as_str());
-        let struck = self.faults.iter().flat_map(|band| band.fault.nodes.iter().map(String::as_str));
-        let mut nodes: Vec<_> = asked.chain(struck).filter(|node| !node.is_empty()).collect();
+        let called = self.operations.iter().map(|point| point.node.as_str());
+        let targeted = self.faults.iter().flat_map(|band| band.fault.nodes.iter().map(String::as_str));
+        let mut nodes: Vec<_> = called.chain(targeted).filter(|node| !node.is_empty()).collect();
         nodes.sort_unstable_by_key(|node| (node.len(), *node));
         nodes.dedup();
         nodes
     }
 }
 
-impl Band {
+impl FaultBand {
     /// Whether it strikes a node, and not the network as a whole.
-    pub(super) fn strikes(&self, node: &str) -> bool {
-        self.fault.nodes.iter().any(|struck| struck == node)
+    pub(super) fn targets(&self, node: &str) -> bool {
+        self.fault.nodes.iter().any(|targeted| targeted == node)
     }
 
     /// For readers: who suffers what.
     pub(super) fn label(&self) -> String {
-        let whom = if self.fault.nodes.is_empty() { "all".to_owned() } else { self.fault.nodes.join(", ") };
+        let targets =
+            if self.fault.nodes.is_empty() { "all".to_owned() } else { self.fault.nodes.join(", ") };
         let effect = match self.fault.effect {
             Effect::Hindered => "hindered",
             Effect::Unserving => "not serving",
@@ -128,7 +129,7 @@ impl Band {
             Effect::Crashed => "crashed",
             Effect::Lost => "lost",
         };
-        format!("{} ({whom}: {effect}), {:.1} to {:.1} s", self.fault.nemesis, self.from, self.to)
+        format!("{} ({targets}: {effect}), {:.1} to {:.1} s", self.fault.nemesis, self.from, self.to)
     }
 }
 

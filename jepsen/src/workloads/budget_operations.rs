@@ -4,14 +4,14 @@ use super::Client;
 use crate::admin_client::{Admin, outcome};
 use crate::history::Kind;
 use crate::history::event_values::{Budget, Limit, Span, Unit};
-use crate::history_recorder::{Recorder, Who};
+use crate::history_recorder::{Actor, Recorder};
 use anyhow::Result;
 use hyper::Method;
 use serde_json::{Value, json};
 
 /// A budget that is there.
 #[derive(Clone, Debug)]
-pub(super) struct Made {
+pub(super) struct CreatedBudget {
     pub(super) id: u64,
     pub(super) spec: Budget,
 }
@@ -20,18 +20,23 @@ pub(super) struct Made {
 ///
 /// # Errors
 /// Says why not.
-pub(super) async fn make(admin: &Admin, recorder: &Recorder, subject: &str, spec: Budget) -> Result<Made> {
-    let who = Who::other("run");
-    recorder.note(&who, Kind::Invoke, "budget", &spec)?;
+pub(super) async fn create_budget(
+    admin: &Admin,
+    recorder: &Recorder,
+    subject: &str,
+    spec: Budget,
+) -> Result<CreatedBudget> {
+    let actor = Actor::other("run");
+    recorder.record(&actor, Kind::Invoke, "budget", &spec)?;
     let mut fields = json!({"subject": subject, "unit": spec.unit, "limit": spec.limit});
     match spec.span {
         Span::Lifetime => {}
         Span::WindowMs(_) => fields["window"] = json!("minute"),
         Span::BucketMs(_) => fields["bucket"] = json!("second"),
     }
-    let made = admin.make("/budgets", &fields).await?;
-    recorder.note(&who, Kind::Ok, "budget", &spec)?;
-    Ok(Made { id: made["id"].as_u64().unwrap_or_default(), spec })
+    let created = admin.create("/budgets", &fields).await?;
+    recorder.record(&actor, Kind::Ok, "budget", &spec)?;
+    Ok(CreatedBudget { id: created["id"].as_u64().unwrap_or_default(), spec })
 }
 
 /// A budget for ever.
@@ -50,29 +55,34 @@ impl Client {
     ///
     /// # Errors
     /// The history cannot be written.
-    pub(super) async fn change_limit(&mut self, node: usize, budget: &Made, limit: u64) -> Result<Kind> {
-        let asked = Limit { budget: budget.spec.budget.clone(), limit };
+    pub(super) async fn change_limit(
+        &mut self,
+        node: usize,
+        budget: &CreatedBudget,
+        limit: u64,
+    ) -> Result<Kind> {
+        let input = Limit { budget: budget.spec.budget.clone(), limit };
         let (path, body) = (format!("/budgets/{}", budget.id), json!({"limit": limit}));
-        let (admin, said) = (self.stage.admin.clone(), asked.clone());
-        self.perform("limit", node, asked, async move {
-            (outcome(&admin.ask(node, Method::PUT, &path, Some(&body)).await), said)
+        let (admin, output) = (self.env.admin.clone(), input.clone());
+        self.perform("limit", node, input, async move {
+            (outcome(&admin.send(node, Method::PUT, &path, Some(&body)).await), output)
         })
         .await
     }
 
     /// What is spent of a budget as one node knows it; noted nowhere.
-    pub(super) async fn spent(&self, node: usize, budget: &Made) -> Option<u64> {
+    pub(super) async fn spent(&self, node: usize, budget: &CreatedBudget) -> Option<u64> {
         let path = format!("/budgets/{}?consistency=local", budget.id);
-        self.stage.admin.ask(node, Method::GET, &path, None).await.ok()?.json()["used"].as_u64()
+        self.env.admin.send(node, Method::GET, &path, None).await.ok()?.json()["used"].as_u64()
     }
 
     /// Reads the ledger's books of a budget, and its records, at the first node that has them.
     ///
     /// # Errors
     /// The history cannot be written.
-    pub(super) async fn explain_anywhere(&mut self, budget: &Made) -> Result<()> {
-        for node in 0..self.stage.nodes.len() {
-            if self.read_books(node, budget, true).await? == Kind::Ok {
+    pub(super) async fn explain_anywhere(&mut self, budget: &CreatedBudget) -> Result<()> {
+        for node in 0..self.env.nodes.len() {
+            if self.read_balance(node, budget, true).await? == Kind::Ok {
                 break;
             }
         }
@@ -83,27 +93,27 @@ impl Client {
     ///
     /// # Errors
     /// The history cannot be written.
-    pub(super) async fn explain(&mut self, node: usize, budget: &Made) -> Result<Kind> {
-        self.read_books(node, budget, false).await
+    pub(super) async fn explain(&mut self, node: usize, budget: &CreatedBudget) -> Result<Kind> {
+        self.read_balance(node, budget, false).await
     }
 
-    async fn read_books(&mut self, node: usize, budget: &Made, with_lines: bool) -> Result<Kind> {
-        let asked = json!({"budget": budget.spec.budget});
+    async fn read_balance(&mut self, node: usize, budget: &CreatedBudget, with_lines: bool) -> Result<Kind> {
+        let input = json!({"budget": budget.spec.budget});
         let (path, name) = (format!("/budgets/{}", budget.id), budget.spec.budget.clone());
-        let admin = self.stage.admin.clone();
-        self.perform("explain", node, asked, async move {
-            let reply = admin.ask(node, Method::GET, &format!("{path}/explain"), None).await;
+        let admin = self.env.admin.clone();
+        self.perform("explain", node, input, async move {
+            let reply = admin.send(node, Method::GET, &format!("{path}/explain"), None).await;
             let Some(reply) = reply.ok().filter(|reply| reply.status.is_success()) else {
                 return (Kind::Fail, Value::Null);
             };
-            let mut books = reply.json();
-            books["budget"] = json!(name);
+            let mut balance = reply.json();
+            balance["budget"] = json!(name);
             if with_lines {
-                let reply = admin.ask(node, Method::GET, &format!("{path}/reconcile"), None).await;
-                books["lines"] =
+                let reply = admin.send(node, Method::GET, &format!("{path}/reconcile"), None).await;
+                balance["lines"] =
                     json!(reply.ok().filter(|reply| reply.status.is_success()).map(|reply| reply.json()));
             }
-            (Kind::Ok, books)
+            (Kind::Ok, balance)
         })
         .await
     }

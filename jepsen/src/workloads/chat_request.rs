@@ -2,9 +2,9 @@
 
 use super::Client;
 use crate::history::Kind;
-use crate::history::event_values::{Answer, Request};
-use crate::http_client::{Reply, Silence, request};
-use crate::run_environment::Stage;
+use crate::history::event_values::{Request, Response};
+use crate::http_client::{Reply, SendError, request};
+use crate::run_environment::Environment;
 use anyhow::Result;
 use hyper::Method;
 use hyper::header::HeaderValue;
@@ -20,13 +20,13 @@ const ROUTE: &str = "chat";
 /// What a model's `prompt_overhead` adds for one message, if nobody says otherwise.
 const OVERHEAD: usize = 16;
 /// Longer than a node lets requests wait for budgets and for a provider that is well.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long an attempt lasts at most.
 pub(crate) const ATTEMPT_MAX_MS: u64 = 10_000;
 /// How long a repeat waits for the end of the first request with its idempotency key.
 const JOIN_MS: u64 = 3_000;
 /// Errors of the gateway that say that nothing was sent to a provider, unless another attempt was before.
-const UNSENT: [&str; 5] =
+const UNSENT_CODES: [&str; 5] =
     ["not_fresh", "not_ready", "quota_unavailable", "idempotency_unavailable", "idempotency_full"];
 
 /// An API key of the workload.
@@ -39,24 +39,24 @@ pub(crate) struct Key {
 
 /// What a request asks for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct RequestShape {
     pub(crate) prompt_bytes: usize,
     pub(crate) output_tokens_max: usize,
     /// How long the provider shall take.
     pub(crate) takes_ms: u64,
     /// How long the client waits before it hangs up.
-    pub(crate) patience: Duration,
+    pub(crate) timeout: Duration,
     /// Whether the answer comes in pieces.
     pub(crate) streams: bool,
 }
 
-impl Default for Wish {
+impl Default for RequestShape {
     fn default() -> Self {
-        Self { prompt_bytes: 40, output_tokens_max: 50, takes_ms: 0, patience: PATIENCE, streams: false }
+        Self { prompt_bytes: 40, output_tokens_max: 50, takes_ms: 0, timeout: TIMEOUT, streams: false }
     }
 }
 
-impl Wish {
+impl RequestShape {
     fn body(self) -> Value {
         let slow = json!({"latency_ms": self.takes_ms});
         let slow = if self.takes_ms > 0 { format!("[[fake {slow}]]") } else { String::new() };
@@ -73,9 +73,9 @@ impl Wish {
 
 /// One request.
 #[derive(Debug)]
-pub(crate) struct Ask<'a> {
+pub(crate) struct ChatRequest<'a> {
     pub(crate) key: &'a Key,
-    pub(crate) wish: Wish,
+    pub(crate) shape: RequestShape,
     /// What it needs of each budget of its path.
     pub(crate) needs: Vec<(String, u64)>,
     pub(crate) idempotency: Option<String>,
@@ -87,10 +87,10 @@ pub(crate) struct Ask<'a> {
 ///
 /// # Errors
 /// Says why not.
-pub(crate) async fn serve(stage: &Stage) -> Result<()> {
+pub(crate) async fn create_route(env: &Environment) -> Result<()> {
     let timeouts =
         json!({"connect_ms": 1_000, "first_byte_ms": 5_000, "idle_ms": 5_000, "total_ms": ATTEMPT_MAX_MS});
-    let url = format!("{}/v1", stage.provider.url);
+    let url = format!("{}/v1", env.provider.url);
     let price = json!({"input": "1", "output": "2"});
     let objects = json!({
         "providers": [{"name": "fake", "base_url": url, "timeouts": timeouts}],
@@ -100,7 +100,7 @@ pub(crate) async fn serve(stage: &Stage) -> Result<()> {
         }],
         "routes": [{"name": ROUTE, "targets": [{"model": "fake/chat"}]}],
     });
-    stage.admin.make("/apply", &objects).await?;
+    env.admin.create("/apply", &objects).await?;
     Ok(())
 }
 
@@ -108,11 +108,11 @@ pub(crate) async fn serve(stage: &Stage) -> Result<()> {
 ///
 /// # Errors
 /// Says why not.
-pub(crate) async fn make_key(stage: &Stage, name: &str, mut fields: Value) -> Result<Key> {
+pub(crate) async fn create_key(env: &Environment, name: &str, mut fields: Value) -> Result<Key> {
     fields["label"] = json!(name);
-    let made = stage.admin.make("/keys", &fields).await?;
-    let secret = made["secret"].as_str().unwrap_or_default().to_owned();
-    Ok(Key { name: name.to_owned(), id: made["id"].as_u64().unwrap_or_default(), secret })
+    let created = env.admin.create("/keys", &fields).await?;
+    let secret = created["secret"].as_str().unwrap_or_default().to_owned();
+    Ok(Key { name: name.to_owned(), id: created["id"].as_u64().unwrap_or_default(), secret })
 }
 
 impl Client {
@@ -120,9 +120,15 @@ impl Client {
     ///
     /// # Errors
     /// The history cannot be written.
-    pub(crate) async fn feel_pulse(&mut self, node: usize, key: &Key) -> Result<()> {
-        let ask = Ask { key, wish: Wish::default(), needs: Vec::new(), idempotency: None, covered: false };
-        self.ask_model(node, ask).await?;
+    pub(crate) async fn probe(&mut self, node: usize, key: &Key) -> Result<()> {
+        let request = ChatRequest {
+            key,
+            shape: RequestShape::default(),
+            needs: Vec::new(),
+            idempotency: None,
+            covered: false,
+        };
+        self.chat(node, request).await?;
         Ok(())
     }
 
@@ -130,73 +136,73 @@ impl Client {
     ///
     /// # Errors
     /// The history cannot be written.
-    pub(crate) async fn ask_model(&mut self, node: usize, ask: Ask<'_>) -> Result<Kind> {
+    pub(crate) async fn chat(&mut self, node: usize, chat: ChatRequest<'_>) -> Result<Kind> {
         let id = self.fresh_name();
-        let url = format!("{}/v1/chat/completions", self.stage.nodes[node].client_url);
-        let mut request = request(Method::POST, &url, &ask.key.secret, Some(&ask.wish.body()))?;
+        let url = format!("{}/v1/chat/completions", self.env.nodes[node].client_url);
+        let mut request = request(Method::POST, &url, &chat.key.secret, Some(&chat.shape.body()))?;
         let headers = request.headers_mut();
         headers.insert("x-request-id", HeaderValue::from_str(&id)?);
         // As many as it may have at all: such an answer is never cut.
-        headers.insert("x-quorate-min-tokens", HeaderValue::from(ask.wish.output_tokens_max));
-        if let Some(name) = &ask.idempotency {
+        headers.insert("x-quorate-min-tokens", HeaderValue::from(chat.shape.output_tokens_max));
+        if let Some(name) = &chat.idempotency {
             headers.insert("idempotency-key", HeaderValue::from_str(name)?);
             headers.insert("x-quorate-max-wait-ms", HeaderValue::from(JOIN_MS));
         }
-        let asked = Request {
+        let input = Request {
             id: id.clone(),
-            key: ask.key.name.clone(),
-            needs: BTreeMap::from_iter(ask.needs),
-            idempotency: ask.idempotency,
-            covered: ask.covered,
-            leaves: ask.wish.patience < PATIENCE,
+            key: chat.key.name.clone(),
+            needs: BTreeMap::from_iter(chat.needs),
+            idempotency: chat.idempotency,
+            covered: chat.covered,
+            leaves: chat.shape.timeout < TIMEOUT,
         };
-        let (stage, patience, leaves) = (Arc::clone(&self.stage), ask.wish.patience, asked.leaves);
-        self.perform("request", node, asked, async move {
-            let reply = stage.http.send(request, patience).await;
-            let (kind, answer) = (outcome(&reply), answer(id, &reply));
+        let (env, timeout, leaves) = (Arc::clone(&self.env), chat.shape.timeout, input.leaves);
+        self.perform("request", node, input, async move {
+            let reply = env.http.send(request, timeout).await;
+            let (kind, response) = (outcome(&reply), parse_response(id, &reply));
             // Who is told that nobody knows the key has not learnt whether a provider would be asked.
-            if !leaves && !answer.says_unknown_key() {
-                let serves = kind == Kind::Ok || kind == Kind::Fail && answer.is_owed();
-                stage.nodes[node].serves.store(serves, Ordering::Relaxed);
+            if !leaves && !response.is_unknown_key() {
+                let serves = kind == Kind::Ok || kind == Kind::Fail && response.is_expected_rejection();
+                env.nodes[node].serves.store(serves, Ordering::Relaxed);
             }
-            (kind, answer)
+            (kind, response)
         })
         .await
     }
 }
 
 /// What is certain.
-fn outcome(reply: &Result<Reply, Silence>) -> Kind {
+fn outcome(reply: &Result<Reply, SendError>) -> Kind {
     let reply = match reply {
         Ok(reply) => reply,
-        Err(Silence::Unsent) => return Kind::Fail,
-        Err(Silence::Unclear) => return Kind::Info,
+        Err(SendError::Unsent) => return Kind::Fail,
+        Err(SendError::Unknown) => return Kind::Info,
     };
     // An attempt that may be billed came before the refusal. (A budget that is spent says the same of itself.)
-    let is_charged = reply.headers.get("x-should-retry").is_some_and(|said| said == "false");
+    let is_charged = reply.headers.get("x-should-retry").is_some_and(|header| header == "false");
     match (reply.status.as_u16(), reply.code()) {
-        (200, _) if is_whole(reply) => Kind::Ok,
+        (200, _) if is_complete(reply) => Kind::Ok,
         // 409: whatever became of the first request with its idempotency key, nothing was sent for this one.
         (401 | 403 | 409 | 429, _) => Kind::Fail,
-        (503, Some(code)) if UNSENT.contains(&code.as_str()) && !is_charged => Kind::Fail,
+        (503, Some(code)) if UNSENT_CODES.contains(&code.as_str()) && !is_charged => Kind::Fail,
         _ => Kind::Info,
     }
 }
 
 /// A stream says so when it is at its end.
-fn is_whole(reply: &Reply) -> bool {
+fn is_complete(reply: &Reply) -> bool {
     let kind = reply.headers.get("content-type").map(HeaderValue::as_bytes).unwrap_or_default();
     !kind.starts_with(b"text/event-stream") || reply.body.trim_ascii_end().ends_with(b"data: [DONE]")
 }
 
-fn answer(id: String, reply: &Result<Reply, Silence>) -> Answer {
-    let Ok(reply) = reply else { return Answer { id, ..Answer::default() } };
+fn parse_response(id: String, reply: &Result<Reply, SendError>) -> Response {
+    let Ok(reply) = reply else { return Response { id, ..Response::default() } };
     let code = reply.code();
     let in_doubt = if code.is_some() { in_doubt(&reply.json()) } else { 0 };
     let mut digest = DefaultHasher::new();
     reply.body.hash(&mut digest);
     let digest = Some(format!("{:016x}", digest.finish()));
-    Answer { id, status: Some(reply.status.as_u16()), code, in_doubt, digest }
+    Response { id, status: Some(reply.status.as_u16()), code, in_doubt, digest }
 }
 
 /// What the message of a denial says that dead nodes hold.
@@ -214,10 +220,10 @@ mod tests {
     use bytes::Bytes;
     use hyper::{HeaderMap, StatusCode};
 
-    fn reply(status: u16, code: &str, retry: Option<&'static str>) -> Result<Reply, Silence> {
+    fn reply(status: u16, code: &str, retry: Option<&'static str>) -> Result<Reply, SendError> {
         let mut headers = HeaderMap::new();
-        if let Some(said) = retry {
-            headers.insert("x-should-retry", HeaderValue::from_static(said));
+        if let Some(header) = retry {
+            headers.insert("x-should-retry", HeaderValue::from_static(header));
         }
         let body = json!({"error": {"code": code, "message": "too little; 12 are held by dead or unresponsive nodes"}});
         let status = StatusCode::from_u16(status).expect("a status");
@@ -225,19 +231,19 @@ mod tests {
     }
 
     #[test]
-    fn what_may_have_been_billed_is_no_failure() {
+    fn a_request_that_may_have_been_billed_is_indeterminate() {
         assert_eq!(outcome(&reply(200, "", None)), Kind::Ok);
         assert_eq!(outcome(&reply(429, "credit_balance_exhausted", Some("false"))), Kind::Fail);
         assert_eq!(outcome(&reply(503, "not_fresh", Some("true"))), Kind::Fail);
         assert_eq!(outcome(&reply(503, "not_fresh", Some("false"))), Kind::Info);
         assert_eq!(outcome(&reply(503, "cut_off", Some("true"))), Kind::Info);
         assert_eq!(outcome(&reply(502, "provider_unreachable", None)), Kind::Info);
-        assert_eq!(outcome(&Err(Silence::Unsent)), Kind::Fail);
-        assert_eq!(outcome(&Err(Silence::Unclear)), Kind::Info);
+        assert_eq!(outcome(&Err(SendError::Unsent)), Kind::Fail);
+        assert_eq!(outcome(&Err(SendError::Unknown)), Kind::Info);
     }
 
     #[test]
-    fn a_stream_that_breaks_off_is_no_answer() {
+    fn a_truncated_stream_is_indeterminate() {
         let streamed = |body: &'static str| {
             let mut reply = reply(200, "", None).expect("a reply");
             reply.headers.insert("content-type", HeaderValue::from_static("text/event-stream"));
@@ -248,8 +254,8 @@ mod tests {
     }
 
     #[test]
-    fn a_denial_names_what_is_in_doubt() {
-        assert_eq!(answer("a".into(), &reply(429, "budget_held", None)).in_doubt, 12);
-        assert_eq!(answer("a".into(), &Err(Silence::Unclear)).in_doubt, 0);
+    fn the_amount_in_doubt_is_parsed_from_a_denial() {
+        assert_eq!(parse_response("a".into(), &reply(429, "budget_held", None)).in_doubt, 12);
+        assert_eq!(parse_response("a".into(), &Err(SendError::Unknown)).in_doubt, 0);
     }
 }

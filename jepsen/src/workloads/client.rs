@@ -1,8 +1,8 @@
 //! One client: it does one thing at a time, and notes it.
 
 use crate::history::{Kind, Process};
-use crate::history_recorder::Who;
-use crate::run_environment::{Phase, Stage};
+use crate::history_recorder::Actor;
+use crate::run_environment::{Environment, Phase};
 use anyhow::Result;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -13,8 +13,8 @@ use std::time::Duration;
 /// Somebody who asks.
 #[derive(Debug)]
 pub(crate) struct Client {
-    pub(crate) stage: Arc<Stage>,
-    pub(crate) draw: ChaCha8Rng,
+    pub(crate) env: Arc<Environment>,
+    pub(crate) rng: ChaCha8Rng,
     /// Which of the workload's clients it is: it stays the same.
     pub(crate) number: u64,
     /// Who it is in the history: somebody new after each operation of which nobody can tell what came of it.
@@ -24,11 +24,11 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(stage: Arc<Stage>, number: u64, n_clients: u64) -> Self {
-        let mut draw = ChaCha8Rng::seed_from_u64(stage.seed);
+    pub(crate) fn new(env: Arc<Environment>, number: u64, n_clients: u64) -> Self {
+        let mut rng = ChaCha8Rng::seed_from_u64(env.seed);
         // Streams from 2^32 on: nemeses and wires have others.
-        draw.set_stream((1 << 32) + number);
-        Self { stage, draw, number, process: number, n_clients, n_operations: 0 }
+        rng.set_stream((1 << 32) + number);
+        Self { env, rng, number, process: number, n_clients, n_operations: 0 }
     }
 
     /// Others who begin now, to do something at the same time.
@@ -36,7 +36,7 @@ impl Client {
         // Nobody has had these numbers: whoever takes another's place is one of the first million turns.
         let first = self.n_clients * 1_000_000;
         (first..first + count)
-            .map(|number| Self::new(Arc::clone(&self.stage), number, self.n_clients))
+            .map(|number| Self::new(Arc::clone(&self.env), number, self.n_clients))
             .collect()
     }
 
@@ -48,7 +48,7 @@ impl Client {
 
     /// The place of some node.
     pub(crate) fn any_node(&mut self) -> usize {
-        self.draw.random_range(0..self.stage.nodes.len())
+        self.rng.random_range(0..self.env.nodes.len())
     }
 
     /// Does something at a node, and notes its beginning and what came of it.
@@ -59,14 +59,14 @@ impl Client {
         &mut self,
         f: &str,
         node: usize,
-        asked: impl Serialize,
+        input: impl Serialize,
         action: impl Future<Output = (Kind, A)>,
     ) -> Result<Kind> {
-        let who =
-            Who { process: Process::Client(self.process), node: Some(self.stage.nodes[node].name.clone()) };
-        self.stage.recorder.note(&who, Kind::Invoke, f, asked)?;
+        let actor =
+            Actor { process: Process::Client(self.process), node: Some(self.env.nodes[node].name.clone()) };
+        self.env.recorder.record(&actor, Kind::Invoke, f, input)?;
         let (kind, answer) = action.await;
-        self.stage.recorder.note(&who, kind, f, answer)?;
+        self.env.recorder.record(&actor, kind, f, answer)?;
         if kind == Kind::Info {
             self.process += self.n_clients;
         }
@@ -74,12 +74,12 @@ impl Client {
     }
 
     /// Does nothing for a while that is drawn, of this length on average.
-    pub(crate) async fn rest(&mut self, average: Duration) {
-        tokio::time::sleep(average.mul_f64(self.draw.random_range(0.0..2.0))).await;
+    pub(crate) async fn pause(&mut self, average: Duration) {
+        tokio::time::sleep(average.mul_f64(self.rng.random_range(0.0..2.0))).await;
     }
 
     /// How far the run is.
     pub(crate) fn phase(&self) -> Phase {
-        *self.stage.phase.borrow()
+        *self.env.phase.borrow()
     }
 }

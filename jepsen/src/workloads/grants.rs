@@ -1,30 +1,30 @@
 //! What grants cover is served, quorum or not: at each node a key of its own, which may do without a quorum and has plenty.
 
-use super::budget_operations::{Made, lifetime, make};
-use super::chat_request::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{CreatedBudget, create_budget, lifetime};
+use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::Kind;
 use crate::history::event_values::Unit;
-use crate::run_environment::Stage;
+use crate::run_environment::Environment;
 use anyhow::Result;
 use rand::RngExt as _;
 use serde_json::json;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-const PLENTY: u64 = 1_000_000;
-const REST: Duration = Duration::from_millis(60);
+const LIMIT: u64 = 1_000_000;
+const PAUSE: Duration = Duration::from_millis(60);
 /// A node that has served so many in a row holds more than the next one needs: nobody else spends that budget.
-const SURE: u64 = 5;
+const SERVED_MIN: u64 = 5;
 /// How often the books are read instead: what they say of the dead must stay as it is.
-const READS: f64 = 0.05;
+const READ_SHARE: f64 = 0.05;
 
 /// One for each node.
 #[derive(Debug)]
 struct Covered {
     key: Key,
-    budget: Made,
+    budget: CreatedBudget,
     served_in_a_row: AtomicU64,
 }
 
@@ -38,31 +38,31 @@ impl Workload for Grants {
     /// At least one for each node.
     const CLIENTS: u64 = 7;
 
-    async fn prepare(stage: &Stage) -> Result<Self> {
-        serve(stage).await?;
+    async fn prepare(env: &Environment) -> Result<Self> {
+        create_route(env).await?;
         let mut all = Vec::new();
-        for node in &stage.nodes {
-            let key = make_key(stage, &node.name, json!({"without_quorum": "grant_only"})).await?;
-            let spec = lifetime(&node.name, Unit::Requests, PLENTY, None);
-            let budget = make(&stage.admin, &stage.recorder, &format!("key:{}", key.id), spec).await?;
+        for node in &env.nodes {
+            let key = create_key(env, &node.name, json!({"without_quorum": "grant_only"})).await?;
+            let spec = lifetime(&node.name, Unit::Requests, LIMIT, None);
+            let budget = create_budget(&env.admin, &env.recorder, &format!("key:{}", key.id), spec).await?;
             all.push(Covered { key, budget, served_in_a_row: AtomicU64::new(0) });
         }
         Ok(Self(all))
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
-        client.rest(REST).await;
+        client.pause(PAUSE).await;
         let node = usize::try_from(client.number)? % self.0.len();
         let Covered { key, budget, served_in_a_row } = &self.0[node];
-        if client.draw.random_bool(READS) {
+        if client.rng.random_bool(READ_SHARE) {
             let any = client.any_node();
             client.explain(any, budget).await?;
             return Ok(());
         }
         let needs = vec![(budget.spec.budget.clone(), 1)];
-        let covered = served_in_a_row.load(Ordering::Relaxed) >= SURE;
-        let ask = Ask { key, wish: Wish::default(), needs, idempotency: None, covered };
-        if client.ask_model(node, ask).await? == Kind::Ok {
+        let covered = served_in_a_row.load(Ordering::Relaxed) >= SERVED_MIN;
+        let request = ChatRequest { key, shape: RequestShape::default(), needs, idempotency: None, covered };
+        if client.chat(node, request).await? == Kind::Ok {
             served_in_a_row.fetch_add(1, Ordering::Relaxed);
         } else {
             served_in_a_row.store(0, Ordering::Relaxed);

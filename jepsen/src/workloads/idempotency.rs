@@ -1,15 +1,15 @@
 //! Requests that are repeated under one idempotency key, by several clients, at several nodes, at once and later.
 
-use super::chat_request::{Ask, Key, Wish, make_key, serve};
+use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
-use crate::run_environment::Stage;
+use crate::run_environment::Environment;
 use anyhow::Result;
 use rand::RngExt;
 use serde_json::json;
 use std::time::Duration;
 
-const REST: Duration = Duration::from_millis(60);
+const PAUSE: Duration = Duration::from_millis(60);
 /// A new name begins as often as this, and is used for so many times as long.
 const NAME_NS: u64 = 150_000_000;
 const NAMES: u64 = 12;
@@ -22,22 +22,22 @@ impl Workload for Idempotency {
     const CHECKS: &'static [Check] = &[Check::Coverage, Check::Once, Check::Recovery];
     const CLIENTS: u64 = 8;
 
-    async fn prepare(stage: &Stage) -> Result<Self> {
-        serve(stage).await?;
-        Ok(Self(make_key(stage, "key", json!({})).await?))
+    async fn prepare(env: &Environment) -> Result<Self> {
+        create_route(env).await?;
+        Ok(Self(create_key(env, "key", json!({})).await?))
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
-        client.rest(REST).await;
+        client.pause(PAUSE).await;
         // Some come back long after the answer.
-        let age = if client.draw.random_bool(0.2) { client.draw.random_range(0..NAMES * 8) } else { 0 };
-        let now = client.stage.recorder.clock().now() / NAME_NS;
-        let name = (now + client.draw.random_range(0..NAMES)).saturating_sub(age);
-        let wish = Wish { takes_ms: name % 7 * 20, ..Wish::default() };
+        let age = if client.rng.random_bool(0.2) { client.rng.random_range(0..NAMES * 8) } else { 0 };
+        let now = client.env.recorder.clock().now() / NAME_NS;
+        let name = (now + client.rng.random_range(0..NAMES)).saturating_sub(age);
+        let shape = RequestShape { takes_ms: name % 7 * 20, ..RequestShape::default() };
         let idempotency = Some(format!("name-{name}"));
-        let ask = Ask { key: &self.0, wish, needs: Vec::new(), idempotency, covered: false };
+        let request = ChatRequest { key: &self.0, shape, needs: Vec::new(), idempotency, covered: false };
         let node = client.any_node();
-        client.ask_model(node, ask).await?;
+        client.chat(node, request).await?;
         Ok(())
     }
 

@@ -1,12 +1,12 @@
 //! The set of API keys: made, listed and read one by one at all nodes.
 
-use super::chat_request::{Key, make_key, serve};
+use super::chat_request::{Key, create_key, create_route};
 use super::{Client, Workload};
 use crate::admin_client::outcome;
 use crate::checkers::Check;
 use crate::history::Kind;
 use crate::history::event_values::{Element, Elements};
-use crate::run_environment::Stage;
+use crate::run_environment::Environment;
 use anyhow::Result;
 use hyper::Method;
 use parking_lot::Mutex;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-const REST: Duration = Duration::from_millis(60);
+const PAUSE: Duration = Duration::from_millis(60);
 /// Of so many that were made last one is read.
 const LATEST: usize = 10;
 
@@ -25,9 +25,9 @@ pub(crate) struct Keys {
     /// The next number that a key is called.
     next: AtomicU64,
     /// Those of which it is certain that they were made: their numbers, and what the cluster calls them.
-    made: Mutex<Vec<(Element, u64)>>,
+    created: Mutex<Vec<(Element, u64)>>,
     /// Whether nodes serve is seen by its requests.
-    pulse: Key,
+    probe_key: Key,
 }
 
 impl Workload for Keys {
@@ -35,20 +35,20 @@ impl Workload for Keys {
     const REQUESTS_MIN: u64 = 10;
     const CLIENTS: u64 = 8;
 
-    async fn prepare(stage: &Stage) -> Result<Self> {
-        serve(stage).await?;
+    async fn prepare(env: &Environment) -> Result<Self> {
+        create_route(env).await?;
         Ok(Self {
             next: AtomicU64::new(0),
-            made: Mutex::default(),
-            pulse: make_key(stage, "pulse", json!({})).await?,
+            created: Mutex::default(),
+            probe_key: create_key(env, "pulse", json!({})).await?,
         })
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
-        client.rest(REST).await;
+        client.pause(PAUSE).await;
         let node = client.any_node();
-        match client.draw.random_range(0..10) {
-            0 | 1 => client.feel_pulse(node, &self.pulse).await,
+        match client.rng.random_range(0..10) {
+            0 | 1 => client.probe(node, &self.probe_key).await,
             2 | 3 => list(client, node).await,
             4 => self.find(client, node).await,
             _ => self.add(client, node).await,
@@ -56,7 +56,7 @@ impl Workload for Keys {
     }
 
     async fn last_reads(&self, client: &mut Client) -> Result<()> {
-        for node in 0..client.stage.nodes.len() {
+        for node in 0..client.env.nodes.len() {
             list(client, node).await?;
         }
         Ok(())
@@ -66,12 +66,12 @@ impl Workload for Keys {
 impl Keys {
     async fn add(&self, client: &mut Client, node: usize) -> Result<()> {
         let element: Element = self.next.fetch_add(1, Ordering::Relaxed);
-        let admin = client.stage.admin.clone();
+        let admin = client.env.admin.clone();
         let action = async move {
             let body = json!({"label": element.to_string()});
-            let reply = admin.ask(node, Method::POST, "/keys", Some(&body)).await;
+            let reply = admin.send(node, Method::POST, "/keys", Some(&body)).await;
             if let Some(id) = reply.as_ref().ok().and_then(|reply| reply.json()["id"].as_u64()) {
-                self.made.lock().push((element, id));
+                self.created.lock().push((element, id));
             }
             (outcome(&reply), element)
         };
@@ -81,12 +81,12 @@ impl Keys {
 
     /// Reads one by itself, of the latest as a rule: a node that lags behind does not know it yet.
     async fn find(&self, client: &mut Client, node: usize) -> Result<()> {
-        let age = client.draw.random_range(0..LATEST);
-        let sought = self.made.lock().iter().rev().nth(age).copied();
-        let Some((element, id)) = sought else { return Ok(()) };
-        let admin = client.stage.admin.clone();
+        let age = client.rng.random_range(0..LATEST);
+        let wanted = self.created.lock().iter().rev().nth(age).copied();
+        let Some((element, id)) = wanted else { return Ok(()) };
+        let admin = client.env.admin.clone();
         let action = async move {
-            let reply = admin.ask(node, Method::GET, &format!("/keys/{id}"), None).await;
+            let reply = admin.send(node, Method::GET, &format!("/keys/{id}"), None).await;
             let is_there = reply.as_ref().is_ok_and(|reply| reply.status.is_success());
             let is_gone = reply.is_ok_and(|reply| reply.code().as_deref() == Some("not_found"));
             (if is_there || is_gone { Kind::Ok } else { Kind::Fail }, (element, is_there))
@@ -97,9 +97,9 @@ impl Keys {
 }
 
 async fn list(client: &mut Client, node: usize) -> Result<()> {
-    let admin = client.stage.admin.clone();
+    let admin = client.env.admin.clone();
     let action = async move {
-        match admin.ask(node, Method::GET, "/keys", None).await {
+        match admin.send(node, Method::GET, "/keys", None).await {
             Ok(reply) if reply.status.is_success() => (Kind::Ok, Some(elements(&reply.json()))),
             _ => (Kind::Fail, None),
         }
@@ -109,7 +109,7 @@ async fn list(client: &mut Client, node: usize) -> Result<()> {
 }
 
 /// Keys that others made have labels that are no numbers.
-fn elements(answer: &Value) -> Elements {
-    let items = answer["items"].as_array().into_iter().flatten();
+fn elements(response: &Value) -> Elements {
+    let items = response["items"].as_array().into_iter().flatten();
     items.filter_map(|key| key["label"].as_str()?.parse().ok()).collect()
 }

@@ -1,12 +1,12 @@
 //! More requests than there are permits, all the time: providers see how many run at once. In the end, when nobody else asks, as many as there are permits
 //! run side by side for longer than anybody waits for one: if one was lost on the way, somebody is denied.
 
-use super::budget_operations::{Made, lifetime, make};
-use super::chat_request::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{CreatedBudget, create_budget, lifetime};
+use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::event_values::Unit;
-use crate::run_environment::Stage;
+use crate::run_environment::Environment;
 use anyhow::Result;
 use futures_util::future::try_join_all;
 use rand::RngExt;
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 const BUDGET: &str = "permits";
 const LIMIT: u64 = 4;
-const REST: Duration = Duration::from_millis(20);
+const PAUSE: Duration = Duration::from_millis(20);
 /// Longer than `limits.budget_wait_ms`.
 const LONG_MS: u64 = 3_500;
 
@@ -23,7 +23,7 @@ const LONG_MS: u64 = 3_500;
 #[derive(Debug)]
 pub(crate) struct Permits {
     key: Key,
-    budget: Made,
+    budget: CreatedBudget,
 }
 
 impl Workload for Permits {
@@ -31,35 +31,35 @@ impl Workload for Permits {
         &[Check::Coverage, Check::NoFalseDenial, Check::Permits, Check::Recovery];
     const CLIENTS: u64 = 12;
 
-    async fn prepare(stage: &Stage) -> Result<Self> {
-        serve(stage).await?;
-        let key = make_key(stage, "key", json!({})).await?;
+    async fn prepare(env: &Environment) -> Result<Self> {
+        create_route(env).await?;
+        let key = create_key(env, "key", json!({})).await?;
         let subject = format!("key:{}", key.id);
         let spec = lifetime(BUDGET, Unit::Permits, LIMIT, None);
-        let budget = make(&stage.admin, &stage.recorder, &subject, spec).await?;
+        let budget = create_budget(&env.admin, &env.recorder, &subject, spec).await?;
         Ok(Self { key, budget })
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
-        client.rest(REST).await;
-        let takes_ms = client.draw.random_range(20..300);
-        self.ask(client, takes_ms).await
+        client.pause(PAUSE).await;
+        let takes_ms = client.rng.random_range(20..300);
+        self.request(client, takes_ms).await
     }
 
     async fn last_reads(&self, client: &mut Client) -> Result<()> {
         let mut others = client.others(LIMIT);
-        try_join_all(others.iter_mut().map(|other| self.ask(other, LONG_MS))).await?;
+        try_join_all(others.iter_mut().map(|other| self.request(other, LONG_MS))).await?;
         client.explain_anywhere(&self.budget).await
     }
 }
 
 impl Permits {
-    async fn ask(&self, client: &mut Client, takes_ms: u64) -> Result<()> {
-        let wish = Wish { takes_ms, ..Wish::default() };
+    async fn request(&self, client: &mut Client, takes_ms: u64) -> Result<()> {
+        let shape = RequestShape { takes_ms, ..RequestShape::default() };
         let needs = vec![(BUDGET.to_owned(), 1)];
-        let ask = Ask { key: &self.key, wish, needs, idempotency: None, covered: false };
+        let request = ChatRequest { key: &self.key, shape, needs, idempotency: None, covered: false };
         let node = client.any_node();
-        client.ask_model(node, ask).await?;
+        client.chat(node, request).await?;
         Ok(())
     }
 }

@@ -1,13 +1,13 @@
 //! Budgets that are spent to the last unit: of two teams and their organisation, whose limits are raised again and again; and of keys by themselves, one after
 //! the other, whose limits stay.
 
-use super::budget_operations::{Made, lifetime, make};
-use super::chat_request::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{CreatedBudget, create_budget, lifetime};
+use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::Kind;
 use crate::history::event_values::Unit;
-use crate::run_environment::{Phase, Stage};
+use crate::run_environment::{Environment, Phase};
 use anyhow::Result;
 use rand::RngExt;
 use serde_json::json;
@@ -27,13 +27,13 @@ const KEY_LIMIT: u64 = 15;
 const KEY_TIME_NS: u64 = 4_000_000_000;
 const KEYS: usize = 16;
 /// When all is healed nobody shall be denied for want of a raise.
-const PLENTY: u64 = 50;
+const HEALED_STEPS: u64 = 50;
 /// The share of requests whose clients hang up before the answer, mostly.
 const HANG_UPS: f64 = 0.03;
 /// The share of those whose answers come in pieces.
 const STREAMS: f64 = 0.3;
 /// Between two requests of one client.
-const REST: Duration = Duration::from_millis(80);
+const PAUSE: Duration = Duration::from_millis(80);
 /// The last client raises limits.
 const RAISER: u64 = 8;
 
@@ -43,20 +43,20 @@ pub(crate) struct Quota {
     teams: Vec<Key>,
     keys: Vec<Key>,
     raised: Vec<Raised>,
-    kept: Vec<Made>,
+    fixed: Vec<CreatedBudget>,
     began: u64,
 }
 
 /// A budget that is raised, by so much each time.
 #[derive(Debug)]
 struct Raised {
-    budget: Made,
+    budget: CreatedBudget,
     step: u64,
     limit: AtomicU64,
 }
 
 impl Raised {
-    fn new(budget: Made) -> Self {
+    fn new(budget: CreatedBudget) -> Self {
         let step = budget.spec.limit;
         Self { budget, step, limit: AtomicU64::new(step) }
     }
@@ -73,65 +73,67 @@ impl Workload for Quota {
     ];
     const CLIENTS: u64 = RAISER + 1;
 
-    async fn prepare(stage: &Stage) -> Result<Self> {
-        serve(stage).await?;
+    async fn prepare(env: &Environment) -> Result<Self> {
+        create_route(env).await?;
         let teams = TEAMS.map(|team| json!({"name": team, "organisation": "acme"}));
-        stage.admin.make("/apply", &json!({"organisations": [{"name": "acme"}], "teams": teams})).await?;
-        let of =
-            |subject: String, spec| async move { make(&stage.admin, &stage.recorder, &subject, spec).await };
-        let whole = lifetime(ORGANISATION, Unit::Requests, ORGANISATION_STEP, None);
-        let mut raised = vec![Raised::new(of(ORGANISATION.to_owned(), whole).await?)];
+        env.admin.create("/apply", &json!({"organisations": [{"name": "acme"}], "teams": teams})).await?;
+        let of = |subject: String, spec| async move {
+            create_budget(&env.admin, &env.recorder, &subject, spec).await
+        };
+        let parent = lifetime(ORGANISATION, Unit::Requests, ORGANISATION_STEP, None);
+        let mut raised = vec![Raised::new(of(ORGANISATION.to_owned(), parent).await?)];
         let mut keys = Vec::new();
         for team in TEAMS {
             let subject = format!("team:{team}");
             let part = lifetime(&subject, Unit::Requests, TEAM_STEP, Some(ORGANISATION));
             raised.push(Raised::new(of(subject, part).await?));
-            keys.push(make_key(stage, team, json!({"owner": {"team": team}})).await?);
+            keys.push(create_key(env, team, json!({"owner": {"team": team}})).await?);
         }
         let tokens = lifetime("tokens", Unit::Tokens, TOKENS_STEP, None);
         raised.push(Raised::new(of("team:search".to_owned(), tokens).await?));
 
-        let (mut alone, mut kept) = (Vec::new(), Vec::new());
+        let (mut standalone, mut fixed) = (Vec::new(), Vec::new());
         for number in 0..KEYS {
             let name = format!("key-{number}");
-            let key = make_key(stage, &name, json!({})).await?;
-            kept.push(of(format!("key:{}", key.id), lifetime(&name, Unit::Requests, KEY_LIMIT, None)).await?);
-            alone.push(key);
+            let key = create_key(env, &name, json!({})).await?;
+            fixed
+                .push(of(format!("key:{}", key.id), lifetime(&name, Unit::Requests, KEY_LIMIT, None)).await?);
+            standalone.push(key);
         }
-        let began = stage.recorder.clock().now();
-        Ok(Self { teams: keys, keys: alone, raised, kept, began })
+        let began = env.recorder.clock().now();
+        Ok(Self { teams: keys, keys: standalone, raised, fixed, began })
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
         if client.number == RAISER {
             return self.raise(client).await;
         }
-        client.rest(REST).await;
+        client.pause(PAUSE).await;
         let node = client.any_node();
-        let (prompt_bytes, streams) = (client.draw.random_range(10..200), client.draw.random_bool(STREAMS));
-        let mut wish = Wish { prompt_bytes, streams, ..Wish::default() };
-        if client.draw.random_bool(HANG_UPS) {
-            wish = Wish {
+        let (prompt_bytes, streams) = (client.rng.random_range(10..200), client.rng.random_bool(STREAMS));
+        let mut shape = RequestShape { prompt_bytes, streams, ..RequestShape::default() };
+        if client.rng.random_bool(HANG_UPS) {
+            shape = RequestShape {
                 takes_ms: 200,
-                patience: Duration::from_millis(client.draw.random_range(1..250)),
-                ..wish
+                timeout: Duration::from_millis(client.rng.random_range(1..250)),
+                ..shape
             };
         }
-        let turn = (client.stage.recorder.clock().now() - self.began) / KEY_TIME_NS;
+        let turn = (client.env.recorder.clock().now() - self.began) / KEY_TIME_NS;
         let (key, needs) = match client.number % 4 {
             0 => (&self.keys[turn as usize % KEYS], vec![(format!("key-{}", turn as usize % KEYS), 1)]),
             1 => (&self.teams[1], vec![("team:maps".to_owned(), 1), (ORGANISATION.to_owned(), 1)]),
             _ => {
                 let requests = [("team:search".to_owned(), 1), (ORGANISATION.to_owned(), 1)];
-                (&self.teams[0], [requests.into(), vec![("tokens".to_owned(), wish.tokens())]].concat())
+                (&self.teams[0], [requests.into(), vec![("tokens".to_owned(), shape.tokens())]].concat())
             }
         };
-        client.ask_model(node, Ask { key, wish, needs, idempotency: None, covered: false }).await?;
+        client.chat(node, ChatRequest { key, shape, needs, idempotency: None, covered: false }).await?;
         Ok(())
     }
 
     async fn last_reads(&self, client: &mut Client) -> Result<()> {
-        for budget in self.raised.iter().map(|raised| &raised.budget).chain(&self.kept) {
+        for budget in self.raised.iter().map(|raised| &raised.budget).chain(&self.fixed) {
             client.explain_anywhere(budget).await?;
         }
         Ok(())
@@ -146,13 +148,13 @@ impl Quota {
             let Raised { budget, step, limit } = raised;
             let (node, now) = (client.any_node(), limit.load(Ordering::Relaxed));
             let more = match client.phase() {
-                Phase::Storm
+                Phase::Injecting
                     if client.spent(node, budget).await.is_some_and(|spent| spent + step / 8 >= now) =>
                 {
                     *step
                 }
-                Phase::Storm => continue,
-                Phase::Calm | Phase::Over => step * PLENTY,
+                Phase::Injecting => continue,
+                Phase::Healed | Phase::Over => step * HEALED_STEPS,
             };
             if client.change_limit(node, budget, now + more).await? == Kind::Ok {
                 limit.store(now + more, Ordering::Relaxed);

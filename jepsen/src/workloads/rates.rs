@@ -1,17 +1,17 @@
 //! Rates: a bucket out of which requests leak, and a budget that begins anew each minute.
 
-use super::budget_operations::{Made, make};
-use super::chat_request::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{CreatedBudget, create_budget};
+use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::event_values::{Budget, Span, Unit};
-use crate::run_environment::Stage;
+use crate::run_environment::Environment;
 use anyhow::{Result, bail};
 use rand::RngExt;
 use serde_json::json;
 use std::time::Duration;
 
-const REST: Duration = Duration::from_millis(40);
+const PAUSE: Duration = Duration::from_millis(40);
 /// Less than clients ask for.
 const BUCKET: (Span, u64) = (Span::BucketMs(1_000), 3);
 const WINDOW: (Span, u64) = (Span::WindowMs(60_000), 15);
@@ -21,7 +21,7 @@ const WINDOW_LEFT_MS: std::ops::Range<u64> = 7_000..15_000;
 
 /// Keys with a budget each.
 #[derive(Debug)]
-pub(crate) struct Rates(Vec<(Key, Made)>);
+pub(crate) struct Rates(Vec<(Key, CreatedBudget)>);
 
 impl Workload for Rates {
     const CHECKS: &'static [Check] =
@@ -29,30 +29,31 @@ impl Workload for Rates {
     const REQUESTS_MIN: u64 = 50;
     const CLIENTS: u64 = 8;
 
-    async fn prepare(stage: &Stage) -> Result<Self> {
+    async fn prepare(env: &Environment) -> Result<Self> {
         let Span::WindowMs(length) = WINDOW.0 else { bail!("there is no window") };
-        let clock = stage.recorder.clock();
+        let clock = env.recorder.clock();
         let left = length - (clock.began_at_ms() + clock.now() / 1_000_000) % length;
         let left = if left < WINDOW_LEFT_MS.start { left + length } else { left };
         tokio::time::sleep(Duration::from_millis(left.saturating_sub(WINDOW_LEFT_MS.end))).await;
-        serve(stage).await?;
+        create_route(env).await?;
         let mut rates = Vec::new();
         for (name, (span, limit)) in [("bucket", BUCKET), ("window", WINDOW)] {
-            let key = make_key(stage, name, json!({})).await?;
+            let key = create_key(env, name, json!({})).await?;
             let spec = Budget { budget: name.to_owned(), unit: Unit::Requests, span, limit, part_of: None };
-            let budget = make(&stage.admin, &stage.recorder, &format!("key:{}", key.id), spec).await?;
+            let budget = create_budget(&env.admin, &env.recorder, &format!("key:{}", key.id), spec).await?;
             rates.push((key, budget));
         }
         Ok(Self(rates))
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
-        client.rest(REST).await;
-        let (key, budget) = &self.0[usize::from(client.draw.random_bool(0.3))];
+        client.pause(PAUSE).await;
+        let (key, budget) = &self.0[usize::from(client.rng.random_bool(0.3))];
         let needs = vec![(budget.spec.budget.clone(), 1)];
-        let ask = Ask { key, wish: Wish::default(), needs, idempotency: None, covered: false };
+        let request =
+            ChatRequest { key, shape: RequestShape::default(), needs, idempotency: None, covered: false };
         let node = client.any_node();
-        client.ask_model(node, ask).await?;
+        client.chat(node, request).await?;
         Ok(())
     }
 

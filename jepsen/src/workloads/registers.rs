@@ -1,14 +1,14 @@
 //! Registers with compare-and-set: descriptions of organisations, which hold numbers, read and changed at all nodes.
 
-use super::chat_request::{Key, make_key, serve};
+use super::chat_request::{Key, create_key, create_route};
 use super::{Client, Workload};
 use crate::admin_client::outcome;
 use crate::checkers::Check;
 use crate::history::event_values::{Register, Swap};
 use crate::history::{Kind, Process};
-use crate::history_recorder::Who;
-use crate::http_client::{Reply, Silence};
-use crate::run_environment::Stage;
+use crate::history_recorder::Actor;
+use crate::http_client::{Reply, SendError};
+use crate::run_environment::Environment;
 use anyhow::Result;
 use hyper::Method;
 use rand::RngExt;
@@ -19,7 +19,7 @@ use std::time::Duration;
 /// Each is used for a while, and then the next: the search for an order is short for each.
 const REGISTERS: u64 = 64;
 const TIME_NS: u64 = 2_000_000_000;
-const REST: Duration = Duration::from_millis(40);
+const PAUSE: Duration = Duration::from_millis(40);
 
 /// What was made.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct Registers {
     /// No number is written twice: a change that was lost is seen.
     next: AtomicI64,
     /// Whether nodes serve is seen by its requests.
-    pulse: Key,
+    probe_key: Key,
 }
 
 impl Workload for Registers {
@@ -36,31 +36,31 @@ impl Workload for Registers {
     const REQUESTS_MIN: u64 = 10;
     const CLIENTS: u64 = 6;
 
-    async fn prepare(stage: &Stage) -> Result<Self> {
-        serve(stage).await?;
+    async fn prepare(env: &Environment) -> Result<Self> {
+        create_route(env).await?;
         // As a client, whose operations Jepsen's checkers take for certain: the one that reads last of all.
-        let who = Who { process: Process::Client(Self::CLIENTS), node: Some(stage.nodes[0].name.clone()) };
+        let actor = Actor { process: Process::Client(Self::CLIENTS), node: Some(env.nodes[0].name.clone()) };
         for register in 0..REGISTERS {
             let (name, first) = (name(register), i64::try_from(register)?);
-            stage.recorder.note(&who, Kind::Invoke, "write", (&name, first))?;
+            env.recorder.record(&actor, Kind::Invoke, "write", (&name, first))?;
             let body = json!({"name": name, "description": first.to_string()});
-            stage.admin.make("/organisations", &body).await?;
-            stage.recorder.note(&who, Kind::Ok, "write", (&name, first))?;
+            env.admin.create("/organisations", &body).await?;
+            env.recorder.record(&actor, Kind::Ok, "write", (&name, first))?;
         }
-        let pulse = make_key(stage, "pulse", json!({})).await?;
+        let probe_key = create_key(env, "pulse", json!({})).await?;
         Ok(Self {
-            began: stage.recorder.clock().now(),
+            began: env.recorder.clock().now(),
             next: AtomicI64::new(i64::try_from(REGISTERS)?),
-            pulse,
+            probe_key,
         })
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
-        client.rest(REST).await;
-        let turn = (client.stage.recorder.clock().now() - self.began) / TIME_NS;
+        client.pause(PAUSE).await;
+        let turn = (client.env.recorder.clock().now() - self.began) / TIME_NS;
         let (register, node) = (name(turn % REGISTERS), client.any_node());
-        match client.draw.random_range(0..10) {
-            0 | 1 => client.feel_pulse(node, &self.pulse).await,
+        match client.rng.random_range(0..10) {
+            0 | 1 => client.probe(node, &self.probe_key).await,
             2..=4 => read(client, node, register).await,
             5 | 6 => self.write(client, node, register).await,
             _ => self.swap(client, node, register).await,
@@ -85,14 +85,14 @@ fn path(register: &str) -> String {
 }
 
 /// The number, and its revision.
-fn seen(reply: &Result<Reply, Silence>) -> Option<(i64, u64)> {
+fn parse_register(reply: &Result<Reply, SendError>) -> Option<(i64, u64)> {
     let object = reply.as_ref().ok().filter(|reply| reply.status.is_success())?.json();
     Some((object["description"].as_str()?.parse().ok()?, object["revision"].as_u64()?))
 }
 
 /// What a read says. That there is no such register is an answer, too: whoever wrote it before has lost something.
-fn told(reply: &Result<Reply, Silence>) -> (Kind, Option<i64>) {
-    match (seen(reply), reply) {
+fn read_outcome(reply: &Result<Reply, SendError>) -> (Kind, Option<i64>) {
+    match (parse_register(reply), reply) {
         (Some((number, _)), _) => (Kind::Ok, Some(number)),
         (None, Ok(reply)) if reply.code().as_deref() == Some("not_found") => (Kind::Ok, None),
         (None, _) => (Kind::Fail, None),
@@ -100,45 +100,46 @@ fn told(reply: &Result<Reply, Silence>) -> (Kind, Option<i64>) {
 }
 
 async fn read(client: &mut Client, node: usize, register: String) -> Result<()> {
-    let asked: Register = (register.clone(), None);
-    let admin = client.stage.admin.clone();
+    let input: Register = (register.clone(), None);
+    let admin = client.env.admin.clone();
     let action = async move {
-        let (kind, number) = told(&admin.ask(node, Method::GET, &path(&register), None).await);
+        let (kind, number) = read_outcome(&admin.send(node, Method::GET, &path(&register), None).await);
         (kind, (register, number))
     };
-    client.perform("read", node, asked, action).await?;
+    client.perform("read", node, input, action).await?;
     Ok(())
 }
 
 impl Registers {
     async fn write(&self, client: &mut Client, node: usize, register: String) -> Result<()> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let asked: Register = (register.clone(), Some(number));
-        let (admin, said) = (client.stage.admin.clone(), asked.clone());
+        let input: Register = (register.clone(), Some(number));
+        let (admin, output) = (client.env.admin.clone(), input.clone());
         let action = async move {
-            let reply = admin.ask(node, Method::PUT, &path(&register), Some(&body(&register, number))).await;
-            (outcome(&reply), said)
+            let reply = admin.send(node, Method::PUT, &path(&register), Some(&body(&register, number))).await;
+            (outcome(&reply), output)
         };
-        client.perform("write", node, asked, action).await?;
+        client.perform("write", node, input, action).await?;
         Ok(())
     }
 
     /// Reads, and writes on condition that nothing was written since: the API compares revisions, and every number has another one.
     async fn swap(&self, client: &mut Client, node: usize, register: String) -> Result<()> {
-        let admin = client.stage.admin.clone();
-        let Some((there, revision)) = seen(&admin.ask(node, Method::GET, &path(&register), None).await)
+        let admin = client.env.admin.clone();
+        let Some((expected, revision)) =
+            parse_register(&admin.send(node, Method::GET, &path(&register), None).await)
         else {
             return Ok(());
         };
-        client.rest(REST).await;
-        let instead = self.next.fetch_add(1, Ordering::Relaxed);
-        let asked: Swap = (register.clone(), (there, instead));
-        let said = asked.clone();
+        client.pause(PAUSE).await;
+        let new = self.next.fetch_add(1, Ordering::Relaxed);
+        let input: Swap = (register.clone(), (expected, new));
+        let output = input.clone();
         let action = async move {
             let path = format!("{}?expected_revision={revision}", path(&register));
-            (outcome(&admin.ask(node, Method::PUT, &path, Some(&body(&register, instead))).await), said)
+            (outcome(&admin.send(node, Method::PUT, &path, Some(&body(&register, new))).await), output)
         };
-        client.perform("cas", node, asked, action).await?;
+        client.perform("cas", node, input, action).await?;
         Ok(())
     }
 }
@@ -154,15 +155,19 @@ mod tests {
     use hyper::{HeaderMap, StatusCode};
 
     #[test]
-    fn a_register_that_is_gone_was_read_all_the_same() {
+    fn a_missing_register_is_a_successful_read() {
         let reply = |status: StatusCode, body: Value| {
-            told(&Ok(Reply { status, headers: HeaderMap::new(), body: Bytes::from(body.to_string()) }))
+            read_outcome(&Ok(Reply {
+                status,
+                headers: HeaderMap::new(),
+                body: Bytes::from(body.to_string()),
+            }))
         };
-        let there = json!({"description": "7", "revision": 3});
-        assert_eq!(reply(StatusCode::OK, there), (Kind::Ok, Some(7)));
+        let expected = json!({"description": "7", "revision": 3});
+        assert_eq!(reply(StatusCode::OK, expected), (Kind::Ok, Some(7)));
         let error = |code: &str| json!({"error": {"code": code}});
         assert_eq!(reply(StatusCode::NOT_FOUND, error("not_found")), (Kind::Ok, None));
         assert_eq!(reply(StatusCode::SERVICE_UNAVAILABLE, error("unavailable")), (Kind::Fail, None));
-        assert_eq!(told(&Err(Silence::Unclear)), (Kind::Fail, None));
+        assert_eq!(read_outcome(&Err(SendError::Unknown)), (Kind::Fail, None));
     }
 }

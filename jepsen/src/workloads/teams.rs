@@ -1,12 +1,12 @@
 //! Teams of one organisation, between which limits are moved, as money between accounts of a bank: whatever moves, the teams' books are those of the whole.
 
-use super::budget_operations::{Made, lifetime, make};
-use super::chat_request::{Ask, Key, Wish, make_key, serve};
+use super::budget_operations::{CreatedBudget, create_budget, lifetime};
+use super::chat_request::{ChatRequest, Key, RequestShape, create_key, create_route};
 use super::{Client, Workload};
 use crate::checkers::Check;
 use crate::history::Kind;
 use crate::history::event_values::Unit;
-use crate::run_environment::Stage;
+use crate::run_environment::Environment;
 use anyhow::Result;
 use parking_lot::Mutex;
 use rand::RngExt;
@@ -18,7 +18,7 @@ const TEAMS: usize = 5;
 /// In requests: more than the organisation has, so that either can be spent first.
 const TEAM_LIMIT: u64 = 50;
 const ORGANISATION_LIMIT: u64 = 180;
-const REST: Duration = Duration::from_millis(80);
+const PAUSE: Duration = Duration::from_millis(80);
 const MOVE_EVERY: Duration = Duration::from_millis(500);
 /// The last client moves limits, and reads books.
 const MOVER: u64 = 8;
@@ -27,8 +27,8 @@ const MOVER: u64 = 8;
 #[derive(Debug)]
 pub(crate) struct Teams {
     keys: Vec<Key>,
-    whole: Made,
-    parts: Vec<Made>,
+    parent: CreatedBudget,
+    parts: Vec<CreatedBudget>,
     limits: Mutex<Vec<u64>>,
 }
 
@@ -37,40 +37,45 @@ impl Workload for Teams {
         &[Check::Coverage, Check::NeverOver, Check::Conservation, Check::Recovery];
     const CLIENTS: u64 = MOVER + 1;
 
-    async fn prepare(stage: &Stage) -> Result<Self> {
-        serve(stage).await?;
-        stage.admin.make("/organisations", &json!({"name": "bank"})).await?;
-        let whole = lifetime(ORGANISATION, Unit::Requests, ORGANISATION_LIMIT, None);
-        let whole = make(&stage.admin, &stage.recorder, ORGANISATION, whole).await?;
+    async fn prepare(env: &Environment) -> Result<Self> {
+        create_route(env).await?;
+        env.admin.create("/organisations", &json!({"name": "bank"})).await?;
+        let parent = lifetime(ORGANISATION, Unit::Requests, ORGANISATION_LIMIT, None);
+        let parent = create_budget(&env.admin, &env.recorder, ORGANISATION, parent).await?;
         let (mut keys, mut parts) = (Vec::new(), Vec::new());
         for number in 0..TEAMS {
             let name = format!("team-{number}");
-            stage.admin.make("/teams", &json!({"name": name, "organisation": "bank"})).await?;
+            env.admin.create("/teams", &json!({"name": name, "organisation": "bank"})).await?;
             let subject = format!("team:{name}");
             let part = lifetime(&subject, Unit::Requests, TEAM_LIMIT, Some(ORGANISATION));
-            parts.push(make(&stage.admin, &stage.recorder, &subject, part).await?);
-            keys.push(make_key(stage, &name, json!({"owner": {"team": name}})).await?);
+            parts.push(create_budget(&env.admin, &env.recorder, &subject, part).await?);
+            keys.push(create_key(env, &name, json!({"owner": {"team": name}})).await?);
         }
-        Ok(Self { keys, whole, parts, limits: Mutex::new(vec![TEAM_LIMIT; TEAMS]) })
+        Ok(Self { keys, parent, parts, limits: Mutex::new(vec![TEAM_LIMIT; TEAMS]) })
     }
 
     async fn step(&self, client: &mut Client) -> Result<()> {
         if client.number == MOVER {
-            client.rest(MOVE_EVERY).await;
+            client.pause(MOVE_EVERY).await;
             return self.transfer(client).await;
         }
-        client.rest(REST).await;
-        let team = client.draw.random_range(0..TEAMS);
+        client.pause(PAUSE).await;
+        let team = client.rng.random_range(0..TEAMS);
         let needs = vec![(self.parts[team].spec.budget.clone(), 1), (ORGANISATION.to_owned(), 1)];
-        let ask =
-            Ask { key: &self.keys[team], wish: Wish::default(), needs, idempotency: None, covered: false };
+        let request = ChatRequest {
+            key: &self.keys[team],
+            shape: RequestShape::default(),
+            needs,
+            idempotency: None,
+            covered: false,
+        };
         let node = client.any_node();
-        client.ask_model(node, ask).await?;
+        client.chat(node, request).await?;
         Ok(())
     }
 
     async fn last_reads(&self, client: &mut Client) -> Result<()> {
-        for budget in self.parts.iter().chain([&self.whole]) {
+        for budget in self.parts.iter().chain([&self.parent]) {
             client.explain_anywhere(budget).await?;
         }
         Ok(())
@@ -80,8 +85,8 @@ impl Workload for Teams {
 impl Teams {
     /// Takes something from one team, and gives it to another once it is certain that it was taken.
     async fn transfer(&self, client: &mut Client) -> Result<()> {
-        let (from, to) = (client.draw.random_range(0..TEAMS), client.draw.random_range(0..TEAMS));
-        let moved = client.draw.random_range(1..20);
+        let (from, to) = (client.rng.random_range(0..TEAMS), client.rng.random_range(0..TEAMS));
+        let moved = client.rng.random_range(1..20);
         let node = client.any_node();
         client.explain(node, &self.parts[from]).await?;
         let less = self.limits.lock()[from].saturating_sub(moved);

@@ -1,12 +1,12 @@
 //! The search, the sweeps over intervals and a checker that others wrote must agree about thousands of small histories, good and bad.
 
-use super::super::linearizable_budgets::{self, Spending};
+use super::super::linearizable_budgets::{self, Admission};
 use super::super::linearizable_registers::{self, Access};
-use super::super::test_history::Script;
+use super::super::test_history::TestHistory;
 use super::super::{Check, Verdict};
 use super::*;
 use crate::history::Kind;
-use crate::history::event_values::{Answer, Span, Unit};
+use crate::history::event_values::{Response, Span, Unit};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
@@ -48,7 +48,7 @@ fn history<O>(random: &mut ChaCha8Rng, mut ask: impl FnMut(&mut ChaCha8Rng) -> O
 }
 
 /// What the other checker says: operations without an end stay in flight.
-fn is_explained<S>(object: S, history: &[Threaded<S::Op>], said: impl Fn(&S::Op) -> S::Ret) -> bool
+fn is_explained<S>(object: S, history: &[Threaded<S::Op>], output: impl Fn(&S::Op) -> S::Ret) -> bool
 where
     S: SequentialSpec + Clone,
     S::Op: Clone + std::fmt::Debug,
@@ -67,22 +67,22 @@ where
     for (_, order, thread, operation) in steps {
         let step = match order {
             1 => tester.on_invoke(thread, operation.clone()).map(|_| ()),
-            _ => tester.on_return(thread, said(operation)).map(|_| ()),
+            _ => tester.on_return(thread, output(operation)).map(|_| ()),
         };
         step.expect("each thread does one thing at a time");
     }
     tester.is_consistent()
 }
 
-fn is_ordered<O: Clone + Deed, S: Clone + Eq + Hash>(
+fn is_ordered<O: Clone + SearchOperation, S: Clone + Eq + Hash>(
     history: &[Threaded<O>],
     start: &S,
     step: impl Fn(&S, &O) -> Option<S>,
 ) -> bool {
     let timed: Vec<_> = history.iter().map(|(_, timed)| timed.clone()).collect();
     let found = order(&timed, start, step, STEPS);
-    assert_ne!(found, Order::TooLong);
-    found == Order::Found
+    assert_ne!(found, SearchResult::TooLong);
+    found == SearchResult::Found
 }
 
 /// A model of ours as the other checker wants it: whether what was seen can be so is what it returns.
@@ -117,8 +117,8 @@ fn the_search_and_another_checker_agree_about_registers() {
             let access = match random.random_range(0..4) {
                 0 => Access::Write(number),
                 // Most see what is there, so that many histories are good.
-                1 if random.random_bool(0.2) => Access::Swap { there: number, instead: 1 },
-                1 => has.map_or(Access::Read(None), |there| Access::Swap { there, instead: number }),
+                1 if random.random_bool(0.2) => Access::Swap { expected: number, new: 1 },
+                1 => has.map_or(Access::Read(None), |expected| Access::Swap { expected, new: number }),
                 _ if random.random_bool(0.1) => Access::Read(Some(number)),
                 _ => Access::Read(has),
             };
@@ -142,19 +142,19 @@ fn the_search_and_another_checker_agree_about_registers() {
     assert_mixed(n_good);
 }
 
-fn spend(spent: &u64, spending: &Spending) -> Option<u64> {
-    linearizable_budgets::step(*spent, *spending, LIMIT, 0)
+fn spend(spent: &u64, admission: &Admission) -> Option<u64> {
+    linearizable_budgets::step(*spent, *admission, LIMIT, 0)
 }
 
 /// Requests that are let in or denied as a counter would do it, but for a few.
-fn spendings(random: &mut ChaCha8Rng) -> Vec<Threaded<Spending>> {
-    let (mut spent, mistakes) = (0, if random.random_bool(0.5) { 0.3 } else { 0.0 });
+fn admissions(random: &mut ChaCha8Rng) -> Vec<Threaded<Admission>> {
+    let (mut spent, error_rate) = (0, if random.random_bool(0.5) { 0.3 } else { 0.0 });
     history(random, |random| {
         let amount = random.random_range(1..=3);
-        let fits = (spent + amount <= LIMIT) != random.random_bool(mistakes);
-        let spending = if fits { Spending::Let(amount) } else { Spending::Denied(amount) };
+        let fits = (spent + amount <= LIMIT) != random.random_bool(error_rate);
+        let admission = if fits { Admission::Admitted(amount) } else { Admission::Denied(amount) };
         spent += if fits { amount } else { 0 };
-        spending
+        admission
     })
 }
 
@@ -163,7 +163,7 @@ fn the_search_and_another_checker_agree_about_budgets() {
     let mut random = ChaCha8Rng::seed_from_u64(2);
     let mut n_good = 0;
     for _ in 0..HISTORIES {
-        let history = spendings(&mut random);
+        let history = admissions(&mut random);
         let good = is_ordered(&history, &0, spend);
         assert_eq!(good, is_explained(Model(0, spend), &history, |_| true), "{history:?}");
         n_good += u64::from(good);
@@ -172,24 +172,24 @@ fn the_search_and_another_checker_agree_about_budgets() {
 }
 
 /// The same history for the checks that sweep over intervals.
-fn script(history: &[Threaded<Spending>]) -> Script {
-    let mut script = Script::new();
-    script.budget("a", Unit::Tokens, Span::Lifetime, LIMIT);
+fn to_history(history: &[Threaded<Admission>]) -> TestHistory {
+    let mut builder = TestHistory::new();
+    builder.budget("a", Unit::Tokens, Span::Lifetime, LIMIT);
     for (number, (_, timed)) in history.iter().enumerate() {
         let id = format!("r{number}");
         let when = timed.began..timed.ended.min(9_999);
         match timed.operation {
             // Whoever was let in was so before it reached the provider.
-            Spending::Let(amount) if timed.ended < u64::MAX => {
-                script.bill(&id, when.end..when.end, amount);
-                script.request(&id, when, &[("a", amount)], (Kind::Ok, Answer::default()));
+            Admission::Admitted(amount) if timed.ended < u64::MAX => {
+                builder.bill(&id, when.end..when.end, amount);
+                builder.request(&id, when, &[("a", amount)], (Kind::Ok, Response::default()));
             }
-            Spending::Let(amount) => script.lost(&id, when, &[("a", amount)]),
-            Spending::Denied(_) if timed.ended == u64::MAX => {}
-            Spending::Denied(amount) => script.refused(&id, when, &[("a", amount)], "budget_held"),
+            Admission::Admitted(amount) => builder.lost(&id, when, &[("a", amount)]),
+            Admission::Denied(_) if timed.ended == u64::MAX => {}
+            Admission::Denied(amount) => builder.rejected(&id, when, &[("a", amount)], "budget_held"),
         }
     }
-    script
+    builder
 }
 
 #[test]
@@ -198,15 +198,15 @@ fn the_sweep_of_bills_finds_all_that_the_search_finds_and_no_more() {
     let mut n_good = 0;
     for _ in 0..HISTORIES {
         // Denials are the other sweep's.
-        let history: Vec<_> = spendings(&mut random)
+        let history: Vec<_> = admissions(&mut random)
             .into_iter()
             .map(|(thread, timed)| {
-                let (Spending::Let(amount) | Spending::Denied(amount)) = timed.operation;
-                (thread, Timed { operation: Spending::Let(amount.min(2)), ..timed })
+                let (Admission::Admitted(amount) | Admission::Denied(amount)) = timed.operation;
+                (thread, Timed { operation: Admission::Admitted(amount.min(2)), ..timed })
             })
             .collect();
         let good = is_ordered(&history, &0, spend);
-        let swept = script(&history).verdict(Check::NeverOver) != Verdict::Invalid;
+        let swept = to_history(&history).verdict(Check::NeverOver) != Verdict::Invalid;
         assert_eq!(good, swept, "{history:?}");
         n_good += u64::from(good);
     }
@@ -214,13 +214,13 @@ fn the_sweep_of_bills_finds_all_that_the_search_finds_and_no_more() {
 }
 
 #[test]
-fn the_sweep_of_denials_accuses_nobody_whom_the_search_excuses() {
+fn the_sweeps_accept_every_history_that_the_search_accepts() {
     let mut random = ChaCha8Rng::seed_from_u64(4);
     let (mut n_good, mut n_found, mut n_false) = (0, 0, 0);
     for _ in 0..HISTORIES {
-        let history = spendings(&mut random);
-        let is_false = script(&history).verdict(Check::NoFalseDenial) == Verdict::Invalid;
-        let is_over = script(&history).verdict(Check::NeverOver) == Verdict::Invalid;
+        let history = admissions(&mut random);
+        let is_false = to_history(&history).verdict(Check::NoFalseDenial) == Verdict::Invalid;
+        let is_over = to_history(&history).verdict(Check::NeverOver) == Verdict::Invalid;
         let good = is_ordered(&history, &0, spend);
         assert!(!good || !is_false && !is_over, "{history:?}");
         n_good += u64::from(good);
@@ -239,8 +239,8 @@ fn the_rules_for_a_set_and_the_search_agree() {
         Add(u64),
         List(BTreeSet<u64>),
     }
-    impl Deed for Keys {
-        fn only_looks(&self) -> bool {
+    impl SearchOperation for Keys {
+        fn is_read_only(&self) -> bool {
             matches!(self, Self::List(_))
         }
     }
@@ -252,27 +252,27 @@ fn the_rules_for_a_set_and_the_search_agree() {
     let mut n_good = 0;
     for _ in 0..HISTORIES {
         let (mut keys, mut next) = (BTreeSet::new(), 0);
-        let mistakes = if random.random_bool(0.5) { 0.3 } else { 0.0 };
+        let error_rate = if random.random_bool(0.5) { 0.3 } else { 0.0 };
         let history = history(&mut random, |random| {
             if random.random_bool(0.5) {
                 next += 1;
                 keys.insert(next);
                 return Keys::Add(next);
             }
-            let seen = keys.iter().copied().filter(|_| !random.random_bool(mistakes));
+            let seen = keys.iter().copied().filter(|_| !random.random_bool(error_rate));
             Keys::List(seen.collect())
         });
-        let mut script = Script::new();
+        let mut builder = TestHistory::new();
         for (_, timed) in &history {
             let kind = if timed.ended < u64::MAX { Kind::Ok } else { Kind::Info };
             let when = timed.began..timed.ended.min(9_999);
             match &timed.operation {
-                Keys::Add(key) => script.call("add", when, key, (kind, key)),
-                Keys::List(seen) => script.call("list", when, (), (kind, seen)),
+                Keys::Add(key) => builder.op("add", when, key, (kind, key)),
+                Keys::List(seen) => builder.op("list", when, (), (kind, seen)),
             }
         }
         let good = is_ordered(&history, &BTreeSet::new(), step);
-        assert_eq!(good, script.verdict(Check::KeySet) != Verdict::Invalid, "{history:?}");
+        assert_eq!(good, builder.verdict(Check::KeySet) != Verdict::Invalid, "{history:?}");
         n_good += u64::from(good);
     }
     assert_mixed(n_good);
@@ -283,22 +283,27 @@ fn a_search_gives_up_after_so_many_steps() {
     let read = |number| Timed { operation: Access::Read(Some(number)), began: 0, ended: 9 };
     let writes = (0..20).map(|number| Timed { operation: Access::Write(number), began: 0, ended: 9 });
     let history: Vec<_> = writes.chain([read(99)]).collect();
-    assert_eq!(order(&history, &None, linearizable_registers::step, 1_000), Order::TooLong);
+    assert_eq!(order(&history, &None, linearizable_registers::step, 1_000), SearchResult::TooLong);
 }
 
 #[test]
-fn thousands_of_operations_by_many_clients_are_no_matter() {
-    let counted = |mistaken: u64| {
+fn the_search_handles_thousands_of_operations() {
+    let counted = |wrong: u64| {
         // Ten at a time, each with one before and one after it.
-        let spending = |number: u64| {
-            let fits = number < 1_000 && number != mistaken;
-            let operation = if fits { Spending::Let(1) } else { Spending::Denied(1) };
+        let admission = |number: u64| {
+            let fits = number < 1_000 && number != wrong;
+            let operation = if fits { Admission::Admitted(1) } else { Admission::Denied(1) };
             let ended = if fits && number.is_multiple_of(50) { u64::MAX } else { number + 10 };
             Timed { operation, began: number, ended }
         };
-        let history: Vec<_> = (0..2_000).map(spending).collect();
-        order(&history, &0, |spent, spending| linearizable_budgets::step(*spent, *spending, 1_000, 0), STEPS)
+        let history: Vec<_> = (0..2_000).map(admission).collect();
+        order(
+            &history,
+            &0,
+            |spent, admission| linearizable_budgets::step(*spent, *admission, 1_000, 0),
+            STEPS,
+        )
     };
-    assert_eq!(counted(u64::MAX), Order::Found);
-    assert_eq!(counted(500), Order::Impossible { stuck: 500 });
+    assert_eq!(counted(u64::MAX), SearchResult::Found);
+    assert_eq!(counted(500), SearchResult::Impossible { stuck: 500 });
 }

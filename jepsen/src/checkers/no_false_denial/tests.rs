@@ -1,27 +1,27 @@
 //! Histories in which somebody is denied what was there, or what was not.
 
-use super::super::test_history::Script;
+use super::super::test_history::TestHistory;
 use super::*;
 use crate::history::Kind;
 use crate::history::event_values::{Effect, Plan};
 use expect_test::{Expect, expect};
 
-fn check(script: &Script, expected: &Expect) {
-    expected.assert_eq(&script.judged(Check::NoFalseDenial));
+fn check(history: &TestHistory, expected: &Expect) {
+    expected.assert_eq(&history.result(Check::NoFalseDenial));
 }
 
 /// Of 100 so many are spent, and 40 more reserved from 50 to 90, when somebody who needs 30 is denied.
-fn denied(spent: u64, when: std::ops::Range<u64>) -> Script {
-    let mut script = Script::new();
-    script.budget("a", Unit::Tokens, Span::Lifetime, 100);
-    script.served("r1", 0..10, &[("a", 60)], spent);
-    script.served("r2", 50..90, &[("a", 40)], 5);
-    script.refused("r3", when, &[("a", 30)], "budget_held");
-    script
+fn denied(spent: u64, when: std::ops::Range<u64>) -> TestHistory {
+    let mut history = TestHistory::new();
+    history.budget("a", Unit::Tokens, Span::Lifetime, 100);
+    history.served("r1", 0..10, &[("a", 60)], spent);
+    history.served("r2", 50..90, &[("a", 40)], 5);
+    history.rejected("r3", when, &[("a", 30)], "budget_held");
+    history
 }
 
 #[test]
-fn who_was_denied_met_an_instant_with_too_little() {
+fn a_denial_needs_an_instant_with_too_little_left() {
     check(
         &denied(31, 20..60),
         &expect!["Valid: 1 requests were denied, and each met an instant with too little"],
@@ -49,21 +49,21 @@ fn a_denial_while_there_was_enough_is_false() {
 }
 
 #[test]
-fn whose_end_is_unclear_may_have_spent_all_it_needed() {
-    let mut script = denied(31, 91..99);
-    script.lost("r4", 1..5, &[("a", 35)]);
-    check(&script, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
+fn an_unknown_outcome_may_have_spent_its_reservation() {
+    let mut history = denied(31, 91..99);
+    history.lost("r4", 1..5, &[("a", 35)]);
+    check(&history, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
 }
 
 #[test]
-fn what_a_client_left_is_over_when_its_provider_has_ended() {
+fn an_abandoned_request_settles_after_its_attempt_ends() {
     let denied_after = |when| {
-        let mut script = Script::new();
-        script.budget("a", Unit::Requests, Span::BucketMs(100), 1);
-        script.lost("r1", 0..5, &[("a", 1)]);
-        script.bill("r1", 1..10, 5);
-        script.refused("r2", when, &[("a", 1)], "rate_limit_exceeded");
-        script
+        let mut history = TestHistory::new();
+        history.budget("a", Unit::Requests, Span::BucketMs(100), 1);
+        history.lost("r1", 0..5, &[("a", 1)]);
+        history.bill("r1", 1..10, 5);
+        history.rejected("r2", when, &[("a", 1)], "rate_limit_exceeded");
+        history
     };
     check(
         &denied_after(1_109..1_110),
@@ -76,20 +76,20 @@ fn what_a_client_left_is_over_when_its_provider_has_ended() {
 }
 
 #[test]
-fn whoever_was_served_and_is_on_no_bill_may_have_spent_all_it_needed() {
-    let mut script = denied(31, 91..99);
-    let answer = Answer { status: Some(200), ..Answer::default() };
-    script.request("r4", 1..5, &[("a", 35)], (Kind::Ok, answer));
-    check(&script, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
+fn an_unbilled_response_may_have_spent_its_reservation() {
+    let mut history = denied(31, 91..99);
+    let response = Response { status: Some(200), ..Response::default() };
+    history.request("r4", 1..5, &[("a", 35)], (Kind::Ok, response));
+    check(&history, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
 }
 
 #[test]
-fn what_a_crash_cost_is_believed_if_it_is_in_the_books() {
+fn crash_loss_explains_a_denial_if_the_ledger_shows_it() {
     let crashed = |charged| {
-        let mut script = denied(31, 91..99);
-        script.fault("kill", 92..94, &["n1"], Effect::Crashed);
-        script.books("a", 9_000..9_001, 36 + charged, |books| books.crash_charged = charged);
-        script
+        let mut history = denied(31, 91..99);
+        history.fault("kill", 92..94, &["n1"], Effect::Crashed);
+        history.explain("a", 9_000..9_001, 36 + charged, |balance| balance.crash_charged = charged);
+        history
     };
     check(&crashed(35), &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
     check(
@@ -107,18 +107,18 @@ fn what_a_crash_cost_is_believed_if_it_is_in_the_books() {
 }
 
 #[test]
-fn what_is_said_to_be_in_doubt_is_so_only_if_somebody_is_silent_or_dead() {
+fn an_amount_in_doubt_needs_an_unresponsive_or_dead_node() {
     let denied = |when, code: &str| {
-        let mut script = Script::new();
-        script.budget("a", Unit::Requests, Span::Lifetime, 1_000);
-        script.served("r1", 0..10, &[("a", 1)], 5);
-        script.fault("partition", 2_000..3_000, &["n1"], Effect::Hindered);
-        script.served("r2", 3_100..3_110, &[], 5);
+        let mut history = TestHistory::new();
+        history.budget("a", Unit::Requests, Span::Lifetime, 1_000);
+        history.served("r1", 0..10, &[("a", 1)], 5);
+        history.fault("partition", 2_000..3_000, &["n1"], Effect::Hindered);
+        history.served("r2", 3_100..3_110, &[], 5);
         let code = Some(code.to_owned());
-        let answer = Answer { status: Some(429), code, in_doubt: 999, ..Answer::default() };
-        script.request("r3", when, &[("a", 1)], (Kind::Fail, answer));
-        script.books("a", 9_000..9_001, 1, |_| ());
-        script
+        let response = Response { status: Some(429), code, in_doubt: 999, ..Response::default() };
+        history.request("r3", when, &[("a", 1)], (Kind::Fail, response));
+        history.explain("a", 9_000..9_001, 1, |_| ());
+        history
     };
     let valid = expect!["Valid: 1 requests were denied, and each met an instant with too little"];
     check(&denied(2_500..2_600, "budget_held"), &valid);
@@ -136,19 +136,19 @@ fn what_is_said_to_be_in_doubt_is_so_only_if_somebody_is_silent_or_dead() {
         &expect!["Invalid: G2: r3 was told budget_in_doubt while there was enough (a: 1 needed, 999 left)"],
     );
     expect!["Invalid: no order explains what a said: r3 was turned away"]
-        .assert_eq(&lie.judged(Check::Budgets));
+        .assert_eq(&lie.result(Check::Budgets));
 }
 
 #[test]
 fn a_fault_that_costs_nothing_excuses_no_denial() {
     let denied_after = |nemesis: &str, effect| {
-        let mut script = Script::new();
-        script.budget("a", Unit::Requests, Span::BucketMs(1_000), 3);
-        script.served("r1", 1_000..1_010, &[("a", 1)], 5);
-        script.fault(nemesis, 5_000..5_500, &[], effect);
-        script.served("r2", 5_500..5_510, &[], 5);
-        script.refused("r3", 7_000..7_010, &[("a", 1)], "rate_limit_exceeded");
-        script
+        let mut history = TestHistory::new();
+        history.budget("a", Unit::Requests, Span::BucketMs(1_000), 3);
+        history.served("r1", 1_000..1_010, &[("a", 1)], 5);
+        history.fault(nemesis, 5_000..5_500, &[], effect);
+        history.served("r2", 5_500..5_510, &[], 5);
+        history.rejected("r3", 7_000..7_010, &[("a", 1)], "rate_limit_exceeded");
+        history
     };
     check(
         &denied_after("leader", Effect::Hindered),
@@ -164,13 +164,13 @@ fn a_fault_that_costs_nothing_excuses_no_denial() {
 }
 
 #[test]
-fn what_is_spent_of_a_window_is_free_in_the_next() {
+fn spend_does_not_carry_into_the_next_window() {
     let denied_at = |when| {
-        let mut script = Script::new();
-        script.budget("a", Unit::Requests, Span::WindowMs(1_000), 1);
-        script.served("r1", 100..110, &[("a", 1)], 5);
-        script.refused("r2", when, &[("a", 1)], "credit_balance_exhausted");
-        script
+        let mut history = TestHistory::new();
+        history.budget("a", Unit::Requests, Span::WindowMs(1_000), 1);
+        history.served("r1", 100..110, &[("a", 1)], 5);
+        history.rejected("r2", when, &[("a", 1)], "credit_balance_exhausted");
+        history
     };
     check(
         &denied_at(990..999),
@@ -185,67 +185,67 @@ fn what_is_spent_of_a_window_is_free_in_the_next() {
 }
 
 #[test]
-fn whoever_was_denied_took_nothing_from_others() {
-    let mut script = Script::new();
-    script.budget("a", Unit::Requests, Span::BucketMs(1_000), 3);
+fn denied_requests_do_not_explain_each_other() {
+    let mut history = TestHistory::new();
+    history.budget("a", Unit::Requests, Span::BucketMs(1_000), 3);
     for number in 0..300 {
         let at = 1_000 + number * 100;
-        script.refused(&format!("d{number}"), at..at + 500, &[("a", 1)], "rate_limit_exceeded");
+        history.rejected(&format!("d{number}"), at..at + 500, &[("a", 1)], "rate_limit_exceeded");
     }
     check(
-        &script,
+        &history,
         &expect!["Invalid: G2: d0 was told rate_limit_exceeded while there was enough (a: 1 needed, 3 left)"],
     );
 }
 
 #[test]
-fn requests_of_which_the_ledger_says_that_they_cost_nothing_explain_no_denial() {
-    let mut script = Script::new();
-    script.budget("a", Unit::Requests, Span::Lifetime, 10);
+fn requests_that_the_ledger_did_not_charge_explain_no_denial() {
+    let mut history = TestHistory::new();
+    history.budget("a", Unit::Requests, Span::Lifetime, 10);
     for number in 0..10 {
-        script.lost(&format!("r{number}"), number..number + 5, &[("a", 1)]);
+        history.lost(&format!("r{number}"), number..number + 5, &[("a", 1)]);
     }
-    script.refused("denied", 60_000..60_100, &[("a", 1)], "credit_balance_exhausted");
+    history.rejected("denied", 60_000..60_100, &[("a", 1)], "credit_balance_exhausted");
     // Without the books nobody knows what they cost.
-    check(&script, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
-    script.books("a", 90_000..90_001, 0, |_| ());
+    check(&history, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
+    history.explain("a", 90_000..90_001, 0, |_| ());
     check(
-        &script,
+        &history,
         &expect![
             "Invalid: G2: denied was told credit_balance_exhausted while there was enough (a: 1 needed, 10 left)"
         ],
     );
     expect!["Invalid: no order explains what a said: denied was turned away"]
-        .assert_eq(&script.judged(Check::Budgets));
+        .assert_eq(&history.result(Check::Budgets));
 }
 
 #[test]
 fn a_provider_that_is_slow_takes_no_permits_away() {
-    let mut script = Script::new();
-    script.budget("a", Unit::Permits, Span::Lifetime, 4);
-    script.fault("provider", 1_000..9_000, &[], Effect::Unserving);
-    script.refused("denied", 3_000..5_000, &[("a", 1)], "budget_held");
+    let mut history = TestHistory::new();
+    history.budget("a", Unit::Permits, Span::Lifetime, 4);
+    history.fault("provider", 1_000..9_000, &[], Effect::Unserving);
+    history.rejected("denied", 3_000..5_000, &[("a", 1)], "budget_held");
     check(
-        &script,
+        &history,
         &expect!["Invalid: G2: denied was told budget_held while there was enough (a: 1 needed, 4 left)"],
     );
 }
 
 /// One node of five stands still, or most do, while what others spent of a bucket should leak.
 #[test]
-fn what_was_spent_leaks_though_another_node_stands_still() {
+fn a_bucket_refills_while_a_minority_is_paused() {
     let denied_beside = |still: &[&str]| {
-        let mut script = Script::new();
+        let mut history = TestHistory::new();
         let nodes = ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned).into();
-        script.note("run", "plan", Plan { nodes, ..Plan::default() });
-        script.budget("a", Unit::Requests, Span::BucketMs(1_000), 3);
-        script.fault("pause", 900..9_000, still, Effect::Paused);
+        history.record("run", "plan", Plan { nodes, ..Plan::default() });
+        history.budget("a", Unit::Requests, Span::BucketMs(1_000), 3);
+        history.fault("pause", 900..9_000, still, Effect::Paused);
         for number in 0..3 {
-            script.served(&format!("r{number}"), 1_000 + number..1_010 + number, &[("a", 1)], 5);
+            history.served(&format!("r{number}"), 1_000 + number..1_010 + number, &[("a", 1)], 5);
         }
-        script.refused("early", 4_000..4_100, &[("a", 1)], "rate_limit_exceeded");
-        script.refused("late", 7_000..7_100, &[("a", 1)], "rate_limit_exceeded");
-        script
+        history.rejected("early", 4_000..4_100, &[("a", 1)], "rate_limit_exceeded");
+        history.rejected("late", 7_000..7_100, &[("a", 1)], "rate_limit_exceeded");
+        history
     };
     check(
         &denied_beside(&["n2"]),
@@ -260,17 +260,20 @@ fn what_was_spent_leaks_though_another_node_stands_still() {
 }
 
 #[test]
-fn whoever_is_told_to_be_too_large_is_larger_than_the_budget() {
-    let told = |need| {
-        let mut script = Script::new();
-        script.budget("a", Unit::Tokens, Span::Lifetime, 100);
-        script.served("r1", 0..1_000, &[("a", 80)], 5);
-        script.refused("denied", 100..200, &[("a", need)], "request_exceeds_budget");
-        script
+fn a_request_rejected_as_too_large_must_exceed_the_limit() {
+    let denied_for = |need| {
+        let mut history = TestHistory::new();
+        history.budget("a", Unit::Tokens, Span::Lifetime, 100);
+        history.served("r1", 0..1_000, &[("a", 80)], 5);
+        history.rejected("denied", 100..200, &[("a", need)], "request_exceeds_budget");
+        history
     };
-    check(&told(101), &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
     check(
-        &told(30),
+        &denied_for(101),
+        &expect!["Valid: 1 requests were denied, and each met an instant with too little"],
+    );
+    check(
+        &denied_for(30),
         &expect![
             "Invalid: G2: denied was told request_exceeds_budget while there was enough (a: 30 needed, 100 left)"
         ],
