@@ -2,11 +2,9 @@
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
-use crate::BudgetSpec;
-use crate::account::request_queue::Place;
+use crate::{BudgetSpec, Evidence, Increase, Mark, Sync};
 use quorate_domain::{
-    Amount, BootId, BudgetId, EndUserId, LogTime, Name, NodeId, Revision, Round, SessionId, Subject,
-    TimeZone, WindowId,
+    Amount, BootId, BudgetId, EndUserId, Name, NodeId, Revision, SessionId, Subject, TimeZone, WindowId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -62,17 +60,6 @@ pub enum Command {
     PutBudgets(Vec<(BudgetSpec, Amount)>),
     /// The same as [`Command::MeetEndUser`], within the share of a team or a user. Needs cluster level 4.
     MeetEndUserOf(MeetEndUser, Subject),
-}
-
-/// A temporary increase of a limit. An amount of zero only ends the earlier increase.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Increase {
-    /// The budget.
-    pub budget: BudgetId,
-    /// What is added to its limit.
-    pub amount: Amount,
-    /// The log time at which the limit falls back.
-    pub until: LogTime,
 }
 
 impl Command {
@@ -171,120 +158,6 @@ pub struct TellMarks {
     pub boot: BootId,
     /// As in [`Evidence::Intact`].
     pub marks: Vec<Mark>,
-}
-
-/// What a node knows of its earlier sessions' spending.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Evidence {
-    /// The watermark journal was read in full: what lies above a mark was never spent.
-    Intact {
-        /// Raised with every write. One that is below what the ledger has heard of means that the disk was rolled back.
-        generation: u64,
-        /// Upper bounds of spending. What is neither mentioned here nor was told before was never spent from.
-        marks: Vec<Mark>,
-    },
-    /// The journal may end before those sessions did, as that of a copy, or is lost: everything outstanding stays in doubt. What is said here
-    /// to have gone beyond grants did so all the same.
-    Old(Vec<Mark>),
-}
-
-/// One line of the watermark journal: session, budget and window have spent no more than `spent_bound` and `overrun`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Mark {
-    /// The session that spent.
-    pub session: SessionId,
-    /// The budget.
-    pub budget: BudgetId,
-    /// The window of the budget.
-    pub window: WindowId,
-    /// No more than this was spent or reserved, ever.
-    pub spent_bound: Amount,
-    /// At least this was settled.
-    pub settled: Amount,
-    /// Billed beyond what was reserved, as far as the session knew.
-    pub overrun: Amount,
-}
-
-/// Spending of one session, cumulative since the session began, and its wishes. Duplicates and old copies are harmless:
-/// of reports the larger number counts, and wishes count once.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sync {
-    /// The session that speaks. One that was fenced is answered [`crate::Outcome::Fenced`].
-    pub session: SessionId,
-    /// Rises with each message of the session. Wishes of one that comes after a higher number are not heard.
-    pub sequence: u64,
-    /// How far the journal of the node has come, in [`Evidence::Intact`]'s numbers: an older disk is known by it.
-    pub generation: u64,
-    /// What was spent and given back.
-    pub reports: Vec<SpendingReport>,
-    /// What is wanted. Answered one by one, in this order.
-    pub asks: Vec<Ask>,
-    /// What was spent without grants.
-    pub overspent: Vec<Overspent>,
-}
-
-/// What a node spent of a budget without a grant, for keys that may, while it reached no majority.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Overspent {
-    /// The budget.
-    pub budget: BudgetId,
-    /// Since the node was founded, in all its sessions. It counts in the window that is open when the ledger hears of it.
-    pub total: Amount,
-}
-
-/// What a session spent in one window of one budget.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SpendingReport {
-    /// The budget.
-    pub budget: BudgetId,
-    /// The window in which the spending was reserved.
-    pub window: WindowId,
-    /// Settled since the session began.
-    pub used: Amount,
-    /// Given back since the session began.
-    pub returned: Amount,
-    /// Billed beyond what was reserved since the session began: a provider broke its own limit.
-    pub overrun: Amount,
-    /// In central mode: the round that is answered with this report.
-    pub heard: Option<Heard>,
-}
-
-/// The answer to a round: nothing is unreserved here that is not in `returned`, and nothing will be spent that was not
-/// granted to a request by name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Heard {
-    /// The round.
-    pub round: Round,
-    /// Everything granted to the session, as far as it knew. If there is more, the answer does not count.
-    pub granted: Amount,
-}
-
-/// A wish for grants. A request is granted what it needs once, however often it is mentioned.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ask {
-    /// The budget.
-    pub budget: BudgetId,
-    /// The window the node has an account for; `None` if it has none and takes the current one.
-    pub window: Option<WindowId>,
-    /// All requests of the session that wait for this budget, first come first, up to [`crate::PLACES_MAX`]. In line
-    /// are these and no others.
-    pub places: Vec<Place>,
-    /// Welcome beyond their needs, as a target for everything granted so far; as far as the ledger sees fit.
-    pub want: Amount,
-    /// Whether proof is needed that nothing is left.
-    pub urgency: Urgency,
-}
-
-/// How much a session needs proof that nothing unreserved is left.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Urgency {
-    /// Its requests have patience.
-    #[default]
-    CanWait,
-    /// The patience of a request is over: a round should begin.
-    Proof,
-    /// The same, and this round was waited for in vain: another one should begin without those who do not answer.
-    Overdue(Round),
 }
 
 /// An operator's or a rule's word on what a dead session spent.

@@ -1,27 +1,22 @@
 //! The ledger itself: applies one committed command after the other.
 
 mod crash_settlement;
-mod end_user_shares;
+mod grant_and_report;
 mod import_budgets;
 mod provision_end_users;
 mod raise_limit_temporarily;
 mod record_overspend;
 mod resolve_doubt;
 
-pub use end_user_shares::EndUserShares;
-pub use raise_limit_temporarily::Increases;
-
 use crate::account::{Proof, Terms};
 use crate::budget::lookup_table::BudgetTable;
-use crate::budget::next_id;
 use crate::budget::time_zones::Zones;
 use crate::{
-    Account, Answer, Ask, Budget, BudgetSpec, Command, Expected, NodeRecord, OpenSession, Outcome, PutBudget,
-    PutTemplate, Rejection, Session, SessionState, SpendingReport, Sync, Template, View,
+    Account, Budget, BudgetSpec, Command, EndUserShares, Expected, Increases, NodeRecord, OpenSession,
+    Outcome, PutBudget, PutTemplate, Rejection, Session, SessionState, Template,
 };
 use quorate_domain::{
-    BudgetId, LogTime, NodeId, Refill, Revision, SessionId, Span, Subject, TimeZone, Unit, Window, WindowId,
-    ZoneName,
+    BudgetId, LogTime, NodeId, Revision, SessionId, Subject, TimeZone, Unit, Window, WindowId, ZoneName,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,38 +60,31 @@ impl Ledger {
     pub fn apply(&mut self, at: LogTime, command: Command) -> Outcome {
         self.time = self.time.max(at);
         self.end_expired_increases();
-        match command {
+        let outcome = match command {
             // Windows are closed at the first ask after their end: no storm over all budgets at midnight.
-            Command::Tick => Outcome::Done,
-            Command::PutBudget(put) => self.put_budget(put, None).unwrap_or_else(Outcome::Rejected),
+            Command::Tick => Ok(Outcome::Done),
+            Command::PutBudget(put) => self.put_budget(put, None),
             Command::PutTemplate(PutTemplate { put, end_users_max }) => {
-                self.put_budget(put, Some(end_users_max)).unwrap_or_else(Outcome::Rejected)
+                self.put_budget(put, Some(end_users_max))
             }
-            Command::MeetEndUser(meet) => self.meet(meet, None).unwrap_or_else(Outcome::Rejected),
-            Command::MeetEndUserOf(meet, tenant) => {
-                self.meet(meet, Some(&tenant)).unwrap_or_else(Outcome::Rejected)
-            }
-            Command::RemoveBudget { budget, expected } => {
-                self.remove_budget(budget, expected).unwrap_or_else(Outcome::Rejected)
-            }
-            Command::TellMarks(tell) => self.hear_marks(tell),
-            Command::OpenSession(open) => self.open_session(&open).unwrap_or_else(Outcome::Rejected),
-            Command::Sync(sync) => self.sync(&sync).unwrap_or_else(Outcome::Rejected),
-            Command::CloseSession { session } => {
-                self.close_session(session).unwrap_or_else(Outcome::Rejected)
-            }
-            Command::ExpireSession { session } => {
-                self.expire_session(session).unwrap_or_else(Outcome::Rejected)
-            }
-            Command::Resolve(resolve) => self.resolve(&resolve).unwrap_or_else(Outcome::Rejected),
+            Command::MeetEndUser(meet) => self.meet(meet, None),
+            Command::MeetEndUserOf(meet, tenant) => self.meet(meet, Some(&tenant)),
+            Command::RemoveBudget { budget, expected } => self.remove_budget(budget, expected),
+            Command::TellMarks(tell) => Ok(self.hear_marks(tell)),
+            Command::OpenSession(open) => self.open_session(&open),
+            Command::Sync(sync) => self.sync(&sync),
+            Command::CloseSession { session } => self.close_session(session),
+            Command::ExpireSession { session } => self.expire_session(session),
+            Command::Resolve(resolve) => self.resolve(&resolve),
             Command::PutTimeZone(zone) => {
                 self.zones.put(zone);
-                Outcome::Done
+                Ok(Outcome::Done)
             }
-            Command::GoOn { left_out } => self.go_on(left_out),
-            Command::PutBudgets(budgets) => self.put_budgets(budgets).unwrap_or_else(Outcome::Rejected),
-            Command::Increase(increase) => self.increase(increase).unwrap_or_else(Outcome::Rejected),
-        }
+            Command::GoOn { left_out } => Ok(self.go_on(left_out)),
+            Command::PutBudgets(budgets) => self.put_budgets(budgets),
+            Command::Increase(increase) => self.increase(increase),
+        };
+        outcome.unwrap_or_else(Outcome::Rejected)
     }
 
     /// Log time of the latest command.
@@ -229,7 +217,7 @@ impl Ledger {
     }
 
     fn create_budget(&mut self, spec: BudgetSpec) -> BudgetId {
-        let id = next_id(self.last_budget);
+        let id = BudgetId::new(self.last_budget.get() + 1);
         self.last_budget = id;
         self.revision = self.revision.next();
         self.budgets.push(id, Budget::new(spec, self.revision, self.time, &self.zones));
@@ -395,72 +383,6 @@ impl Ledger {
         }
     }
 
-    fn sync(&mut self, sync: &Sync) -> Result<Outcome, Rejection> {
-        let Some(life) = self.sessions.get_mut(&sync.session) else { return Ok(Outcome::Fenced) };
-        if life.state != SessionState::Live {
-            return Ok(Outcome::Fenced);
-        }
-        let is_new = sync.sequence > life.sequence;
-        life.sequence = life.sequence.max(sync.sequence);
-        let node = life.node;
-        if let Some(record) = self.nodes.get_mut(&node) {
-            record.generation = record.generation.max(sync.generation);
-        }
-        sync.overspent.iter().for_each(|told| self.overspend(node, *told));
-        if is_new {
-            // First: what it reports may end a round, and whoever has left keeps nobody from being served.
-            sync.asks.iter().for_each(|ask| self.who_left(sync.session, ask));
-        }
-        for report in &sync.reports {
-            // An old answer to a round is no answer: something may have been granted since.
-            let heard = report.heard.filter(|_| is_new);
-            self.record(sync.session, &SpendingReport { heard, ..*report })?;
-        }
-        let answers = sync.asks.iter().map(|ask| self.answer(sync.session, ask, is_new)).collect();
-        Ok(Outcome::Synced { answers })
-    }
-
-    fn record(&mut self, session: SessionId, report: &SpendingReport) -> Result<(), Rejection> {
-        let (budget, window) = (report.budget, report.window);
-        if self.budget(budget).and_then(Budget::next).is_some_and(|next| next.window().id == window) {
-            // Who was granted of a window ahead does not ask when it begins.
-            self.turn(budget);
-        }
-        self.leak(budget);
-        let recorded =
-            self.with_account(budget, window, |account, terms| account.record(session, report, terms));
-        if recorded == Some(false) {
-            self.end_life(session, SessionState::Frozen);
-            return Err(Rejection::Inconsistent { session, budget });
-        }
-        Ok(())
-    }
-
-    /// Takes those out of the line whom an ask does not mention any more.
-    fn who_left(&mut self, session: SessionId, ask: &Ask) {
-        let open = self.budget(ask.budget).map(|budget| budget.current().window().id);
-        if let Some(window) = ask.window.or(open) {
-            self.with_account(ask.budget, window, |account, _| account.keeps_in_line(session, &ask.places));
-        }
-    }
-
-    fn answer(&mut self, session: SessionId, ask: &Ask, is_new: bool) -> Answer {
-        let id = ask.budget;
-        self.turn(id);
-        let Some(budget) = self.budgets.get_mut(&id) else { return Answer::UnknownBudget { budget: id } };
-        let current = budget.current().window();
-        let Some(window) = budget.asked_for(ask.window, self.time, &self.zones) else {
-            return Answer::WindowOver { budget: id, current };
-        };
-        let proves_from = self.asked(id, window).next_round();
-        if is_new {
-            self.hear(session, ask, window.id);
-        }
-        let valid_for = self.good_for(id, window);
-        let view = View::of(self.asked(id, window), session);
-        Answer::Holds { budget: id, view, valid_for, proves_from }
-    }
-
     /// Opens the window of a budget that contains the present.
     fn turn(&mut self, id: BudgetId) {
         let Some(budget) = self.budgets.get_mut(&id) else { return };
@@ -472,29 +394,6 @@ impl Ledger {
             self.forget_the_empty();
         }
         self.index(id);
-    }
-
-    /// How long a grant is good without another word. That of a bucket for half a refill: what a session that is dead for a whole
-    /// one ever spends it has spent, whatever the drift of its clock, so that it may leak.
-    fn good_for(&self, asked: BudgetId, window: Window) -> Span {
-        let refill = self.budgets.get(&asked).and_then(|budget| budget.spec().kind.refill());
-        let until_end = window.end.map(|end| end.since(self.time));
-        until_end.or_else(|| refill.map(Refill::half)).unwrap_or(Span::FOREVER)
-    }
-
-    /// The account of a window that was asked for.
-    fn asked(&self, budget: BudgetId, window: Window) -> &Account {
-        let account = self.budgets.get(&budget).and_then(|budget| budget.account(window.id));
-        account.expect("it was found, and an ask removes neither budgets nor windows")
-    }
-
-    fn hear(&mut self, session: SessionId, ask: &Ask, window: WindowId) {
-        // Whoever asks may be served at any time from now on.
-        if let Some(life) = self.sessions.get_mut(&session) {
-            life.holds.insert((ask.budget, window));
-        }
-        self.leak(ask.budget);
-        self.with_account(ask.budget, window, |account, terms| account.ask(session, ask, terms));
     }
 
     fn close_session(&mut self, session: SessionId) -> Result<Outcome, Rejection> {

@@ -13,23 +13,24 @@ mod ledger;
 mod outcome;
 mod request_availability;
 mod session;
+mod sync_message;
 mod vec_map;
 
 pub use account::holding::Holding;
 pub use account::queue_snapshot::Turns;
 pub use account::recall_rounds::{Central, Shown, Tally};
-pub use account::request_queue::{PLACES_MAX, Place};
 pub use account::{Account, Mode};
+pub use budget::end_user_shares::EndUserShares;
 pub use budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin, Template};
-pub use budget::{ASKED_AHEAD, Budget, BudgetSpec, Kind, Reserve};
+pub use budget::spec::{BudgetSpec, Kind, Reserve};
+pub use budget::temporary_increase::{Increase, Increases};
+pub use budget::{ASKED_AHEAD, Budget};
 pub use budget_report::{BudgetReport, EndUsers, HolderState, HoldingReport};
-pub use command::{
-    Ask, Command, Evidence, Expected, Heard, Increase, Mark, MeetEndUser, OpenSession, Overspent, PutBudget,
-    PutTemplate, Resolve, SpendingReport, Sync, TellMarks, Urgency,
-};
-pub use ledger::{EndUserShares, Increases, Ledger, Violation};
+pub use command::{Command, Expected, MeetEndUser, OpenSession, PutBudget, PutTemplate, Resolve, TellMarks};
+pub use ledger::{Ledger, Violation};
 pub use outcome::{Answer, Outcome, Rejection, Spell, View};
 pub use request_availability::{Patience, Prospect, Shortage, Standing};
 pub use session::grants_in_doubt::{AutoResolve, Doubt, Resolution};
-pub use session::journal_evidence::Begun;
+pub use session::journal_evidence::{Begun, Evidence, Mark};
 pub use session::{NodeRecord, Session, SessionState};
+pub use sync_message::{Ask, Heard, Overspent, PLACES_MAX, Place, SpendingReport, Sync, Urgency};

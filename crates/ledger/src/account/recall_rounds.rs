@@ -10,8 +10,8 @@
 //! A holder that had not heard of central mode when the round began may have spent from its grant meanwhile, unseen:
 //! such a round proves nothing about it, and the next one does. (G2 in docs/quotas.md.)
 
+use crate::Place;
 use crate::account::queue_snapshot::Turns;
-use crate::account::request_queue::Place;
 use quorate_domain::{Amount, PlaceId, Round, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,24 +1,9 @@
 //! The line of a window: requests of all nodes that wait for what comes back, first come first served.
 
-use quorate_domain::{Amount, PlaceId, SessionId};
+use crate::Place;
+use quorate_domain::{PlaceId, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
-
-/// So many requests of one session stand in the line of one window; the session keeps the others in its own.
-pub const PLACES_MAX: usize = 64;
-
-/// A request in line, as its session names it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
-    /// Its name.
-    pub id: PlaceId,
-    /// What it needs: less is of no use to it now.
-    pub need: Amount,
-    /// What it takes if there is so much.
-    pub most: Amount,
-    /// Its patience is over: it goes ahead of all who may still wait, to be served or refused now.
-    pub is_last_call: bool,
-}
 
 /// A request in line, and whose it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,13 +19,6 @@ pub(crate) struct Waiting {
 pub(crate) struct Line {
     arrivals: u64,
     waiting: VecDeque<Waiting>,
-}
-
-impl Place {
-    /// What it takes of so much: nothing, if that is less than it needs.
-    pub(crate) fn takes_of(&self, pool: Amount) -> Option<Amount> {
-        (self.need <= pool).then(|| self.most.max(self.need).min(pool))
-    }
 }
 
 impl Line {
@@ -88,6 +66,7 @@ impl Line {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorate_domain::Amount;
 
     fn place(id: u64, is_last_call: bool) -> Place {
         Place { id: PlaceId::new(id), need: Amount::new(1), most: Amount::new(1), is_last_call }

@@ -2,7 +2,7 @@
 //!
 //! Copies share each budget until one of them changes it. A snapshot therefore stops the ledger only to copy pointers.
 
-use crate::budget::Key;
+use crate::budget::spec::Key;
 use crate::{Budget, Kind};
 use quorate_domain::{BudgetId, Subject, Unit};
 use serde::de::{MapAccess, Visitor};

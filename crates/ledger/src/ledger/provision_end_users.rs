@@ -2,13 +2,25 @@
 
 use super::{Ledger, is_live};
 use crate::budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin};
-use crate::{BudgetSpec, MeetEndUser, Outcome, Rejection, Template};
+use crate::{BudgetSpec, EndUserShares, MeetEndUser, Outcome, Rejection, Template};
 use quorate_domain::{BudgetId, EndUserId, Name, Revision, Span, Subject};
 
 /// Whoever was met finds his budget for at least so long, though he has not spent of it yet.
 const KEPT_FOR: Span = Span::from_millis(60_000);
 
 impl Ledger {
+    /// Returns the shares of the templates' slots.
+    #[must_use]
+    pub const fn end_user_shares(&self) -> &EndUserShares {
+        &self.end_user_shares
+    }
+
+    /// Completes a ledger that was read from a snapshot.
+    #[must_use]
+    pub fn with_end_user_shares(self, end_user_shares: EndUserShares) -> Self {
+        Self { end_user_shares, ..self }
+    }
+
     /// What a template has made; `None` if the budget is none.
     #[must_use]
     pub fn template(&self, id: BudgetId) -> Option<&Template> {

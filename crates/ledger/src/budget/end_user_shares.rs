@@ -1,6 +1,5 @@
 //! Counts the end users that each team or user has brought to a template, so that none takes all its slots.
 
-use super::Ledger;
 use crate::Template;
 use quorate_domain::{BudgetId, Subject};
 use serde::{Deserialize, Serialize};
@@ -27,34 +26,20 @@ impl EndUserShares {
         self.copies.is_empty()
     }
 
-    pub(super) fn has_room(&self, id: BudgetId, template: &Template, tenant: &Subject) -> bool {
+    pub(crate) fn has_room(&self, id: BudgetId, template: &Template, tenant: &Subject) -> bool {
         let held = self.held.get(&(id, tenant.clone())).copied().unwrap_or(0);
         held < template.free_slots().saturating_mul(HELD_PER_FREE_SLOT)
     }
 
-    pub(super) fn add(&mut self, copy: BudgetId, share: Share) {
+    pub(crate) fn add(&mut self, copy: BudgetId, share: Share) {
         *self.held.entry(share.clone()).or_default() += 1;
         self.copies.insert(copy, share);
     }
 
-    pub(super) fn remove(&mut self, copy: BudgetId) {
+    pub(crate) fn remove(&mut self, copy: BudgetId) {
         let Some(share) = self.copies.remove(&copy) else { return };
         if let Some(held @ 2..) = self.held.remove(&share) {
             self.held.insert(share, held - 1);
         }
-    }
-}
-
-impl Ledger {
-    /// Returns the shares of the templates' slots.
-    #[must_use]
-    pub const fn end_user_shares(&self) -> &EndUserShares {
-        &self.end_user_shares
-    }
-
-    /// Completes a ledger that was read from a snapshot.
-    #[must_use]
-    pub fn with_end_user_shares(self, end_user_shares: EndUserShares) -> Self {
-        Self { end_user_shares, ..self }
     }
 }
