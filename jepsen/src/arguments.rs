@@ -143,7 +143,7 @@ impl RunArgs {
     /// One is not, a nemesis is named twice, or the results would not outlast the run.
     pub(crate) fn into_options(self) -> Result<RunOptions> {
         let out = std::path::absolute(&self.out)?;
-        ensure!(!out.starts_with(FOLDER), "--out: a run has a {FOLDER} of its own, which ends with it");
+        ensure!(!out.starts_with(FOLDER), "--out: a run has a private {FOLDER}, which is discarded with it");
         let names: BTreeSet<String> = self.nemesis.iter().map(|nemesis| nemesis.name()).collect();
         ensure!(names.len() == self.nemesis.len(), "--nemesis: name each one once");
         let sibling = std::env::current_exe()?.with_file_name("quorate");

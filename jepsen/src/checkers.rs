@@ -58,7 +58,7 @@ pub(crate) fn check_all(history: &History, expectations: &Expectations) -> Vec<F
         Ok(run) => run,
         Err(error) => {
             // Another run would not explain it.
-            return vec![Finding::suspicion(Check::Coverage, format!("this is no history: {error:#}"), 0)];
+            return vec![Finding::suspicion(Check::Coverage, format!("malformed history: {error:#}"), 0)];
         }
     };
     let mut findings: Vec<Finding> = CHECKS.iter().filter_map(|check| check(&run)).collect();
@@ -73,7 +73,7 @@ pub(crate) fn check_all(history: &History, expectations: &Expectations) -> Vec<F
     findings.retain(counts);
     for &check in &expectations.checks {
         if findings.iter().all(|finding| finding.check != check) {
-            findings.push(Finding::unknown(check, "the run has nothing to judge it by".to_owned()));
+            findings.push(Finding::unknown(check, "no data for this check".to_owned()));
         }
     }
     findings.sort_by_key(|finding| finding.check);
@@ -150,9 +150,8 @@ mod tests {
         history.served("r2", 20..30, &[("a", 100)], 100);
         let balance = json!({"budget": "a", "limit": 100, "used": 200, "granted": 0, "free": -100});
         history.op("explain", 9_000..9_001, json!({"budget": "a"}), (Kind::Ok, balance));
-        expect!["Invalid: I5: what the ledger said of a can be no books"]
-            .assert_eq(&history.result(Check::Conservation));
-        expect!["Invalid: G1: 200 of a were billed until 0.021 s, and 100 were allowed"]
+        expect!["Invalid: I5: the balance of a is malformed"].assert_eq(&history.result(Check::Conservation));
+        expect!["Invalid: G1: 200 of a billed by 0.021 s, but only 100 allowed"]
             .assert_eq(&history.result(Check::NeverOver));
     }
 

@@ -78,7 +78,7 @@ impl History {
             match serde_json::from_str(line) {
                 Ok(event) => events.push(event),
                 Err(cut) if cut.is_eof() && number == lines.len() => {}
-                Err(error) => return Err(error).with_context(|| format!("line {number} is no event")),
+                Err(error) => return Err(error).with_context(|| format!("line {number} is not an event")),
             }
         }
         Ok(Self::new(events))
@@ -112,7 +112,7 @@ mod tests {
         let read = |text: String| History::read(text.as_bytes()).map(|history| history.events().len());
         assert_eq!(read(format!("{LINE}\n{LINE}\n{}", &LINE[..30])).ok(), Some(2));
         let error = read(format!("{}\n{LINE}", &LINE[..30])).expect_err("a hole").to_string();
-        assert_eq!(error, "line 1 is no event");
+        assert_eq!(error, "line 1 is not an event");
     }
 
     #[test]

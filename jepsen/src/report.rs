@@ -66,7 +66,7 @@ mod tests {
         let page = &report()["report.html"];
         for part in [
             "<span class=invalid>invalid</span> registers against kill",
-            "no order explains what register &lt;x&gt; said: Read(Some(2)) fits nowhere",
+            "register &lt;x&gt; is not linearizable: Read(Some(2)) fits nowhere",
             "kill (n2: crashed), 0.1 to 0.6 s",
             "git checkout c0ffee\nmake binaries\ncargo run -p quorate-jepsen -- run --seed 7",
         ] {

@@ -61,7 +61,7 @@ pub(crate) async fn soak(soak: &SoakOptions) -> Result<Verdict> {
     while let Some(result) = finished.try_next().await? {
         verdicts.push(result.verdict);
         if result.verdict.is_none() {
-            println!("the soak ends, as a run came to no verdict; the next one begins with it");
+            println!("stopping: a run gave no verdict; the next soak will repeat it");
             break;
         }
         writeln!(file, "{}", serde_json::to_string(&result)?)?;
@@ -130,7 +130,7 @@ fn read(file: &Path) -> Result<Vec<TrialResult>> {
         read => read.with_context(|| format!("cannot read {}", file.display()))?,
     };
     let lines = text.lines().map(serde_json::from_str).collect::<Result<_, _>>();
-    lines.with_context(|| format!("{} has a line that is no run", file.display()))
+    lines.with_context(|| format!("{} has a malformed line", file.display()))
 }
 
 /// What a table calls the trials with all nemeses, and those with three.

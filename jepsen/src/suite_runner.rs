@@ -151,7 +151,7 @@ async fn run_trial(suite: &SuiteOptions, trial: Trial) -> Result<TrialResult> {
     command.args(["--pdeathsig", "TERM", "--"]).arg(std::env::current_exe()?);
     command.args(["run", "--workload", &trial.workload, "--nemesis", &trial.nemeses]).arg("--out").arg(&out);
     command.args(["--seconds", &suite.seconds.to_string(), "--seed", &trial.seed.to_string()]);
-    #[expect(clippy::disallowed_methods, reason = "how long it took is told, and judged by nobody")]
+    #[expect(clippy::disallowed_methods, reason = "the duration is only reported")]
     let started = Instant::now();
     let output = command
         .args(&suite.extra_args)

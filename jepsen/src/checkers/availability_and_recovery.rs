@@ -33,18 +33,18 @@ pub(super) fn availability(run: &IndexedHistory<'_>) -> Option<Finding> {
         };
         let finding = match (served.clone().count(), served.filter(is_amid_faults).count()) {
             (_, 0) => {
-                let text = "no request that a grant covered was served while something was broken";
+                let text = "no covered request was served during a fault";
                 Finding::unknown(Check::Availability, text.to_owned())
             }
             (served, _) => {
-                let text = format!("{served} requests that grants covered were served");
+                let text = format!("{served} covered requests were served");
                 Finding::valid(Check::Availability, text)
             }
         };
         return (!covered.is_empty()).then_some(finding);
     };
     let (id, node) = (&request.op.input.id, request.op.node.as_deref().unwrap_or_default());
-    let text = format!("{id} was not served by {node}, which ran and held a grant for it");
+    let text = format!("{id} was not served by {node} despite a grant");
     Some(Finding::invalid(Check::Availability, text, vec![request.op.index]))
 }
 
@@ -130,7 +130,7 @@ pub(super) fn recovery(run: &IndexedHistory<'_>) -> Option<Finding> {
     let most = run.expectations.recovery_max_ms * MILLISECOND;
     let run_ended = run.spans().map(|(_, completed)| completed).max().unwrap_or_default();
     let mut worst = 0;
-    let mut finding = Finding::unknown(Check::Recovery, "no quiet followed the last fault".to_owned());
+    let mut finding = Finding::unknown(Check::Recovery, "no quiet period followed the last fault".to_owned());
     for quiet in quiet_periods(run) {
         let next = quiet.next.unwrap_or(run_ended);
         let nodes = run.plan.nodes.iter().map(|node| (node, steady_since(run, node, quiet.from, next)));
@@ -140,10 +140,7 @@ pub(super) fn recovery(run: &IndexedHistory<'_>) -> Option<Finding> {
         worst = worst.max(latest);
         if latest > most || silent.is_some() && next.saturating_sub(quiet.from) > most {
             let actor = silent.map_or("a node", String::as_str);
-            let text = format!(
-                "{actor} did not answer within {} s after the end of all faults",
-                most / 1_000_000_000
-            );
+            let text = format!("{actor} did not recover within {} s", most / 1_000_000_000);
             return Some(Finding::invalid(Check::Recovery, text, vec![quiet.index]));
         }
         // The last one must be seen to its end; the others can be cut short by the next fault.
@@ -151,11 +148,11 @@ pub(super) fn recovery(run: &IndexedHistory<'_>) -> Option<Finding> {
             finding = match silent {
                 None => {
                     let worst = worst / MILLISECOND;
-                    let text = format!("every node answered {worst} ms after faults at the latest");
+                    let text = format!("every node recovered within {worst} ms");
                     Finding::valid(Check::Recovery, text)
                 }
                 Some(node) => {
-                    let text = format!("{node} did not answer to the end after the last fault");
+                    let text = format!("{node} had not recovered when the run ended");
                     Finding::suspicion(Check::Recovery, text, quiet.index)
                 }
             };
@@ -203,9 +200,8 @@ mod tests {
             }
             history.result(Check::Availability)
         };
-        expect!["Valid: 2 requests that grants covered were served"].assert_eq(&covered(&[10, 200]));
-        expect!["Unknown: no request that a grant covered was served while something was broken"]
-            .assert_eq(&covered(&[10, 9_100]));
+        expect!["Valid: 2 covered requests were served"].assert_eq(&covered(&[10, 200]));
+        expect!["Unknown: no covered request was served during a fault"].assert_eq(&covered(&[10, 9_100]));
     }
 
     #[test]
@@ -218,12 +214,11 @@ mod tests {
             history.rejected("r1", 50..60, &[], "not_fresh");
             history.result(Check::Availability)
         };
-        expect!["Invalid: r1 was not served by n2, which ran and held a grant for it"]
-            .assert_eq(&covered("n2", Effect::Paused));
-        expect!["Invalid: r1 was not served by n1, which ran and held a grant for it"]
+        expect!["Invalid: r1 was not served by n2 despite a grant"].assert_eq(&covered("n2", Effect::Paused));
+        expect!["Invalid: r1 was not served by n1 despite a grant"]
             .assert_eq(&covered("n1", Effect::Hindered));
         // It had not come back yet.
-        expect!["Unknown: the run has nothing to judge it by"].assert_eq(&covered("n1", Effect::Paused));
+        expect!["Unknown: no data for this check"].assert_eq(&covered("n1", Effect::Paused));
     }
 
     #[test]
@@ -238,9 +233,8 @@ mod tests {
             history.rejected("last", 8_000..8_010, &[], "quota_unavailable");
             history.result(Check::Availability)
         };
-        expect!["Valid: 16 requests that grants covered were served"].assert_eq(&served(16));
-        expect!["Invalid: last was not served by n1, which ran and held a grant for it"]
-            .assert_eq(&served(15));
+        expect!["Valid: 16 covered requests were served"].assert_eq(&served(16));
+        expect!["Invalid: last was not served by n1 despite a grant"].assert_eq(&served(15));
     }
 
     #[test]
@@ -252,13 +246,13 @@ mod tests {
             serve_at(&mut history, began);
             history.result(Check::Recovery)
         };
-        expect!["Valid: every node answered 60 ms after faults at the latest"]
+        expect!["Valid: every node recovered within 60 ms"]
             .assert_eq(&asked_after(&[("n1", 50), ("n2", 100)]));
-        expect!["Unknown: n2 did not answer to the end after the last fault"]
+        expect!["Unknown: n2 had not recovered when the run ended"]
             .assert_eq(&asked_after(&[("n1", 50), ("n2", 49)]));
-        expect!["Invalid: a node did not answer within 30 s after the end of all faults"]
+        expect!["Invalid: a node did not recover within 30 s"]
             .assert_eq(&asked_after(&[("n1", 50), ("n2", 30_050)]));
-        expect!["Invalid: n2 did not answer within 30 s after the end of all faults"]
+        expect!["Invalid: n2 did not recover within 30 s"]
             .assert_eq(&asked_after(&[("n1", 50), ("n1", 30_050)]));
     }
 
@@ -269,8 +263,7 @@ mod tests {
         serve_at(&mut history, &[("n1", 50), ("n2", 60), ("n2", 31_000)]);
         history.node = "n1";
         history.lost("r1", 70..10_070, &[]);
-        expect!["Invalid: n1 did not answer within 30 s after the end of all faults"]
-            .assert_eq(&history.result(Check::Recovery));
+        expect!["Invalid: n1 did not recover within 30 s"].assert_eq(&history.result(Check::Recovery));
     }
 
     #[test]
@@ -283,8 +276,7 @@ mod tests {
             let no_connection = (Kind::Fail, Response::default());
             history.request(&format!("r{began}"), began..began + 1, &[], no_connection);
         }
-        expect!["Invalid: n1 did not answer within 30 s after the end of all faults"]
-            .assert_eq(&history.result(Check::Recovery));
+        expect!["Invalid: n1 did not recover within 30 s"].assert_eq(&history.result(Check::Recovery));
     }
 
     #[test]
@@ -298,8 +290,7 @@ mod tests {
             let at = 1_000 + number * 500;
             history.request(&format!("r{number}"), at..at + 5, &[], (Kind::Fail, response));
         }
-        expect!["Invalid: n1 did not answer within 30 s after the end of all faults"]
-            .assert_eq(&history.result(Check::Recovery));
+        expect!["Invalid: n1 did not recover within 30 s"].assert_eq(&history.result(Check::Recovery));
     }
 
     #[test]
@@ -316,13 +307,10 @@ mod tests {
             history.rejected("last", 50_000..50_010, &[], "quota_unavailable");
             history.result(Check::Availability)
         };
-        expect!["Valid: 16 requests that grants covered were served"]
-            .assert_eq(&result("partition", &["n1", "n2"]));
-        expect!["Valid: 16 requests that grants covered were served"]
+        expect!["Valid: 16 covered requests were served"].assert_eq(&result("partition", &["n1", "n2"]));
+        expect!["Valid: 16 covered requests were served"]
             .assert_eq(&result("partition", &["n2", "n3", "n4"]));
-        expect!["Invalid: last was not served by n1, which ran and held a grant for it"]
-            .assert_eq(&result("clock", &["n2"]));
-        expect!["Invalid: last was not served by n1, which ran and held a grant for it"]
-            .assert_eq(&result("provider", &[]));
+        expect!["Invalid: last was not served by n1 despite a grant"].assert_eq(&result("clock", &["n2"]));
+        expect!["Invalid: last was not served by n1 despite a grant"].assert_eq(&result("provider", &[]));
     }
 }

@@ -43,11 +43,11 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let finding = if !seen {
         return None;
     } else if most < 1.0 {
-        Finding::unknown(Check::Permits, "never were all permits in use".to_owned())
+        Finding::unknown(Check::Permits, "permits were never all in use".to_owned())
     } else if !came_back {
-        Finding::unknown(Check::Permits, "never were all permits in use after the last fault".to_owned())
+        Finding::unknown(Check::Permits, "permits were never all in use after the last fault".to_owned())
     } else {
-        Finding::valid(Check::Permits, "all permits were in use, and never more".to_owned())
+        Finding::valid(Check::Permits, "the limit was reached and held".to_owned())
     };
     Some(finding.measured("permits_percent", most * 100.0))
 }
@@ -83,12 +83,12 @@ mod tests {
 
     #[test]
     fn as_many_run_as_there_are_permits() {
-        check(&[(10, 20), (15, 30), (20, 40)], &expect!["Valid: all permits were in use, and never more"]);
+        check(&[(10, 20), (15, 30), (20, 40)], &expect!["Valid: the limit was reached and held"]);
         check(
             &[(10, 20), (15, 30), (19, 40)],
             &expect!["Invalid: I11: 3 requests of a ran at 0.019 s, with 2 permits"],
         );
-        check(&[(10, 20), (20, 30)], &expect!["Unknown: never were all permits in use"]);
+        check(&[(10, 20), (20, 30)], &expect!["Unknown: permits were never all in use"]);
     }
 
     #[test]
@@ -106,17 +106,16 @@ mod tests {
             history
         };
         let both = crashed(&[("r3", 5_000), ("r4", 5_001)]);
-        expect!["Valid: all permits were in use, and never more"].assert_eq(&both.result(Check::Permits));
-        expect!["Valid: nobody was denied a permit"].assert_eq(&both.result(Check::NoFalseDenial));
+        expect!["Valid: the limit was reached and held"].assert_eq(&both.result(Check::Permits));
+        expect!["Valid: no permit was denied"].assert_eq(&both.result(Check::NoFalseDenial));
         let mut leaked = crashed(&[("r3", 5_000)]);
-        expect!["Unknown: never were all permits in use after the last fault"]
+        expect!["Unknown: permits were never all in use after the last fault"]
             .assert_eq(&leaked.result(Check::Permits));
         // While its node was away it may have had them.
         leaked.rejected("r4", 160..210, &[("a", 1)], "budget_held");
-        expect!["Valid: 1 requests were denied, and each met an instant with too little"]
-            .assert_eq(&leaked.result(Check::NoFalseDenial));
+        expect!["Valid: 1 denials, all justified"].assert_eq(&leaked.result(Check::NoFalseDenial));
         leaked.rejected("r5", 5_001..7_500, &[("a", 1)], "budget_held");
-        expect!["Invalid: G2: r5 was told budget_held while there was enough (a: 1 needed, 1 left)"]
+        expect!["Invalid: G2: r5 was wrongly denied with budget_held (a: 1 needed, 1 left)"]
             .assert_eq(&leaked.result(Check::NoFalseDenial));
     }
 
@@ -133,10 +132,10 @@ mod tests {
             history.explain("a", 9_000..9_001, 0, |balance| balance.in_doubt = amount);
             history.result(Check::Permits)
         };
-        let valid = expect!["Valid: all permits were in use, and never more"];
+        let valid = expect!["Valid: the limit was reached and held"];
         valid.assert_eq(&in_doubt(2));
         valid.assert_eq(&in_doubt(1));
-        expect!["Unknown: never were all permits in use after the last fault"].assert_eq(&in_doubt(0));
+        expect!["Unknown: permits were never all in use after the last fault"].assert_eq(&in_doubt(0));
     }
 
     #[test]
@@ -149,9 +148,9 @@ mod tests {
         history.served("back", 200..250, &[], 5);
         history.rejected("denied", 5_000..7_000, &[("a", 1)], "budget_held");
         history.explain("a", 20_000..20_001, 0, |balance| balance.in_doubt = 2);
-        expect!["Unknown: never were all permits in use after the last fault"]
+        expect!["Unknown: permits were never all in use after the last fault"]
             .assert_eq(&history.result(Check::Permits));
-        expect!["Invalid: G2: denied was told budget_held while there was enough (a: 1 needed, 2 left)"]
+        expect!["Invalid: G2: denied was wrongly denied with budget_held (a: 1 needed, 2 left)"]
             .assert_eq(&history.result(Check::NoFalseDenial));
     }
 }

@@ -18,7 +18,7 @@ pub(super) fn conservation(run: &IndexedHistory<'_>) -> Option<Finding> {
     let mut malformed =
         run.budgets.iter().filter_map(|(name, budget)| Some((name, budget.malformed.first()?)));
     if let Some((name, index)) = malformed.next() {
-        let text = format!("I5: what the ledger said of {name} can be no books");
+        let text = format!("I5: the balance of {name} is malformed");
         return Some(Finding::invalid(Check::Conservation, text, vec![*index]));
     }
     for (name, budget) in &run.budgets {
@@ -35,11 +35,11 @@ pub(super) fn conservation(run: &IndexedHistory<'_>) -> Option<Finding> {
     let mut unseen = Vec::new();
     for (name, budget) in run.budgets.iter().filter(|(_, budget)| budget.is_lifetime()) {
         let Some((read, balance)) = budget.last_balance() else {
-            unseen.push(format!("nobody asked for the books of {name} in the end"));
+            unseen.push(format!("the balance of {name} was never read"));
             continue;
         };
         if budget.final_balance().is_none() {
-            unseen.push(format!("{name} was still in use when its books were read"));
+            unseen.push(format!("{name} was still in use at its last read"));
             continue;
         }
         if let Some(fault) = imbalance(budget, balance)
@@ -57,7 +57,7 @@ pub(super) fn conservation(run: &IndexedHistory<'_>) -> Option<Finding> {
         (Some(unseen), _) => Some(Finding::unknown(Check::Conservation, unseen.clone())),
         (None, 0) => None,
         (None, _) => {
-            let text = format!("the books of {n_budgets} budgets agree with the bills");
+            let text = format!("{n_budgets} budgets match the bills");
             Some(Finding::valid(Check::Conservation, text))
         }
     }
@@ -79,7 +79,7 @@ fn unexplained_excess(
         if budget.spec.unit == Unit::Tokens { run.limited_by(name).map(reported_beyond).sum() } else { 0 };
     if balance.overrun > most {
         return Some(format!(
-            "{} are called overrun, and providers can have told of {most}",
+            "{} counted as overrun, but providers reported at most {most}",
             balance.overrun
         ));
     }
@@ -91,7 +91,7 @@ fn imbalance(budget: &BudgetHistory, balance: &Balance) -> Option<String> {
     let total = balance.used + balance.granted + balance.overrun + balance.overspend + balance.free;
     let can_exceed = balance.free == 0 && (balance.excess <= balance.overrun || !budget.limits.is_constant());
     let limit = balance.limit + if can_exceed { balance.excess } else { 0 };
-    (total != limit).then(|| format!("{total} are spent, granted or free, of a limit of {limit}"))
+    (total != limit).then(|| format!("{total} spent, granted or free, but the limit is {limit}"))
 }
 
 /// G1: what is billed beyond a bound is in the books, once its client has its answer or its node has had time to tell of it; and if that one's disk stays.
@@ -113,16 +113,15 @@ fn hidden_overrun(
     let kept = run.limited_by(name).filter(|(request, _)| is_kept(request));
     let beyond: u64 =
         kept.map(|(request, need)| request.billed(unit, u64::MAX) - request.billed(unit, need)).sum();
-    (balance.overrun < beyond).then(|| {
-        format!("{beyond} were billed beyond their bounds, and {} are called overrun", balance.overrun)
-    })
+    (balance.overrun < beyond)
+        .then(|| format!("{beyond} billed beyond reservations, but overrun is {}", balance.overrun))
 }
 
 /// Whoever reads a budget finds the limit that was set last.
 fn lost_change(budget: &BudgetHistory) -> Option<String> {
     let reads = budget.reads.iter().filter_map(|read| Some((read, read.done()?.limit)));
     let mut lost = reads.filter(|(read, limit)| !budget.limits.may_be(*limit, read.began, read.ended()));
-    lost.next().map(|(_, limit)| format!("its limit is {limit}, which nobody had set then"))
+    lost.next().map(|(_, limit)| format!("its limit is {limit}, which was not in force then"))
 }
 
 /// What is spent is what was billed, but for crashes, and for attempts whose usage nobody told.
@@ -137,7 +136,7 @@ fn bill_mismatch(
     // What was billed beyond its bounds stands in an account of its own: neither makes up for what is missing in the other.
     let within = balance.used + balance.overspend;
     if within + balance.in_doubt < billed {
-        return Some(format!("{billed} were billed, and {within} are counted as spent"));
+        return Some(format!("{billed} billed, but only {within} spent"));
     }
     let spent = within + balance.overrun;
     let assumed: u64 = run
@@ -146,7 +145,10 @@ fn bill_mismatch(
         .sum();
     let most = billed + balance.crash_charged + balance.overrun + assumed;
     (spent > most).then(|| {
-        format!("{spent} are counted as spent, and no more than {most} can be: {billed} were billed, {} charged for crashes", balance.crash_charged)
+        format!(
+            "{spent} spent, at most {most} explained ({billed} billed, {} crash loss)",
+            balance.crash_charged
+        )
     })
 }
 
@@ -173,7 +175,7 @@ fn children_mismatch(run: &IndexedHistory<'_>, parent: &str, balance: &Balance) 
     let doubt = |balance: &Balance| balance.crash_charged + balance.in_doubt;
     let slack = doubt(balance) + children.iter().map(|balance| doubt(balance)).sum::<u64>();
     (!children.is_empty() && sum.abs_diff(spent(balance)) > slack)
-        .then(|| format!("{} are spent of it, and {sum} of its parts", spent(balance)))
+        .then(|| format!("{} spent, but its children spent {sum}", spent(balance)))
 }
 
 /// G4: a crash makes unusable at most what lay between settlements and watermarks, and leaves nothing in doubt if the disk comes back.
@@ -184,10 +186,7 @@ pub(super) fn crash_loss(run: &IndexedHistory<'_>) -> Option<Finding> {
     for (name, (read, balance)) in &known {
         let invalid = |text| Some(Finding::invalid(Check::CrashLoss, text, vec![read.index]));
         if balance.in_doubt > run.in_doubt_by(balance) {
-            return invalid(format!(
-                "G4: {} of {name} are in doubt, and every disk came back",
-                balance.in_doubt
-            ));
+            return invalid(format!("G4: {} of {name} in doubt, but every disk came back", balance.in_doubt));
         }
         let bound = run
             .faults
@@ -197,20 +196,16 @@ pub(super) fn crash_loss(run: &IndexedHistory<'_>) -> Option<Finding> {
             .sum();
         if balance.crash_charged > bound {
             let charged = balance.crash_charged;
-            return invalid(format!(
-                "G4: {charged} of {name} were charged for crashes, which can have cost {bound}"
-            ));
+            return invalid(format!("G4: {charged} of {name} charged for crashes; the bound is {bound}"));
         }
         worst = worst.max(balance.crash_charged);
     }
     let crashes = run.faults.iter().filter(|fault| fault.may_kill()).count();
     let finding = match (known.is_empty(), crashes) {
         (true, _) => return None,
-        (false, 0) => {
-            Finding::unknown(Check::CrashLoss, "nothing crashed, and nothing was charged for it".to_owned())
-        }
+        (false, 0) => Finding::unknown(Check::CrashLoss, "no crash and no crash loss".to_owned()),
         (false, _) => {
-            let text = format!("{crashes} crashes cost {} budgets no more than {worst} each", known.len());
+            let text = format!("{crashes} crashes cost {} budgets at most {worst} each", known.len());
             Finding::valid(Check::CrashLoss, text)
         }
     };

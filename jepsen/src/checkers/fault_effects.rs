@@ -103,12 +103,9 @@ impl IndexedHistory<'_> {
         }
         let last = attempts.clone().filter_map(|operation| operation.completed).max().unwrap_or_default();
         let Some(first) = attempts.next() else {
-            return Some(Finding::unknown(
-                check,
-                format!("nobody tried to {verb} anything after the last fault"),
-            ));
+            return Some(Finding::unknown(check, format!("no attempt to {verb} after the last fault")));
         };
-        let text = format!("nobody could {verb} anything any more after the last fault");
+        let text = format!("every attempt to {verb} failed after the last fault");
         let is_late = last.saturating_sub(quiet) > self.expectations.recovery_max_ms * MILLISECOND;
         Some(if is_late {
             Finding::invalid(check, text, vec![first.index])

@@ -27,7 +27,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         let answered: Vec<_> = requests.iter().filter(|request| request.op.done().is_some()).collect();
         let digest = |request: &ClientRequest| request.op.done().and_then(|response| response.digest.clone());
         if answered.windows(2).any(|two| digest(two[0]) != digest(two[1])) {
-            let text = format!("I14: requests with the key {name} had different answers");
+            let text = format!("I14: requests with the key {name} got different responses");
             return Some(Finding::invalid(Check::Once, text, indices(&answered)));
         }
         n_repeated += u64::from(answered.len() > 1);
@@ -37,17 +37,12 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     match (repeats.is_empty(), unbilled, n_repeated) {
         (true, ..) => None,
         (false, Some(name), _) => {
-            let text = format!("requests with the key {name} were answered, and none is on a bill");
+            let text = format!("requests with the key {name} succeeded, but none was billed");
             Some(Finding::unknown(Check::Once, text))
         }
-        (false, None, 0) => {
-            Some(Finding::unknown(Check::Once, "no answer was asked for again and given".to_owned()))
-        }
+        (false, None, 0) => Some(Finding::unknown(Check::Once, "no response was replayed".to_owned())),
         (false, None, _) => {
-            let text = format!(
-                "{} keys were executed once at most; {n_repeated} answers were given again",
-                repeats.len()
-            );
+            let text = format!("{} keys ran at most once; {n_repeated} were replayed", repeats.len());
             // A cluster that calls every key another's executes none twice.
             let quiet = run.faults.iter().map(|fault| fault.healed.1).max();
             let fresh = repeats.values().filter(|requests| quiet <= Some(requests[0].op.began));
@@ -94,11 +89,8 @@ mod tests {
 
     #[test]
     fn a_response_is_replayed_and_not_generated_again() {
-        check(
-            &repeated("x"),
-            &expect!["Valid: 1 keys were executed once at most; 1 answers were given again"],
-        );
-        check(&repeated("y"), &expect!["Invalid: I14: requests with the key once had different answers"]);
+        check(&repeated("x"), &expect!["Valid: 1 keys ran at most once; 1 were replayed"]);
+        check(&repeated("y"), &expect!["Invalid: I14: requests with the key once got different responses"]);
         let mut twice = repeated("x");
         twice.bill("r2", 6..19, 5);
         check(&twice, &expect!["Invalid: I14: 2 requests with the key once were executed"]);
@@ -110,12 +102,9 @@ mod tests {
         history.idempotency = Some("other");
         let response = Response { digest: Some("z".to_owned()), ..Response::default() };
         history.request("r3", 0..10, &[], (Kind::Ok, response));
-        check(
-            &history,
-            &expect!["Unknown: requests with the key other were answered, and none is on a bill"],
-        );
+        check(&history, &expect!["Unknown: requests with the key other succeeded, but none was billed"]);
         history.bill("r3", 1..9, 5);
-        check(&history, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
+        check(&history, &expect!["Valid: 2 keys ran at most once; 1 were replayed"]);
     }
 
     #[test]
@@ -126,7 +115,7 @@ mod tests {
         history.fault("provider", 1..3, &[], Effect::Unserving);
         history.idempotency = Some("fresh");
         history.served("r3", 30..40, &[], 5);
-        check(&history, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
+        check(&history, &expect!["Valid: 2 keys ran at most once; 1 were replayed"]);
         (0..3).for_each(|_| history.bill("r1", 2..9, 5));
         check(&history, &expect!["Invalid: I14: a request with the key once was billed 5 times"]);
     }
@@ -144,7 +133,7 @@ mod tests {
             &[],
             (Kind::Fail, Response { status: Some(409), ..Response::default() }),
         );
-        check(&history, &expect!["Unknown: nobody could execute anything any more after the last fault"]);
+        check(&history, &expect!["Unknown: every attempt to execute failed after the last fault"]);
     }
 
     #[test]
@@ -152,6 +141,6 @@ mod tests {
         let mut history = repeated("x");
         history.key = "other";
         history.served("r3", 0..10, &[], 5);
-        check(&history, &expect!["Valid: 2 keys were executed once at most; 1 answers were given again"]);
+        check(&history, &expect!["Valid: 2 keys ran at most once; 1 were replayed"]);
     }
 }

@@ -224,7 +224,7 @@ fn budgets(
     }
     for change in changes.iter().filter(|change| change.may_be_done()) {
         let Some(budget) = budgets.get_mut(&change.input.budget) else {
-            anyhow::bail!("event {}: nobody made budget {}", change.index, change.input.budget)
+            anyhow::bail!("event {}: budget {} was never created", change.index, change.input.budget)
         };
         budget.limits.change(change.input.limit, change.began, change.ended());
     }

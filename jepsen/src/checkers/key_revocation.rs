@@ -22,7 +22,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         run.requests.iter().find(|request| request.got_unknown_key() && !may_be_revoked(run, request))
     {
         let (id, key) = (&request.op.input.id, &request.op.input.key);
-        let text = format!("{id} was told that {key} is unknown, which nobody had revoked");
+        let text = format!("{id} was rejected, but {key} was never revoked");
         return Some(Finding::invalid(Check::Revocation, text, vec![request.op.index]));
     }
     let deadlines = deadlines(run);
@@ -42,9 +42,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         if admitted > *end {
             let (id, key) = (&request.op.input.id, &request.op.input.key);
             let late = (admitted - end) / MILLISECOND;
-            let text = format!(
-                "G3: {id} was admitted with {key} {late} ms after the last instant at which it could be"
-            );
+            let text = format!("G3: {id} was admitted with {key} {late} ms too late");
             return Some(Finding::invalid(Check::Revocation, text, vec![request.op.index, *index]));
         }
         let arrived = request.bills.iter().map(|bill| bill.from).max().unwrap_or_default();
@@ -55,10 +53,9 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let finding = if let Some(stuck) = stuck.filter(|stuck| !stuck.evidence.is_empty()) {
         stuck
     } else if n_tried == 0 {
-        Finding::unknown(Check::Revocation, "nobody tried a revoked key".to_owned())
+        Finding::unknown(Check::Revocation, "no request tried a revoked key".to_owned())
     } else {
-        let text =
-            format!("{} revoked keys were refused {n_tried} times, and never admitted", deadlines.len());
+        let text = format!("{} revoked keys were rejected {n_tried} times", deadlines.len());
         Finding::valid(Check::Revocation, text)
     };
     // Requests that were admitted in time can be on their way for long: this is no violation, but worth a look.
@@ -131,26 +128,18 @@ mod tests {
     fn no_request_is_admitted_after_a_revocation_has_returned() {
         let mut history = revoked(Kind::Ok);
         history.served("r1", 200..210, &[], 1);
-        check(&history, &expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]);
+        check(&history, &expect!["Valid: 1 revoked keys were rejected 1 times"]);
         history.served("r2", 201..210, &[], 1);
-        check(
-            &history,
-            &expect!["Invalid: G3: r2 was admitted with k 1 ms after the last instant at which it could be"],
-        );
+        check(&history, &expect!["Invalid: G3: r2 was admitted with k 1 ms too late"]);
     }
 
     #[test]
     fn a_billed_request_counts_as_admitted() {
         let mut history = revoked(Kind::Ok);
         history.lost("r1", 300..400, &[]);
-        check(&history, &expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]);
+        check(&history, &expect!["Valid: 1 revoked keys were rejected 1 times"]);
         history.bill("r1", 301..302, 1);
-        check(
-            &history,
-            &expect![
-                "Invalid: G3: r1 was admitted with k 100 ms after the last instant at which it could be"
-            ],
-        );
+        check(&history, &expect!["Invalid: G3: r1 was admitted with k 100 ms too late"]);
     }
 
     #[test]
@@ -158,12 +147,9 @@ mod tests {
         let mut history = revoked(Kind::Info);
         history.rejected("r1", 150..300, &[], "invalid_api_key");
         history.served("r2", 2_304..2_310, &[], 1);
-        check(&history, &expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]);
+        check(&history, &expect!["Valid: 1 revoked keys were rejected 1 times"]);
         history.served("r3", 2_305..2_310, &[], 1);
-        check(
-            &history,
-            &expect!["Invalid: G3: r3 was admitted with k 1 ms after the last instant at which it could be"],
-        );
+        check(&history, &expect!["Invalid: G3: r3 was admitted with k 1 ms too late"]);
     }
 
     #[test]
@@ -171,25 +157,20 @@ mod tests {
         let mut history = revoked(Kind::Ok);
         history.fault("pause", 50..400, &["n2"], Effect::Paused);
         history.served("r1", 90..500, &[], 1);
-        check(&history, &expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]);
+        check(&history, &expect!["Valid: 1 revoked keys were rejected 1 times"]);
         history.node = "n2";
         history.served("r2", 90..500, &[], 1);
-        check(
-            &history,
-            &expect![
-                "Invalid: G3: r2 was admitted with k 199 ms after the last instant at which it could be"
-            ],
-        );
+        check(&history, &expect!["Invalid: G3: r2 was admitted with k 199 ms too late"]);
     }
 
     #[test]
     fn a_key_that_was_never_revoked_stays_valid() {
         let mut history = revoked(Kind::Ok);
         history.rejected("r1", 99..101, &[], "invalid_api_key");
-        check(&history, &expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]);
+        check(&history, &expect!["Valid: 1 revoked keys were rejected 1 times"]);
         history.key = "other";
         history.rejected("r2", 9_000..9_001, &[], "invalid_api_key");
-        check(&history, &expect!["Invalid: r2 was told that other is unknown, which nobody had revoked"]);
+        check(&history, &expect!["Invalid: r2 was rejected, but other was never revoked"]);
     }
 
     #[test]
@@ -199,7 +180,7 @@ mod tests {
         // There is nobody, or nobody who would know.
         history.request("r1", 300..301, &[], (Kind::Fail, Response::default()));
         history.rejected("r2", 300..301, &[], "not_fresh");
-        check(&history, &expect!["Unknown: nobody tried a revoked key"]);
+        check(&history, &expect!["Unknown: no request tried a revoked key"]);
     }
 
     #[test]
@@ -210,17 +191,12 @@ mod tests {
             history.request("r1", 150..when + 20, &[], (Kind::Ok, Response::default()));
             history
         };
-        check(&arrived(2_200), &expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]);
-        check(
-            &arrived(9_200),
-            &expect![
-                "Invalid: G3: r1 was admitted with k 7000 ms after the last instant at which it could be"
-            ],
-        );
+        check(&arrived(2_200), &expect!["Valid: 1 revoked keys were rejected 1 times"]);
+        check(&arrived(9_200), &expect!["Invalid: G3: r1 was admitted with k 7000 ms too late"]);
         // Its provider did not answer at first.
         let mut troubled = arrived(9_200);
         troubled.fault("provider", 100..9_000, &[], Effect::Unserving);
-        check(&troubled, &expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]);
+        check(&troubled, &expect!["Valid: 1 revoked keys were rejected 1 times"]);
     }
 
     #[test]
@@ -231,10 +207,9 @@ mod tests {
             Response { status: Some(401), code: Some("invalid_api_key".to_owned()), ..Response::default() };
         history.request("r1", 20..30, &[], (Kind::Fail, unknown));
         history.fault("kill", 100..200, &["n1"], Effect::Crashed);
-        expect!["Valid: 1 revoked keys were refused 1 times, and never admitted"]
-            .assert_eq(&history.result(Check::Revocation));
+        expect!["Valid: 1 revoked keys were rejected 1 times"].assert_eq(&history.result(Check::Revocation));
         history.op("revoke", 300..310, json!({"key": "l"}), (Kind::Fail, json!({"key": "l"})));
-        expect!["Unknown: nobody could revoke anything any more after the last fault"]
+        expect!["Unknown: every attempt to revoke failed after the last fault"]
             .assert_eq(&history.result(Check::Revocation));
     }
 }

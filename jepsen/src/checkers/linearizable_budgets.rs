@@ -56,20 +56,19 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
             SearchResult::Impossible { stuck } => {
                 let (Timed { operation, .. }, request) = &admissions[stuck];
                 let was = match operation {
-                    Admission::Admitted(_) => "let in",
-                    Admission::Denied(_) => "turned away",
+                    Admission::Admitted(_) => "admitted",
+                    Admission::Denied(_) => "denied",
                 };
-                let text = format!("no order explains what {name} said: {} was {was}", request.op.input.id);
+                let text = format!("{name} is not linearizable: {} was {was}", request.op.input.id);
                 return Some(Finding::invalid(Check::Budgets, text, vec![request.op.index]));
             }
         }
     }
     if !too_long.is_empty() {
-        let text = format!("too much overlapped to find an order for {}", too_long.join(", "));
+        let text = format!("the search hit its step limit for {}", too_long.join(", "));
         return Some(Finding::unknown(Check::Budgets, text));
     }
-    (n_budgets > 0)
-        .then(|| Finding::valid(Check::Budgets, format!("{n_budgets} budgets behaved like one counter each")))
+    (n_budgets > 0).then(|| Finding::valid(Check::Budgets, format!("{n_budgets} budgets are linearizable")))
 }
 
 fn stands_alone(run: &IndexedHistory<'_>, name: &str, budget: &BudgetHistory) -> bool {
@@ -123,8 +122,8 @@ mod tests {
 
     #[test]
     fn a_denial_is_ordered_after_the_last_admission() {
-        check(2, 15..21, &expect!["Valid: 1 budgets behaved like one counter each"]);
-        check(2, 15..19, &expect!["Invalid: no order explains what a said: r3 was turned away"]);
-        check(1, 15..21, &expect!["Invalid: no order explains what a said: r2 was let in"]);
+        check(2, 15..21, &expect!["Valid: 1 budgets are linearizable"]);
+        check(2, 15..19, &expect!["Invalid: a is not linearizable: r3 was denied"]);
+        check(1, 15..21, &expect!["Invalid: a is not linearizable: r2 was admitted"]);
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
         return invalid(text, indices);
     }
     if lists.is_empty() {
-        return (!adds.is_empty()).then(|| Finding::unknown(Check::KeySet, "nobody saw a list".to_owned()));
+        return (!adds.is_empty()).then(|| Finding::unknown(Check::KeySet, "no list succeeded".to_owned()));
     }
     for (list, seen) in &lists {
         if let Some(key) = seen.iter().find(|key| !may_be_added(&adds, **key, list.ended())) {
@@ -55,7 +55,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
             return invalid("a key was listed, and not later".to_owned(), vec![list.index, earlier.index]);
         }
     }
-    let text = format!("{} lists agree on the order in which {} keys were added", lists.len(), adds.len());
+    let text = format!("{} lists agree on the order of {} adds", lists.len(), adds.len());
     run.stuck(Check::KeySet, "change", &run.adds)
         .or_else(|| run.stuck(Check::KeySet, "list", &run.lists))
         .or(Some(Finding::valid(Check::KeySet, text)))
@@ -102,10 +102,8 @@ mod tests {
             history.op("find", when, 1, (Kind::Ok, (1, is_present)));
             history.result(Check::KeySet)
         };
-        expect!["Valid: 1 lists agree on the order in which 1 keys were added"]
-            .assert_eq(&found(11..20, true));
-        expect!["Valid: 1 lists agree on the order in which 1 keys were added"]
-            .assert_eq(&found(9..20, false));
+        expect!["Valid: 1 lists agree on the order of 1 adds"].assert_eq(&found(11..20, true));
+        expect!["Valid: 1 lists agree on the order of 1 adds"].assert_eq(&found(9..20, false));
         expect!["Invalid: key 1 was added and not found later"].assert_eq(&found(11..20, false));
     }
 
@@ -119,7 +117,7 @@ mod tests {
         };
         expect!["Invalid: key 1 was added and not found later"].assert_eq(&found(Kind::Ok, false));
         expect!["Invalid: key 1 was found and never added"].assert_eq(&found(Kind::Fail, true));
-        expect!["Unknown: nobody saw a list"].assert_eq(&found(Kind::Info, true));
+        expect!["Unknown: no list succeeded"].assert_eq(&found(Kind::Info, true));
     }
 
     #[test]
@@ -134,9 +132,9 @@ mod tests {
         round(0, Kind::Ok);
         round(1_000, Kind::Fail);
         history.fault("kill", 100..200, &["n1"], Effect::Crashed);
-        expect!["Unknown: nobody could list anything any more after the last fault"]
+        expect!["Unknown: every attempt to list failed after the last fault"]
             .assert_eq(&history.result(Check::KeySet));
-        expect!["Unknown: nobody could read anything any more after the last fault"]
+        expect!["Unknown: every attempt to read failed after the last fault"]
             .assert_eq(&history.result(Check::Registers));
     }
 
@@ -154,14 +152,14 @@ mod tests {
             history.op("list", 90_000..90_009, json!(null), (Kind::Ok, json!([1])));
             history
         };
-        expect!["Unknown: nobody tried to change anything after the last fault"]
+        expect!["Unknown: no attempt to change after the last fault"]
             .assert_eq(&after(&[]).result(Check::KeySet));
-        expect!["Unknown: nobody could change anything any more after the last fault"]
+        expect!["Unknown: every attempt to change failed after the last fault"]
             .assert_eq(&after(&[(1_000, Kind::Fail)]).result(Check::KeySet));
         let stuck = after(&[(1_000, Kind::Fail), (30_000, Kind::Info)]);
-        expect!["Invalid: nobody could change anything any more after the last fault"]
+        expect!["Invalid: every attempt to change failed after the last fault"]
             .assert_eq(&stuck.result(Check::KeySet));
-        expect!["Invalid: nobody could change anything any more after the last fault"]
+        expect!["Invalid: every attempt to change failed after the last fault"]
             .assert_eq(&stuck.result(Check::Registers));
     }
 }

@@ -62,19 +62,17 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
             SearchResult::Found => {}
             SearchResult::TooLong => too_long.push(name.as_str()),
             SearchResult::Impossible { stuck } => {
-                let text = format!(
-                    "no order explains what register {name} said: {:?} fits nowhere",
-                    timed[stuck].operation
-                );
+                let text =
+                    format!("register {name} is not linearizable: {:?} fits nowhere", timed[stuck].operation);
                 return Some(Finding::invalid(Check::Registers, text, vec![accesses[stuck].1]));
             }
         }
     }
     if !too_long.is_empty() {
-        let text = format!("too much overlapped to find an order for {}", too_long.join(", "));
+        let text = format!("the search hit its step limit for {}", too_long.join(", "));
         return Some(Finding::unknown(Check::Registers, text));
     }
-    let text = format!("{} registers behaved like one copy each in {n_accesses} operations", registers.len());
+    let text = format!("{} registers are linearizable over {n_accesses} operations", registers.len());
     let finding = || {
         run.stuck(Check::Registers, "change", &run.writes)
             .or_else(|| run.stuck(Check::Registers, "read", &run.reads))
@@ -159,14 +157,11 @@ mod tests {
         let swap = ("cas", 20..30, json!(["x", [1, 2]]), Ok);
         let read = |when, seen| ("read", when, json!(["x", seen]), Ok);
         let fine = [write.clone(), swap.clone(), read(25..35, 1), read(25..36, 2), read(36..37, 2)];
-        check(&fine, &expect!["Valid: 1 registers behaved like one copy each in 5 operations"]);
+        check(&fine, &expect!["Valid: 1 registers are linearizable over 5 operations"]);
         let stale = [write.clone(), swap.clone(), read(31..40, 1)];
-        check(
-            &stale,
-            &expect!["Invalid: no order explains what register x said: Read(Some(1)) fits nowhere"],
-        );
+        check(&stale, &expect!["Invalid: register x is not linearizable: Read(Some(1)) fits nowhere"]);
         let back = [write, swap, read(21..22, 2), read(23..24, 1)];
-        check(&back, &expect!["Invalid: no order explains what register x said: Read(Some(1)) fits nowhere"]);
+        check(&back, &expect!["Invalid: register x is not linearizable: Read(Some(1)) fits nowhere"]);
     }
 
     #[test]
@@ -175,11 +170,11 @@ mod tests {
         let read = |when| ("read", when, json!(["x", Value::Null]), Ok);
         check(
             &[write(0..10), read(20..30)],
-            &expect!["Invalid: no order explains what register x said: Read(None) fits nowhere"],
+            &expect!["Invalid: register x is not linearizable: Read(None) fits nowhere"],
         );
         check(
             &[write(0..10), read(9..30)],
-            &expect!["Valid: 1 registers behaved like one copy each in 2 operations"],
+            &expect!["Valid: 1 registers are linearizable over 2 operations"],
         );
     }
 
@@ -188,10 +183,10 @@ mod tests {
         let read = |when, seen| ("read", when, json!(["x", seen]), Ok);
         let write = |kind| ("write", 0..10, json!(["x", 1]), kind);
         let late = [write(Info), read(20..30, Value::Null), read(40..50, json!(1))];
-        check(&late, &expect!["Valid: 1 registers behaved like one copy each in 3 operations"]);
+        check(&late, &expect!["Valid: 1 registers are linearizable over 3 operations"]);
         check(
             &[write(Fail), read(20..30, json!(1))],
-            &expect!["Invalid: no order explains what register x said: Read(Some(1)) fits nowhere"],
+            &expect!["Invalid: register x is not linearizable: Read(Some(1)) fits nowhere"],
         );
     }
 
@@ -201,13 +196,11 @@ mod tests {
         let write = ("write", 0..10, json!(["x", 1]), Ok);
         check(
             &[write.clone(), swap(20..30, 2, Ok), swap(20..30, 3, Fail)],
-            &expect!["Valid: 1 registers behaved like one copy each in 2 operations"],
+            &expect!["Valid: 1 registers are linearizable over 2 operations"],
         );
         check(
             &[write, swap(20..30, 2, Ok), swap(20..30, 3, Ok)],
-            &expect![
-                "Invalid: no order explains what register x said: Swap { expected: 1, new: 3 } fits nowhere"
-            ],
+            &expect!["Invalid: register x is not linearizable: Swap { expected: 1, new: 3 } fits nowhere"],
         );
     }
 }

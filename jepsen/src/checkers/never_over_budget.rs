@@ -48,18 +48,13 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let first_over = peaks.iter().filter(|(_, peak)| peak.is_over()).min_by_key(|(_, peak)| peak.at);
     let finding = if let Some((name, Peak { billed, allowed, at, index })) = first_over {
         let seconds = *at as f64 / 1e9;
-        let text =
-            format!("G1: {billed} of {name} were billed until {seconds:.3} s, and {allowed} were allowed");
+        let text = format!("G1: {billed} of {name} billed by {seconds:.3} s, but only {allowed} allowed");
         Finding::invalid(Check::NeverOver, text, vec![*index])
     } else if worst.percent() < EXERCISED_PERCENT {
-        let text = format!("no budget came near its limit; {name} was spent to {:.0} %", worst.percent());
+        let text = format!("no budget neared its limit; {name} reached {:.0} %", worst.percent());
         Finding::unknown(Check::NeverOver, text)
     } else {
-        let text = format!(
-            "{} budgets were billed no more than they allow; {name} was spent to {:.2} %",
-            peaks.len(),
-            worst.percent()
-        );
+        let text = format!("{} budgets held; {name} reached {:.2} %", peaks.len(), worst.percent());
         Finding::valid(Check::NeverOver, text)
     };
     Some(finding.measured("budgets", peaks.len() as f64).measured("spent_percent", worst.percent()))
@@ -202,27 +197,21 @@ mod tests {
     #[test]
     fn a_lifetime_budget_never_refills() {
         let fine = spent(Span::Lifetime, Unit::Tokens, &[(0, 50), (1_000, 50)]);
-        check(
-            &fine,
-            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 100.00 %"],
-        );
+        check(&fine, &expect!["Valid: 1 budgets held; a reached 100.00 %"]);
         let over = spent(Span::Lifetime, Unit::Tokens, &[(0, 50), (90_000, 51)]);
-        check(&over, &expect!["Invalid: G1: 101 of a were billed until 90.001 s, and 100 were allowed"]);
+        check(&over, &expect!["Invalid: G1: 101 of a billed by 90.001 s, but only 100 allowed"]);
     }
 
     #[test]
     fn a_budget_far_from_its_limit_is_unknown() {
         let idle = spent(Span::Lifetime, Unit::Tokens, &[(0, 50)]);
-        check(&idle, &expect!["Unknown: no budget came near its limit; a was spent to 50 %"]);
+        check(&idle, &expect!["Unknown: no budget neared its limit; a reached 50 %"]);
     }
 
     #[test]
     fn usage_beyond_a_reservation_is_overrun() {
         let lied = spent(Span::Lifetime, Unit::Tokens, &[(0, 999), (20, 35)]);
-        check(
-            &lied,
-            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 95.00 %"],
-        );
+        check(&lied, &expect!["Valid: 1 budgets held; a reached 95.00 %"]);
     }
 
     #[test]
@@ -233,7 +222,7 @@ mod tests {
         for id in ["r1", "r2", "r3"] {
             history.served(id, 0..10, &[("org", 1), ("team", 30)], 30);
         }
-        check(&history, &expect!["Invalid: G1: 3 of org were billed until 0.001 s, and 2 were allowed"]);
+        check(&history, &expect!["Invalid: G1: 3 of org billed by 0.001 s, but only 2 allowed"]);
     }
 
     #[test]
@@ -243,14 +232,8 @@ mod tests {
             history.limit("a", when, 130);
             history
         };
-        check(
-            &raised(51..99),
-            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 92.31 %"],
-        );
-        check(
-            &raised(52..99),
-            &expect!["Invalid: G1: 120 of a were billed until 0.051 s, and 100 were allowed"],
-        );
+        check(&raised(51..99), &expect!["Valid: 1 budgets held; a reached 92.31 %"]);
+        check(&raised(52..99), &expect!["Invalid: G1: 120 of a billed by 0.051 s, but only 100 allowed"]);
     }
 
     #[test]
@@ -261,37 +244,28 @@ mod tests {
             history.explain("a", 30..31, 60, |balance| balance.spent_at_most = 60 + granted);
             history
         };
-        check(
-            &cut(35),
-            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 100.00 %"],
-        );
-        check(&cut(34), &expect!["Invalid: G1: 95 of a were billed until 0.051 s, and 94 were allowed"]);
+        check(&cut(35), &expect!["Valid: 1 budgets held; a reached 100.00 %"]);
+        check(&cut(34), &expect!["Invalid: G1: 95 of a billed by 0.051 s, but only 94 allowed"]);
     }
 
     #[test]
     fn a_request_across_two_windows_counts_in_either() {
         let window = Span::WindowMs(1_000);
         let fine = spent(window, Unit::Tokens, &[(0, 50), (500, 50), (999, 60), (1_500, 40)]);
-        check(
-            &fine,
-            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 100.00 %"],
-        );
+        check(&fine, &expect!["Valid: 1 budgets held; a reached 100.00 %"]);
         // Each window alone could hold the one between them, but not both with the others.
         let over = spent(window, Unit::Tokens, &[(0, 50), (500, 50), (999, 60), (1_500, 41)]);
-        check(&over, &expect!["Invalid: G1: 201 of a were billed until 2.000 s, and 200 were allowed"]);
+        check(&over, &expect!["Invalid: G1: 201 of a billed by 2.000 s, but only 200 allowed"]);
     }
 
     #[test]
     fn a_bucket_allows_its_limit_plus_its_refill() {
         let bucket = Span::BucketMs(1_000);
         let fine = spent(bucket, Unit::Tokens, &[(0, 60), (0, 40), (500, 50), (990, 45)]);
-        check(
-            &fine,
-            &expect!["Valid: 1 budgets were billed no more than they allow; a was spent to 100.00 %"],
-        );
+        check(&fine, &expect!["Valid: 1 budgets held; a reached 100.00 %"]);
         let over = spent(bucket, Unit::Tokens, &[(0, 60), (0, 41)]);
-        check(&over, &expect!["Invalid: G1: 101 of a were billed until 0.001 s, and 100 were allowed"]);
+        check(&over, &expect!["Invalid: G1: 101 of a billed by 0.001 s, but only 100 allowed"]);
         let over = spent(bucket, Unit::Tokens, &[(0, 60), (5_000, 60), (5_100, 60)]);
-        check(&over, &expect!["Invalid: G1: 120 of a were billed until 5.101 s, and 110 were allowed"]);
+        check(&over, &expect!["Invalid: G1: 120 of a billed by 5.101 s, but only 110 allowed"]);
     }
 }

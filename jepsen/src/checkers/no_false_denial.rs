@@ -33,12 +33,11 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let finding = match worst {
         // Requests wait for permits, which come back: as a rule all are served.
         None if denials.is_empty() && has_permits(run) => {
-            Finding::valid(Check::NoFalseDenial, "nobody was denied a permit".to_owned())
+            Finding::valid(Check::NoFalseDenial, "no permit was denied".to_owned())
         }
         None if denials.is_empty() => return None,
         None => {
-            let text =
-                format!("{} requests were denied, and each met an instant with too little", denials.len());
+            let text = format!("{} denials, all justified", denials.len());
             Finding::valid(Check::NoFalseDenial, text)
         }
         Some((request, response)) => {
@@ -52,12 +51,10 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
             let (id, left) = (&request.op.input.id, left.collect::<Vec<_>>().join("; "));
             let code = response.code.as_deref().unwrap_or_default();
             if is_proven(request, response) {
-                let text = format!("G2: {id} was told {code} while there was enough ({left})");
+                let text = format!("G2: {id} was wrongly denied with {code} ({left})");
                 Finding::invalid(Check::NoFalseDenial, text, vec![request.op.index])
             } else {
-                let text = format!(
-                    "{id} was told {code}, which only what faults had cost or silenced can explain ({left})"
-                );
+                let text = format!("{id} got {code}, perhaps due to a fault ({left})");
                 Finding::suspicion(Check::NoFalseDenial, text, request.op.index)
             }
         }

@@ -24,11 +24,11 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     if let Some((index, ProcessEvent { process, how })) =
         run.ended.iter().find(|(index, ended)| is_unexplained(run, *index, ended))
     {
-        return invalid(format!("{process} ended by itself: {how}"), *index);
+        return invalid(format!("{process} exited unexpectedly: {how}"), *index);
     }
     if let Some((index, fault)) = run.unhealed.first() {
         let (nemesis, why) = (&fault.nemesis, fault.detail.as_str().unwrap_or_default());
-        return invalid(format!("what {nemesis} had done could not be mended: {why}"), *index);
+        return invalid(format!("a {nemesis} fault could not be healed: {why}"), *index);
     }
     // Its bill is gone.
     let lost =
@@ -36,7 +36,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     if let Some((_, ProcessEvent { process, how })) = lost {
         return Some(Finding::unknown(Check::Survival, format!("{process} ended: {how}")));
     }
-    let text = format!("{} times a node ended by itself, each time as it should", run.ended.len());
+    let text = format!("{} node exits, all explained", run.ended.len());
     (!run.faults.is_empty() || !run.plan.nodes.is_empty()).then(|| Finding::valid(Check::Survival, text))
 }
 
@@ -78,11 +78,11 @@ mod tests {
 
     #[test]
     fn the_exit_status_decides_the_verdict() {
-        check(&[], &expect!["Valid: 0 times a node ended by itself, each time as it should"]);
-        check(&[("n1", "exit status: 101")], &expect!["Invalid: n1 ended by itself: exit status: 101"]);
+        check(&[], &expect!["Valid: 0 node exits, all explained"]);
+        check(&[("n1", "exit status: 101")], &expect!["Invalid: n1 exited unexpectedly: exit status: 101"]);
         check(
             &[("n1", "signal: 11 (SIGSEGV)")],
-            &expect!["Invalid: n1 ended by itself: signal: 11 (SIGSEGV)"],
+            &expect!["Invalid: n1 exited unexpectedly: signal: 11 (SIGSEGV)"],
         );
         check(&[("n1", "signal: 9 (SIGKILL)")], &expect!["Unknown: n1 ended: signal: 9 (SIGKILL)"]);
         check(&[("provider", "exit status: 0")], &expect!["Unknown: provider ended: exit status: 0"]);
@@ -98,9 +98,8 @@ mod tests {
             history.record("run", "ended", ProcessEvent { process: "n1".to_owned(), how });
             history.result(Check::Survival)
         };
-        expect!["Valid: 1 times a node ended by itself, each time as it should"]
-            .assert_eq(&ended("disk", &["n1"]));
-        let invalid = expect!["Invalid: n1 ended by itself: exit status: 71"];
+        expect!["Valid: 1 node exits, all explained"].assert_eq(&ended("disk", &["n1"]));
+        let invalid = expect!["Invalid: n1 exited unexpectedly: exit status: 71"];
         invalid.assert_eq(&ended("disk", &["n2"]));
         invalid.assert_eq(&ended("partition", &["n1"]));
     }
@@ -114,10 +113,10 @@ mod tests {
             history.record("run", "ended", ProcessEvent { process: "n1".to_owned(), how: how.to_owned() });
             history.result(Check::Survival)
         };
-        let valid = expect!["Valid: 1 times a node ended by itself, each time as it should"];
+        let valid = expect!["Valid: 1 node exits, all explained"];
         valid.assert_eq(&stopped("restart", &["n1"], "exit status: 0"));
         valid.assert_eq(&stopped("upgrade", &["n1"], "signal: 15 (SIGTERM)"));
-        let invalid = expect!["Invalid: n1 ended by itself: exit status: 0"];
+        let invalid = expect!["Invalid: n1 exited unexpectedly: exit status: 0"];
         invalid.assert_eq(&stopped("partition", &["n1"], "exit status: 0"));
         invalid.assert_eq(&stopped("restart", &["n2"], "exit status: 0"));
     }
@@ -136,8 +135,8 @@ mod tests {
     #[test]
     fn a_fault_that_cannot_be_healed_is_a_finding() {
         let mut history = TestHistory::new();
-        history.unhealed("membership", 0..10, "nobody votes");
-        expect!["Invalid: what membership had done could not be mended: nobody votes"]
+        history.unhealed("membership", 0..10, "no voters");
+        expect!["Invalid: a membership fault could not be healed: no voters"]
             .assert_eq(&history.result(Check::Survival));
     }
 
@@ -154,23 +153,23 @@ mod tests {
             }
             history.result(Check::Survival)
         };
-        expect!["Valid: 1 times a node ended by itself, each time as it should"].assert_eq(&ended(
+        expect!["Valid: 1 node exits, all explained"].assert_eq(&ended(
             "disk",
             1_000..11_000,
             "exit status: 71",
         ));
-        expect!["Invalid: n1 ended by itself: exit status: 71"].assert_eq(&ended(
+        expect!["Invalid: n1 exited unexpectedly: exit status: 71"].assert_eq(&ended(
             "disk",
             60_000..61_000,
             "exit status: 71",
         ));
-        expect!["Invalid: n1 ended by itself: exit status: 0"].assert_eq(&ended(
+        expect!["Invalid: n1 exited unexpectedly: exit status: 0"].assert_eq(&ended(
             "restart",
             60_000..61_000,
             "exit status: 0",
         ));
         // What was synced is there after a power cut.
-        expect!["Invalid: n1 ended by itself: exit status: 72"].assert_eq(&ended(
+        expect!["Invalid: n1 exited unexpectedly: exit status: 72"].assert_eq(&ended(
             "power",
             1_000..5_000,
             "exit status: 72",

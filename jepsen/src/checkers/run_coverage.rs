@@ -16,7 +16,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let skipped =
         run.skipped.iter().map(|skipped| format!("{} was skipped: {}", skipped.nemesis, skipped.reason));
     let idle = run.plan.nemeses.iter().filter(|nemesis| is_idle(run, nemesis));
-    let idle = idle.map(|nemesis| format!("{nemesis} struck nobody while something ran"));
+    let idle = idle.map(|nemesis| format!("{nemesis} injected no fault under load"));
     // Of several with one idempotency key one is executed.
     let executed = run.requests.iter().filter(|request| !request.bills.is_empty()).filter_map(execution);
     let executed: BTreeSet<_> = executed.collect();
@@ -31,8 +31,8 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let seen = seen.chain(unbilled.filter(|_| is_read).map(|request| request.op.index)).collect();
     let failures =
         run.failures.iter().map(|(_, failed)| format!("{} failed: {}", failed.nemesis, failed.reason));
-    let unbilled = unbilled.map(|request| format!("{} was answered, and is on no bill", request.op.input.id));
-    let unsent = run.unsent.iter().map(|(_, id)| format!("a provider billed {id}, which nobody sent"));
+    let unbilled = unbilled.map(|request| format!("{} succeeded but was not billed", request.op.input.id));
+    let unsent = run.unsent.iter().map(|(_, id)| format!("a provider billed {id}, which no client sent"));
     let few = (n_answered < run.expectations.requests_min && !run.requests.is_empty())
         .then(|| format!("only {n_answered} requests were answered"));
     let gaps = failures.chain(skipped).chain(idle).chain(unbilled).chain(few);
@@ -41,12 +41,12 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     let finding = if let Some(unsent) = unsent.into_iter().next() {
         Finding::invalid(Check::Coverage, unsent, run.unsent.iter().map(|(index, _)| *index).collect())
     } else if let Some(request) = rejected {
-        let text = format!("{} was refused, and is on a bill", request.op.input.id);
+        let text = format!("{} was rejected but billed", request.op.input.id);
         Finding::invalid(Check::Coverage, text, vec![request.op.index])
     } else if n_operations == 0 && gaps.is_empty() {
-        Finding::unknown(Check::Coverage, "nobody did anything".to_owned())
+        Finding::unknown(Check::Coverage, "no operations ran".to_owned())
     } else if gaps.is_empty() {
-        let text = format!("{} faults were made while {n_operations} operations ran", injected.len());
+        let text = format!("{} faults during {n_operations} operations", injected.len());
         Finding::valid(Check::Coverage, text)
     } else {
         Finding { evidence: seen, ..Finding::unknown(Check::Coverage, gaps.join("; ")) }
@@ -74,7 +74,7 @@ fn never_done(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
         ("find", always_fails(&run.finds)),
         ("revoke", always_fails(&run.revocations)),
     ];
-    failing.into_iter().filter(|(_, fails)| *fails).map(|(f, _)| format!("no {f} was ever done"))
+    failing.into_iter().filter(|(_, fails)| *fails).map(|(f, _)| format!("no {f} succeeded"))
 }
 
 /// Budgets that begin anew shall be seen to do so.
@@ -85,7 +85,7 @@ fn open_windows(run: &IndexedHistory<'_>) -> impl Iterator<Item = String> {
         bills.map(|bill| run.window_at(length, bill.from)).collect::<BTreeSet<_>>().len() < 2
     };
     let open = run.budgets.iter().filter(is_open);
-    open.map(|(name, _)| format!("no window of {name} ended while somebody spent it"))
+    open.map(|(name, _)| format!("{name} was used in fewer than two windows"))
 }
 
 /// Whether a nemesis struck nobody, and nothing says why. Where others have left it no leader to move and no session to declare dead, their faults were tried.
@@ -152,18 +152,18 @@ mod tests {
             |history: &TestHistory, expected: &Expect| expected.assert_eq(&history.result(Check::Coverage));
         let mut history = planned(&["kill"]);
         serve_at(&mut history, &[("n1", 0)]);
-        check(&history, &expect!["Unknown: kill struck nobody while something ran"]);
+        check(&history, &expect!["Unknown: kill injected no fault under load"]);
         history.fault("kill", 20..30, &["n1"], Effect::Crashed);
-        check(&history, &expect!["Unknown: kill struck nobody while something ran"]);
+        check(&history, &expect!["Unknown: kill injected no fault under load"]);
         serve_at(&mut history, &[("n2", 15)]);
-        check(&history, &expect!["Valid: 1 faults were made while 2 operations ran"]);
+        check(&history, &expect!["Valid: 1 faults during 2 operations"]);
         history.record(
             "nemesis",
             "skip",
             Skipped { nemesis: "slow".to_owned(), reason: "no such kernel".to_owned() },
         );
         check(&history, &expect!["Unknown: slow was skipped: no such kernel"]);
-        check(&planned(&[]), &expect!["Unknown: nobody did anything"]);
+        check(&planned(&[]), &expect!["Unknown: no operations ran"]);
     }
 
     #[test]
@@ -171,8 +171,7 @@ mod tests {
         let mut history = planned(&["leader"]);
         history.without_target("leader", 0..10);
         serve_at(&mut history, &[("n1", 0), ("n1", 20)]);
-        expect!["Unknown: leader struck nobody while something ran"]
-            .assert_eq(&history.result(Check::Coverage));
+        expect!["Unknown: leader injected no fault under load"].assert_eq(&history.result(Check::Coverage));
         history.fault("leader", 20..30, &[], Effect::Hindered);
         let measured = history.finding(Check::Coverage).measured;
         assert_eq!((measured["faults"], measured[&faults_of("leader", "some")]), (1.0, 1.0));
@@ -184,8 +183,7 @@ mod tests {
         history.fault("kill", 0..30, &[], Effect::Crashed);
         history.without_target("leader", 10..20);
         serve_at(&mut history, &[("n1", 5)]);
-        expect!["Valid: 1 faults were made while 1 operations ran"]
-            .assert_eq(&history.result(Check::Coverage));
+        expect!["Valid: 1 faults during 1 operations"].assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
@@ -194,17 +192,16 @@ mod tests {
         let swap = ("x", (1, 2));
         history.op("cas", 0..10, swap, (Kind::Fail, swap));
         history.op("find", 0..10, 1, (Kind::Fail, (1, false)));
-        expect!["Unknown: no cas was ever done; no find was ever done"]
-            .assert_eq(&history.result(Check::Coverage));
+        expect!["Unknown: no cas succeeded; no find succeeded"].assert_eq(&history.result(Check::Coverage));
         history.op("cas", 10..20, swap, (Kind::Ok, swap));
-        expect!["Unknown: no find was ever done"].assert_eq(&history.result(Check::Coverage));
+        expect!["Unknown: no find succeeded"].assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
     fn an_unbilled_response_means_that_the_bill_is_incomplete() {
         let mut history = planned(&[]);
         history.request("r1", 0..10, &[], (Kind::Ok, Response::default()));
-        expect!["Unknown: r1 was answered, and is on no bill"].assert_eq(&history.result(Check::Coverage));
+        expect!["Unknown: r1 succeeded but was not billed"].assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
@@ -223,12 +220,12 @@ mod tests {
             history
         };
         // Its budget was spent when another attempt was to follow.
-        check(&billed("budget_held"), &expect!["Valid: 1 faults were made while 2 operations ran"]);
-        check(&billed("not_fresh"), &expect!["Invalid: r1 was refused, and is on a bill"]);
+        check(&billed("budget_held"), &expect!["Valid: 1 faults during 2 operations"]);
+        check(&billed("not_fresh"), &expect!["Invalid: r1 was rejected but billed"]);
         let mut strange = planned(&[]);
         serve_at(&mut strange, &[("n1", 0)]);
         strange.bill("r2", 11..12, 5);
-        check(&strange, &expect!["Invalid: a provider billed r2, which nobody sent"]);
+        check(&strange, &expect!["Invalid: a provider billed r2, which no client sent"]);
     }
 
     #[test]
@@ -237,11 +234,10 @@ mod tests {
         history.idempotency = Some("once");
         serve_at(&mut history, &[("n1", 0)]);
         history.request("r1", 10..20, &[], (Kind::Ok, Response::default()));
-        expect!["Valid: 0 faults were made while 2 operations ran"]
-            .assert_eq(&history.result(Check::Coverage));
+        expect!["Valid: 0 faults during 2 operations"].assert_eq(&history.result(Check::Coverage));
         history.idempotency = Some("another");
         history.request("r2", 10..20, &[], (Kind::Ok, Response::default()));
-        expect!["Unknown: r2 was answered, and is on no bill"].assert_eq(&history.result(Check::Coverage));
+        expect!["Unknown: r2 succeeded but was not billed"].assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
@@ -258,10 +254,9 @@ mod tests {
         let mut history = planned(&[]);
         history.bill("r1", 11..12, 5);
         history.rejected("r1", 10..20, &[], "credit_balance_exhausted");
-        expect!["Invalid: r1 was refused, and is on a bill"].assert_eq(&history.result(Check::Coverage));
+        expect!["Invalid: r1 was rejected but billed"].assert_eq(&history.result(Check::Coverage));
         history.fault("provider", 5..15, &[], Effect::Unserving);
-        expect!["Valid: 1 faults were made while 1 operations ran"]
-            .assert_eq(&history.result(Check::Coverage));
+        expect!["Valid: 1 faults during 1 operations"].assert_eq(&history.result(Check::Coverage));
     }
 
     #[test]
@@ -285,7 +280,7 @@ mod tests {
             }
             history.result(Check::Coverage)
         };
-        expect!["Unknown: no window of a ended while somebody spent it"].assert_eq(&used(&[10, 900]));
-        expect!["Valid: 0 faults were made while 2 operations ran"].assert_eq(&used(&[900, 1_010]));
+        expect!["Unknown: a was used in fewer than two windows"].assert_eq(&used(&[10, 900]));
+        expect!["Valid: 0 faults during 2 operations"].assert_eq(&used(&[900, 1_010]));
     }
 }

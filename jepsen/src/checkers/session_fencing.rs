@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
     if let Some((name, index, session)) = frozen(run) {
-        let text = format!("I1: session {session} reported the impossible of {name}, as the ledger says");
+        let text = format!("I1: session {session} is frozen in {name} after an impossible report");
         return Some(Finding::invalid(Check::Fencing, text, vec![index]));
     }
     // With the instant at which that was known.
@@ -46,7 +46,7 @@ pub(super) fn check(run: &IndexedHistory<'_>) -> Option<Finding> {
             n_seen_again += 1;
         }
     }
-    let text = format!("{} grants of dead sessions stayed as they were", dead.len());
+    let text = format!("{} grants of dead sessions did not change", dead.len());
     (n_seen_again > 0).then(|| Finding::valid(Check::Fencing, text))
 }
 
@@ -83,7 +83,7 @@ mod tests {
         use SessionState::{InDoubt, Other};
         check(
             &[(Other, 5), (InDoubt, 7), (InDoubt, 7)],
-            &expect!["Valid: 1 grants of dead sessions stayed as they were"],
+            &expect!["Valid: 1 grants of dead sessions did not change"],
         );
         check(
             &[(InDoubt, 7), (InDoubt, 9)],
@@ -95,8 +95,8 @@ mod tests {
                 "Invalid: I4: session 3 was dead, and lives again: it had used 7 of 64 of b, then 40 of 64"
             ],
         );
-        check(&[(Other, 7), (Other, 9)], &expect!["Unknown: the run has nothing to judge it by"]);
-        check(&[(InDoubt, 7)], &expect!["Unknown: the run has nothing to judge it by"]);
+        check(&[(Other, 7), (Other, 9)], &expect!["Unknown: no data for this check"]);
+        check(&[(InDoubt, 7)], &expect!["Unknown: no data for this check"]);
     }
 
     #[test]
@@ -108,7 +108,7 @@ mod tests {
                 balance.holdings =
                     vec![Holding { session: 3, state: SessionState::Frozen, used: 1, granted: 65 }];
             });
-            expect!["Invalid: I1: session 3 reported the impossible of b, as the ledger says"]
+            expect!["Invalid: I1: session 3 is frozen in b after an impossible report"]
                 .assert_eq(&history.result(Check::Fencing));
         }
     }

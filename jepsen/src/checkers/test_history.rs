@@ -54,7 +54,7 @@ impl TestHistory {
         let expectations = Expectations { checks: vec![check], ..self.expectations.clone() };
         let mut findings = check_all(&History::new(self.events.clone()), &expectations);
         findings.retain(|finding| finding.check == check);
-        assert_eq!(findings.len(), 1, "what is expected is found once: {findings:?}");
+        assert_eq!(findings.len(), 1, "a required check has one finding: {findings:?}");
         findings.remove(0)
     }
 

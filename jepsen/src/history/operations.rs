@@ -105,7 +105,7 @@ pub(crate) fn pairs(history: &History) -> Result<Vec<Pair>> {
                     retired.insert(actor, index);
                 }
             }
-            (None, Process::Client(_)) => bail!("{} ends what never began", at()),
+            (None, Process::Client(_)) => bail!("{} completes an operation that was never invoked", at()),
             // What just happens: a plan, a bill.
             (None, Process::Other(_)) => {}
         }
@@ -159,7 +159,7 @@ pub(crate) fn standalone_events<T: DeserializeOwned>(history: &History, f: &str)
 }
 
 fn value<T: DeserializeOwned>(index: usize, event: &Event) -> Result<T> {
-    T::deserialize(&event.value).with_context(|| format!("event {index}: no value of `{}`", event.f))
+    T::deserialize(&event.value).with_context(|| format!("event {index}: malformed value of `{}`", event.f))
 }
 
 #[cfg(test)]
@@ -197,7 +197,7 @@ mod tests {
         let end = r#"{"process":0,"type":"ok","f":"a","value":null,"time":2}"#;
         let info = end.replace("ok", "info");
         assert!(error(&format!("{begin}\n{begin}")).starts_with("event 1 of Client(0)"));
-        assert!(error(end).ends_with("ends what never began"));
+        assert!(error(end).ends_with("completes an operation that was never invoked"));
         assert!(error(&format!("{begin}\n{info}\n{}", begin.replace(":1}", ":3}"))).contains("`info`"));
         assert!(error(&format!("{begin}\n{}", end.replace("\"a\"", "\"b\""))).contains("another"));
     }

@@ -160,7 +160,7 @@ impl Disk {
     async fn unmount(&self) -> Result<()> {
         // A process that was killed lets go of its files a moment later.
         let umount = format!("umount {}", self.mounted);
-        eventually(UNMOUNT_TIMEOUT, "a disk that nobody uses", || run(&umount)).await?;
+        eventually(UNMOUNT_TIMEOUT, "an idle disk", || run(&umount)).await?;
         Ok(())
     }
 

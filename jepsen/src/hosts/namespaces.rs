@@ -25,7 +25,7 @@ const UNSHARE: &str =
 /// # Errors
 /// Whoever runs this is not root, or a program of util-linux is missing.
 pub(crate) async fn enter() -> Result<ExitCode> {
-    ensure!(rustix::process::geteuid().is_root(), "this needs root: it makes networks and disks of its own");
+    ensure!(rustix::process::geteuid().is_root(), "this needs root: it creates its own networks and disks");
     let mut argv = UNSHARE.split(' ');
     let mut command = Command::new(argv.next().unwrap_or_default());
     command.args(argv).arg(std::env::current_exe()?).args(std::env::args_os().skip(1)).arg(INSIDE);
@@ -51,7 +51,7 @@ fn verdict(code: Option<i32>) -> u8 {
 /// # Errors
 /// The kernel or the user may not mount or set up networks: who is not root cannot run this.
 pub(crate) async fn set_up() -> Result<()> {
-    ensure!(std::process::id() == 1, "{INSIDE} is not for people: leave it out");
+    ensure!(std::process::id() == 1, "{INSIDE} is an internal flag: leave it out");
     run(&format!("mount -t tmpfs -o mode=0700 quorate-jepsen {FOLDER}")).await.context("this needs root")?;
     run("ip link set lo up").await?;
     Ok(())

@@ -58,7 +58,7 @@ impl FaultInjector {
     pub(crate) fn inject(&self, fault: u64, settings: HostFaults) -> Result<()> {
         ensure!(
             self.is_loaded || settings.is_empty(),
-            Unsupported("hold on a program that ignores LD_PRELOAD")
+            Unsupported("way to inject faults into a program that ignores LD_PRELOAD")
         );
         self.change(|faults| faults.insert(fault, settings))
     }
@@ -99,8 +99,11 @@ mod tests {
         let mut injector = FaultInjector { file: folder.path().join("machine"), ..FaultInjector::new("n1") };
         let late = || HostFaults::from([("sync_delay_ms".to_owned(), 1)]);
         injector.detect_library("7f00-7f10 r-xp 0 0:1 2 /usr/lib/libc.so.6");
-        assert_eq!(failure_event(&injector.inject(1, late()).expect_err("nobody feels it")), "skip");
+        assert_eq!(
+            failure_event(&injector.inject(1, late()).expect_err("the library is not loaded")),
+            "skip"
+        );
         injector.detect_library("7f00-7f10 r-xp 0 0:1 2 /run/bad_machine.so");
-        injector.inject(1, late()).expect("it is felt");
+        injector.inject(1, late()).expect("the library is loaded");
     }
 }

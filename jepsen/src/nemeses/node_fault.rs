@@ -236,5 +236,5 @@ async fn rejoin(env: &Environment, fault: u64, node: &Node) -> Result<()> {
     let token = env.admin.retry(RETRY_TIMEOUT, Method::POST, "/tokens", &json!({})).await?;
     fs::write(join_token_file(), token["token"].as_str().unwrap_or_default())?;
     node.process.heal(fault);
-    eventually(RETRY_TIMEOUT, "the vote of a newcomer", || env.admin.all_vote()).await
+    eventually(RETRY_TIMEOUT, "the new node's vote", || env.admin.all_vote()).await
 }

@@ -24,8 +24,8 @@ pub(super) fn page(summary: &Summary<'_>, history: &History, timeline: &Timeline
     format!(
         "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport content=\"width=device-width\"><title>{verdict}: {title}</title>\
          <style>{STYLE}</style>\n<h1><span class={verdict}>{verdict}</span> {title}</h1>\n{}{contexts}\
-         <h2>Who was struck, and how operations ended</h2>{}{LEGEND}\
-         <h2>How long operations took</h2>{}\n<h2>Which part was answered</h2>{}\n{}</html>\n",
+         <h2>Faults and outcomes by node</h2>{}{LEGEND}\
+         <h2>Latency</h2>{}\n<h2>Availability</h2>{}\n{}</html>\n",
         findings(summary.findings),
         svg_plots::timeline(timeline),
         svg_plots::latency(timeline),
@@ -34,8 +34,8 @@ pub(super) fn page(summary: &Summary<'_>, history: &History, timeline: &Timeline
     )
 }
 
-const LEGEND: &str = "<p class=legend><b class=done>●</b> done <b class=denied>●</b> denied: too little left of a budget \
-    <b class=refused>●</b> refused <b class=unclear>●</b> unclear. Grey: something was broken.</p>\n";
+const LEGEND: &str = "<p class=legend><b class=done>●</b> done <b class=denied>●</b> denied by a budget \
+    <b class=refused>●</b> failed <b class=unclear>●</b> unknown. Grey: a fault was active.</p>\n";
 
 fn findings(findings: &[Finding]) -> String {
     let row = |finding: &Finding| {
@@ -55,7 +55,7 @@ fn findings(findings: &[Finding]) -> String {
         )
     };
     let rows: String = findings.iter().map(row).collect();
-    format!("<table><tr><th>verdict<th>check<th>what was found<th>measured{rows}</table>\n")
+    format!("<table><tr><th>verdict<th>check<th>finding<th>measured{rows}</table>\n")
 }
 
 /// The operations that show a violation, or what may be one, what happened around the first of them, and what was broken then.
@@ -75,9 +75,9 @@ fn context(finding: &Finding, history: &History, timeline: &Timeline) -> String 
     let at = seconds(events[first].time);
     let faults = timeline.faults.iter().filter(|band| band.from <= at && at <= band.to);
     let faults: Vec<String> = faults.map(|band| escaped(&band.label())).collect();
-    let faults = if faults.is_empty() { "Nothing was broken then.".to_owned() } else { faults.join("<br>") };
+    let faults = if faults.is_empty() { "No fault was active.".to_owned() } else { faults.join("<br>") };
     format!(
-        "<h2 id={0}>{1}</h2><p>{faults}</p><table class=events><tr><th>event<th>seconds<th>who<th>node<th>type<th>f<th>value{rows}</table>\n",
+        "<h2 id={0}>{1}</h2><p>{faults}</p><table class=events><tr><th>event<th>seconds<th>process<th>node<th>type<th>f<th>value{rows}</table>\n",
         finding.check.name(),
         escaped(&finding.what)
     )
@@ -105,8 +105,8 @@ fn row(index: usize, event: &Event, is_evidence: bool) -> String {
 fn reproduction(summary: &Summary<'_>) -> String {
     let plan = summary.plan;
     format!(
-        "<h2>How to do it again</h2><pre>{}make binaries\ncargo run -p {}</pre>\n<p>Seed {}, {} nodes, {} seconds. The same seed breaks the same hosts in \
-         the same way; what clients meet differs from run to run. <code>quorate-jepsen check FOLDER</code> judges the history once more, and \
+        "<h2>How to reproduce</h2><pre>{}make binaries\ncargo run -p {}</pre>\n<p>Seed {}, {} nodes, {} seconds. The same seed injects the same faults into \
+         the same hosts, but timing differs from run to run. <code>quorate-jepsen check FOLDER</code> checks the history again, and \
          <code>history.edn</code> is for Jepsen's own checkers.</p>\n",
         if plan.commit.is_empty() {
             String::new()

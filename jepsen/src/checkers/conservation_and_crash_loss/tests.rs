@@ -33,25 +33,20 @@ fn lost(history: &TestHistory, expected: &Expect) {
 
 #[test]
 fn the_ledger_counts_exactly_the_billed_amount() {
-    conserved(&read(base(), 50, |_| ()), &expect!["Valid: the books of 1 budgets agree with the bills"]);
-    conserved(
-        &read(base(), 49, |_| ()),
-        &expect!["Invalid: I5: a: 50 were billed, and 49 are counted as spent"],
-    );
+    conserved(&read(base(), 50, |_| ()), &expect!["Valid: 1 budgets match the bills"]);
+    conserved(&read(base(), 49, |_| ()), &expect!["Invalid: I5: a: 50 billed, but only 49 spent"]);
     conserved(
         &read(base(), 51, |_| ()),
-        &expect![
-            "Invalid: I5: a: 51 are counted as spent, and no more than 50 can be: 50 were billed, 0 charged for crashes"
-        ],
+        &expect!["Invalid: I5: a: 51 spent, at most 50 explained (50 billed, 0 crash loss)"],
     );
 }
 
 #[test]
 fn the_accounts_add_up_to_the_limit() {
     let leaking = read(base(), 50, |balance| balance.free = 49);
-    conserved(&leaking, &expect!["Invalid: I5: a: 99 are spent, granted or free, of a limit of 100"]);
+    conserved(&leaking, &expect!["Invalid: I5: a: 99 spent, granted or free, but the limit is 100"]);
     let granted = read(base(), 50, |balance| (balance.free, balance.granted) = (40, 10));
-    conserved(&granted, &expect!["Valid: the books of 1 budgets agree with the bills"]);
+    conserved(&granted, &expect!["Valid: 1 budgets match the bills"]);
 }
 
 #[test]
@@ -61,10 +56,10 @@ fn the_ledger_shows_a_changed_limit() {
         history.limit("a", when, 120);
         history
     };
-    conserved(&changed(9_001..9_002), &expect!["Valid: the books of 1 budgets agree with the bills"]);
+    conserved(&changed(9_001..9_002), &expect!["Valid: 1 budgets match the bills"]);
     conserved(
         &changed(8_000..8_999),
-        &expect!["Invalid: I5: a: its limit is 100, which nobody had set then"],
+        &expect!["Invalid: I5: a: its limit is 100, which was not in force then"],
     );
 }
 
@@ -72,14 +67,12 @@ fn the_ledger_shows_a_changed_limit() {
 fn an_attempt_with_an_unknown_outcome_may_have_been_charged() {
     let mut unknown = base();
     unknown.lost("r3", 20..30, &[("a", 5)]);
-    conserved(&read(unknown, 70, |_| ()), &expect!["Valid: the books of 1 budgets agree with the bills"]);
+    conserved(&read(unknown, 70, |_| ()), &expect!["Valid: 1 budgets match the bills"]);
     let mut unknown = base();
     unknown.lost("r3", 20..30, &[("a", 5)]);
     conserved(
         &read(unknown, 71, |_| ()),
-        &expect![
-            "Invalid: I5: a: 71 are counted as spent, and no more than 70 can be: 50 were billed, 0 charged for crashes"
-        ],
+        &expect!["Invalid: I5: a: 71 spent, at most 70 explained (50 billed, 0 crash loss)"],
     );
 }
 
@@ -90,10 +83,8 @@ fn only_a_fault_on_its_node_excuses_an_unbilled_charge() {
         history.fault("some", 0..20, nodes, effect);
         read(history, 51, |_| ())
     };
-    let valid = expect!["Valid: the books of 1 budgets agree with the bills"];
-    let invalid = expect![
-        "Invalid: I5: a: 51 are counted as spent, and no more than 50 can be: 50 were billed, 0 charged for crashes"
-    ];
+    let valid = expect!["Valid: 1 budgets match the bills"];
+    let invalid = expect!["Invalid: I5: a: 51 spent, at most 50 explained (50 billed, 0 crash loss)"];
     conserved(&charged(&["n1"], Effect::Unserving), &valid);
     conserved(&charged(&[], Effect::Unserving), &valid);
     conserved(&charged(&["n2"], Effect::Unserving), &invalid);
@@ -102,10 +93,10 @@ fn only_a_fault_on_its_node_excuses_an_unbilled_charge() {
 
 #[test]
 fn a_missing_or_early_final_read_is_unknown() {
-    conserved(&base(), &expect!["Unknown: nobody asked for the books of a in the end"]);
+    conserved(&base(), &expect!["Unknown: the balance of a was never read"]);
     let mut busy = read(base(), 50, |_| ());
     busy.rejected("r3", 7_500..7_600, &[("a", 40)], "budget_held");
-    conserved(&busy, &expect!["Unknown: a was still in use when its books were read"]);
+    conserved(&busy, &expect!["Unknown: a was still in use at its last read"]);
 }
 
 #[test]
@@ -122,8 +113,8 @@ fn a_parent_budget_is_the_sum_of_its_children() {
         history.explain("org", 9_000..9_001, used, |_| ());
         history
     };
-    conserved(&teams(2), &expect!["Valid: the books of 3 budgets agree with the bills"]);
-    conserved(&teams(3), &expect!["Invalid: I5: org: 3 are spent of it, and 2 of its parts"]);
+    conserved(&teams(2), &expect!["Valid: 3 budgets match the bills"]);
+    conserved(&teams(3), &expect!["Invalid: I5: org: 3 spent, but its children spent 2"]);
 }
 
 #[test]
@@ -136,12 +127,9 @@ fn a_crash_costs_what_lay_below_the_watermark() {
         })
     };
     // One of 40 at a time, and four of them ahead.
-    lost(&crashed(200, 0), &expect!["Valid: 1 crashes cost 1 budgets no more than 200 each"]);
-    lost(
-        &crashed(201, 0),
-        &expect!["Invalid: G4: 201 of a were charged for crashes, which can have cost 200"],
-    );
-    lost(&crashed(0, 1), &expect!["Invalid: G4: 1 of a are in doubt, and every disk came back"]);
+    lost(&crashed(200, 0), &expect!["Valid: 1 crashes cost 1 budgets at most 200 each"]);
+    lost(&crashed(201, 0), &expect!["Invalid: G4: 201 of a charged for crashes; the bound is 200"]);
+    lost(&crashed(0, 1), &expect!["Invalid: G4: 1 of a in doubt, but every disk came back"]);
 }
 
 #[test]
@@ -155,8 +143,8 @@ fn a_burst_raises_the_watermark_by_twice_what_it_took() {
         history.fault("kill", 1_005..1_020, &["n1"], Effect::Crashed);
         read(history, 4 + charged, |balance| balance.crash_charged = charged)
     };
-    lost(&burst(20), &expect!["Valid: 1 crashes cost 1 budgets no more than 20 each"]);
-    lost(&burst(21), &expect!["Invalid: G4: 21 of a were charged for crashes, which can have cost 20"]);
+    lost(&burst(20), &expect!["Valid: 1 crashes cost 1 budgets at most 20 each"]);
+    lost(&burst(21), &expect!["Invalid: G4: 21 of a charged for crashes; the bound is 20"]);
 }
 
 #[test]
@@ -173,8 +161,8 @@ fn long_abandoned_requests_are_not_in_flight_at_a_crash() {
         history.explain("a", 120_000..120_001, 50 + charged, |balance| balance.crash_charged = charged);
         history
     };
-    lost(&crashed(5), &expect!["Valid: 1 crashes cost 1 budgets no more than 5 each"]);
-    lost(&crashed(6), &expect!["Invalid: G4: 6 of a were charged for crashes, which can have cost 5"]);
+    lost(&crashed(5), &expect!["Valid: 1 crashes cost 1 budgets at most 5 each"]);
+    lost(&crashed(6), &expect!["Invalid: G4: 6 of a charged for crashes; the bound is 5"]);
 }
 
 #[test]
@@ -186,18 +174,15 @@ fn a_crash_does_not_cost_an_earlier_process_watermark() {
         history.fault("kill", 1_305..1_320, &["n1"], Effect::Crashed);
         read(history, 51 + charged, |balance| balance.crash_charged = charged)
     };
-    lost(&crashed_twice(205), &expect!["Valid: 2 crashes cost 1 budgets no more than 205 each"]);
-    lost(
-        &crashed_twice(206),
-        &expect!["Invalid: G4: 206 of a were charged for crashes, which can have cost 205"],
-    );
+    lost(&crashed_twice(205), &expect!["Valid: 2 crashes cost 1 budgets at most 205 each"]);
+    lost(&crashed_twice(206), &expect!["Invalid: G4: 206 of a charged for crashes; the bound is 205"]);
 }
 
 #[test]
 fn without_a_crash_nothing_is_charged_for_one() {
-    lost(&read(base(), 50, |_| ()), &expect!["Unknown: nothing crashed, and nothing was charged for it"]);
+    lost(&read(base(), 50, |_| ()), &expect!["Unknown: no crash and no crash loss"]);
     let charged = read(base(), 51, |balance| balance.crash_charged = 1);
-    lost(&charged, &expect!["Invalid: G4: 1 of a were charged for crashes, which can have cost 0"]);
+    lost(&charged, &expect!["Invalid: G4: 1 of a charged for crashes; the bound is 0"]);
 }
 
 #[test]
@@ -211,7 +196,8 @@ fn a_request_without_a_connection_is_not_charged() {
         history.request(&format!("n{number}"), 1_000 + number..1_001 + number, &[("a", 1)], no_connection);
     }
     history.explain("a", 20_000..20_001, 41, |_| ());
-    expect!["Invalid: I5: a: 41 are counted as spent, and no more than 1 can be: 1 were billed, 0 charged for crashes"].assert_eq(&history.result(Check::Conservation));
+    expect!["Invalid: I5: a: 41 spent, at most 1 explained (1 billed, 0 crash loss)"]
+        .assert_eq(&history.result(Check::Conservation));
 }
 
 #[test]
@@ -221,10 +207,8 @@ fn overrun_does_not_offset_a_missing_charge() {
         history.served("lied", 2_000..2_010, &[("a", 10)], 20);
         read(history, used, |balance| (balance.overrun, balance.free) = (10, 90 - used))
     };
-    expect!["Valid: the books of 1 budgets agree with the bills"]
-        .assert_eq(&lied(60).result(Check::Conservation));
-    expect!["Invalid: I5: a: 60 were billed, and 50 are counted as spent"]
-        .assert_eq(&lied(50).result(Check::Conservation));
+    expect!["Valid: 1 budgets match the bills"].assert_eq(&lied(60).result(Check::Conservation));
+    expect!["Invalid: I5: a: 60 billed, but only 50 spent"].assert_eq(&lied(50).result(Check::Conservation));
 }
 
 #[test]
@@ -237,8 +221,8 @@ fn a_process_whose_disk_fails_lives_on_for_a_while() {
         history.explain("a", 30_000..30_001, 4, |balance| balance.crash_charged = 4);
         history.result(Check::CrashLoss)
     };
-    expect!["Valid: 1 crashes cost 1 budgets no more than 4 each"].assert_eq(&charged(1_003));
-    expect!["Invalid: G4: 4 of a were charged for crashes, which can have cost 0"].assert_eq(&charged(5_003));
+    expect!["Valid: 1 crashes cost 1 budgets at most 4 each"].assert_eq(&charged(1_003));
+    expect!["Invalid: G4: 4 of a charged for crashes; the bound is 0"].assert_eq(&charged(5_003));
 }
 
 #[test]
@@ -249,11 +233,11 @@ fn usage_beyond_a_reservation_is_counted_as_overrun() {
         history.fault("some", 3_000..4_000, &["n1"], effect);
         read(history, 60, |balance| (balance.overrun, balance.free) = (overrun, 40 - overrun))
     };
-    let valid = expect!["Valid: the books of 1 budgets agree with the bills"];
+    let valid = expect!["Valid: 1 budgets match the bills"];
     conserved(&booked(10, Effect::Crashed), &valid);
     conserved(
         &booked(9, Effect::Crashed),
-        &expect!["Invalid: I5: a: 10 were billed beyond their bounds, and 9 are called overrun"],
+        &expect!["Invalid: I5: a: 10 billed beyond reservations, but overrun is 9"],
     );
     conserved(&booked(0, Effect::Lost), &valid);
     let left = |crash: u64| {
@@ -264,10 +248,7 @@ fn usage_beyond_a_reservation_is_counted_as_overrun() {
         read(history, 60, |_| ())
     };
     conserved(&left(2_100), &valid);
-    conserved(
-        &left(5_000),
-        &expect!["Invalid: I5: a: 10 were billed beyond their bounds, and 0 are called overrun"],
-    );
+    conserved(&left(5_000), &expect!["Invalid: I5: a: 10 billed beyond reservations, but overrun is 0"]);
 }
 
 #[test]
@@ -282,14 +263,14 @@ fn overrun_cannot_exceed_the_usage_that_providers_reported() {
         }
         read(history, 70, |balance| (balance.overrun, balance.free) = (overrun, 30 - overrun))
     };
-    conserved(&booked(5, Some(40)), &expect!["Valid: the books of 1 budgets agree with the bills"]);
+    conserved(&booked(5, Some(40)), &expect!["Valid: 1 budgets match the bills"]);
     conserved(
         &booked(6, Some(40)),
-        &expect!["Invalid: I5: a: 6 are called overrun, and providers can have told of 5"],
+        &expect!["Invalid: I5: a: 6 counted as overrun, but providers reported at most 5"],
     );
     conserved(
         &booked(1, None),
-        &expect!["Invalid: I5: a: 1 are called overrun, and providers can have told of 0"],
+        &expect!["Invalid: I5: a: 1 counted as overrun, but providers reported at most 0"],
     );
 }
 
@@ -297,18 +278,18 @@ fn overrun_cannot_exceed_the_usage_that_providers_reported() {
 fn the_ledger_has_no_account_in_which_to_hide_a_mistake() {
     let overspent = read(base(), 0, |balance| (balance.overspend, balance.free) = (50, 50));
     conserved(&overspent, &expect!["Invalid: I5: a: 50 were spent without a grant"]);
-    let more = expect!["Invalid: I5: a: 107 are spent, granted or free, of a limit of 100"];
+    let more = expect!["Invalid: I5: a: 107 spent, granted or free, but the limit is 100"];
     conserved(&read(base(), 50, |balance| (balance.free, balance.excess) = (57, 7)), &more);
     let exceeded = |balance: &mut Balance| (balance.granted, balance.free, balance.excess) = (57, 0, 7);
     conserved(&read(base(), 50, exceeded), &more);
     let mut cut = base();
     cut.limit("a", 2_000..2_001, 200);
     cut.limit("a", 3_000..3_001, 100);
-    conserved(&read(cut, 50, exceeded), &expect!["Valid: the books of 1 budgets agree with the bills"]);
+    conserved(&read(cut, 50, exceeded), &expect!["Valid: 1 budgets match the bills"]);
 }
 
 #[test]
 fn a_counter_that_went_below_zero_is_found() {
     let wrapped = read(base(), 101, |balance| balance.free = u64::MAX);
-    conserved(&wrapped, &expect!["Invalid: I5: what the ledger said of a can be no books"]);
+    conserved(&wrapped, &expect!["Invalid: I5: the balance of a is malformed"]);
 }

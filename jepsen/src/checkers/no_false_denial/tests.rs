@@ -22,29 +22,23 @@ fn denied(spent: u64, when: std::ops::Range<u64>) -> TestHistory {
 
 #[test]
 fn a_denial_needs_an_instant_with_too_little_left() {
-    check(
-        &denied(31, 20..60),
-        &expect!["Valid: 1 requests were denied, and each met an instant with too little"],
-    );
-    check(
-        &denied(31, 90..99),
-        &expect!["Valid: 1 requests were denied, and each met an instant with too little"],
-    );
+    check(&denied(31, 20..60), &expect!["Valid: 1 denials, all justified"]);
+    check(&denied(31, 90..99), &expect!["Valid: 1 denials, all justified"]);
 }
 
 #[test]
 fn a_denial_while_there_was_enough_is_false() {
     check(
         &denied(31, 20..49),
-        &expect!["Invalid: G2: r3 was told budget_held while there was enough (a: 30 needed, 69 left)"],
+        &expect!["Invalid: G2: r3 was wrongly denied with budget_held (a: 30 needed, 69 left)"],
     );
     check(
         &denied(30, 20..60),
-        &expect!["Invalid: G2: r3 was told budget_held while there was enough (a: 30 needed, 30 left)"],
+        &expect!["Invalid: G2: r3 was wrongly denied with budget_held (a: 30 needed, 30 left)"],
     );
     check(
         &denied(31, 91..99),
-        &expect!["Invalid: G2: r3 was told budget_held while there was enough (a: 30 needed, 64 left)"],
+        &expect!["Invalid: G2: r3 was wrongly denied with budget_held (a: 30 needed, 64 left)"],
     );
 }
 
@@ -52,7 +46,7 @@ fn a_denial_while_there_was_enough_is_false() {
 fn an_unknown_outcome_may_have_spent_its_reservation() {
     let mut history = denied(31, 91..99);
     history.lost("r4", 1..5, &[("a", 35)]);
-    check(&history, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
+    check(&history, &expect!["Valid: 1 denials, all justified"]);
 }
 
 #[test]
@@ -65,13 +59,10 @@ fn an_abandoned_request_settles_after_its_attempt_ends() {
         history.rejected("r2", when, &[("a", 1)], "rate_limit_exceeded");
         history
     };
-    check(
-        &denied_after(1_109..1_110),
-        &expect!["Valid: 1 requests were denied, and each met an instant with too little"],
-    );
+    check(&denied_after(1_109..1_110), &expect!["Valid: 1 denials, all justified"]);
     check(
         &denied_after(1_111..1_112),
-        &expect!["Invalid: G2: r2 was told rate_limit_exceeded while there was enough (a: 1 needed, 1 left)"],
+        &expect!["Invalid: G2: r2 was wrongly denied with rate_limit_exceeded (a: 1 needed, 1 left)"],
     );
 }
 
@@ -80,7 +71,7 @@ fn an_unbilled_response_may_have_spent_its_reservation() {
     let mut history = denied(31, 91..99);
     let response = Response { status: Some(200), ..Response::default() };
     history.request("r4", 1..5, &[("a", 35)], (Kind::Ok, response));
-    check(&history, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
+    check(&history, &expect!["Valid: 1 denials, all justified"]);
 }
 
 #[test]
@@ -91,19 +82,14 @@ fn crash_loss_explains_a_denial_if_the_ledger_shows_it() {
         history.explain("a", 9_000..9_001, 36 + charged, |balance| balance.crash_charged = charged);
         history
     };
-    check(&crashed(35), &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
+    check(&crashed(35), &expect!["Valid: 1 denials, all justified"]);
     check(
         &crashed(34),
-        &expect!["Invalid: G2: r3 was told budget_held while there was enough (a: 30 needed, 30 left)"],
+        &expect!["Invalid: G2: r3 was wrongly denied with budget_held (a: 30 needed, 30 left)"],
     );
     let mut unread = denied(31, 91..99);
     unread.fault("kill", 92..94, &["n1"], Effect::Crashed);
-    check(
-        &unread,
-        &expect![
-            "Unknown: r3 was told budget_held, which only what faults had cost or silenced can explain (a: 30 needed, 64 left)"
-        ],
-    );
+    check(&unread, &expect!["Unknown: r3 got budget_held, perhaps due to a fault (a: 30 needed, 64 left)"]);
 }
 
 #[test]
@@ -120,23 +106,17 @@ fn an_amount_in_doubt_needs_an_unresponsive_or_dead_node() {
         history.explain("a", 9_000..9_001, 1, |_| ());
         history
     };
-    let valid = expect!["Valid: 1 requests were denied, and each met an instant with too little"];
+    let valid = expect!["Valid: 1 denials, all justified"];
     check(&denied(2_500..2_600, "budget_held"), &valid);
     check(&denied(4_000..4_100, "budget_held"), &valid);
     check(
         &denied(4_200..4_300, "budget_held"),
-        &expect![
-            "Unknown: r3 was told budget_held, which only what faults had cost or silenced can explain (a: 1 needed, 999 left)"
-        ],
+        &expect!["Unknown: r3 got budget_held, perhaps due to a fault (a: 1 needed, 999 left)"],
     );
     // Nobody was declared dead.
     let lie = denied(2_500..2_600, "budget_in_doubt");
-    check(
-        &lie,
-        &expect!["Invalid: G2: r3 was told budget_in_doubt while there was enough (a: 1 needed, 999 left)"],
-    );
-    expect!["Invalid: no order explains what a said: r3 was turned away"]
-        .assert_eq(&lie.result(Check::Budgets));
+    check(&lie, &expect!["Invalid: G2: r3 was wrongly denied with budget_in_doubt (a: 1 needed, 999 left)"]);
+    expect!["Invalid: a is not linearizable: r3 was denied"].assert_eq(&lie.result(Check::Budgets));
 }
 
 #[test]
@@ -152,14 +132,12 @@ fn a_fault_that_costs_nothing_excuses_no_denial() {
     };
     check(
         &denied_after("leader", Effect::Hindered),
-        &expect!["Invalid: G2: r3 was told rate_limit_exceeded while there was enough (a: 1 needed, 3 left)"],
+        &expect!["Invalid: G2: r3 was wrongly denied with rate_limit_exceeded (a: 1 needed, 3 left)"],
     );
     // What a crash cost leaks for a while.
     check(
         &denied_after("kill", Effect::Crashed),
-        &expect![
-            "Unknown: r3 was told rate_limit_exceeded, which only what faults had cost or silenced can explain (a: 1 needed, 3 left)"
-        ],
+        &expect!["Unknown: r3 got rate_limit_exceeded, perhaps due to a fault (a: 1 needed, 3 left)"],
     );
 }
 
@@ -172,15 +150,10 @@ fn spend_does_not_carry_into_the_next_window() {
         history.rejected("r2", when, &[("a", 1)], "credit_balance_exhausted");
         history
     };
-    check(
-        &denied_at(990..999),
-        &expect!["Valid: 1 requests were denied, and each met an instant with too little"],
-    );
+    check(&denied_at(990..999), &expect!["Valid: 1 denials, all justified"]);
     check(
         &denied_at(1_001..1_002),
-        &expect![
-            "Invalid: G2: r2 was told credit_balance_exhausted while there was enough (a: 1 needed, 1 left)"
-        ],
+        &expect!["Invalid: G2: r2 was wrongly denied with credit_balance_exhausted (a: 1 needed, 1 left)"],
     );
 }
 
@@ -194,7 +167,7 @@ fn denied_requests_do_not_explain_each_other() {
     }
     check(
         &history,
-        &expect!["Invalid: G2: d0 was told rate_limit_exceeded while there was enough (a: 1 needed, 3 left)"],
+        &expect!["Invalid: G2: d0 was wrongly denied with rate_limit_exceeded (a: 1 needed, 3 left)"],
     );
 }
 
@@ -207,16 +180,15 @@ fn requests_that_the_ledger_did_not_charge_explain_no_denial() {
     }
     history.rejected("denied", 60_000..60_100, &[("a", 1)], "credit_balance_exhausted");
     // Without the books nobody knows what they cost.
-    check(&history, &expect!["Valid: 1 requests were denied, and each met an instant with too little"]);
+    check(&history, &expect!["Valid: 1 denials, all justified"]);
     history.explain("a", 90_000..90_001, 0, |_| ());
     check(
         &history,
         &expect![
-            "Invalid: G2: denied was told credit_balance_exhausted while there was enough (a: 1 needed, 10 left)"
+            "Invalid: G2: denied was wrongly denied with credit_balance_exhausted (a: 1 needed, 10 left)"
         ],
     );
-    expect!["Invalid: no order explains what a said: denied was turned away"]
-        .assert_eq(&history.result(Check::Budgets));
+    expect!["Invalid: a is not linearizable: denied was denied"].assert_eq(&history.result(Check::Budgets));
 }
 
 #[test]
@@ -227,7 +199,7 @@ fn a_provider_that_is_slow_takes_no_permits_away() {
     history.rejected("denied", 3_000..5_000, &[("a", 1)], "budget_held");
     check(
         &history,
-        &expect!["Invalid: G2: denied was told budget_held while there was enough (a: 1 needed, 4 left)"],
+        &expect!["Invalid: G2: denied was wrongly denied with budget_held (a: 1 needed, 4 left)"],
     );
 }
 
@@ -249,14 +221,9 @@ fn a_bucket_refills_while_a_minority_is_paused() {
     };
     check(
         &denied_beside(&["n2"]),
-        &expect![
-            "Unknown: late was told rate_limit_exceeded, which only what faults had cost or silenced can explain (a: 1 needed, 3 left)"
-        ],
+        &expect!["Unknown: late got rate_limit_exceeded, perhaps due to a fault (a: 1 needed, 3 left)"],
     );
-    check(
-        &denied_beside(&["n2", "n3", "n4"]),
-        &expect!["Valid: 2 requests were denied, and each met an instant with too little"],
-    );
+    check(&denied_beside(&["n2", "n3", "n4"]), &expect!["Valid: 2 denials, all justified"]);
 }
 
 #[test]
@@ -268,14 +235,11 @@ fn a_request_rejected_as_too_large_must_exceed_the_limit() {
         history.rejected("denied", 100..200, &[("a", need)], "request_exceeds_budget");
         history
     };
-    check(
-        &denied_for(101),
-        &expect!["Valid: 1 requests were denied, and each met an instant with too little"],
-    );
+    check(&denied_for(101), &expect!["Valid: 1 denials, all justified"]);
     check(
         &denied_for(30),
         &expect![
-            "Invalid: G2: denied was told request_exceeds_budget while there was enough (a: 30 needed, 100 left)"
+            "Invalid: G2: denied was wrongly denied with request_exceeds_budget (a: 30 needed, 100 left)"
         ],
     );
 }
