@@ -1,10 +1,9 @@
 //! The membership itself: one table, changed by commands alone.
 
-use crate::model::command::{Admission, Command, Founding, Introduction, Outcome, Rejection};
-use crate::policy::voter_selection::Ballot;
+use crate::model::command::{Admission, Command, Founding, Introduction, Outcome};
 use crate::{
-    Authority, AutopilotSettings, By, Certificate, Events, Fence, MOVED, Named, NodeRecord, Profile, Root,
-    RootId, Standing, StorageId, Successor, TokenId, Tokens, What,
+    Authority, AutopilotSettings, Ballot, By, Certificate, Events, Fence, MOVED, Named, NodeRecord, Profile,
+    Rejection, Root, RootId, Standing, StorageId, Successor, TokenId, Tokens, What,
 };
 use quorate_domain::{BootId, ClusterId, LogTime, Name, NodeId};
 use serde::{Deserialize, Serialize};
@@ -453,4 +452,4 @@ impl Membership {
 mod apply_change;
 mod forced_recovery;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -1,37 +1,8 @@
 //! The certificate authority of a cluster, and how its root is replaced while everybody goes on.
 
-use crate::model::command::Rejection;
-use crate::model::join_token::hex;
-use crate::model::node_record::NodeRecord;
+use crate::{NodeRecord, Rejection, RootId};
 use quorate_domain::{LogTime, Secret, Span};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
-use std::fmt;
-
-/// A root by its certificate: SHA-256 of it. The pin in a join token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct RootId([u8; 32]);
-
-impl RootId {
-    /// Names the root with this digest.
-    #[must_use]
-    pub const fn new(sha256: [u8; 32]) -> Self {
-        Self(sha256)
-    }
-
-    /// The root with this certificate.
-    #[must_use]
-    pub fn of(certificate: &[u8]) -> Self {
-        Self(Sha256::digest(certificate).into())
-    }
-}
-
-impl fmt::Display for RootId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&hex(&self.0))
-    }
-}
 
 /// A root: what everybody trusts, and what signs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,19 +71,6 @@ pub enum Unsuitable {
     /// Nodes would not believe each other by it.
     #[error("nodes would reject the certificates that it signs: {0}")]
     Disbelieved(String),
-}
-
-/// What a node holds, as far as the cluster knows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Certificate {
-    /// Which root signed it.
-    pub root: RootId,
-    /// From when on.
-    pub since: LogTime,
-    /// Until when.
-    pub until: LogTime,
-    /// The public half of the key that it is for.
-    pub key: [u8; 32],
 }
 
 /// The authority of a cluster.

@@ -2,7 +2,7 @@
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
-use crate::{AutopilotSettings, By, HandOver};
+use crate::{AutopilotSettings, By};
 use quorate_domain::{NodeId, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -108,4 +108,13 @@ pub enum Successor {
     Namesake,
     /// Whoever comes next.
     Anyone,
+}
+
+/// Leadership that goes from one node to another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HandOver {
+    /// Who leads.
+    pub from: NodeId,
+    /// Who is to lead.
+    pub to: NodeId,
 }

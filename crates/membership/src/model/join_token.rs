@@ -1,7 +1,7 @@
 //! Join tokens: what a fresh node shows to be let in, and what the cluster keeps of it.
 
-use crate::RootId;
-use crate::model::command::{NewToken, Rejection};
+use crate::model::identifiers::hex;
+use crate::{Rejection, RootId};
 use quorate_domain::{ClusterId, LogTime, Secret};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -105,6 +105,23 @@ impl JoinToken {
     }
 }
 
+/// A token that somebody makes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewToken {
+    /// Its id, drawn at random.
+    pub token: TokenId,
+    /// SHA-256 of its secret.
+    pub digest: [u8; 32],
+    /// Until when it is good.
+    pub until: LogTime,
+    /// How many nodes it may let in.
+    pub uses: u32,
+    /// Who made it.
+    pub actor: String,
+    /// The newest root that its bearer is to trust. It dies with that root.
+    pub root: RootId,
+}
+
 /// What the cluster knows of a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
@@ -185,10 +202,6 @@ fn digest(secret: &[u8; 32]) -> [u8; 32] {
 fn is_address(text: &str) -> bool {
     let (host, port) = text.rsplit_once(':').unwrap_or(("", ""));
     !host.is_empty() && !host.contains(char::is_whitespace) && port.parse::<u16>().is_ok_and(|port| port != 0)
-}
-
-pub(crate) fn hex(bytes: &[u8; 32]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn number(text: &str) -> Option<u64> {

@@ -1,34 +1,18 @@
 //! One node: what it says of itself, and what the cluster knows of it.
 
-use crate::policy::voter_selection::Ballot;
-use crate::{Certificate, RootId, Standing, Successor, TokenId};
+use crate::{RootId, Standing, StorageId, Successor, TokenId};
 use quorate_domain::{BootId, LogTime, Name, NodeId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// One data directory, drawn at random when it is first used. It tells a node that lost its disk from one that did not.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct StorageId(u64);
+/// A start of a directory that was copied or moved counts for so many: what it was copied from never catches up with it, however often it is started.
+pub const MOVED: u64 = 1 << 32;
 
-impl StorageId {
-    /// Names the storage with this number.
-    #[must_use]
-    pub const fn new(value: u64) -> Self {
-        Self(value)
-    }
-
-    /// The number itself.
-    #[must_use]
-    pub const fn get(self) -> u64 {
-        self.0
-    }
-}
-
-impl fmt::Display for StorageId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
-    }
+/// Whether a directory that counts so many starts is older than the one with the `known` count. What it has [moved](MOVED) since is no start that it lived through.
+#[must_use]
+pub const fn is_rolled_back(starts: u64, known: u64) -> bool {
+    let moves = (starts / MOVED).saturating_sub(known / MOVED);
+    starts - moves * MOVED < known
 }
 
 /// The levels of stored formats that a program can read and write (docs/adr/0025-levels.md).
@@ -81,6 +65,29 @@ pub struct Replacement {
     pub by: Successor,
     /// When somebody said so.
     pub since: LogTime,
+}
+
+/// What a node holds, as far as the cluster knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Certificate {
+    /// Which root signed it.
+    pub root: RootId,
+    /// From when on.
+    pub since: LogTime,
+    /// Until when.
+    pub until: LogTime,
+    /// The public half of the key that it is for.
+    pub key: [u8; 32],
+}
+
+/// Whether a node may have a vote.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Ballot {
+    /// It may.
+    #[default]
+    Free,
+    /// Not until somebody promotes it.
+    KeptOut,
 }
 
 /// A node of the cluster.

@@ -4,116 +4,15 @@
 //! what would leave a quorum to nodes that are not reachable.
 
 use crate::model::event_log::ids;
-use crate::policy::voter_selection::{self, Ballot};
-use crate::{Change, DRAIN_WITHIN, Membership, NodeRecord, Presence, SILENT, Standing, Strength, Unfit};
+use crate::policy::voter_selection;
+use crate::{Ballot, Change, DRAIN_WITHIN, Membership, Mode, NodeRecord, Seen, Sight, Standing, Strength};
 use quorate_domain::{LogTime, NodeId, Span};
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use std::collections::BTreeSet;
 
-/// More voters make each write slower and nothing safer; other nodes serve as learners.
-pub const VOTERS_MAX: usize = 7;
-/// Within so many entries of the end of the log, a node votes without holding it up.
-pub const CAUGHT_UP: u64 = 1_000;
 /// For how long learners must have been caught up that join a single voter.
 const STABLE_FOR_ONE: Span = Span::from_millis(1_000);
 /// A node that is to be replaced and was silent for longer will not drain any more. One that restarts, or whose network stutters, is back by then.
 const GONE: Span = Span::from_millis(15_000);
-
-/// What the autopilot goes by. Part of the replicated state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AutopilotSettings {
-    /// Whether it acts.
-    pub mode: Mode,
-    /// How many voters there should be.
-    pub target: u32,
-    /// For how long a learner must have been caught up; while there is one voter, a second is enough.
-    pub stable: Span,
-    /// For how long a voter must be silent until a learner takes its seat.
-    pub dead_voter: Span,
-    /// For how long a learner must be silent until it is removed.
-    pub dead_learner: Span,
-}
-
-/// Whether the autopilot acts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Mode {
-    /// It does.
-    Active,
-    /// Seats stay as they are until somebody changes them; replacements that were asked for go on.
-    Paused,
-}
-
-impl Default for AutopilotSettings {
-    fn default() -> Self {
-        Self {
-            mode: Mode::Active,
-            target: 5,
-            stable: Span::from_millis(10_000),
-            dead_voter: Span::from_millis(15 * 60_000),
-            dead_learner: Span::from_millis(24 * 60 * 60_000),
-        }
-    }
-}
-
-impl AutopilotSettings {
-    /// The largest odd number of voters that is wanted.
-    #[must_use]
-    pub fn goal(&self) -> usize {
-        let target = usize::try_from(self.target).unwrap_or(VOTERS_MAX).clamp(1, VOTERS_MAX);
-        target - usize::from(target % 2 == 0)
-    }
-}
-
-/// What the leader sees of a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seen {
-    /// Entries it lacks; `None` while nothing was heard of it.
-    pub lag: Option<u64>,
-    /// For how long nothing was heard of it.
-    pub silent: Span,
-    /// For how long it has been caught up; `None` if it is not.
-    pub caught_up: Option<Span>,
-}
-
-impl Seen {
-    /// Whether it can be counted on now.
-    #[must_use]
-    pub fn is_reachable(&self) -> bool {
-        self.silent < SILENT
-    }
-}
-
-/// What the leader sees of all.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sight {
-    /// Who leads.
-    pub leader: NodeId,
-    /// The voters in force; while they change, those before and those after.
-    pub voters: BTreeSet<NodeId>,
-    /// The members of Raft's group, the leader too.
-    pub nodes: BTreeMap<NodeId, Seen>,
-    /// Who says that it should not lead, and why.
-    pub unfit: BTreeMap<NodeId, Unfit>,
-}
-
-impl Sight {
-    /// Whether a node can be counted on now.
-    #[must_use]
-    pub fn reaches(&self, node: NodeId) -> bool {
-        self.nodes.get(&node).is_some_and(Seen::is_reachable)
-    }
-
-    /// Counts these voters, as the leader sees them.
-    #[must_use]
-    pub fn strength(&self, table: &Membership, voters: &BTreeSet<NodeId>) -> Strength {
-        voters.iter().map(|voter| Presence::of(table, *voter, |node| self.reaches(node))).collect()
-    }
-
-    fn silent(&self, node: NodeId) -> Span {
-        self.nodes.get(&node).map_or(Span::default(), |seen| seen.silent)
-    }
-}
 
 /// What should change, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -258,22 +157,4 @@ fn is_stable(table: &Membership, seen: &Seen) -> bool {
 /// it gets no worse.
 fn is_safe(before: Strength, after: Strength) -> bool {
     after.has_quorum() && after.tolerance() >= before.tolerance().min(0)
-}
-
-impl fmt::Display for AutopilotSettings {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mode = match self.mode {
-            Mode::Active => "active",
-            Mode::Paused => "paused",
-        };
-        let seconds = |span: Span| span.millis() / 1_000;
-        write!(
-            f,
-            "{mode}, {} voters, stable after {} s, dead voters after {} s, dead learners after {} s",
-            self.goal(),
-            seconds(self.stable),
-            seconds(self.dead_voter),
-            seconds(self.dead_learner)
-        )
-    }
 }

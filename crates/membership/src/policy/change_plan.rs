@@ -1,12 +1,12 @@
 //! Plans: what would happen if. One pure function of the table and of what the leader sees; applying a plan is one order with
 //! the revision it was made at.
 
-use crate::model::command::Rejection;
 use crate::model::event_log::ids;
-use crate::policy::autopilot::CAUGHT_UP;
-use crate::policy::leader_choice;
-use crate::policy::voter_selection::{self, Ballot};
-use crate::{AutopilotSettings, By, Change, HandOver, Membership, NodeRecord, Order, Sight, Successor};
+use crate::policy::{leader_choice, voter_selection};
+use crate::{
+    AutopilotSettings, Ballot, By, CAUGHT_UP, Change, Check, HandOver, Membership, NodeRecord, Order,
+    Rejection, Sight, Successor, Verdict,
+};
 use quorate_domain::{LogTime, NodeId, Span};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -74,27 +74,6 @@ pub struct Tolerance {
     pub during: i64,
     /// When it is done; of a drain: when the node is stopped.
     pub after: i64,
-}
-
-/// One thing that was looked at.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Check {
-    /// What came of it.
-    pub verdict: Verdict,
-    /// In words.
-    pub text: String,
-}
-
-/// What came of a check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Verdict {
-    /// As it should be.
-    Fine,
-    /// Worth knowing.
-    Warned,
-    /// Forbids it.
-    Refused,
 }
 
 impl Plan {
@@ -225,10 +204,7 @@ impl<'a> Draft<'a> {
             voters.insert(heir);
             self.fine(format!("{} is caught up and becomes a voter in its place", self.name(heir)));
         }
-        match voter_selection::odd(self.table, self.sight, voters.clone()) {
-            Some(odd) => odd,
-            None => voters,
-        }
+        voter_selection::odd(self.table, self.sight, voters.clone()).unwrap_or(voters)
     }
 
     fn with(&mut self, node: NodeId, instead: Option<NodeId>) -> Result<BTreeSet<NodeId>, Rejection> {

@@ -1,10 +1,8 @@
 //! Who should lead next. There is one rule for whoever leaves the lead, whatever the reason: it goes to a voter against whom less speaks,
 //! so it never goes to and fro.
 
-use crate::policy::change_plan::{Check, Verdict};
-use crate::{CAUGHT_UP, Change, Membership, Rejection, Seen, Sight};
+use crate::{CAUGHT_UP, Change, Check, HandOver, Membership, Rejection, Seen, Sight, Verdict};
 use quorate_domain::{NodeId, Span};
-use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Who was not heard of for so long, a few heartbeats, may have died, though it lacks nothing yet.
@@ -23,15 +21,6 @@ pub enum Objection {
     Unseated,
     /// Nobody hears of it, or will in a moment.
     Gone,
-}
-
-/// Leadership that goes from one node to another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HandOver {
-    /// Who leads.
-    pub from: NodeId,
-    /// Who is to lead.
-    pub to: NodeId,
 }
 
 /// What speaks against a node, the most serious of it.

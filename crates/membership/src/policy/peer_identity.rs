@@ -1,18 +1,8 @@
 //! What a node shows of itself at every handshake, and whether to believe it.
 
-use crate::{Levels, Membership, StorageId};
+use crate::{Levels, Membership, StorageId, is_rolled_back};
 use quorate_domain::{BootId, ClusterId, NodeId};
 use serde::{Deserialize, Serialize};
-
-/// A start of a directory that was copied or moved counts for so many: what it was copied from never catches up with it, however often it is started.
-pub const MOVED: u64 = 1 << 32;
-
-/// Whether a directory that counts so many starts is older than the one with the `known` count. What it has [moved](MOVED) since is no start that it lived through.
-#[must_use]
-pub const fn is_rolled_back(starts: u64, known: u64) -> bool {
-    let moves = (starts / MOVED).saturating_sub(known / MOVED);
-    starts - moves * MOVED < known
-}
 
 /// What a member shows of itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -137,55 +127,22 @@ pub fn judge(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Command, Founding, Profile, Root};
-    use quorate_domain::{LogTime, Secret};
+    use crate::MOVED;
+    use crate::state_machine::tests::{card, founded};
 
     const CLUSTER: ClusterId = ClusterId::new(9);
-
-    fn members() -> Membership {
-        let mut members = Membership::default();
-        let at = LogTime::from_millis;
-        let profile = Profile {
-            name: None,
-            zone: None,
-            peer_address: "a:1".to_owned(),
-            admin_address: "a:2".to_owned(),
-            release: String::new(),
-            levels: Levels::OURS,
-        };
-        let root = Root { certificate: vec![1], key: Secret::new(vec![1; 32]), since: at(0), until: at(9) };
-        let (storage, starts, boot) = (StorageId::new(5), 3, BootId::new(30));
-        let founding = Founding { cluster: CLUSTER, storage, profile, root, starts, boot };
-        members.apply(at(1), Command::Found(founding));
-        members
-    }
-
-    fn card() -> Card {
-        Card {
-            cluster: CLUSTER,
-            lineage: 1,
-            node: NodeId::new(1),
-            storage: StorageId::new(5),
-            starts: 3,
-            boot: BootId::new(30),
-            last_log: 100,
-            levels: Levels::OURS,
-            release: String::new(),
-            address: "a:1".to_owned(),
-        }
-    }
 
     fn judged(change: impl FnOnce(&mut Card)) -> Result<(), Mismatch> {
         let mut card = card();
         change(&mut card);
-        judge(&card, CLUSTER, &members(), (false, Some(100)))
+        judge(&card, CLUSTER, &founded(), (false, Some(100)))
     }
 
     #[test]
     fn a_member_as_it_is_and_after_a_restart_is_believed() {
         assert_eq!(judged(|_| ()), Ok(()));
-        assert_eq!(judged(|card| (card.starts, card.boot) = (4, BootId::new(40))), Ok(()));
-        assert_eq!(judged(|card| (card.starts, card.boot) = (3 + MOVED, BootId::new(40))), Ok(()));
+        assert_eq!(judged(|card| (card.starts, card.boot) = (2, BootId::new(40))), Ok(()));
+        assert_eq!(judged(|card| (card.starts, card.boot) = (1 + MOVED, BootId::new(40))), Ok(()));
         assert_eq!(judged(|card| card.last_log = 101), Ok(()));
         assert_eq!(judged(|card| card.lineage = 2), Ok(()), "whoever judges is the one that is behind");
         assert_eq!(judged(|card| card.node = NodeId::new(2)), Ok(()), "this replica may lag behind");
@@ -198,19 +155,19 @@ mod tests {
         assert_eq!(judged(|card| card.cluster = cluster), Err(expected));
         let lineage = Mismatch::Lineage { expected: 0, actual: 1 };
         assert_eq!(judged(|card| card.lineage = 0), Err(lineage));
-        let storage = StorageId::new(5);
+        let storage = StorageId::new(100);
         let other = Mismatch::OtherStorage { node, storage };
         assert_eq!(judged(|card| card.storage = StorageId::new(6)), Err(other));
         assert_eq!(judged(|card| card.boot = BootId::new(31)), Err(Mismatch::Cloned(node)));
-        assert_eq!(judged(|card| card.starts = 2), Err(Mismatch::RolledBack(node)));
-        assert_eq!(judged(|card| card.starts = 2 + MOVED), Err(Mismatch::RolledBack(node)));
+        assert_eq!(judged(|card| card.starts = 0), Err(Mismatch::RolledBack(node)));
+        assert_eq!(judged(|card| card.starts = MOVED), Err(Mismatch::RolledBack(node)));
         assert_eq!(judged(|card| card.last_log = 99), Err(Mismatch::LostEntries(node)));
         let known = Levels { min: 1, max: 1 };
         assert_eq!(
             judged(|card| card.levels = known),
             Err(Mismatch::Level { level: Levels::OURS.max, known })
         );
-        let gone = judge(&card(), CLUSTER, &members(), (true, None));
+        let gone = judge(&card(), CLUSTER, &founded(), (true, None));
         assert_eq!(gone, Err(Mismatch::Removed(node)));
     }
 }

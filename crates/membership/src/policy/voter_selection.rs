@@ -1,20 +1,9 @@
 //! Seats: how sets of voters are judged and chosen. What the autopilot and the plans have in common.
 
-use crate::{Membership, NodeRecord, Sight};
+use crate::{Ballot, Membership, NodeRecord, Sight};
 use quorate_domain::NodeId;
-use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-
-/// Whether a node may have a vote.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Ballot {
-    /// It may.
-    #[default]
-    Free,
-    /// Not until somebody promotes it.
-    KeptOut,
-}
 
 /// Whether a node can be given a seat, as far as the table says.
 pub(crate) fn may_vote(record: &NodeRecord) -> bool {

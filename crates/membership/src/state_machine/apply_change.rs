@@ -1,10 +1,10 @@
 //! Changes by operators and by the autopilot, and what draining nodes report. Every check comes before the first change.
 
 use super::Membership;
-use crate::model::command::Rejection;
-use crate::policy::autopilot::VOTERS_MAX;
-use crate::policy::voter_selection::Ballot;
-use crate::{By, Change, HandOver, Named, NodeRecord, Order, Replacement, Report, Standing, Successor, What};
+use crate::{
+    Ballot, By, Change, HandOver, Named, NodeRecord, Order, Rejection, Replacement, Report, Standing,
+    Successor, VOTERS_MAX, What,
+};
 use quorate_domain::{BootId, LogTime, NodeId};
 use std::collections::BTreeSet;
 

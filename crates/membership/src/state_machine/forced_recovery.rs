@@ -1,8 +1,9 @@
 //! How a cluster goes on from one copy of its state: recovered as itself in the next lineage, or founded anew as another.
 
 use super::{FIRST_LINEAGE, Membership};
-use crate::policy::voter_selection::Ballot;
-use crate::{Fence, Fenced, Founding, NodeRecord, Outcome, Recovery, Rejection, Standing, Tokens, What};
+use crate::{
+    Ballot, Fence, Fenced, Founding, NodeRecord, Outcome, Recovery, Rejection, Standing, Tokens, What,
+};
 use quorate_domain::{LogTime, NodeId};
 
 /// So many ids are given to nobody: those that were given after the copy was made are among them.
@@ -58,9 +59,9 @@ impl Membership {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{NOW, admit, founded, root};
+    use super::super::tests::{NOW, admit, card, founded, root};
     use super::*;
-    use crate::{Card, Command, Levels, Mismatch, PlanId, StorageId, judge};
+    use crate::{Card, Command, Mismatch, PlanId, StorageId, judge};
     use quorate_domain::{BootId, ClusterId};
     use std::collections::BTreeSet;
 
@@ -90,18 +91,7 @@ mod tests {
         assert_eq!(fenced, [(1, 2), (3, 2)]);
         assert_eq!(admit(&mut members, 300), Outcome::Rejected(Rejection::Removed));
         assert_eq!(admit(&mut members, 400), Outcome::Rejected(Rejection::TokenUnknown), "tokens are gone");
-        let card = Card {
-            cluster: ClusterId::new(9),
-            lineage: 1,
-            node: NodeId::new(3),
-            storage: StorageId::new(300),
-            starts: 0,
-            boot: BootId::default(),
-            last_log: 0,
-            levels: Levels::OURS,
-            release: String::new(),
-            address: String::new(),
-        };
+        let card = Card { node: NodeId::new(3), storage: StorageId::new(300), ..card() };
         let judged = judge(&card, ClusterId::new(9), &members, (true, None));
         assert_eq!(judged, Err(Mismatch::Lineage { expected: 1, actual: 2 }));
     }

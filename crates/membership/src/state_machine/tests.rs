@@ -1,7 +1,7 @@
 //! What the table takes, and what it refuses.
 
 use super::*;
-use crate::{Change, Levels, NewToken, Order, Phase, Progress, Report};
+use crate::{Card, Change, Levels, NewToken, Order, Phase, Progress, Report};
 use quorate_domain::Secret;
 
 pub(super) const NOW: LogTime = LogTime::from_millis(1_000);
@@ -26,7 +26,7 @@ fn profile_at(name: Option<&str>, host: u64) -> Profile {
     }
 }
 
-pub(super) fn founded() -> Membership {
+pub(crate) fn founded() -> Membership {
     let mut members = Membership::default();
     let founding = Founding {
         cluster: ClusterId::new(9),
@@ -47,6 +47,22 @@ pub(super) fn founded() -> Membership {
     };
     assert_eq!(members.apply(NOW, Command::CreateToken(new)), Outcome::Done);
     members
+}
+
+/// Returns the identity that the founder of [`founded`] presents.
+pub(crate) fn card() -> Card {
+    Card {
+        cluster: ClusterId::new(9),
+        lineage: 1,
+        node: NodeId::new(1),
+        storage: StorageId::new(100),
+        starts: 1,
+        boot: BootId::new(1),
+        last_log: 100,
+        levels: Levels::OURS,
+        release: String::new(),
+        address: "a:1".to_owned(),
+    }
 }
 
 /// What a node asks with. Its key is known by its storage.

@@ -1,11 +1,7 @@
 //! What plans say, and what they refuse.
 
-use crate::cluster_fixture::{Town, id, set};
+use crate::cluster_fixture::{Town, id, refusals, set};
 use quorate_membership::{Ask, Change, Outcome, Successor, Verdict};
-
-fn refusals(town: &Town, ask: &Ask) -> Vec<String> {
-    town.plan(ask).unwrap().refusals().map(str::to_owned).collect()
-}
 
 fn warnings(town: &Town, ask: &Ask) -> Vec<String> {
     let checks = town.plan(ask).unwrap().checks.into_iter();
@@ -32,11 +28,7 @@ fn without_a_learner_the_number_of_voters_stays_odd() {
     assert_eq!(plan.to_string(), "voters {1,2,3,4,5} → {1,2,4}, quorum 3 → 2, may fail: 1 → 1 → 1");
     town.drain(1);
     let plan = town.plan(&Ask::Remove(id(1))).unwrap();
-    assert_eq!(
-        plan.voters_after,
-        set([2, 4, 5]).difference(&set([])).copied().collect(),
-        "the leader may go, too"
-    );
+    assert_eq!(plan.voters_after, set([2, 4, 5]), "the leader may go, too");
 }
 
 #[test]

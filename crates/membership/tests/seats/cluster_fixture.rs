@@ -150,6 +150,10 @@ impl Town {
     }
 }
 
+pub(crate) fn refusals(town: &Town, ask: &Ask) -> Vec<String> {
+    town.plan(ask).unwrap().refusals().map(str::to_owned).collect()
+}
+
 fn well() -> Seen {
     Seen { lag: Some(0), silent: Span::default(), caught_up: Some(Span::from_millis(10_000)) }
 }

@@ -1,6 +1,6 @@
 //! Who leads next, whatever the reason.
 
-use crate::cluster_fixture::{Town, id};
+use crate::cluster_fixture::{Town, id, refusals};
 use quorate_domain::{NodeId, Span};
 use quorate_membership::{
     Ask, CAUGHT_UP, Change, HandOver, Objection, Rejection, Seen, Unfit, Verdict, heir, objection,
@@ -16,10 +16,6 @@ fn next(town: &Town, reason: Objection) -> Option<u64> {
 
 fn lead(from: Option<u64>, to: Option<u64>) -> Ask {
     Ask::Lead { from: from.map(id), to: to.map(id) }
-}
-
-fn refusals(town: &Town, ask: &Ask) -> Vec<String> {
-    town.plan(ask).unwrap().refusals().map(str::to_owned).collect()
 }
 
 #[test]
