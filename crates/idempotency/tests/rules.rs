@@ -65,8 +65,7 @@ impl World {
     fn look(mut self, of: Name, body: &str) -> Self {
         let dead = self.dead;
         let found = self.records.look(&of, &Digest::of(&[body.as_bytes()]), &|session| session.get() > dead);
-        let said = format!("{found:?}");
-        writeln!(self.said, "{said}").unwrap();
+        writeln!(self.said, "{found:?}").unwrap();
         self
     }
 

@@ -1,6 +1,5 @@
 //! How an attempt failed, and whether another attempt can do better.
 
-use crate::target_health::Blame;
 use quorate_catalog::RetryRule;
 use std::time::Duration;
 
@@ -77,6 +76,17 @@ pub(crate) enum Reason {
     ContextWindow,
     ContentPolicy,
     Budget,
+}
+
+/// Who is to blame for a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Blame {
+    Provider,
+    Model,
+    Credential,
+    /// Providers limit each account by itself, and in it the use of each model.
+    CredentialAtModel,
+    Nobody,
 }
 
 /// A refused connection is often a restart: long enough for one, short enough not to be noticed.
@@ -176,15 +186,9 @@ impl AttemptFailure {
     pub(crate) fn blame(self) -> Blame {
         match self.cause {
             Cause::Connect | Cause::Timeout | Cause::Broken | Cause::AfterContent => Blame::Provider,
-            Cause::CredentialsRefused => Blame::Credential,
             // Whoever issues proofs is asked again and again by itself.
-            Cause::Unproven => {
-                if self.has_spare {
-                    Blame::Credential
-                } else {
-                    Blame::Nobody
-                }
-            }
+            Cause::Unproven if !self.has_spare => Blame::Nobody,
+            Cause::CredentialsRefused | Cause::Unproven => Blame::Credential,
             Cause::NotPermitted | Cause::Status(429) | Cause::ErrorInside(Some(429)) => {
                 Blame::CredentialAtModel
             }

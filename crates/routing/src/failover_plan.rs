@@ -166,11 +166,8 @@ impl Plan {
 
     /// What to do now. `repeats` are what the node has saved up.
     pub fn next_step(&mut self, repeats: &Repeats) -> Step {
-        match self.last {
-            Some(failure) if failure.remedy() == Remedy::None => {
-                return Step::GiveUp(GiveUp::Useless(failure));
-            }
-            Some(_) | None => {}
+        if let Some(failure) = self.last.filter(|failure| failure.is_final()) {
+            return Step::GiveUp(GiveUp::Useless(failure));
         }
         if self.n_attempts >= self.policy.attempts_max {
             return Step::GiveUp(self.end);

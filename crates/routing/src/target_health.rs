@@ -1,7 +1,7 @@
 //! What a node remembers of its providers' failures, and whom it leaves in peace for that.
 
-use crate::StreamPart;
-use crate::circuit_breaker::{Breaker, CoolDown};
+use crate::attempt_failure::Blame;
+use crate::circuit_breaker::{Breaker, CoolDown, StreamPart};
 use crate::credential_pool::Refusals;
 use crate::{Affinity, AttemptFailure, Cause, Turn};
 use quorate_domain::{CredentialId, MonoTime, Name, Span};
@@ -69,17 +69,6 @@ pub enum About {
     Model(Name),
     /// A credential, for all models or for one alone.
     Credential(CredentialId, Option<Name>),
-}
-
-/// Who is to blame for a failure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Blame {
-    Provider,
-    Model,
-    Credential,
-    /// Providers limit each account by itself, and in it the use of each model.
-    CredentialAtModel,
-    Nobody,
 }
 
 /// A node whose address a provider does not take believes that a credential is dead. Others do without it for no longer.

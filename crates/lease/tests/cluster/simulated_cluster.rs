@@ -268,14 +268,8 @@ impl World {
         match message {
             Message::Ask { from, asked } => self.asked(place, from, asked),
             Message::Answer { to, asked, confirmed } => {
-                let asked = match self.mistake {
-                    Mistake::CountsFromAnswer => self.nodes[to].renewals.ask(self.clock(to)),
-                    Mistake::None
-                    | Mistake::NoRound
-                    | Mistake::DoesNotApply
-                    | Mistake::WaitsTooShort
-                    | Mistake::WaitsForSome => asked,
-                };
+                let restarts = self.mistake == Mistake::CountsFromAnswer;
+                let asked = if restarts { self.nodes[to].renewals.ask(self.clock(to)) } else { asked };
                 self.nodes[to].renewals.answered(asked, confirmed);
                 if self.mistake == Mistake::DoesNotApply {
                     self.nodes[to].renewals.applied(u64::MAX);

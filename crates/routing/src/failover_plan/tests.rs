@@ -34,21 +34,23 @@ fn healthy(_: &Name) -> Option<Outlook> {
     Some(Outlook { is_too_small: false, standing: Standing::Healthy, rank: 0, measure: None })
 }
 
+fn choice(strategy: Strategy, breadth: Breadth) -> Choice {
+    Choice { strategy, lots: Lots::of_request(0), affinity: None, breadth, difficulty: 0 }
+}
+
 fn plan(route: &RouteSpec, policy: Policy, outlook: impl Fn(&Name) -> Option<Outlook>) -> Plan {
-    let choice = Choice {
-        strategy: route.strategy,
-        lots: Lots::of_request(0),
-        affinity: None,
-        breadth: Breadth::All,
-        difficulty: 0,
-    };
-    Plan::new(route, policy, choice, outlook)
+    Plan::new(route, policy, choice(route.strategy, Breadth::All), outlook)
 }
 
 /// Plays a plan against attempts that fail as listed, and compares the steps.
 fn check(n_targets: usize, failures: &[AttemptFailure], expected: &Expect) {
     let mut plan = plan(&route(Strategy::Ordered, &vec![1; n_targets]), POLICY, healthy);
-    let mut failures = failures.iter();
+    play(&mut plan, failures, |plan, failure| plan.failed(*failure), expected);
+}
+
+/// Runs a plan, reporting one of `results` after each `Send`, and compares its steps with `expected`.
+fn play<T>(plan: &mut Plan, results: &[T], report: impl Fn(&mut Plan, &T), expected: &Expect) {
+    let mut results = results.iter();
     let mut steps = String::new();
     loop {
         let step = plan.next_step(&Repeats::default());
@@ -56,8 +58,8 @@ fn check(n_targets: usize, failures: &[AttemptFailure], expected: &Expect) {
         match step {
             Step::Wait(_) => {}
             Step::GiveUp(_) => break,
-            Step::Send(_) => match failures.next() {
-                Some(failure) => plan.failed(*failure),
+            Step::Send(_) => match results.next() {
+                Some(result) => report(plan, result),
                 None => break,
             },
         }
@@ -191,9 +193,7 @@ fn a_route_without_targets_gives_up_at_once() {
 #[test]
 fn a_cooling_target_comes_last_but_is_not_left_out() {
     let cooling = |model: &Name| match model.as_str() {
-        "m0" => {
-            Some(Outlook { is_too_small: false, standing: Standing::CoolingDown, rank: 0, measure: None })
-        }
+        "m0" => healthy(model).map(|outlook| Outlook { standing: Standing::CoolingDown, ..outlook }),
         _ => healthy(model),
     };
     for strategy in [Strategy::Ordered, Strategy::Weighted] {
@@ -207,24 +207,11 @@ fn a_cooling_target_comes_last_but_is_not_left_out() {
 /// Plays a plan in which targets are left in peace as listed, and compares the steps.
 fn check_held_back(cool_downs: &[(Cause, u64)], expected: &Expect) {
     let mut plan = plan(&route(Strategy::Ordered, &[1, 1]), POLICY, healthy);
-    let mut cool_downs = cool_downs.iter();
-    let mut steps = String::new();
-    loop {
-        let step = plan.next_step(&Repeats::default());
-        steps += &format!("{step:?}\n");
-        match step {
-            Step::Wait(_) => {}
-            Step::GiveUp(_) => break,
-            Step::Send(_) => match cool_downs.next() {
-                Some((cause, millis)) => {
-                    plan.held_back(CoolDown { cause: *cause, left: Duration::from_millis(*millis) });
-                }
-                None => break,
-            },
-        }
-    }
+    let hold_back = |plan: &mut Plan, &(cause, millis): &(Cause, u64)| {
+        plan.held_back(CoolDown { cause, left: Duration::from_millis(millis) });
+    };
+    play(&mut plan, cool_downs, hold_back, expected);
     assert!(plan.n_attempts() <= 1, "who is left in peace was not asked");
-    expected.assert_eq(&steps);
 }
 
 #[test]
@@ -316,15 +303,8 @@ fn in_an_outage_nothing_is_repeated_once_the_share_of_repeats_is_spent() {
 
 /// The places that have a request, each of which refuses it for this reason.
 fn refused(route: &RouteSpec, causes: &[Cause], breadth: Breadth) -> Vec<usize> {
-    let choice = Choice {
-        strategy: route.strategy,
-        lots: Lots::of_request(0),
-        affinity: None,
-        breadth,
-        difficulty: 0,
-    };
     let is_wanted = |model: &Name| healthy(model).filter(|_| model.as_str() != "unwanted");
-    let mut plan = Plan::new(route, POLICY, choice, is_wanted);
+    let mut plan = Plan::new(route, POLICY, choice(route.strategy, breadth), is_wanted);
     let (mut places, mut causes) = (Vec::new(), causes.iter());
     while let Step::Send(place) = plan.next_step(&Repeats::default()) {
         places.push(place);
