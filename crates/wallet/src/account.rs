@@ -7,15 +7,16 @@
 //! In central mode the account is *closed*: nothing is reserved from headroom, what is free goes back at once, and a
 //! refund goes back in the step that settles. Only a request that the ledger granted its need by name may reserve.
 
-pub(crate) mod adaptive_slice_size;
+mod adaptive_slice_size;
 mod overrun;
+pub(crate) mod watermark;
 
 use crate::account::adaptive_slice_size::Pace;
+use crate::crash_tally::Totals;
 use crate::session_state::Life;
-use crate::wallet::journal_batch::Marked;
 use crossbeam::utils::CachePadded;
 use parking_lot::Mutex;
-use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, Span, Window};
+use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, Span, Window, WindowId};
 use quorate_ledger::{Heard, Spell, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -212,9 +213,11 @@ impl Account {
         Amount::new(self.in_flight.load(Ordering::Acquire))
     }
 
-    /// Returns the sum of all settlements, without overrun.
-    pub(crate) fn settled(&self) -> Amount {
-        Amount::new(self.used.load(Ordering::Acquire))
+    /// Returns the account's current line for the tally. Overrun is not part of it.
+    pub(crate) fn tally_line(&self) -> ((BudgetId, WindowId), Totals) {
+        // A settlement adds to `used` before it subtracts from `in_flight`, so this order never undercounts.
+        let (in_flight, settled) = (self.in_flight(), Amount::new(self.used.load(Ordering::Acquire)));
+        ((self.budget, self.window.id), Totals { taken: settled.saturating_add(in_flight), settled })
     }
 
     /// Whether the budget is handed out request by request, so that what is free goes back at once.
@@ -433,63 +436,6 @@ impl Account {
     /// What the ledger has granted a request here by name.
     pub(crate) fn designated(&self, id: PlaceId) -> Option<Amount> {
         self.book.lock().closed.as_ref()?.designated.get(&id).copied()
-    }
-
-    /// The watermark to write to the journal before more can be spent, if more is wanted: for `waiting` requests' sum
-    /// and a slice beyond. `None` if there is headroom enough, or nothing left to raise it by.
-    pub(crate) fn wanted_watermark(&self, waiting: Amount, now: MonoTime) -> Option<Amount> {
-        let book = self.book.lock();
-        if let Some(closed) = &book.closed {
-            let missing = closed.designated().saturating_sub(closed.room);
-            return (!missing.is_zero()).then(|| book.watermark.saturating_add(missing).min(book.kept()));
-        }
-        let slice = book.watermark_pace.next(now, self.requests(WATERMARK_REQUESTS_MIN));
-        let headroom = Amount::new(self.headroom.load(Ordering::Acquire));
-        if waiting.is_zero() && headroom >= slice.split(2) {
-            return None;
-        }
-        let wanted = waiting.saturating_add(slice).saturating_sub(headroom);
-        let target = book.watermark.saturating_add(wanted).min(book.kept());
-        (target > book.watermark).then_some(target)
-    }
-
-    /// Whether a request waits for the journal alone.
-    pub(crate) fn is_short_of_room(&self) -> bool {
-        let book = self.book.lock();
-        book.closed.as_ref().is_some_and(|closed| closed.designated() > closed.room)
-    }
-
-    /// Whether the journal should be written although no more can be spent: it holds a bound that a return has made
-    /// much too high, or less overrun than there is.
-    pub(crate) fn wants_mark(&self) -> bool {
-        let book = self.book.lock();
-        book.durable > book.watermark || book.durable_overrun < self.overrun()
-    }
-
-    /// The watermark as it is, to be written when there is none to raise it to.
-    pub(crate) fn watermark(&self) -> Amount {
-        self.book.lock().watermark
-    }
-
-    /// The journal holds `written` now: the headroom grows up to it, as far as the grant still reaches.
-    pub(crate) fn journalled(&self, written: &Marked, now: MonoTime) {
-        let mut book = self.book.lock();
-        book.durable = written.spent_bound;
-        book.durable_overrun = written.overrun;
-        let watermark = written.spent_bound.min(book.kept());
-        let raised = watermark.saturating_sub(book.watermark);
-        if raised.is_zero() {
-            return;
-        }
-        book.watermark = watermark;
-        if let Some(closed) = &mut book.closed {
-            closed.room = closed.room.saturating_add(raised);
-            book.return_free();
-        } else {
-            book.watermark_pace.took(now, raised);
-            self.low_mark.store(raised.split(2).get(), Ordering::Relaxed);
-            self.headroom.fetch_add(raised.get(), Ordering::AcqRel);
-        }
     }
 
     /// Gives back everything that is free, and says how much. It can be spent here no more.

@@ -6,7 +6,6 @@
 //!
 //! The bytes are a header and then lines, all of four little-endian `u64`. An account's last line counts.
 
-use crate::Account;
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BootId, BudgetId, LogTime, SessionId, WindowId};
 use quorate_ledger::Mark;
@@ -40,10 +39,10 @@ pub trait TallyStore: fmt::Debug + Send + Sync + 'static {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Totals {
+pub(crate) struct Totals {
     /// Settled, plus reserved by requests in flight.
-    taken: Amount,
-    settled: Amount,
+    pub(crate) taken: Amount,
+    pub(crate) settled: Amount,
 }
 
 type Lines = BTreeMap<(BudgetId, WindowId), Totals>;
@@ -80,15 +79,11 @@ impl Tally {
     }
 
     /// Writes the current totals of these accounts, in one call to the store.
-    pub(crate) fn update<'a>(&self, accounts: impl Iterator<Item = &'a Account>) {
+    pub(crate) fn update(&self, accounts: impl Iterator<Item = ((BudgetId, WindowId), Totals)>) {
         // The totals are read under the lock, so that a later line never lacks an earlier line's reservation.
         let Some(writer) = &mut *self.0.lock() else { return };
         writer.buffer.clear();
-        for account in accounts {
-            // A settlement adds to the second before it takes from the first, so this order never counts too little.
-            let (in_flight, settled) = (account.in_flight(), account.settled());
-            let totals = Totals { taken: settled.saturating_add(in_flight), settled };
-            let key = (account.budget(), account.window().id);
+        for (key, totals) in accounts {
             if writer.lines.insert(key, totals) != Some(totals) {
                 encode(&mut writer.buffer, line(key, totals));
             }

@@ -9,6 +9,7 @@
 
 mod account;
 mod crash_tally;
+mod ledger_sync_state;
 mod overspend;
 mod receipt;
 mod request_cost;
@@ -18,13 +19,12 @@ mod reserve_errors;
 mod session_state;
 mod wallet;
 
+pub use account::watermark::Marked;
 pub use account::{Account, Statement};
 pub use crash_tally::{FinalTally, TallyStore};
 pub use overspend::{Overdrafts, OverspendMark};
 pub use receipt::{Receipt, ReceiptLine};
-pub use request_cost::{Cost, Need};
+pub use request_cost::{Charge, Cost, Need};
 pub use reservation::{Overrun, Reservation};
-pub use reserve_errors::{Cause, Refusal};
-pub use wallet::journal_batch::{Marked, Marks};
-pub use wallet::ledger_sync::Speech;
-pub use wallet::{Charge, Wallet, Withheld};
+pub use reserve_errors::{Cause, Refusal, Withheld};
+pub use wallet::{Marks, Speech, Wallet};

@@ -1,8 +1,18 @@
 //! What a request costs, in every unit a budget may count.
 
-use crate::Charge;
-use quorate_domain::{Amount, NanoUsd, Tokens, Unit};
+use quorate_domain::{Amount, BudgetId, NanoUsd, Tokens, Unit};
 use quorate_ledger::Reserve;
+
+/// One budget on the path of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Charge {
+    /// The budget.
+    pub budget: BudgetId,
+    /// What it counts.
+    pub unit: Unit,
+    /// What the request reserves of it.
+    pub reserve: Reserve,
+}
 
 /// The cost of one attempt at a provider: an upper bound before, the real thing after.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -98,7 +98,7 @@ impl Reservation {
         // Joined reservations can belong to two sessions.
         for parts in self.parts.chunk_by(|one, other| Arc::ptr_eq(&one.account.life, &other.account.life)) {
             let counted = parts.iter().filter(|part| part.unit != Unit::Permits);
-            parts[0].account.life.tally.update(counted.map(|part| &*part.account));
+            parts[0].account.life.tally.update(counted.map(|part| part.account.tally_line()));
         }
     }
 

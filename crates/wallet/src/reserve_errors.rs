@@ -3,6 +3,15 @@
 use quorate_domain::{Amount, BudgetId};
 use quorate_ledger::Shortage;
 
+/// Why a reservation could not be made here and now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Withheld {
+    /// This budget has too little room on this node, or others wait for it already. Nothing was taken.
+    Short(BudgetId),
+    /// The session is over: nothing can be spent in its name.
+    Fenced,
+}
+
 /// Why a request gets no money.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {

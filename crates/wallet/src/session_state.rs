@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     /// It spends.
-    Open,
+    Open = 0,
     /// Its node leaves: nothing more is reserved, what runs is settled and told.
     Draining,
     /// It is over for the ledger: nothing that is said in its name has any effect.
@@ -16,16 +16,10 @@ enum Stage {
 }
 
 /// The life of one session.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Life {
     stage: AtomicU8,
     pub(crate) tally: Tally,
-}
-
-impl Default for Life {
-    fn default() -> Self {
-        Self { stage: AtomicU8::new(Stage::Open as u8), tally: Tally::default() }
-    }
 }
 
 impl Life {

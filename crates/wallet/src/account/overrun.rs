@@ -2,9 +2,7 @@
 //! session ends before, in another way.
 
 use super::Account;
-use crate::wallet::journal_batch::Marked;
 use quorate_domain::Amount;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 impl Account {
@@ -31,18 +29,5 @@ impl Account {
 
     pub(super) fn overrun(&self) -> Amount {
         Amount::new(self.overrun.load(Ordering::Acquire))
-    }
-
-    /// A line for the journal. None once the session is over: what the journal holds of it then is told when the next one is opened,
-    /// and what it does not hold is told in another way.
-    pub(crate) fn mark(self: &Arc<Self>, spent_bound: Amount) -> Option<Marked> {
-        let mut book = self.book.lock();
-        if self.life.is_fenced() {
-            return None;
-        }
-        let settled = Amount::new(self.used.load(Ordering::Acquire));
-        let overrun = self.overrun();
-        book.marked_overrun = overrun;
-        Some(Marked { account: Arc::clone(self), spent_bound, settled, overrun })
     }
 }

@@ -1,10 +1,9 @@
 //! Lines of the journal: how far accounts may be spent before the next ones, and which windows have begun. The flusher's part
 //! of the wallet.
 
-use crate::account::Account;
 use crate::reservation::Beyond;
-use crate::{Overrun, TallyStore, Wallet};
-use quorate_domain::{Amount, BootId, BudgetId, MonoTime, SessionId, WindowId};
+use crate::{Account, Marked, Overrun, TallyStore, Wallet};
+use quorate_domain::{Amount, BootId, BudgetId, MonoTime, WindowId};
 use quorate_ledger::{Begun, Mark};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,27 +31,6 @@ impl Marks {
     #[must_use]
     pub fn written(&self) -> Vec<Mark> {
         self.lines.iter().map(|line| line.written(self.begun.session)).collect()
-    }
-}
-
-/// A line of the journal about one account: to be written, or written.
-#[derive(Clone, Debug)]
-pub struct Marked {
-    /// The account.
-    pub account: Arc<Account>,
-    /// No more than this will be spent before the next line.
-    pub spent_bound: Amount,
-    /// Settled by now.
-    pub settled: Amount,
-    /// Billed beyond what was reserved by now.
-    pub overrun: Amount,
-}
-
-impl Marked {
-    fn written(&self, session: SessionId) -> Mark {
-        let &Self { ref account, spent_bound, settled, overrun } = self;
-        let (budget, window) = (account.budget(), account.window().id);
-        Mark { session, budget, window, spent_bound, settled, overrun }
     }
 }
 

@@ -3,13 +3,15 @@
 //! One exchange at a time. Every message tells the whole state as it is then, so that one that was lost is made up for
 //! by the next.
 
-pub(crate) mod grant_requests;
-pub(crate) mod prefetch_grants;
+mod grant_requests;
+mod prefetch_grants;
+mod spending_reports;
 
 use crate::account::Followed;
-use crate::wallet::ledger_sync::grant_requests::{Asker, Talk};
-use crate::wallet::ledger_sync::prefetch_grants::Forward;
+use crate::ledger_sync_state::Talk;
 use crate::{Account, Statement, Wallet};
+use grant_requests::Asker;
+use prefetch_grants::Forward;
 use quorate_domain::{BudgetId, MonoTime, Round, Span, WindowId};
 use quorate_ledger::{Answer, Ask, Ledger, Session, SpendingReport, Sync, View};
 use std::collections::BTreeSet;

@@ -1,41 +1,15 @@
 //! Grants of windows that have not begun: asked for shortly before, so that nobody waits for one when the window begins, and
 //! spent only once the log says that it has, and the journal that the log says so (docs/adr/0017-next-windows.md).
 
-use crate::Wallet;
-use crate::account::Account;
-use crossbeam::queue::SegQueue;
-use parking_lot::Mutex;
+use crate::{Account, Wallet};
 use quorate_domain::{BudgetId, LogTime, MonoTime, Window, WindowId};
 use quorate_ledger::{Ledger, View};
-use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 
 /// So many windows are turned at a time by who has other things to do as well. Requests turn theirs themselves.
 const TURNS_AT_ONCE: usize = 1_000;
-
-/// The accounts of a budget from which requests take: now, and when the next window has begun.
-#[derive(Debug, Default)]
-pub(crate) struct Slot {
-    pub(crate) open: Option<Arc<Account>>,
-    pub(crate) next: Option<Arc<Account>>,
-}
-
-/// What is known of windows to come.
-#[derive(Debug, Default)]
-pub(crate) struct Ahead {
-    /// Log time has come so far, in milliseconds.
-    log_time: AtomicU64,
-    /// The journal says that it has come so far: a crash is charged nothing of windows that begin later.
-    journalled: AtomicU64,
-    /// A window in `upcoming` has begun, and the journal is to say so.
-    begins: AtomicBool,
-    /// Next windows of which something was granted, by their beginning.
-    upcoming: Mutex<BTreeSet<(LogTime, BudgetId)>>,
-    /// Budgets whose next window is the open one now: what the ledger was told of places is of the one before.
-    turned: SegQueue<BudgetId>,
-}
 
 impl Wallet {
     /// Log time has come at least so far.

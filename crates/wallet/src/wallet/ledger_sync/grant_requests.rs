@@ -2,12 +2,12 @@
 
 use crate::Wallet;
 use crate::account::{Account, GRANT_REQUESTS_MIN};
+use crate::ledger_sync_state::Talk;
 use crate::request_queue::{Line, Ticket};
 use crate::wallet::deny_requests::has_hope;
-use crate::wallet::ledger_sync::prefetch_grants::Looked;
-use quorate_domain::{Amount, BudgetId, MonoTime, Round, WindowId};
+use quorate_domain::{Amount, BudgetId, MonoTime, Round};
 use quorate_ledger::{Ask, Budget, Ledger, PLACES_MAX, Place, Urgency};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long a round is waited for before another one begins without those who do not answer.
@@ -17,49 +17,6 @@ const RECALL_LIMIT: Duration = Duration::from_millis(100);
 const LEAK_EVERY: Duration = Duration::from_millis(100);
 /// So many requests and budgets are told of in a message, and no more: it has to fit into an entry of the log.
 const WORDS_MAX: usize = 4_000;
-
-/// What was said last, and what is known of rounds under way.
-#[derive(Debug, Default)]
-pub(crate) struct Talk {
-    pub(crate) sequence: u64,
-    pub(crate) last_report: MonoTime,
-    pub(crate) search: Search,
-    /// The places that the ledger knows, where it knows any; `None` where nobody knows what it has heard.
-    pub(crate) told: BTreeMap<BudgetId, Option<Vec<Place>>>,
-    /// When buckets were asked for somebody who waits.
-    asked_buckets: BTreeMap<BudgetId, MonoTime>,
-    pub(crate) looked: Looked,
-    /// Rounds that a last call waits for, and since when.
-    rounds: BTreeMap<BudgetId, (Round, MonoTime)>,
-}
-
-impl Talk {
-    /// Nobody knows what the ledger has heard of who waits for a budget, or it means nothing any more: say it again.
-    pub(crate) fn is_unsure_of(&mut self, budget: BudgetId) {
-        self.told.insert(budget, None);
-    }
-
-    /// Another window of the budget is open.
-    pub(crate) fn turned(&mut self, budget: BudgetId) {
-        self.rounds.remove(&budget);
-        if let Some(told) = self.told.get_mut(&budget) {
-            *told = None;
-        }
-    }
-}
-
-/// How far grants were searched for that no answer told of.
-#[derive(Debug, Default)]
-pub(crate) struct Search {
-    /// When the last one was.
-    pub(crate) last: MonoTime,
-    /// Where it ended, if it did not come to the end.
-    pub(crate) after: Option<(BudgetId, WindowId)>,
-    /// Whether the next one is not to wait.
-    pub(crate) is_due: bool,
-    /// How often everything was searched.
-    pub(crate) rounds: usize,
-}
 
 /// All that is looked at to decide what to ask for.
 pub(crate) struct Asker<'a> {

@@ -4,9 +4,10 @@
 
 use crate::Wallet;
 use crate::account::Account;
+use crate::ledger_sync_state::Looked;
 use quorate_domain::{Amount, BudgetId, MonoTime};
 use quorate_ledger::{Ask, Ledger, Urgency};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,17 +23,6 @@ const NEXT_SPREAD: Duration = Duration::from_secs(20);
 const NEXT_MOMENTS: u32 = 1_024;
 /// So many are asked for in a message at most, which has to fit into an entry of the log.
 const ASKED_AT_ONCE: usize = 2_000;
-
-/// When it was looked, and for what.
-#[derive(Debug, Default)]
-pub(crate) struct Looked {
-    /// For grants that run low.
-    low: MonoTime,
-    /// For budgets whose window ends soon.
-    next: MonoTime,
-    /// When more was asked for ahead of need.
-    asked: BTreeMap<BudgetId, MonoTime>,
-}
 
 /// All that is looked at to decide what to ask for ahead of need. Where requests wait it is asked for them.
 pub(crate) struct Forward<'a> {

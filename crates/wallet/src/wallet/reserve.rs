@@ -1,0 +1,98 @@
+//! The request path: reserves from this node's grants without waiting.
+
+use crate::reservation::Part;
+use crate::{Account, Charge, Need, Overdrafts, Reservation, Wallet, Withheld};
+use quorate_domain::{Amount, BudgetId, MonoTime, Unit};
+use std::sync::Arc;
+
+impl Wallet {
+    /// Takes the most of a need from every budget of the path, or nothing from any. Never waits.
+    ///
+    /// # Errors
+    /// [`Withheld`] says at which budget it failed; nothing is taken then.
+    pub fn reserve(
+        &self,
+        path: &[Charge],
+        asks: impl Into<Need>,
+        now: MonoTime,
+    ) -> Result<Reservation, Withheld> {
+        if !self.is_open() {
+            return Err(Withheld::Fenced);
+        }
+        let asks = asks.into();
+        let mut reservation = Reservation::new(Vec::with_capacity(path.len()));
+        for charge in path {
+            let Some(part) = self.part(*charge, &asks, now) else {
+                // A rollback can send somebody else the slow way, never to a denial.
+                reservation.cancel();
+                return Err(Withheld::Short(charge.budget));
+            };
+            reservation.push(part);
+        }
+        reservation.update_tally();
+        Ok(reservation)
+    }
+
+    /// Takes the bound from every budget of the path as far as grants cover it, and overspends the rest: for a key that may,
+    /// on a node that reaches no majority. Nothing may be sent before [`Reservation::is_covered`]. Permits that are not at
+    /// hand are done without.
+    ///
+    /// # Errors
+    /// [`Withheld::Fenced`].
+    pub fn overdraw(
+        &self,
+        path: &[Charge],
+        asks: impl Into<Need>,
+        now: MonoTime,
+    ) -> Result<Reservation, Withheld> {
+        if !self.is_open() {
+            return Err(Withheld::Fenced);
+        }
+        let asks = asks.into();
+        let mut reservation = Reservation::new(Vec::with_capacity(path.len()));
+        for charge in path {
+            if let Some(part) = self.part(*charge, &asks, now) {
+                reservation.push(part);
+            } else if charge.unit != Unit::Permits {
+                let bound = asks.most.to_reserve(charge.unit);
+                reservation.overdraw(self.overdrafts.overdraw(charge.budget, charge.unit, bound));
+            }
+        }
+        reservation.update_tally();
+        Ok(reservation)
+    }
+
+    /// What this node has overspent.
+    #[must_use]
+    pub const fn overdrafts(&self) -> &Arc<Overdrafts> {
+        &self.overdrafts
+    }
+
+    /// Takes the most of a need from one budget.
+    fn part(&self, charge: Charge, asks: &Need, now: MonoTime) -> Option<Part> {
+        let amount = asks.most_of(charge);
+        let account = self.take(charge.budget, amount, now)?;
+        self.call_for_attention(&account);
+        Some(Part::new(account, charge, amount, asks))
+    }
+
+    fn take(&self, budget: BudgetId, amount: Amount, now: MonoTime) -> Option<Arc<Account>> {
+        let open = self.account(budget);
+        if let Some(account) = &open
+            && account.try_reserve(amount, now)
+        {
+            return open;
+        }
+        let next = self.turned(budget, open.as_ref())?;
+        next.try_reserve(amount, now).then_some(next)
+    }
+
+    pub(super) fn call_for_attention(&self, account: &Arc<Account>) {
+        if account.calls_flusher() {
+            self.low.push(Arc::clone(account));
+        }
+        if account.wakes() {
+            self.waking.push(Arc::clone(account));
+        }
+    }
+}
