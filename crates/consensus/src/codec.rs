@@ -3,10 +3,12 @@
 //! The only place that knows bincode (docs/adr/0004-codec.md). Samples of the bytes are frozen under `tests/frozen/`.
 
 mod envelope;
-mod record;
+mod stored_records;
 
 pub(crate) use envelope::{HEADER_LEN, Kind, open, open_header, seal};
-pub(crate) use record::{BegunV1, EntryV1, LogIdV1, MarkV1, MarkV2, PayloadV1, SnapshotMetaV1, VoteV1};
+pub(crate) use stored_records::{
+    BegunV1, EntryV1, LogIdV1, MarkV1, MarkV2, PayloadV1, SnapshotMetaV1, VoteV1,
+};
 
 use bincode::config::{Configuration, Fixint, Limit, LittleEndian};
 use serde::Serialize;

@@ -4,22 +4,22 @@
 //! [`Host::machine`] is the real one. Nothing here is called while a request is admitted.
 
 mod disk;
-mod files;
-mod look;
 mod network;
-mod randomness;
-mod rocks;
+mod os_disk;
+mod read_only_database;
+mod rocksdb_tables;
 mod tcp;
+pub(crate) mod write_timer;
 
+pub use crate::randomness::{Lots, seed_this_thread};
 pub use disk::{Content, Disk, Durability, Hands, Job, Room, Table, Tables, Visit, Write};
 pub use network::{BoxedFuture, Network, Socket, Stream};
-pub use randomness::{Lots, seed_this_thread};
 
+pub(crate) use crate::randomness::{fill, random};
 pub(crate) use disk::run_blocking;
-pub(crate) use look::look;
-pub(crate) use randomness::{fill, random};
+pub(crate) use read_only_database::look;
 
-use files::MachineDisk;
+use os_disk::MachineDisk;
 use std::sync::Arc;
 use tcp::Tcp;
 

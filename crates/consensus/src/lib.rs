@@ -7,26 +7,32 @@
 //! Inside: `codec` (bytes), `host` (the machine), `machine` (the state), `store` (the disk), `trust` (certificates), `transport` (peers), `replica` (the tasks), `recovery` (what is done while no node runs).
 
 mod codec;
+mod command;
 pub mod host;
-mod journal;
-mod machine;
 mod metrics;
 mod raft;
 mod raft_runtime;
+mod randomness;
 pub mod recovery;
 mod replica;
+mod state_machine;
 mod store;
+mod store_error;
 mod transport;
 mod trust;
+mod watermark_journal;
 
 pub use codec::CodecError;
 
-pub use journal::Journal;
-pub use machine::{Batch, Command, Fingerprint, OpId, Outcome, Proposal, State};
+pub use command::{Batch, Command, OpId, Outcome, Proposal};
+pub use host::write_timer::Underway;
 pub use metrics::{JournalMetrics, Metrics};
 pub use replica::{
-    CERTIFICATE_LIFETIME, ChangeError, Identity, MachineLimits, PeerStatus, ProposeError, ReadError, Replica,
-    Role, RunError, Runner, Settings, SnapshotPolicy, Start, StartError, Status, Timings,
+    CERTIFICATE_LIFETIME, ChangeError, MachineLimits, PeerStatus, ProposeError, ReadError, Replica, Role,
+    RunError, Runner, Settings, SnapshotPolicy, Start, StartError, Status, Timings,
 };
-pub use store::{StoreError, Underway, WriterWork};
+pub use state_machine::{Fingerprint, State};
+pub use store::{Identity, WriterWork};
+pub use store_error::StoreError;
 pub use transport::Refusal;
+pub use watermark_journal::Journal;

@@ -1,6 +1,6 @@
 //! openraft with our types filled in. Everything else in the crate names openraft's types through here.
 
-use crate::machine::{Batch, Outcome};
+use crate::command::{Batch, Outcome};
 use crate::raft_runtime::Runtime;
 use openraft::impls::{InlineBatch, OneshotResponder};
 use openraft::{EntryPayload, OptionalSend};

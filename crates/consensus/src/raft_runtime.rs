@@ -1,6 +1,6 @@
 //! openraft's runtime: tokio, but for the lots it draws, which come from where all our randomness comes from.
 
-use crate::host::Lots;
+use crate::randomness::Lots;
 use openraft::AsyncRuntime;
 use openraft::impls::TokioRuntime;
 use std::future::Future;

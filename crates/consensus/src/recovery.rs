@@ -5,31 +5,31 @@
 //! `survey`, `words`, `told`, `beyond` and `rebirth` decide and are pure; `copy`, `backup`, `restore` and `deed` read and write files
 //! (docs/adr/0026-backup-and-lineage.md).
 
-mod backup;
-mod beyond;
-mod certificate;
-mod copy;
-mod deed;
+mod backup_file;
+mod choose_copy;
+mod confirm_move;
+mod entry_text;
 mod error;
-mod inspect;
-mod moved;
-mod plan;
-mod rebirth;
-mod restore;
-mod survey;
-mod told;
-mod verify;
-mod words;
+mod expired_certificate;
+mod inspect_backup;
+mod plan_and_apply;
+mod plan_format;
+mod plan_text;
+mod read_data_dir;
+mod recovery_entries;
+mod restore_backup;
+mod unlogged_spend;
+mod verify_data_dir;
 
-pub use backup::{BackupFile, Contents};
-pub use certificate::renew_certificate;
-pub use deed::{Applied, apply, plan};
+pub use backup_file::{BackupFile, Contents};
+pub use confirm_move::moved;
 pub use error::RecoveryError;
-pub use inspect::inspect;
-pub use moved::moved;
-pub use plan::{At, Charged, CopyRead, LeftBehind, Plan, Uncertain, Unknowable};
-pub use restore::{Restored, Wanted, restore};
-pub use verify::{Verified, verify};
+pub use expired_certificate::renew_certificate;
+pub use inspect_backup::inspect;
+pub use plan_and_apply::{Applied, apply, plan};
+pub use plan_format::{At, Charged, CopyRead, LeftBehind, Plan, Uncertain, Unknowable};
+pub use restore_backup::{Restored, Wanted, restore};
+pub use verify_data_dir::{Verified, verify};
 
 #[cfg(test)]
 mod tests;

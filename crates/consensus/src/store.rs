@@ -3,23 +3,22 @@
 //! Start with [`writer`]: one thread writes, syncs, and calls back in order (docs/adr/0002-storage-layout.md).
 
 mod database;
-mod error;
-mod log;
-mod machine;
-mod snapshot;
-pub(crate) mod starts;
-mod stored;
-mod tail;
-mod underway;
+mod log_cache;
+mod node_identity;
+pub(crate) mod node_starts;
+mod offline_log;
+mod raft_log;
+mod snapshot_files;
+mod state_store;
 mod writer;
 
 pub(crate) use database::{Database, Keyspace, LOG, META};
-pub use error::StoreError;
-pub(crate) use log::LogStore;
-pub(crate) use machine::{StateStore, takes_a_snapshot};
-pub(crate) use snapshot::{Incoming, SnapshotFile, Snapshots};
-pub(crate) use stored::StoredLog;
-pub use underway::Underway;
+pub use node_identity::Identity;
+pub(crate) use node_identity::{Place, UNFINISHED};
+pub(crate) use offline_log::StoredLog;
+pub(crate) use raft_log::LogStore;
+pub(crate) use snapshot_files::{Incoming, SnapshotFile, Snapshots};
+pub(crate) use state_store::{StateStore, takes_a_snapshot};
 pub use writer::WriterWork;
 pub(crate) use writer::{Change, Done, Writer};
 

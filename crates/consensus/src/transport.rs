@@ -2,23 +2,23 @@
 //!
 //! [`link`] asks, [`listener`] answers, [`network`] is what openraft sees of it.
 
+mod client;
+mod connection_limit;
 mod frame;
 mod handshake;
-mod link;
-mod listener;
+mod inbound_streams;
 mod message;
-mod network;
-mod places;
-mod session;
-mod told;
+mod raft_network;
+mod rejections;
+mod server;
 
+pub(crate) use client::{AskError, Caller, Lane, Link, LinkError, LinkTask, Links, ask_once};
 pub use handshake::Refusal;
 pub(crate) use handshake::{HandshakeError, Local};
-pub(crate) use link::{AskError, Caller, Lane, Link, LinkError, LinkTask, Links, ask_once};
-pub(crate) use listener::Listener;
 pub(crate) use message::{Certified, Joined, LeaderHint, Piece, Request, Response};
-pub(crate) use network::Network;
-pub(crate) use told::Told;
+pub(crate) use raft_network::Network;
+pub(crate) use rejections::Told;
+pub(crate) use server::Listener;
 
 #[cfg(test)]
 mod tests;

@@ -3,17 +3,17 @@
 //! `mint` makes keys and certificates, `brought` takes an authority that operators have, `keyring` keeps what is this node's,
 //! `verify` checks a peer's chain, `register` knows who this node is and judges the cards of others.
 
-mod brought;
+mod import_root;
+mod issue_certificates;
 mod keyring;
-mod mint;
-mod register;
-mod verify;
+mod peer_registry;
+mod verify_chain;
 
-pub(crate) use brought::accept;
+pub(crate) use import_root::accept;
+pub(crate) use issue_certificates::{KeySeed, Lifetime, PublicKey, draw, public, root, sign};
 pub(crate) use keyring::{Held, Keyring, Stranger};
-pub(crate) use mint::{KeySeed, Lifetime, PublicKey, draw, public, root, sign};
-pub(crate) use register::{Myself, OnDisks, Register, Shown, Whereabouts};
-pub(crate) use verify::{cluster_in, foreign_cluster, is_certificate_of};
+pub(crate) use peer_registry::{Myself, OnDisks, Register, Shown, Whereabouts};
+pub(crate) use verify_chain::{cluster_in, foreign_cluster, is_certificate_of};
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -3,26 +3,26 @@
 mod access;
 mod alerts;
 mod audit;
+mod bulk_import;
 mod catalogue;
-mod content;
-mod growth;
+mod frozen_samples;
+mod guardrails_and_prompts;
 mod idempotency;
-mod imports;
+mod json_specs;
 mod ledger;
-mod nodes;
-mod reader;
-mod samples;
-mod state;
+mod membership;
+mod reference_decoder;
+mod snapshot_state;
 mod tenancy;
 
-use super::record::MembershipV1;
+use super::stored_records::MembershipV1;
 use super::*;
-use crate::machine::{Batch, Command, OpId, Proposal};
+use crate::command::{Batch, Command, OpId, Proposal};
 use crate::raft;
+use frozen_samples::Samples;
+pub(crate) use frozen_samples::frozen;
 use openraft::EntryPayload;
 use quorate_domain::{BootId, LogTime};
-use samples::Samples;
-pub(crate) use samples::frozen;
 use std::collections::{BTreeMap, BTreeSet};
 
 fn log_id() -> raft::LogId {
@@ -40,7 +40,7 @@ fn batch() -> Batch {
     let proposals = vec![
         Proposal {
             origin: Some(OpId { boot: BootId::new(0xB007), sequence: 42 }),
-            command: Command::Membership(nodes::admission()),
+            command: Command::Membership(membership::admission()),
         },
         Proposal { origin: None, command: Command::Membership(withdraw) },
     ];
@@ -78,13 +78,13 @@ fn commands(samples: &mut Samples) {
     let all = [
         ledger::commands(),
         catalogue::commands(),
-        nodes::commands(),
+        membership::commands(),
         idempotency::commands(),
         audit::commands(),
         alerts::commands(),
-        content::commands(),
+        guardrails_and_prompts::commands(),
         access::commands(),
-        imports::commands(),
+        bulk_import::commands(),
         tenancy::commands(),
     ]
     .concat();
@@ -100,7 +100,7 @@ fn commands(samples: &mut Samples) {
 /// Outcomes as the state stores them, which answers retries from them.
 fn outcomes(samples: &mut Samples) {
     let all =
-        [ledger::outcomes(), catalogue::outcomes(), nodes::outcomes(), idempotency::outcomes()].concat();
+        [ledger::outcomes(), catalogue::outcomes(), membership::outcomes(), idempotency::outcomes()].concat();
     for (name, outcomes) in all {
         samples.check(&format!("v1_outcome_{name}"), Kind::State, &outcomes);
     }
@@ -113,12 +113,12 @@ fn what_any_version_stored_is_read_and_written_for_ever_and_every_variant_has_a_
     journal(&mut samples);
     commands(&mut samples);
     outcomes(&mut samples);
-    samples.check("v1_membership", Kind::State, &nodes::memberships());
-    state::check(&mut samples);
-    growth::check(&mut samples);
+    samples.check("v1_membership", Kind::State, &membership::memberships());
+    snapshot_state::check(&mut samples);
+    json_specs::check(&mut samples);
     audit::check(&mut samples);
     alerts::check(&mut samples);
-    content::check(&mut samples);
+    guardrails_and_prompts::check(&mut samples);
     access::check(&mut samples);
     tenancy::check(&mut samples);
     samples.check_that_none_is_missing();

@@ -1,7 +1,8 @@
 //! What a disk must do: tables of records, files, and somebody who does what blocks.
 
 use super::BoxedFuture;
-use crate::store::{StoreError, WriterWork};
+use crate::store::WriterWork;
+use crate::store_error::StoreError;
 use std::fmt;
 use std::io;
 use std::ops::ControlFlow;

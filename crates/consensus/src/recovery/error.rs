@@ -1,6 +1,6 @@
 //! Why nothing was restored or recovered.
 
-use crate::store::StoreError;
+use crate::store_error::StoreError;
 use quorate_domain::NodeId;
 use std::path::PathBuf;
 

@@ -1,16 +1,17 @@
 //! Directories of nodes that ran nowhere, and files of their states.
 
-use super::backup::{Backup, BackupFile};
-use super::beyond::Beyond;
-use super::copy::Copy;
+use super::backup_file::{Backup, BackupFile};
+use super::read_data_dir::Copy;
+use super::unlogged_spend::Beyond;
 use super::*;
 use crate::codec::VoteV1;
+use crate::command::{Batch, Command, Proposal};
 use crate::host::Host;
-use crate::journal::Journalled;
-use crate::machine::{Batch, Command, Proposal, State};
 use crate::raft::{self, Peer};
-use crate::replica::{Identity, Place};
-use crate::store::{Database, LOG, META, StoreError, StoredLog};
+use crate::state_machine::State;
+use crate::store::{Database, Identity, LOG, META, Place, StoredLog};
+use crate::store_error::StoreError;
+use crate::watermark_journal::Journalled;
 use openraft::EntryPayload;
 use quorate_catalog::{ApiKeyText, Founding as CatalogFounding};
 use quorate_domain::{
@@ -536,6 +537,6 @@ fn of_several_that_restore_to_one_place_at_once_one_does_and_the_others_are_told
 
 #[test]
 fn log_time_is_told_in_utc() {
-    assert_eq!(told::time(LogTime::from_millis(0)), "1970-01-01T00:00:00Z");
-    assert_eq!(told::time(LogTime::from_millis(1_800_000_000_999)), "2027-01-15T08:00:00Z");
+    assert_eq!(plan_text::time(LogTime::from_millis(0)), "1970-01-01T00:00:00Z");
+    assert_eq!(plan_text::time(LogTime::from_millis(1_800_000_000_999)), "2027-01-15T08:00:00Z");
 }

@@ -1,6 +1,6 @@
 //! Why a replica did not do what it was asked.
 
-use crate::store::StoreError;
+use crate::store_error::StoreError;
 use crate::transport::Refusal;
 use quorate_domain::{ClusterId, NodeId, Span};
 use quorate_membership::{Objection, Rejection, Unsuitable};

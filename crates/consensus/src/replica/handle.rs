@@ -1,14 +1,17 @@
 //! The handle: what the rest of the node does with the cluster.
 
-use super::core::Core;
 use super::error::{ChangeError, ProposeError, ReadError};
-use super::status::{self, Status};
-use super::{everywhere, outlook, proposer, runner};
-use crate::host;
-use crate::machine::{Command, Outcome, State};
-use crate::store::Underway;
+use super::health::cluster_status::{self, Status};
+use super::leadership::leader_view;
+use super::lease::revocation_barrier;
+use super::propose::proposer;
+use super::runner;
+use super::shared::Core;
+use crate::command::{Command, Outcome};
+use crate::host::write_timer::Underway;
+use crate::state_machine::State;
 use crate::transport::{Lane, Request, Response};
-use crate::trust;
+use crate::{host, trust};
 use openraft::ReadPolicy;
 use quorate_domain::{BootId, ClusterId, MonoTime, NodeId, Secret, Span};
 use quorate_lease::{Lease, Standing};
@@ -65,7 +68,7 @@ impl Replica {
     /// Waits until no node goes by what was withdrawn any more, as by the revocation of a key: every member has applied it,
     /// or its lease has ended. It was committed at `since` or before, on this node's clock, and this node has applied it.
     pub async fn everywhere(&self, since: MonoTime) -> Standing {
-        everywhere::everywhere(&self.0, since).await
+        revocation_barrier::everywhere(&self.0, since).await
     }
 
     /// The replicated state as far as this node has applied it.
@@ -150,12 +153,12 @@ impl Replica {
     /// # Errors
     /// Why there is no reply, for operators.
     pub async fn call(&self, node: NodeId, message: Vec<u8>, timeout: Duration) -> Result<Vec<u8>, String> {
-        super::calls::call(&self.0, node, message, timeout).await
+        super::peer_calls::call(&self.0, node, message, timeout).await
     }
 
     /// Takes a snapshot, and deletes the older one and the log from the disk. Returns whether that succeeded.
     pub async fn truncate_log(&self) -> bool {
-        super::room::make_room(&self.0).await
+        super::health::disk_space::make_room(&self.0).await
     }
 
     /// What other members tell from now on.
@@ -173,7 +176,7 @@ impl Replica {
     /// This node's view of the cluster.
     #[must_use]
     pub fn status(&self) -> Status {
-        status::status(&self.0)
+        cluster_status::status(&self.0)
     }
 
     /// Makes a join token that is good for so long and so many nodes. Its secret is nowhere else.
@@ -286,7 +289,7 @@ impl Replica {
         let core = &self.0;
         let leader = core.leader()?;
         if leader == core.node {
-            return outlook::sight(core);
+            return leader_view::sight(core);
         }
         let answer =
             core.link(leader)?.ask(Lane::Control, &Request::Sight, core.timings.election_max * 2).await;

@@ -1,14 +1,15 @@
 //! The tasks behind the handle, and how they end.
 
-use super::core::Core;
-use super::entries::{self, Group};
 use super::error::{ChangeError, RunError};
-use super::proposer::{self, Pending};
-use super::rounds::{self, Asker};
-use super::{
-    certificates, comparison, elsewhere, fencing, freshness, introduction, news, observe, outlook, pulse,
-    reunion, room, steward,
-};
+use super::health::{disk_space, divergence_check};
+use super::leadership::{health_poll, leader_view};
+use super::lease::read_index::{self, Asker};
+use super::lease::renewal;
+use super::members::{certificate_renewal, fencing, reconciler, rediscovery, register_start};
+use super::propose::batcher::{self, Group};
+use super::propose::proposer::{self, Pending};
+use super::shared::Core;
+use super::{copy_quarantine, gossip, raft_watcher};
 use crate::host::{Socket, run_blocking};
 use crate::transport::{LinkTask, Listener, Refusal, Told};
 use quorate_domain::NodeId;
@@ -43,27 +44,27 @@ impl Runner {
     pub async fn run(self, stop: CancellationToken) -> Result<(), RunError> {
         let core = self.core.clone();
         let mut tasks = JoinSet::new();
-        tasks.spawn(entries::run(core.clone(), self.groups));
+        tasks.spawn(batcher::run(core.clone(), self.groups));
         tasks.spawn(proposer::run(core.clone(), self.pending));
-        tasks.spawn(steward::run(core.clone()));
-        tasks.spawn(certificates::run(core.clone()));
+        tasks.spawn(reconciler::run(core.clone()));
+        tasks.spawn(certificate_renewal::run(core.clone()));
         tasks.spawn(fencing::run(core.clone()));
-        tasks.spawn(rounds::run(core.clone(), self.rounds));
-        tasks.spawn(freshness::run(core.clone()));
-        tasks.spawn(news::run(core.clone()));
-        tasks.spawn(pulse::run(core.clone()));
-        tasks.spawn(reunion::run(core.clone()));
-        tasks.spawn(room::run(core.clone()));
-        tasks.spawn(elsewhere::run(core.clone()));
+        tasks.spawn(read_index::run(core.clone(), self.rounds));
+        tasks.spawn(renewal::run(core.clone()));
+        tasks.spawn(gossip::run(core.clone()));
+        tasks.spawn(health_poll::run(core.clone()));
+        tasks.spawn(rediscovery::run(core.clone()));
+        tasks.spawn(disk_space::run(core.clone()));
+        tasks.spawn(copy_quarantine::run(core.clone()));
         tasks.spawn(run_links(self.links));
         tasks.spawn(self.listener.run(self.socket));
         let result = tokio::select! {
-            failure = observe::run(core.clone()) => Err(failure),
-            (at, from) = comparison::run(core.clone()) => Err(RunError::Diverged { applied: at.applied, from }),
+            failure = raft_watcher::run(core.clone()) => Err(failure),
+            (at, from) = divergence_check::run(core.clone()) => Err(RunError::Diverged { applied: at.applied, from }),
             committed = overruled(&core) => Err(RunError::Overruled { committed }),
             refusal = self.told.refused() => Err(RunError::Expelled(refusal)),
             refusal = old_disk(&core, &self.told) => Err(RunError::Expelled(refusal)),
-            end = introduction::run(core.clone()) => Err(end),
+            end = register_start::run(core.clone()) => Err(end),
             () = stop.cancelled() => Ok(()),
         };
         if result.is_ok() {
@@ -84,17 +85,17 @@ async fn old_disk(core: &Core, told: &Told) -> Refusal {
     let mut let_in = core.let_in.subscribe();
     loop {
         let refusal = told.has_old_disk().await;
-        if elsewhere::votes_alone(core) {
+        if copy_quarantine::votes_alone(core) {
             // Nobody let it in but itself, and there is a leader.
             return refusal;
         }
         if !*let_in.borrow() {
-            elsewhere::stand_back(core);
+            copy_quarantine::stand_back(core);
             let soon = tokio::time::timeout(LET_IN_PATIENCE, let_in.wait_for(|let_in| *let_in)).await;
             if !matches!(soon, Ok(Ok(_))) {
                 return refusal;
             }
-            elsewhere::take_part(core);
+            copy_quarantine::take_part(core);
         }
         told.has_good_disk();
     }
@@ -122,7 +123,7 @@ async fn retire(core: &Arc<Core>) {
     if !core.leads() {
         return;
     }
-    let watching = observe::run(core.clone());
+    let watching = raft_watcher::run(core.clone());
     tokio::select! {
         _ = watching => {}
         handed = hand_over(core, Objection::Gone) => {
@@ -136,7 +137,7 @@ async fn retire(core: &Arc<Core>) {
 /// Hands leadership to this node and to no other; or, if it is not said to whom, to one against which less speaks than against this
 /// one. Says who leads then.
 pub(super) async fn hand_over_as_told(core: &Core, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
-    let view = outlook::view(core);
+    let view = leader_view::view(core);
     let objection = membership::objection(&core.state.membership.read(), &view, to.unwrap_or(core.node));
     match (to, objection) {
         (None, reason) => hand_over(core, reason.unwrap_or(Objection::Unwanted)).await,
@@ -150,7 +151,7 @@ pub(super) async fn hand_over_as_told(core: &Core, to: Option<NodeId>) -> Result
 
 /// Leaves the lead, for this reason, to the node that should have it instead. Says who leads then.
 pub(super) async fn hand_over(core: &Core, reason: Objection) -> Result<NodeId, ChangeError> {
-    let heir = outlook::heir(core, reason).ok_or(ChangeError::NoHeir(core.node))?;
+    let heir = leader_view::heir(core, reason).ok_or(ChangeError::NoHeir(core.node))?;
     hand_over_to(core, heir).await
 }
 

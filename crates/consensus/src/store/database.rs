@@ -1,8 +1,8 @@
 //! One database: what it is for, and how its keys are built.
 
-use super::StoreError;
 use crate::codec::{self, Kind};
 use crate::host::{self, Disk, Durability, Table, Tables, Write};
+use crate::store_error::StoreError;
 use quorate_domain::GroupId;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};

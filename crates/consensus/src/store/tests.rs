@@ -2,10 +2,11 @@
 
 use super::*;
 use crate::codec::{self, Kind};
+use crate::command::Batch;
 use crate::host::{Disk, Host, Write};
-use crate::machine::Batch;
 use crate::metrics::Metrics;
 use crate::raft::{self, Types};
+use crate::store_error::StoreError;
 use openraft::EntryPayload;
 use openraft::storage::{
     IOFlushed, RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMachine as _,
@@ -192,7 +193,7 @@ async fn the_format_is_raised_with_the_first_entry_that_older_releases_cannot_de
             Change::PutProvider { expected: Expected::Any, spec: serde_json::from_value(spec).unwrap() };
         let apply =
             Apply { actor: Actor::Node(quorate_domain::NodeId::new(1)), reason: None, changes: vec![change] };
-        let proposal = crate::machine::Proposal {
+        let proposal = crate::command::Proposal {
             origin: None,
             command: crate::Command::Catalog(Command::Apply(apply)),
         };

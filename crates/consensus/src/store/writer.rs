@@ -1,10 +1,12 @@
 //! The one thread that writes a database: takes all that waits, writes one batch, syncs once, calls back in order.
 //! Whose thread it is, the disk decides.
 
-use super::{Database, StoreError, Underway};
+use super::Database;
+use crate::host::write_timer::Underway;
 use crate::host::{Disk, Durability, Hands, Write};
 use crate::metrics::SyncMetrics;
 use crate::raft;
+use crate::store_error::StoreError;
 use crossbeam::channel::{Receiver, Sender};
 use openraft::storage::IOFlushed;
 use std::io;

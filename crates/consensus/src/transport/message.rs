@@ -1,9 +1,10 @@
 //! What peers ask and answer. The order of variants and fields is a wire format: add at the end, never reorder.
 
 use crate::codec::{EntryV1, LogIdV1, VoteV1};
-use crate::machine::{Fingerprint, Outcome, Proposal};
+use crate::command::{Outcome, Proposal};
 use crate::raft::{self, Types};
 use crate::replica::Pulse;
+use crate::state_machine::Fingerprint;
 use crate::trust::{PublicKey, Whereabouts};
 use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, VoteRequest, VoteResponse,

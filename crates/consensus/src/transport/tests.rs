@@ -1,11 +1,11 @@
 //! Who is let in, in which order requests travel, and what a snapshot must look like on arrival.
 
+use super::client::{Caller, Lane, LinkError, Links};
 use super::frame::{FRAME_MAX, FrameError, Frames};
 use super::handshake::{self, HandshakeError, Local, Peer, Refusal, Verdict};
-use super::link::{Caller, Lane, LinkError, Links};
+use super::inbound_streams::Arrival;
 use super::message::{Piece, Request, Response};
-use super::session::Arrival;
-use super::told::Told;
+use super::rejections::Told;
 use crate::codec::{self, CodecError, HEADER_LEN, Kind};
 use crate::host::{Host, Socket, Stream};
 use crate::store::Snapshots;

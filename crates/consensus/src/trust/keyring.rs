@@ -1,10 +1,10 @@
 //! The key and the certificate of this node, and whom it trusts: on its disk, and ready for TLS.
 
-use super::mint::{self, KeySeed};
-use super::verify::{ChainVerifier, Trusted};
+use super::issue_certificates::{self, KeySeed};
+use super::verify_chain::{ChainVerifier, Trusted};
 use crate::codec::{self, Kind};
 use crate::host::Disk;
-use crate::store::StoreError;
+use crate::store_error::StoreError;
 use parking_lot::RwLock;
 use quorate_domain::{Clock, LogTime};
 use quorate_membership::{Root, RootId};
@@ -164,7 +164,7 @@ fn arm(held: Held, clock: &Arc<dyn Clock>) -> Result<Armed, rustls::Error> {
     }
     let chain: Vec<_> =
         [&held.certificate, &held.issuer].map(|der| CertificateDer::from(der.as_slice()).into_owned()).into();
-    let key = || PrivatePkcs8KeyDer::from(mint::pkcs8(&held.key)).into();
+    let key = || PrivatePkcs8KeyDer::from(issue_certificates::pkcs8(&held.key)).into();
     let callers = WebPkiClientVerifier::builder_with_provider(Arc::new(roots.clone()), Arc::clone(&provider))
         // Who has no certificate may ask for a place, and nothing else.
         .allow_unauthenticated()

@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::host::Host;
-use crate::machine::State;
 use crate::metrics::Metrics;
+use crate::state_machine::State;
 use crate::store::LogStore;
-use crate::store::starts::tests::started;
+use crate::store::node_starts::tests::started;
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _};
 use prometheus_client::registry::Registry;
 use quorate_domain::{BootId, Clock, ClusterId, LogTime, MonoTime, NodeId, Span};

@@ -1,16 +1,16 @@
 //! Whole replicas in one process, talking over real loopback sockets and storing on a real disk.
 
 #[cfg(test)]
-mod admission;
-#[cfg(test)]
-mod freshness;
-#[cfg(test)]
 mod harness;
 #[cfg(test)]
-mod histories;
+mod join_and_identity;
 #[cfg(test)]
-mod lead;
+mod leadership_transfer;
 #[cfg(test)]
-mod recovery;
+mod leases;
+#[cfg(test)]
+mod replica_divergence;
+#[cfg(test)]
+mod restart_and_catch_up;
 #[cfg(test)]
 mod writes;

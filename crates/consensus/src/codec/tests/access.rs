@@ -1,9 +1,9 @@
 //! The commands of roles, accounts, logins and encryption, and their tables as snapshots store them.
 
-use super::content::{NOW, apply, founded, name, read};
-use super::samples::Samples;
+use super::frozen_samples::Samples;
+use super::guardrails_and_prompts::{NOW, apply, founded, name, read};
 use crate::codec::Kind;
-use crate::machine::Command;
+use crate::command::Command;
 use quorate_catalog::{
     AccessChange, Change, Expected, KeySpec, Login, NewKey, ObjectId, Outcome, Principal, Role,
 };

@@ -1,9 +1,9 @@
 //! The commands of alerts, soft budgets and temporary increases, and their state as snapshots store it.
 
 use super::audit::note;
-use super::samples::Samples;
+use super::frozen_samples::Samples;
 use crate::codec::Kind;
-use crate::machine::Command;
+use crate::command::Command;
 use quorate_alerts::{Alerts, Command as Alerting, Finding, SoftBudget};
 use quorate_domain::{Amount, BudgetId, LogTime, Period, Unit};
 use quorate_ledger::{BudgetSpec, Expected, Increase, Ledger, PutBudget};

@@ -1,8 +1,8 @@
 //! Audited commands, and the audit log as snapshots store it.
 
-use super::samples::Samples;
+use super::frozen_samples::Samples;
 use crate::codec::Kind;
-use crate::machine::Command;
+use crate::command::Command;
 use quorate_audit::{AuditLog, Change, Note};
 use quorate_domain::LogTime;
 

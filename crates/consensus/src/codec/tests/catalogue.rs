@@ -1,6 +1,6 @@
 //! What is asked of the catalogue, and what comes of it.
 
-use crate::machine;
+use crate::command;
 use quorate_catalog::{
     Ability, Actor, AllowedModels, ApiKeyText, Apply, Auth, AwsAuth, AwsRole, AwsWord, BaseUrl, Change,
     Command, Conditions, Credential, Dialect, Digest, EndUserPolicy, EntraAuth, Expected, Fallbacks,
@@ -14,7 +14,7 @@ use quorate_domain::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) fn commands() -> Vec<(&'static str, machine::Command)> {
+pub(super) fn commands() -> Vec<(&'static str, command::Command)> {
     let founding = Command::Found(founding());
     let changes = [writes(), deletions(), of_keys()].concat();
     let changes = changes.into_iter().map(|(name, change)| (name, command(Actor::Key(KEY), change)));
@@ -24,7 +24,7 @@ pub(super) fn commands() -> Vec<(&'static str, machine::Command)> {
     [("catalogue_found", founding), by_node, go_on]
         .into_iter()
         .chain(changes)
-        .map(|(name, command)| (name, machine::Command::Catalog(command)))
+        .map(|(name, command)| (name, command::Command::Catalog(command)))
         .collect()
 }
 
@@ -307,11 +307,11 @@ fn of_keys() -> Vec<(&'static str, Change)> {
     ]
 }
 
-pub(super) fn outcomes() -> Vec<(&'static str, Vec<machine::Outcome>)> {
+pub(super) fn outcomes() -> Vec<(&'static str, Vec<command::Outcome>)> {
     let applied = Outcome::Applied { revision: Revision::new(35) };
     let rejected = [of_objects(), of_specs(), rejections_of_keys()].concat();
-    let rejected = rejected.into_iter().map(|it| machine::Outcome::Catalog(Outcome::Rejected(it))).collect();
-    vec![("catalogue", vec![machine::Outcome::Catalog(applied)]), ("catalogue_rejected", rejected)]
+    let rejected = rejected.into_iter().map(|it| command::Outcome::Catalog(Outcome::Rejected(it))).collect();
+    vec![("catalogue", vec![command::Outcome::Catalog(applied)]), ("catalogue_rejected", rejected)]
 }
 
 fn of_objects() -> Vec<Rejection> {

@@ -1,10 +1,10 @@
 //! What is asked of the records of requests, and what comes of it. Every number is another one.
 
-use crate::machine;
+use crate::command;
 use quorate_domain::{BootId, KeyId, SessionId, Span};
 use quorate_idempotency::{Answer, Begin, Command, Digest, End, Ending, Name, Outcome, Owner};
 
-pub(super) fn commands() -> Vec<(&'static str, machine::Command)> {
+pub(super) fn commands() -> Vec<(&'static str, command::Command)> {
     [
         ("idempotency_begin", Command::Begin(begin(91))),
         ("idempotency_end_released", end(91, Ending::Released)),
@@ -12,11 +12,11 @@ pub(super) fn commands() -> Vec<(&'static str, machine::Command)> {
         ("idempotency_end_not_kept", end(91, Ending::NotKept)),
         ("idempotency_end_unknown", end(91, Ending::Unknown)),
     ]
-    .map(|(name, command)| (name, machine::Command::Idempotency(command)))
+    .map(|(name, command)| (name, command::Command::Idempotency(command)))
     .into()
 }
 
-pub(super) fn outcomes() -> Vec<(&'static str, Vec<machine::Outcome>)> {
+pub(super) fn outcomes() -> Vec<(&'static str, Vec<command::Outcome>)> {
     let all = [
         Outcome::Begun,
         Outcome::Found,
@@ -25,7 +25,7 @@ pub(super) fn outcomes() -> Vec<(&'static str, Vec<machine::Outcome>)> {
         Outcome::Ended,
         Outcome::NotYours,
     ];
-    vec![("idempotency", all.map(machine::Outcome::Idempotency).into())]
+    vec![("idempotency", all.map(command::Outcome::Idempotency).into())]
 }
 
 fn name(number: u64) -> Name {
@@ -56,10 +56,10 @@ fn end(number: u64, ending: Ending) -> Command {
 }
 
 /// One record of each kind: kept, not kept, unknown and in flight.
-pub(super) fn script() -> Vec<machine::Command> {
+pub(super) fn script() -> Vec<command::Command> {
     let begun = (1..=4).map(|number| Command::Begin(begin(number)));
     let ended = [end(1, Ending::Kept(answer())), end(2, Ending::NotKept), end(3, Ending::Unknown)];
-    begun.chain(ended).map(machine::Command::Idempotency).collect()
+    begun.chain(ended).map(command::Command::Idempotency).collect()
 }
 
 /// The names of the records that [`script`] makes.

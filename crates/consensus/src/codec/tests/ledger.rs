@@ -1,6 +1,6 @@
 //! What is asked of the ledger, and what comes of it. Every number is another one: none can take the place of another unseen.
 
-use crate::machine;
+use crate::command;
 use quorate_domain::{
     Amount, BootId, BudgetId, Calendar, EndUserId, KeyId, LogTime, NodeId, Offsets, Period, PlaceId, Refill,
     Revision, Round, SessionId, Span, Subject, TimeZone, Unit, UtcOffset, Weekday, Window, WindowId,
@@ -12,11 +12,11 @@ use quorate_ledger::{
     SpendingReport, Sync, TellMarks, Urgency, View,
 };
 
-pub(super) fn commands() -> Vec<(&'static str, machine::Command)> {
+pub(super) fn commands() -> Vec<(&'static str, command::Command)> {
     [puts(), openings(), syncs(), others()]
         .concat()
         .into_iter()
-        .map(|(name, command)| (name, machine::Command::Ledger(command)))
+        .map(|(name, command)| (name, command::Command::Ledger(command)))
         .collect()
 }
 
@@ -233,8 +233,8 @@ pub(super) fn berlin() -> TimeZone {
     }
 }
 
-pub(super) fn outcomes() -> Vec<(&'static str, Vec<machine::Outcome>)> {
-    let stored = |outcomes: Vec<Outcome>| outcomes.into_iter().map(machine::Outcome::Ledger).collect();
+pub(super) fn outcomes() -> Vec<(&'static str, Vec<command::Outcome>)> {
+    let stored = |outcomes: Vec<Outcome>| outcomes.into_iter().map(command::Outcome::Ledger).collect();
     let rejected = rejections().into_iter().map(Outcome::Rejected).collect();
     vec![
         ("ledger", stored(successes())),

@@ -1,10 +1,11 @@
 //! The commands of cluster level 4, and a snapshot with its sections.
 
-use super::super::{Kind, encode};
-use super::content::{NOW, apply, founded, name, read};
-use super::samples::Samples;
-use super::{catalogue, idempotency, ledger, nodes, state};
-use crate::machine::{Command, Frozen, State};
+use super::frozen_samples::Samples;
+use super::guardrails_and_prompts::{NOW, apply, founded, name, read};
+use super::{catalogue, idempotency, ledger, membership, snapshot_state};
+use crate::codec::{Kind, encode};
+use crate::command::Command;
+use crate::state_machine::{Frozen, State};
 use bytes::Bytes;
 use quorate_catalog::{AccessChange, Change, Creator, CreatorId, Expected, Link, NewKey, Person, Role};
 use quorate_domain::{EndUserId, KeyId, Subject};
@@ -56,7 +57,9 @@ pub(super) fn commands() -> Vec<(&'static str, Command)> {
 }
 
 fn at_level_4() -> State {
-    let quorate_membership::Command::Found(mut founding) = nodes::founding() else { panic!("no founding") };
+    let quorate_membership::Command::Found(mut founding) = membership::founding() else {
+        panic!("no founding")
+    };
     founding.profile.levels.max = 4;
     let before = [
         Command::Catalog(quorate_catalog::Command::Found(catalogue::founding())),
@@ -64,9 +67,9 @@ fn at_level_4() -> State {
         Command::Catalog(catalogue::furnish()),
         Command::Ledger(Ledger::PutBudget(ledger::default())),
     ];
-    let sessions = state::openings().into_iter().map(Command::Ledger);
+    let sessions = snapshot_state::openings().into_iter().map(Command::Ledger);
     let own = commands().into_iter().map(|(_, command)| command);
-    state::after(before.into_iter().chain(sessions).chain(own).chain(idempotency::script()))
+    snapshot_state::after(before.into_iter().chain(sessions).chain(own).chain(idempotency::script()))
 }
 
 pub(super) fn check(samples: &mut Samples) {
@@ -79,7 +82,7 @@ pub(super) fn check(samples: &mut Samples) {
     let frozen = Frozen::decode(&stored).unwrap();
     assert_eq!(frozen.encode(), stored);
 
-    let state = state::restored(1, &frozen);
+    let state = snapshot_state::restored(1, &frozen);
     let catalog = state.catalog.read();
     catalog.validate().unwrap();
     assert_eq!(catalog.user_of_person(&person()), Some(&name("ann")));

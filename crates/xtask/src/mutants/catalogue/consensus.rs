@@ -2,7 +2,7 @@
 
 use crate::mutants::mutation::{Edit, Mutation};
 
-const LOG: &str = "crates/consensus/src/store/log.rs";
+const LOG: &str = "crates/consensus/src/store/raft_log.rs";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
@@ -33,7 +33,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "no-operation-id",
         why: "a proposal that is sent again is applied twice",
         edits: &[Edit {
-            file: "crates/consensus/src/replica/proposer.rs",
+            file: "crates/consensus/src/replica/propose/proposer.rs",
             right: "Proposal { origin, command }",
             wrong: "Proposal { origin: origin.filter(|_| false), command }",
         }],
@@ -43,7 +43,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "snapshot-name-unsynced",
         why: "the log is cut before the name of the snapshot that replaces it is on the disk",
         edits: &[Edit {
-            file: "crates/consensus/src/store/snapshot.rs",
+            file: "crates/consensus/src/store/snapshot_files.rs",
             right: "self.disk.sync_dir(&self.dir).map_err(|error| StoreError::from_io(&self.dir, &error))?;",
             wrong: "",
         }],
@@ -53,7 +53,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "snapshot-not-in-memory",
         why: "a snapshot is installed on the disk, and the state is the one before it",
         edits: &[Edit {
-            file: "crates/consensus/src/store/machine.rs",
+            file: "crates/consensus/src/store/state_store.rs",
             right: "store.state.restore(&meta, frozen);",
             wrong: "drop(frozen);",
         }],
@@ -71,7 +71,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
             return Some(*core.applied.borrow());",
             },
             Edit {
-                file: "crates/consensus/src/replica/service.rs",
+                file: "crates/consensus/src/replica/peer_handler.rs",
                 right: "match self.0.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
             Ok(linearizer) => Response::ReadIndex(linearizer.read_log_id().index()),
             Err(_) => Response::NotLeader(self.0.leader_hint()),
@@ -90,7 +90,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         name: "lease-not-confirmed",
         why: "whoever led before renews leases, and knows of no revocation since",
         edits: &[Edit {
-            file: "crates/consensus/src/replica/rounds.rs",
+            file: "crates/consensus/src/replica/lease/read_index.rs",
             right: "let round = core.raft.get_read_linearizer(ReadPolicy::ReadIndex);
     let confirmed = tokio::time::timeout(core.timings.election_max, round).await.ok()?.ok()?;
     Some(confirmed.read_log_id().index())",

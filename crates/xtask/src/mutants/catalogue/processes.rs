@@ -6,7 +6,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[Mutation {
     name: "revocation-not-awaited",
     why: "a node that has not heard of a revocation admits the key when whoever revoked it has been told that it is done",
     edits: &[Edit {
-        file: "crates/consensus/src/replica/everywhere.rs",
+        file: "crates/consensus/src/replica/lease/revocation_barrier.rs",
         right: "let others = maybe_fresh(core);",
         wrong: "let others: BTreeSet<NodeId> = maybe_fresh(core).into_iter().take(0).collect();",
     }],

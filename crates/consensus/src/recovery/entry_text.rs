@@ -1,0 +1,143 @@
+//! What an entry of the log asks, in words.
+
+use crate::command::Command;
+use crate::raft;
+use openraft::EntryPayload;
+use quorate_catalog::{Actor, Command as OfCatalog};
+use quorate_domain::LogTime;
+use quorate_idempotency::Command as OfRecords;
+use quorate_ledger::{Command as OfLedger, PutBudget};
+use quorate_membership::{Change, Command as OfMembers, HandOver};
+
+/// What an entry asks, one sentence for each wish.
+pub(super) fn of(entry: &raft::Entry) -> Vec<String> {
+    match &entry.payload {
+        EntryPayload::Blank => vec!["a leader begins its term".to_owned()],
+        EntryPayload::Membership(membership) => {
+            let voters: Vec<_> = membership.voter_ids().map(|id| id.to_string()).collect();
+            vec![format!("voters are {}", voters.join(", "))]
+        }
+        EntryPayload::Normal(batch) => {
+            batch.proposals.iter().flat_map(|proposal| command(&proposal.command)).collect()
+        }
+    }
+}
+
+/// When an entry was written, if it says so.
+pub(super) fn time(entry: &raft::Entry) -> Option<LogTime> {
+    match &entry.payload {
+        EntryPayload::Normal(batch) => Some(batch.at),
+        EntryPayload::Blank | EntryPayload::Membership(_) => None,
+    }
+}
+
+fn command(command: &Command) -> Vec<String> {
+    match command {
+        Command::Catalog(command) | Command::AuditedCatalog(command, _) => catalog(command),
+        // A tick carries the note of a change that has no command here.
+        Command::AuditedLedger(quorate_ledger::Command::Tick, _) => vec!["audit entry".to_owned()],
+        Command::Ledger(command) | Command::AuditedLedger(command, _) => vec![ledger(command)],
+        Command::Alerts(..) => vec!["alerts or soft budgets".to_owned()],
+        Command::Membership(command) => vec![members(command)],
+        Command::Idempotency(command) => vec![records(command)],
+    }
+}
+
+fn catalog(command: &OfCatalog) -> Vec<String> {
+    match command {
+        OfCatalog::Found(_) => vec!["initialise the configuration".to_owned()],
+        OfCatalog::Apply(apply) => {
+            let by = match apply.actor {
+                Actor::Key(key) => format!("key {key}"),
+                Actor::Node(node) => format!("the configuration file of node {node}"),
+            };
+            apply.changes.iter().map(|change| format!("{change} (by {by})")).collect()
+        }
+        OfCatalog::GoOn { .. } => {
+            vec!["continue the configuration from a recovered or restored copy".to_owned()]
+        }
+    }
+}
+
+fn ledger(command: &OfLedger) -> String {
+    match command {
+        OfLedger::Tick => "advance log time".to_owned(),
+        OfLedger::PutBudget(put) => budget(put),
+        OfLedger::PutTemplate(template) => budget(&template.put),
+        OfLedger::PutBudgets(budgets) => format!("put {} budgets", budgets.len()),
+        OfLedger::MeetEndUser(meet) | OfLedger::MeetEndUserOf(meet, _) => {
+            format!("create budgets for end user {} of {}", meet.end_user.as_str(), meet.organisation)
+        }
+        OfLedger::RemoveBudget { budget, .. } => format!("delete budget {budget}"),
+        OfLedger::OpenSession(open) => format!("node {} opens a session", open.node),
+        OfLedger::Sync(sync) => format!(
+            "session {} reports spend on {} budgets and requests grants from {}",
+            sync.session,
+            sync.reports.len(),
+            sync.asks.len()
+        ),
+        OfLedger::CloseSession { session } => format!("session {session} closes after returning its grants"),
+        OfLedger::ExpireSession { session } => format!("declare session {session} dead"),
+        OfLedger::Resolve(resolve) => {
+            format!(
+                "resolve the amount in doubt in budget {} for session {}",
+                resolve.budget, resolve.session
+            )
+        }
+        OfLedger::Increase(increase) => format!("increase budget {} for a time", increase.budget),
+        OfLedger::PutTimeZone(zone) => format!("store the rules of time zone {}", zone.name),
+        OfLedger::TellMarks(tell) => format!("node {} reports part of its journal", tell.node),
+        OfLedger::GoOn { .. } => "continue the budgets from a recovered or restored copy".to_owned(),
+    }
+}
+
+fn budget(put: &PutBudget) -> String {
+    format!("put budget of {}: {} {}", put.spec.subject, put.spec.limit.get(), put.spec.unit)
+}
+
+fn members(command: &OfMembers) -> String {
+    match command {
+        OfMembers::Found(_) => "found the cluster".to_owned(),
+        OfMembers::Admit(admission) => format!("admit the node at {}", admission.profile.peer_address),
+        OfMembers::Introduce(introduction) => format!("node {} reports that it started", introduction.node),
+        OfMembers::Change(order) => change(&order.change),
+        OfMembers::Report { node, .. } => format!("node {node} reports its drain progress"),
+        OfMembers::CreateToken(_) => "create a join token".to_owned(),
+        OfMembers::WithdrawToken { .. } => "withdraw a join token".to_owned(),
+        OfMembers::Certify { node, .. } => format!("record the certificate of node {node}"),
+        OfMembers::Trust { node, .. } => format!("node {node} trusts the newest root"),
+        OfMembers::Rotate { .. } => "begin to rotate the certificate authority".to_owned(),
+        OfMembers::Raise { from, to, .. } => format!("raise the format level from {from} to {to}"),
+        OfMembers::Recover(recovery) => {
+            format!("recover from node {} with plan {}", recovery.keeper, recovery.plan)
+        }
+        OfMembers::Refound(_) => "found a new cluster from this state".to_owned(),
+    }
+}
+
+fn change(change: &Change) -> String {
+    match change {
+        Change::Drain { node, .. } => format!("drain node {node}"),
+        Change::Undrain { node } => format!("undrain node {node}"),
+        Change::Remove { node, .. } => format!("remove node {node}"),
+        Change::Replace { node, .. } => format!("await a replacement for node {node}"),
+        Change::Stay { node } => format!("cancel the replacement of node {node}"),
+        Change::ConfirmOff { node } => format!("confirm that removed node {node} is off"),
+        Change::Seat { voters } => format!("change to a set of {} voters", voters.len()),
+        Change::Promote { node, .. } => format!("promote node {node} to voter"),
+        Change::Demote { node, .. } => format!("demote node {node} to learner"),
+        Change::Autopilot(_) => "change the autopilot settings".to_owned(),
+        Change::HandOver(HandOver { from, to }) => {
+            format!("transfer leadership from node {from} to node {to}")
+        }
+    }
+}
+
+fn records(command: &OfRecords) -> String {
+    match command {
+        OfRecords::Begin(begin) => {
+            format!("key {} begins a request with an Idempotency-Key", begin.name.key)
+        }
+        OfRecords::End(end) => format!("key {} has ended a request with an Idempotency-Key", end.name.key),
+    }
+}

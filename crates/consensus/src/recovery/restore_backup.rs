@@ -1,0 +1,210 @@
+//! Another cluster from a file of the state: a data directory of one fresh node. It is written in place, as it may be a volume of its own, or
+//! in a folder that its user cannot write to. A mark comes first and the identity last: no node starts on a part of it.
+
+use super::backup_file::Backup;
+use super::error::RecoveryError;
+use super::plan_text;
+use super::read_data_dir::{RAFT, SNAPSHOTS};
+use super::recovery_entries::{self, Heir};
+use crate::host::{self, Host};
+use crate::replica::CERTIFICATE_LIFETIME;
+use crate::state_machine::State;
+use crate::store::{Database, Identity, LOG, META, Place, Snapshots, StoredLog, UNFINISHED};
+use crate::store_error::StoreError;
+use crate::trust::{self, Held, Keyring, Lifetime};
+use quorate_domain::{BootId, Clock, ClusterId, LogTime, Name, NodeId};
+use quorate_membership::{FIRST_LINEAGE, Founding, Levels, Profile, StorageId};
+use std::fs::{File, Permissions, TryLockError};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Who the first node of the new cluster is.
+#[derive(Clone, Debug)]
+pub struct Wanted {
+    /// What people call it.
+    pub name: Name,
+    /// Where its peers will reach it, `host:port`.
+    pub peer_address: String,
+}
+
+/// What was made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Restored {
+    /// The new cluster.
+    pub cluster: String,
+    /// Its first node.
+    pub node: NodeId,
+    /// The cluster that the file was of.
+    pub from_cluster: String,
+    /// Log time of the state, as people read it.
+    pub log_time: String,
+    /// Sessions that are dead now, and what they held is in doubt.
+    pub sessions: usize,
+}
+
+/// Makes a data directory of a new cluster of one node from a file.
+///
+/// # Errors
+/// When the file cannot be used, the directory is not empty, or cannot be written.
+pub fn restore(
+    file: &Path,
+    dir: &Path,
+    wanted: Wanted,
+    clock: &Arc<dyn Clock>,
+) -> Result<Restored, RecoveryError> {
+    let backup = Backup::read(file)?;
+    let draft = Draft::begin(dir)?;
+    let heirloom = Heirloom::new(&backup, wanted, clock.wall())?;
+    heirloom.write(dir, &backup, clock)?;
+    draft.finish()?;
+    Ok(Restored {
+        cluster: plan_text::hex(heirloom.founding.cluster.get()),
+        node: heirloom.node,
+        from_cluster: plan_text::hex(backup.head.cluster.get()),
+        log_time: plan_text::time(backup.head.at),
+        sessions: backup.state.ledger.read().sessions().count(),
+    })
+}
+
+/// A directory that is being written, while it is nobody else's.
+struct Draft<'a> {
+    dir: &'a Path,
+    lock: File,
+}
+
+impl<'a> Draft<'a> {
+    /// Makes the directory if it is not there, and empties it of what an attempt has left that was cut short.
+    fn begin(dir: &'a Path) -> Result<Self, RecoveryError> {
+        let io = |error: io::Error| StoreError::from_io(dir, &error);
+        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(io)?;
+        let lock = File::open(dir).map_err(io)?;
+        match lock.try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => return Err(StoreError::Locked { dir: dir.to_owned() }.into()),
+            Err(TryLockError::Error(error)) => return Err(io(error).into()),
+        }
+        let left = contents(dir).map_err(io)?;
+        let was_cut_short = dir.join(UNFINISHED).exists() && Identity::load(dir)?.is_none();
+        if !left.is_empty() && !was_cut_short {
+            return Err(RecoveryError::NotEmpty { dir: dir.to_owned() });
+        }
+        // The state has secrets.
+        lock.set_permissions(Permissions::from_mode(0o700)).map_err(io)?;
+        File::create(dir.join(UNFINISHED)).and_then(|_| lock.sync_all()).map_err(io)?;
+        left.iter()
+            .filter(|item| !item.ends_with(UNFINISHED))
+            .try_for_each(|item| remove(item))
+            .map_err(io)?;
+        Ok(Self { dir, lock })
+    }
+
+    fn finish(self) -> Result<(), StoreError> {
+        let finished = || {
+            std::fs::remove_file(self.dir.join(UNFINISHED))?;
+            self.lock.sync_all()?;
+            // The directory itself may be new, unless the folder around it is none of ours.
+            match File::open(self.dir.join("..")) {
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+                around => around?.sync_all(),
+            }
+        };
+        finished().map_err(|error| StoreError::from_io(self.dir, &error))
+    }
+}
+
+/// What is in a directory, but for what an empty file system has.
+fn contents(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let items = std::fs::read_dir(dir)?.map(|item| Ok(item?.path()));
+    items.filter(|item| !item.as_ref().is_ok_and(|path| path.ends_with("lost+found"))).collect()
+}
+
+fn remove(item: &Path) -> io::Result<()> {
+    if item.is_dir() { std::fs::remove_dir_all(item) } else { std::fs::remove_file(item) }
+}
+
+/// What the new node is given.
+struct Heirloom {
+    node: NodeId,
+    founding: Founding,
+    held: Held,
+    log: StoredLog,
+}
+
+impl Heirloom {
+    fn new(backup: &Backup, wanted: Wanted, now: LogTime) -> Result<Self, RecoveryError> {
+        let cluster = ClusterId::new(random()?);
+        let root = trust::root(cluster, &draw()?, now).map_err(|error| certificate(&error))?;
+        let profile = Profile {
+            name: Some(wanted.name),
+            zone: None,
+            peer_address: wanted.peer_address.clone(),
+            admin_address: String::new(),
+            release: env!("CARGO_PKG_VERSION").to_owned(),
+            levels: Levels::OURS,
+        };
+        let storage = StorageId::new(random()?);
+        let founding = Founding { cluster, storage, profile, root, starts: 0, boot: BootId::default() };
+        let (node, last) = (fresh_node(&backup.state, &founding), backup.last);
+        let heir = Heir { node, address: wanted.peer_address, last, term: 0 };
+        let log = recovery_entries::refounding(&backup.state, &heir, founding.clone());
+        Ok(Self {
+            node,
+            held: held(&founding, node, now)?,
+            log: StoredLog { purged: Some(last), ..log },
+            founding,
+        })
+    }
+
+    fn write(&self, dir: &Path, backup: &Backup, clock: &Arc<dyn Clock>) -> Result<(), RecoveryError> {
+        let disk = Host::machine().disk;
+        let database = Database::open(&*disk, &dir.join(RAFT), StoredLog::PURPOSE, &[LOG, META])?;
+        database.write_synced(self.log.writes())?;
+        drop(database);
+        let (meta, frozen) = backup.state.freeze();
+        Snapshots::open(disk.clone(), &dir.join(SNAPSHOTS))?.write(&meta, &frozen)?;
+        Keyring::create(self.held.clone(), (&disk, dir, clock))?;
+        let place = Some(Place {
+            cluster: self.founding.cluster,
+            node: self.node,
+            founder: true,
+            lineage: FIRST_LINEAGE,
+        });
+        Ok(Identity { storage: self.founding.storage, place, starts: 0 }.store(&*disk, dir)?)
+    }
+}
+
+fn fresh_node(state: &State, founding: &Founding) -> NodeId {
+    recovery_entries::fresh_id(state, founding.clone()).expect("a founded cluster has a node")
+}
+
+/// What proves that the node is that node.
+fn held(founding: &Founding, node: NodeId, now: LogTime) -> Result<Held, RecoveryError> {
+    let (key, root) = (draw()?, &founding.root);
+    let public = trust::public(&key).map_err(|error| certificate(&error))?;
+    let life = Lifetime { since: now, until: now.plus(CERTIFICATE_LIFETIME) };
+    let signed =
+        trust::sign(root, (founding.cluster, node), public, life).map_err(|error| certificate(&error))?;
+    Ok(Held {
+        key,
+        certificate: signed,
+        issuer: root.certificate.clone(),
+        since: life.since,
+        until: life.until,
+        roots: vec![root.certificate.clone()],
+        founding: None,
+    })
+}
+
+fn draw() -> Result<trust::KeySeed, RecoveryError> {
+    trust::draw().map_err(|error| RecoveryError::Random(error.to_string()))
+}
+
+fn random() -> Result<u64, RecoveryError> {
+    host::random().map_err(|error| RecoveryError::Random(error.to_string()))
+}
+
+fn certificate(error: &dyn std::fmt::Display) -> RecoveryError {
+    RecoveryError::Certificate(error.to_string())
+}

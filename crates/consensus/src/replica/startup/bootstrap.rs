@@ -1,0 +1,185 @@
+//! The node's place in a cluster: found again on its disk, made, or asked for.
+
+use super::join_cluster::{self, Newcomer};
+use crate::host::{self, Host};
+use crate::replica::error::StartError;
+use crate::replica::settings::{Settings, Start};
+use crate::store::{Identity, LogStore, Place, UNFINISHED};
+use crate::store_error::StoreError;
+use crate::transport::Joined;
+use crate::trust::{self, Held, Keyring, Lifetime};
+use quorate_domain::{Clock, ClusterId, NodeId};
+use quorate_membership::{FIRST_LINEAGE, JoinToken, MOVED, Profile, StorageId};
+use std::sync::Arc;
+
+/// The first node of a cluster.
+const FOUNDER: NodeId = NodeId::new(1);
+
+/// Where a node belongs, and what proves it.
+pub(crate) struct Settled {
+    pub(crate) storage: StorageId,
+    pub(crate) starts: u64,
+    pub(crate) place: Place,
+    pub(crate) keyring: Keyring,
+}
+
+/// Who enters.
+pub(crate) struct Entrant<'a> {
+    pub(crate) host: &'a Host,
+    pub(crate) settings: &'a Settings,
+    pub(crate) clock: &'a Arc<dyn Clock>,
+    pub(crate) profile: &'a Profile,
+    pub(crate) log: &'a LogStore,
+}
+
+impl Entrant<'_> {
+    /// Finds or makes the node's place in a cluster, and counts this start.
+    pub(crate) async fn settle(self, start: Start) -> Result<Settled, StartError> {
+        let identity = self.begin()?;
+        let Identity { storage, place, starts } = identity;
+        let (place, keyring) = match (place, start) {
+            (Some(place), Start::Join(token)) if token.cluster != place.cluster => {
+                let (own, other) = (place.cluster, token.cluster);
+                return Err(StartError::OtherCluster { own, other });
+            }
+            (Some(place), Start::Join(token)) => self.resume_with(place, storage, &token).await?,
+            (Some(place), Start::Found | Start::Resume) => (place, self.keyring()?),
+            (None, Start::Resume) => return Err(StartError::NoIdentity),
+            (None, Start::Found) => self.found()?,
+            (None, Start::Join(token)) => self.join(storage, draw()?, &token).await?,
+        };
+        self.keep(&Identity { storage, place: Some(place), starts })?;
+        Ok(Settled { storage, starts, place, keyring })
+    }
+
+    /// Counts the start of a directory, also of one that is used for the first time.
+    fn begin(&self) -> Result<Identity, StartError> {
+        let known = Identity::load_from(&*self.host.disk, &self.settings.dir)?;
+        let mut identity = match known {
+            Some(identity) => {
+                self.log.must_be_old()?;
+                identity
+            }
+            None => {
+                self.must_be_new()?;
+                Identity { storage: StorageId::new(random()?), place: None, starts: 0 }
+            }
+        };
+        identity.starts += if self.settings.from_elsewhere { MOVED } else { 1 };
+        self.keep(&identity)?;
+        Ok(identity)
+    }
+
+    /// Without an identity, a directory is that of a new node only if nothing is in it.
+    fn must_be_new(&self) -> Result<(), StoreError> {
+        let dir = &self.settings.dir;
+        if self.host.disk.open(&dir.join(UNFINISHED)).is_ok() {
+            let cause = "`quorate snapshot restore` did not finish: run it again".to_owned();
+            return Err(StoreError::Corrupt { dir: dir.clone(), cause });
+        }
+        self.log.must_be_empty()
+    }
+
+    fn keep(&self, identity: &Identity) -> Result<(), StartError> {
+        Ok(identity.store(&*self.host.disk, &self.settings.dir)?)
+    }
+
+    fn keyring(&self) -> Result<Keyring, StartError> {
+        let dir = &self.settings.dir;
+        let missing =
+            || StoreError::Corrupt { dir: dir.clone(), cause: "its certificate is missing".to_owned() };
+        Ok(Keyring::load(&self.host.disk, dir, self.clock)?.ok_or_else(missing)?)
+    }
+
+    /// Goes on with what the node holds, unless that has run out while it was away: then the token gets it another certificate for
+    /// the key that it has, by which the cluster knows that it is this node.
+    async fn resume_with(
+        &self,
+        place: Place,
+        storage: StorageId,
+        token: &JoinToken,
+    ) -> Result<(Place, Keyring), StartError> {
+        let keyring = self.keyring()?;
+        let held = keyring.held();
+        // The token stays where it was at the first start, and may name a root that was replaced since.
+        if held.until > self.clock.wall() {
+            return Ok((place, keyring));
+        }
+        // The founder was a cluster by itself when the token was made that names one seed. If it still is, it signs for itself once it leads.
+        if place.founder && token.seeds.len() == 1 {
+            tracing::warn!(
+                "this node's certificate has expired, so other members will reject it; restart it with a \
+                 new join token, or run `quorate recover certificate`"
+            );
+            return Ok((place, keyring));
+        }
+        let (joined, keyring) = self.join(storage, held.key, token).await?;
+        Ok((Place { founder: place.founder, ..joined }, keyring))
+    }
+
+    fn found(&self) -> Result<(Place, Keyring), StartError> {
+        let now = self.clock.wall();
+        let cluster = ClusterId::new(random()?);
+        let root = trust::root(cluster, &draw()?, now)?;
+        let key = draw()?;
+        let life = Lifetime { since: now, until: now.plus(self.settings.certificates) };
+        let certificate = trust::sign(&root, (cluster, FOUNDER), trust::public(&key)?, life)?;
+        let held = Held {
+            key,
+            certificate,
+            issuer: root.certificate.clone(),
+            since: life.since,
+            until: life.until,
+            roots: vec![root.certificate.clone()],
+            founding: Some(root),
+        };
+        Ok((Place { cluster, node: FOUNDER, founder: true, lineage: FIRST_LINEAGE }, self.hold(held)?))
+    }
+
+    async fn join(
+        &self,
+        storage: StorageId,
+        key: trust::KeySeed,
+        token: &JoinToken,
+    ) -> Result<(Place, Keyring), StartError> {
+        let newcomer = Newcomer { storage, profile: self.profile.clone(), key: trust::public(&key)? };
+        let network = Arc::clone(&self.host.network);
+        let (clock, max) = (self.clock, self.settings.machine.clock_skew_max);
+        let joined = join_cluster::join(network, token, newcomer, (clock, max)).await?;
+        let Joined { node, certified, roots, wall: _, lineage } = joined;
+        let held = Held {
+            key,
+            certificate: certified.certificate,
+            issuer: certified.issuer,
+            since: certified.since,
+            until: certified.until,
+            roots,
+            founding: None,
+        };
+        Ok((Place { cluster: token.cluster, node, founder: false, lineage }, self.hold(held)?))
+    }
+
+    fn hold(&self, held: Held) -> Result<Keyring, StartError> {
+        Ok(Keyring::create(held, (&self.host.disk, &self.settings.dir, self.clock))?)
+    }
+}
+
+/// What the node says of itself.
+pub(crate) fn profile(settings: &Settings, address: String) -> Profile {
+    Profile {
+        name: settings.name.clone(),
+        zone: settings.zone.clone(),
+        peer_address: address,
+        admin_address: settings.admin_address.clone(),
+        release: env!("CARGO_PKG_VERSION").to_owned(),
+        levels: settings.levels,
+    }
+}
+
+fn draw() -> Result<trust::KeySeed, StartError> {
+    trust::draw().map_err(|error| StartError::Random(error.to_string()))
+}
+
+fn random() -> Result<u64, StartError> {
+    host::random().map_err(|error| StartError::Random(error.to_string()))
+}

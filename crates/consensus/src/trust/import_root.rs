@@ -1,0 +1,181 @@
+//! Takes a root that an operator brings, if nodes can go on with it: whatever could part them is found before anybody trusts it.
+
+use super::issue_certificates::{self, Lifetime, PublicKey};
+use super::keyring::{provider, unix};
+use super::verify_chain::{ChainVerifier, Trusted};
+use quorate_domain::{ClusterId, LogTime, NodeId, Secret};
+use quorate_membership::{AUTHORITY_LEFT_MIN, BroughtRoot, Root, Unsuitable};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
+use rustls::{CertificateError, Error};
+use x509_parser::certificate::X509Certificate;
+use x509_parser::time::ASN1Time;
+
+/// Nobody has the secret half: what is signed for it is only looked at.
+const TRIAL_KEY: PublicKey = [1; 32];
+const TRIAL_NODE: NodeId = NodeId::new(1);
+
+/// Reads what was brought, and has it sign for a node on trial.
+pub(crate) fn accept(brought: &BroughtRoot, cluster: ClusterId, now: LogTime) -> Result<Root, Unsuitable> {
+    let certificate = CertificateDer::from_pem_slice(brought.certificate.as_bytes());
+    let certificate = certificate.map_err(|_| Unsuitable::Certificate)?;
+    let (_, read) = x509_parser::parse_x509_certificate(&certificate).map_err(|_| Unsuitable::Certificate)?;
+    let key = PrivatePkcs8KeyDer::from_pem_slice(brought.key.expose().as_bytes());
+    let key = key.map_err(|_| Unsuitable::Key)?.secret_pkcs8_der().to_vec();
+    let pair = issue_certificates::pair(&key).map_err(|_| Unsuitable::Key)?;
+    if read.public_key().subject_public_key.data != pair.public_key_raw() {
+        return Err(Unsuitable::OtherKey);
+    }
+    if !may_sign(&read) {
+        return Err(Unsuitable::NoAuthority);
+    }
+    let (since, until) = (time(read.validity().not_before), time(read.validity().not_after));
+    if now < since {
+        return Err(Unsuitable::NotYetValid);
+    }
+    if now >= until {
+        return Err(Unsuitable::Expired);
+    }
+    if now.plus(AUTHORITY_LEFT_MIN) > until {
+        return Err(Unsuitable::EndsSoon);
+    }
+    let root = Root { certificate: certificate.to_vec(), key: Secret::new(key), since, until };
+    try_out(&root, cluster, now)?;
+    Ok(root)
+}
+
+fn may_sign(authority: &X509Certificate<'_>) -> bool {
+    let usage = authority.key_usage();
+    authority.is_ca() && usage.is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign()))
+}
+
+fn time(time: ASN1Time) -> LogTime {
+    LogTime::from_millis(u64::try_from(time.timestamp()).unwrap_or(0) * 1_000)
+}
+
+/// Checks a certificate of it as a node does that joins: name constraints are found here, and what else only the one who
+/// verifies knows.
+fn try_out(root: &Root, cluster: ClusterId, now: LogTime) -> Result<(), Unsuitable> {
+    let life = Lifetime { since: now, until: root.until };
+    let signed = issue_certificates::sign(root, (cluster, TRIAL_NODE), TRIAL_KEY, life);
+    let signed = CertificateDer::from(signed.map_err(|_| Unsuitable::Subject)?);
+    let issuer = CertificateDer::from(root.certificate.as_slice());
+    let checked = ChainVerifier::new(Trusted::Pinned(vec![root.id()]), &provider()).check(
+        &signed,
+        &[issuer],
+        unix(now),
+    );
+    match checked {
+        Ok(()) => Ok(()),
+        // The key is its own: what differs is the name, in which rcgen keeps one attribute of each kind.
+        Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Err(Unsuitable::Subject),
+        Err(error) => Err(Unsuitable::Disbelieved(error.to_string())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::trust::tests::{DAY, NOW};
+    use rcgen::{
+        BasicConstraints, CertificateParams, CertifiedIssuer, DnType, GeneralSubtree, IsCa, Issuer, KeyPair,
+        KeyUsagePurpose, NameConstraints, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519,
+    };
+    use rustls::RootCertStore;
+    use time::{Duration, OffsetDateTime};
+
+    const CLUSTER: ClusterId = ClusterId::new(9);
+
+    fn at(millis: u64) -> OffsetDateTime {
+        OffsetDateTime::UNIX_EPOCH + Duration::milliseconds(i64::try_from(millis).unwrap())
+    }
+
+    /// An authority as companies have it: good for a year, below a root that nobody here knows.
+    fn params(name: &str) -> CertificateParams {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        (params.not_before, params.not_after) = (at(NOW - DAY), at(NOW + 365 * DAY));
+        params
+    }
+
+    fn signed(params: &CertificateParams, key: &KeyPair, by: &Issuer<'_, KeyPair>) -> BroughtRoot {
+        let certificate = params.signed_by(key, by).unwrap().pem();
+        BroughtRoot { certificate, key: Secret::new(key.serialize_pem()) }
+    }
+
+    fn company() -> CertifiedIssuer<'static, KeyPair> {
+        let mut params = params("company");
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    }
+
+    fn accepted(brought: &BroughtRoot) -> Result<Root, Unsuitable> {
+        accept(brought, CLUSTER, LogTime::from_millis(NOW))
+    }
+
+    /// What becomes of an authority that is like a good one but for this.
+    fn refused(change: impl Fn(&mut CertificateParams)) -> Unsuitable {
+        let mut params = params("quorate");
+        change(&mut params);
+        accepted(&signed(&params, &KeyPair::generate().unwrap(), &company())).unwrap_err()
+    }
+
+    #[test]
+    fn an_authority_of_any_kind_of_key_signs_for_nodes_and_its_siblings_do_not() {
+        let company = company();
+        for algorithm in [&PKCS_ED25519, &PKCS_ECDSA_P256_SHA256, &PKCS_ECDSA_P384_SHA384] {
+            let bring = |name| signed(&params(name), &KeyPair::generate_for(algorithm).unwrap(), &company);
+            let (own, sibling) = (accepted(&bring("quorate")).unwrap(), accepted(&bring("web")).unwrap());
+            assert_eq!((own.since.millis(), own.until.millis()), (NOW - DAY, NOW + 365 * DAY));
+            let mut trusted = RootCertStore::empty();
+            trusted.add(CertificateDer::from(own.certificate.as_slice())).unwrap();
+            let verifier = ChainVerifier::new(Trusted::Roots(trusted), &provider());
+            let believes = |root: &Root| {
+                let life = Lifetime { since: own.since, until: own.until };
+                let node = issue_certificates::sign(root, (CLUSTER, TRIAL_NODE), TRIAL_KEY, life).unwrap();
+                let above = [root.certificate.as_slice(), company.der()].map(CertificateDer::from);
+                verifier.check(&node.into(), &above, unix(LogTime::from_millis(NOW))).is_ok()
+            };
+            assert!(believes(&own) && !believes(&sibling), "{algorithm:?}");
+        }
+    }
+
+    #[test]
+    fn what_would_part_the_nodes_is_refused_before_anybody_trusts_it() {
+        assert_eq!(refused(|params| params.is_ca = IsCa::ExplicitNoCa), Unsuitable::NoAuthority);
+        assert_eq!(refused(|params| params.is_ca = IsCa::NoCa), Unsuitable::NoAuthority);
+        let only_crls = refused(|params| params.key_usages = vec![KeyUsagePurpose::CrlSign]);
+        assert_eq!(only_crls, Unsuitable::NoAuthority);
+        assert_eq!(refused(|params| params.not_after = at(NOW)), Unsuitable::Expired);
+        assert_eq!(refused(|params| params.not_after = at(NOW + 30 * DAY - 1_000)), Unsuitable::EndsSoon);
+        assert_eq!(refused(|params| params.not_before = at(NOW + 1_000)), Unsuitable::NotYetValid);
+        let twice = refused(|params| {
+            params.distinguished_name.push(DnType::OrganizationalUnitName, "search");
+            params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 11]), "europe");
+        });
+        assert_eq!(twice, Unsuitable::Subject);
+        let elsewhere = refused(|params| {
+            let permitted_subtrees = vec![GeneralSubtree::DnsName("acme.example".to_owned())];
+            params.name_constraints = Some(NameConstraints { permitted_subtrees, excluded_subtrees: vec![] });
+        });
+        assert!(matches!(elsewhere, Unsuitable::Disbelieved(_)), "{elsewhere}");
+    }
+
+    #[test]
+    fn files_that_are_something_else_or_not_of_each_other_are_refused() {
+        let company = company();
+        let bring = || signed(&params("quorate"), &KeyPair::generate().unwrap(), &company);
+        let (one, other) = (bring(), bring());
+        let with = |certificate: &str, key: &str| {
+            let (certificate, key) = (certificate.to_owned(), Secret::new(key.to_owned()));
+            accepted(&BroughtRoot { certificate, key }).unwrap_err()
+        };
+        assert_eq!(with(&one.certificate, other.key.expose()), Unsuitable::OtherKey);
+        assert_eq!(with(one.key.expose(), one.key.expose()), Unsuitable::Certificate);
+        assert_eq!(with(&one.certificate, &one.certificate), Unsuitable::Key);
+        let encrypted = one.key.expose().replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
+        assert_eq!(with(&one.certificate, &encrypted), Unsuitable::Key);
+    }
+}
