@@ -26,20 +26,20 @@ pub enum PrivateAddresses {
 
 /// An IP address that is forbidden for providers, with the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a provider may not use the address {address}, {place}")]
+#[error("a provider may not use the address {address}, {class}")]
 pub struct AddressRefused {
     address: IpAddr,
-    place: Place,
+    class: AddressClass,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-enum Place {
+enum AddressClass {
     #[error("which belongs to a cloud metadata service")]
     Metadata,
     #[error("which is link-local")]
     LinkLocal,
     #[error("which is not the address of a single host")]
-    Nowhere,
+    NotUnicast,
     #[error(
         "which is in a private network or on this machine; the setting `node.private_providers` forbids that"
     )]
@@ -50,9 +50,9 @@ enum Place {
 
 /// A DNS resolver that returns only the addresses that are allowed for providers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Guard(pub(crate) PrivateAddresses);
+pub(crate) struct AddressFilter(pub(crate) PrivateAddresses);
 
-impl Guard {
+impl AddressFilter {
     fn look_up(self, host: &str) -> BoxFuture<'static, Result<vec::IntoIter<SocketAddr>, BoxError>> {
         let private = if crate::Egress::is_proxy(host) { PrivateAddresses::Allowed } else { self.0 };
         let host = host.to_owned();
@@ -60,13 +60,13 @@ impl Guard {
     }
 }
 
-impl Resolve for Guard {
+impl Resolve for AddressFilter {
     fn resolve(&self, name: Name) -> Resolving {
         Box::pin(self.look_up(name.as_str()).map_ok(|found| Box::new(found) as Addrs))
     }
 }
 
-impl Service<dns::Name> for Guard {
+impl Service<dns::Name> for AddressFilter {
     type Response = vec::IntoIter<SocketAddr>;
     type Error = BoxError;
     type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
@@ -106,12 +106,11 @@ impl PrivateAddresses {
     }
 
     fn check(self, address: IpAddr) -> Result<(), AddressRefused> {
-        let place = place(address);
-        match (place, self) {
-            (Place::Public, _) | (Place::Private, Self::Allowed) => Ok(()),
-            (Place::Metadata | Place::LinkLocal | Place::Nowhere, _) | (Place::Private, Self::Refused) => {
-                Err(AddressRefused { address, place })
-            }
+        let class = classify(address);
+        match (class, self) {
+            (AddressClass::Public, _) | (AddressClass::Private, Self::Allowed) => Ok(()),
+            (AddressClass::Metadata | AddressClass::LinkLocal | AddressClass::NotUnicast, _)
+            | (AddressClass::Private, Self::Refused) => Err(AddressRefused { address, class }),
         }
     }
 }
@@ -123,36 +122,36 @@ impl AddressRefused {
     }
 }
 
-fn place(address: IpAddr) -> Place {
+fn classify(address: IpAddr) -> AddressClass {
     match address {
-        IpAddr::V4(address) => place_v4(address),
-        IpAddr::V6(address) => embedded(address).map_or_else(|| place_v6(address), place_v4),
+        IpAddr::V4(address) => classify_v4(address),
+        IpAddr::V6(address) => embedded(address).map_or_else(|| classify_v6(address), classify_v4),
     }
 }
 
-fn place_v4(address: Ipv4Addr) -> Place {
+fn classify_v4(address: Ipv4Addr) -> AddressClass {
     match address.octets() {
         // AWS, Azure, Google and others; Alibaba; Azure's agent; Oracle.
         [169, 254, 169 | 170, _] | [100, 100, 100, 200] | [168, 63, 129, 16] | [192, 0, 0, 192] => {
-            Place::Metadata
+            AddressClass::Metadata
         }
-        [169, 254, ..] => Place::LinkLocal,
-        [0 | 224..=255, ..] => Place::Nowhere,
-        [10 | 127, ..] | [172, 16..=31, ..] | [192, 168, ..] | [100, 64..=127, ..] => Place::Private,
-        _ => Place::Public,
+        [169, 254, ..] => AddressClass::LinkLocal,
+        [0 | 224..=255, ..] => AddressClass::NotUnicast,
+        [10 | 127, ..] | [172, 16..=31, ..] | [192, 168, ..] | [100, 64..=127, ..] => AddressClass::Private,
+        _ => AddressClass::Public,
     }
 }
 
-fn place_v6(address: Ipv6Addr) -> Place {
+fn classify_v6(address: Ipv6Addr) -> AddressClass {
     match address.segments() {
         // AWS, Oracle, Scaleway, Akamai; Google.
-        [0xfd00, 0x0ec2 | 0x00c1 | 0x0042 | 0xa9fe, ..] | [0xfd20, 0x00ce, ..] => Place::Metadata,
+        [0xfd00, 0x0ec2 | 0x00c1 | 0x0042 | 0xa9fe, ..] | [0xfd20, 0x00ce, ..] => AddressClass::Metadata,
         // NAT64 with a local prefix: the IPv4 address behind it cannot be determined.
-        [0x64, 0xff9b, 1, ..] => Place::Nowhere,
-        [0xfe80..=0xfebf, ..] => Place::LinkLocal,
-        [0xff00..=0xffff, ..] | [0, 0, 0, 0, 0, 0, 0, 0] => Place::Nowhere,
-        [0xfc00..=0xfdff, ..] | [0, 0, 0, 0, 0, 0, 0, 1] => Place::Private,
-        _ => Place::Public,
+        [0x64, 0xff9b, 1, ..] => AddressClass::NotUnicast,
+        [0xfe80..=0xfebf, ..] => AddressClass::LinkLocal,
+        [0xff00..=0xffff, ..] | [0, 0, 0, 0, 0, 0, 0, 0] => AddressClass::NotUnicast,
+        [0xfc00..=0xfdff, ..] | [0, 0, 0, 0, 0, 0, 0, 1] => AddressClass::Private,
+        _ => AddressClass::Public,
     }
 }
 
@@ -178,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn no_provider_is_where_machines_are_told_their_credentials() {
+    fn metadata_link_local_and_non_unicast_addresses_are_always_forbidden() {
         for address in [
             "169.254.169.254",
             "169.254.170.2",
@@ -207,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn models_of_ones_own_are_in_private_networks_unless_a_setting_forbids_it() {
+    fn private_addresses_are_allowed_unless_a_setting_forbids_them() {
         for address in [
             "127.0.0.1",
             "::1",
@@ -227,21 +226,21 @@ mod tests {
     }
 
     #[test]
-    fn of_several_addresses_those_are_left_where_a_provider_may_be() {
+    fn only_the_allowed_addresses_of_a_name_are_kept() {
         let of = |addresses: &[&str]| {
             let found = addresses.iter().map(|address| SocketAddr::new(address.parse().unwrap(), 0));
             let allowed = PrivateAddresses::Refused.allowed(found).map_err(|error| error.to_string())?;
             Ok::<_, String>(allowed.iter().map(|address| address.ip().to_string()).collect::<Vec<_>>())
         };
         assert_eq!(of(&["10.0.0.1", "1.1.1.1", "fe80::1"]), Ok(vec!["1.1.1.1".to_owned()]));
-        let told =
+        let message =
             "a provider may not use the address 169.254.169.254, which belongs to a cloud metadata service";
-        assert_eq!(of(&["169.254.169.254"]), Err(told.to_owned()));
+        assert_eq!(of(&["169.254.169.254"]), Err(message.to_owned()));
         assert!(of(&[]).is_err());
     }
 
     #[test]
-    fn an_address_is_known_however_it_is_written() {
+    fn an_address_is_recognised_in_any_notation() {
         for host in
             ["169.254.169.254", "2852039166", "0xa9fea9fe", "0251.0376.0251.0376", "[::ffff:a9fe:a9fe]"]
         {

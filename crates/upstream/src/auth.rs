@@ -17,10 +17,10 @@ mod oauth_token;
 mod s3_signer;
 mod temporary_credential;
 
-pub(crate) use credential_refresher::Keeper;
-pub(crate) use env_files_and_http::Surroundings;
+pub(crate) use credential_refresher::CredentialRefresher;
+pub(crate) use env_files_and_http::AuthContext;
 pub use error::AuthError;
 pub use method::{Auth, AwsRole};
 pub use s3_signer::S3Signer;
 use temporary_credential::Issued;
-pub(crate) use temporary_credential::Proof;
+pub(crate) use temporary_credential::TemporaryCredential;

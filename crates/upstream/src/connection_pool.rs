@@ -11,14 +11,14 @@ mod response_body;
 mod send_error;
 mod state;
 
-pub(crate) use connector::{Connector, OUR_USER_AGENT};
+pub(crate) use connector::{Connector, GATEWAY_AGENT};
 pub(crate) use response_body::ResponseBody;
 pub(crate) use send_error::SendError;
 pub(crate) use state::Pool;
 pub use state::PoolSettings;
 
 use crate::error_chain::BoxError;
-use crate::send_guard::Guarded;
+use crate::send_guard::GuardedBody;
 use connector::Negotiated;
 use http::header::{HOST, PROXY_AUTHORIZATION};
 use http::{Request, Response, Uri};
@@ -46,7 +46,7 @@ impl Pool {
     /// each try.
     pub(crate) async fn send(
         self: &Arc<Self>,
-        request: impl Fn() -> Request<Guarded>,
+        request: impl Fn() -> Request<GuardedBody>,
         mut now: MonoTime,
     ) -> Result<Response<ResponseBody>, SendError> {
         self.sweeper.call_once(|| spawn(Self::sweep_while_alive(Arc::downgrade(self))));
@@ -79,7 +79,7 @@ impl Pool {
     async fn send_once(
         self: &Arc<Self>,
         offer: Offer,
-        request: &impl Fn() -> Request<Guarded>,
+        request: &impl Fn() -> Request<GuardedBody>,
         connect_timeout: Duration,
     ) -> Result<Option<Response<ResponseBody>>, SendError> {
         // The futures that not every request needs are boxed.
@@ -170,7 +170,7 @@ impl Pool {
     }
 
     /// Only a forwarding proxy takes an absolute URI.
-    fn for_http1(&self, mut request: Request<Guarded>) -> Request<Guarded> {
+    fn for_http1(&self, mut request: Request<GuardedBody>) -> Request<GuardedBody> {
         request.headers_mut().entry(HOST).or_insert_with(|| self.host.clone());
         match self.connector.forwarding_proxy() {
             None => {

@@ -6,7 +6,7 @@ use sha2::Sha256;
 
 /// The key for deriving credential ids, by which nodes refer to a credential without revealing it.
 #[derive(Clone, Debug)]
-pub struct Naming {
+pub struct CredentialNamer {
     /// A secret that all nodes of a cluster share.
     pub key: Secret<[u8; 16]>,
     /// A number that is unique to this node. It distinguishes the identities that nodes get from their own
@@ -14,7 +14,7 @@ pub struct Naming {
     pub node: u64,
 }
 
-impl Naming {
+impl CredentialNamer {
     /// Returns the id of a provider's credential. It is the same on every node that has the same value.
     ///
     /// Without a credential, all nodes share one id, unless each authenticates as its own machine.
@@ -22,7 +22,7 @@ impl Naming {
         &self,
         provider: &Name,
         credential: Option<&Secret<String>>,
-        tells_machine: bool,
+        is_machine: bool,
     ) -> CredentialId {
         let mut mac = Hmac::<Sha256>::new_from_slice(self.key.expose()).expect("a key of any length will do");
         mac.update(&(provider.as_str().len() as u64).to_be_bytes());
@@ -30,7 +30,7 @@ impl Naming {
         match credential {
             Some(value) => mac.update(value.expose().as_bytes()),
             // This cannot collide with a credential, because none contains a zero byte.
-            None if tells_machine => mac.update(&[[0; 8], self.node.to_be_bytes()].concat()),
+            None if is_machine => mac.update(&[[0; 8], self.node.to_be_bytes()].concat()),
             None => mac.update(&[0]),
         }
         let digest: [u8; 32] = mac.finalize().into_bytes().into();
@@ -43,21 +43,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_have_one_name_for_what_they_share_and_others_for_what_they_do_not() {
-        let [one, other] = [1, 2].map(|node| Naming { key: Secret::new([7; 16]), node });
+    fn nodes_share_an_id_exactly_if_they_share_the_credential() {
+        let [one, other] = [1, 2].map(|node| CredentialNamer { key: Secret::new([7; 16]), node });
         let [acme, zeta] = ["acme", "zeta"].map(|name| Name::parse(name).unwrap());
         let [a, b] = ["sk-a", "sk-b"].map(|value| Secret::new(value.to_owned()));
         assert_eq!(one.name(&acme, Some(&a), false), other.name(&acme, Some(&a), false));
         assert_ne!(one.name(&acme, None, true), other.name(&acme, None, true));
-        assert_eq!(one.name(&acme, None, false), other.name(&acme, None, false), "nobody is told who asks");
+        assert_eq!(one.name(&acme, None, false), other.name(&acme, None, false), "both are anonymous");
         let names =
             [one.name(&acme, Some(&b), false), one.name(&zeta, Some(&a), false), one.name(&acme, None, true)];
         assert!(!names.contains(&one.name(&acme, Some(&a), false)));
-        let stranger = Naming { key: Secret::new([8; 16]), node: 1 };
+        let outsider = CredentialNamer { key: Secret::new([8; 16]), node: 1 };
         assert_ne!(
-            stranger.name(&acme, Some(&a), false),
+            outsider.name(&acme, Some(&a), false),
             one.name(&acme, Some(&a), false),
-            "nobody else can try guesses"
+            "guessing needs the key"
         );
     }
 }

@@ -68,8 +68,8 @@ impl Credentials {
     ///
     /// # Errors
     /// The reference cannot be resolved.
-    pub fn resolve(&self, written: &Secret<String>) -> Result<Secret<String>, CredentialError> {
-        let Some(reference) = written.expose().strip_prefix("${") else { return Ok(written.clone()) };
+    pub fn resolve(&self, configured: &Secret<String>) -> Result<Secret<String>, CredentialError> {
+        let Some(reference) = configured.expose().strip_prefix("${") else { return Ok(configured.clone()) };
         let reference = reference.strip_suffix('}').and_then(|inner| inner.split_once(':'));
         match reference {
             Some(("env", name)) => self
@@ -95,9 +95,9 @@ impl fmt::Debug for Credentials {
 mod tests {
     use super::*;
 
-    fn resolve(written: &str) -> Result<String, CredentialError> {
+    fn resolve(configured: &str) -> Result<String, CredentialError> {
         let credentials = Credentials::new(|name| (name == "OPENAI_API_KEY").then(|| "sk-env".to_owned()));
-        credentials.resolve(&Secret::new(written.to_owned())).map(|value| value.expose().clone())
+        credentials.resolve(&Secret::new(configured.to_owned())).map(|value| value.expose().clone())
     }
 
     #[test]
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reference_that_leads_nowhere_is_named() {
+    fn the_error_names_an_unresolvable_reference() {
         assert_eq!(
             resolve("${env:NOPE}").unwrap_err().to_string(),
             "the environment variable NOPE is not set on this node"

@@ -12,12 +12,12 @@ const ADDED_HEADERS: usize = 12;
 
 /// The headers that are also forwarded to providers with another API than the client's. The rest concern an
 /// API that those providers do not have.
-const FOR_EVERYBODY: [&str; 6] =
+const FOR_ANY_API: [&str; 6] =
     ["anthropic-beta", "content-type", "openai-beta", "traceparent", "tracestate", "x-request-id"];
 
 /// Request headers that are meant for the gateway or another intermediary. They describe the body, the
 /// acceptable responses, or the client and its machine.
-const FOR_THE_GATEWAY: [&str; 21] = [
+const GATEWAY_HEADERS: [&str; 21] = [
     "baggage",
     "cache-control",
     "client-ip",
@@ -43,7 +43,7 @@ const FOR_THE_GATEWAY: [&str; 21] = [
 
 /// Prefixes of further such headers. They include those that clouds and other gateways read, for example to
 /// choose the billed account, and those that they add at their edge.
-const FOR_THE_GATEWAY_ALL: [&str; 22] = [
+const GATEWAY_PREFIXES: [&str; 22] = [
     "accept",
     "access-control-",
     "cf-",
@@ -71,7 +71,7 @@ const FOR_THE_GATEWAY_ALL: [&str; 22] = [
 /// Words that mark a header as sensitive. Such a header may identify or authenticate the client. It may
 /// choose an account, which at a provider must be the gateway's. It may also redirect the request together
 /// with the gateway's credential.
-const OF_SOMEBODY: [&str; 20] = [
+const SENSITIVE_WORDS: [&str; 20] = [
     "account",
     "auth",
     "bill",
@@ -95,7 +95,7 @@ const OF_SOMEBODY: [&str; 20] = [
 ];
 
 /// Headers of one connection (RFC 9110 §7.6.1), and those the gateway writes itself.
-const OF_THE_CONNECTION: [HeaderName; 11] = [
+const HOP_BY_HOP: [HeaderName; 11] = [
     header::CONNECTION,
     header::CONTENT_LENGTH,
     header::DATE,
@@ -111,7 +111,7 @@ const OF_THE_CONNECTION: [HeaderName; 11] = [
 
 /// Response headers that would reveal the gateway's account or session, or that concern the provider's own
 /// site.
-const OF_OUR_ACCOUNT: [&str; 9] = [
+const ACCOUNT_HEADERS: [&str; 9] = [
     "keep-alive",
     "set-cookie",
     "server",
@@ -124,20 +124,20 @@ const OF_OUR_ACCOUNT: [&str; 9] = [
 ];
 
 /// Prefixes of the headers that report the rate limits of the gateway's account.
-const OF_OUR_LIMITS: [&str; 2] = ["x-ratelimit-", "anthropic-ratelimit-"];
+const RATE_LIMIT_PREFIXES: [&str; 2] = ["x-ratelimit-", "anthropic-ratelimit-"];
 
 /// The header that lists the request fields that the provider's format cannot express.
 const X_IGNORED: HeaderName = HeaderName::from_static("x-quorate-ignored");
 
 /// Lists the ignored request fields in a response header.
-pub(crate) fn tell_ignored(answer: &mut HeaderMap, fields: &[String]) {
+pub(crate) fn insert_ignored_fields(response: &mut HeaderMap, fields: &[String]) {
     let is_name =
         |field: &&String| field.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
     let named: Vec<_> = fields.iter().filter(is_name).take(IGNORED_MAX).map(String::as_str).collect();
     if let Ok(value) = HeaderValue::from_str(&named.join(", "))
         && !value.is_empty()
     {
-        answer.insert(X_IGNORED, value);
+        response.insert(X_IGNORED, value);
     }
 }
 
@@ -147,15 +147,15 @@ pub(crate) fn tell_ignored(answer: &mut HeaderMap, fields: &[String]) {
 /// are dropped.
 #[must_use]
 pub fn forwardable(client: &HeaderMap) -> HeaderMap {
-    let is_of_connection = of_connection(client);
+    let is_hop_by_hop = hop_by_hop(client);
     let is_forwarded = |name: &HeaderName| {
         let text = name.as_str();
         // Every request has these. The lists below reject them too, but only after many comparisons.
         ![header::AUTHORIZATION, header::CONTENT_TYPE, header::HOST].contains(name)
-            && !is_of_connection(name)
-            && !FOR_THE_GATEWAY.contains(&text)
-            && !FOR_THE_GATEWAY_ALL.iter().any(|prefix| text.starts_with(prefix))
-            && !OF_SOMEBODY.iter().any(|word| text.contains(word))
+            && !is_hop_by_hop(name)
+            && !GATEWAY_HEADERS.contains(&text)
+            && !GATEWAY_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
+            && !SENSITIVE_WORDS.iter().any(|word| text.contains(word))
     };
     let mut forwarded = HeaderMap::new();
     for (name, value) in client.iter().filter(|(name, _)| is_forwarded(name)) {
@@ -168,37 +168,36 @@ pub fn forwardable(client: &HeaderMap) -> HeaderMap {
 #[must_use]
 pub fn forwardable_to_others(forwardable: &HeaderMap) -> HeaderMap {
     let mut forwarded = HeaderMap::new();
-    for (name, value) in forwardable.iter().filter(|(name, _)| FOR_EVERYBODY.contains(&name.as_str())) {
+    for (name, value) in forwardable.iter().filter(|(name, _)| FOR_ANY_API.contains(&name.as_str())) {
         forwarded.append(name.clone(), value.clone());
     }
     forwarded
 }
 
 /// Returns a predicate for hop-by-hop headers, including those that the message's `connection` header names.
-fn of_connection(headers: &HeaderMap) -> impl Fn(&HeaderName) -> bool + use<> {
+fn hop_by_hop(headers: &HeaderMap) -> impl Fn(&HeaderName) -> bool + use<> {
     let named: Vec<_> = headers.get_all(header::CONNECTION).iter().cloned().collect();
     move |name| {
         let mut named =
             named.iter().filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(','));
-        OF_THE_CONNECTION.contains(name)
-            || named.any(|listed| listed.trim().eq_ignore_ascii_case(name.as_str()))
+        HOP_BY_HOP.contains(name) || named.any(|listed| listed.trim().eq_ignore_ascii_case(name.as_str()))
     }
 }
 
 /// Returns the provider's response headers that the client may see.
-pub(crate) fn passed_back(answer: HeaderMap) -> HeaderMap {
-    let is_of_connection = of_connection(&answer);
+pub(crate) fn for_client(response: HeaderMap) -> HeaderMap {
+    let is_hop_by_hop = hop_by_hop(&response);
     let is_passed = |name: &HeaderName| {
-        !is_of_connection(name)
-            && !OF_OUR_ACCOUNT.contains(&name.as_str())
+        !is_hop_by_hop(name)
+            && !ACCOUNT_HEADERS.contains(&name.as_str())
             // If the provider is a Quorate gateway too, its headers would be mistaken for this one's.
             && !name.as_str().starts_with("x-quorate-")
-            && !OF_OUR_LIMITS.iter().any(|prefix| name.as_str().starts_with(prefix))
+            && !RATE_LIMIT_PREFIXES.iter().any(|prefix| name.as_str().starts_with(prefix))
     };
-    let mut passed = HeaderMap::with_capacity(answer.keys_len() + ADDED_HEADERS);
+    let mut passed = HeaderMap::with_capacity(response.keys_len() + ADDED_HEADERS);
     let mut current = None;
     // The iterator yields a header's name only with its first value.
-    for (name, value) in answer {
+    for (name, value) in response {
         if let Some(name) = name {
             current = is_passed(&name).then_some(name);
         }
@@ -213,8 +212,8 @@ pub(crate) fn passed_back(answer: HeaderMap) -> HeaderMap {
 ///
 /// A date is compared with the response's `date` header, because both come from the provider's clock. `now`
 /// is used if that header is missing.
-pub(crate) fn retry_after(answer: &HeaderMap, now: LogTime) -> Option<Duration> {
-    let text = |name: &str| answer.get(name)?.to_str().ok().map(str::trim);
+pub(crate) fn retry_after(response: &HeaderMap, now: LogTime) -> Option<Duration> {
+    let text = |name: &str| response.get(name)?.to_str().ok().map(str::trim);
     let number = |name: &str| text(name)?.parse::<f64>().ok();
     let seconds = number("retry-after-ms").map(|millis| millis / 1_000.0).or_else(|| number("retry-after"));
     if let Some(seconds) = seconds {
@@ -239,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_never_sees_who_the_client_is_or_what_is_for_the_gateway() {
+    fn client_identity_and_gateway_headers_are_not_forwarded() {
         let client = headers(&[
             ("authorization", "Bearer sk-client"),
             ("x-api-key", "sk-client"),
@@ -261,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_that_speaks_alike_sees_what_nobody_here_has_heard_of() {
+    fn unknown_headers_are_forwarded_only_to_the_same_api() {
         let client = headers(&[
             ("anthropic-beta", "a"),
             ("anthropic-beta", "b"),
@@ -277,8 +276,8 @@ mod tests {
     }
 
     #[test]
-    fn a_client_never_sees_our_account_or_our_connection() {
-        let answer = headers(&[
+    fn account_and_hop_by_hop_headers_never_reach_the_client() {
+        let response = headers(&[
             ("content-type", "text/event-stream"),
             ("connection", "close, X-Hop"),
             ("x-hop", "1"),
@@ -291,11 +290,11 @@ mod tests {
             ("x-twice", "2"),
         ]);
         let kept = headers(&[("content-type", "text/event-stream"), ("x-twice", "1"), ("x-twice", "2")]);
-        assert_eq!(passed_back(answer), kept);
+        assert_eq!(for_client(response), kept);
     }
 
     #[test]
-    fn a_wish_to_be_left_alone_is_read_in_both_forms() {
+    fn a_retry_delay_is_read_in_seconds_or_milliseconds() {
         let now = LogTime::from_millis(946_684_790_000);
         let after = |list| retry_after(&headers(list), now);
         assert_eq!(after(&[("retry-after", "2")]), Some(Duration::from_secs(2)));
@@ -309,13 +308,13 @@ mod tests {
     }
 
     #[test]
-    fn a_date_is_one_of_the_providers_clock_if_that_is_told() {
+    fn a_retry_date_is_relative_to_the_date_header_if_there_is_one() {
         let now = LogTime::from_millis(946_684_790_000);
         let until = ("retry-after", "Fri, 31 Dec 1999 23:59:59 GMT");
         assert_eq!(retry_after(&headers(&[until]), now), Some(Duration::from_secs(9)));
         let date = ("date", "Fri, 31 Dec 1999 23:59:57 GMT");
         assert_eq!(retry_after(&headers(&[until, date]), now), Some(Duration::from_secs(2)));
-        let over = ("date", "Sat, 01 Jan 2000 00:00:00 GMT");
-        assert_eq!(retry_after(&headers(&[until, over]), now), Some(Duration::ZERO));
+        let deadline = ("date", "Sat, 01 Jan 2000 00:00:00 GMT");
+        assert_eq!(retry_after(&headers(&[until, deadline]), now), Some(Duration::ZERO));
     }
 }

@@ -1,8 +1,8 @@
 //! The node's connection pools and `reqwest` clients, cached by origin. Connections to providers go only to
 //! addresses that [`crate::address_filter`] allows.
 
-use crate::address_filter::{AddressRefused, Guard};
-use crate::connection_pool::{Connector, OUR_USER_AGENT, Pool};
+use crate::address_filter::{AddressFilter, AddressRefused};
+use crate::connection_pool::{Connector, GATEWAY_AGENT, Pool};
 use crate::error_chain::BoxError;
 use crate::tls_config::TlsMaterial;
 use crate::{Egress, HttpVersion, PoolSettings};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A node's connections to providers and identity services.
-pub(crate) struct Connections {
+pub(crate) struct HttpClientCache {
     pool: PoolSettings,
     /// For identity services and WebSockets. Bounded by the number of providers in the catalogue.
     clients: RwLock<BTreeMap<Key, Client>>,
@@ -27,7 +27,7 @@ type PoolKey = (Key, HttpVersion, TlsMaterial);
 
 /// The use of a connection, which decides its address rules and HTTP version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Reach {
+pub(crate) enum Purpose {
     /// Requests to an address that an operator configured.
     Provider,
     /// A WebSocket to such an address. It uses HTTP/1.1, because only that version has upgrades.
@@ -40,22 +40,22 @@ pub(crate) enum Reach {
 /// The settings that identify a client or pool. A change to any other setting keeps the connections.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
-    reach: Reach,
+    purpose: Purpose,
     /// Without path and query.
     origin: String,
     connect_timeout: Duration,
 }
 
-impl Connections {
+impl HttpClientCache {
     pub(crate) fn new(pool: PoolSettings) -> Self {
         Self { pool, clients: RwLock::default(), pools: RwLock::default() }
     }
 
     /// Checks a URL whose host is an IP address, because that never reaches the filtering resolver.
-    pub(crate) fn check(&self, reach: Reach, url: &Url) -> Result<(), AddressRefused> {
-        match reach {
-            Reach::Provider | Reach::Socket => self.pool.private_addresses.check_host(url),
-            Reach::Issuer => Ok(()),
+    pub(crate) fn check(&self, purpose: Purpose, url: &Url) -> Result<(), AddressRefused> {
+        match purpose {
+            Purpose::Provider | Purpose::Socket => self.pool.private_addresses.check_host(url),
+            Purpose::Issuer => Ok(()),
         }
     }
 
@@ -65,11 +65,11 @@ impl Connections {
     /// The origin needs TLS, and the machine has no certificate authorities.
     pub(crate) fn client(
         &self,
-        reach: Reach,
+        purpose: Purpose,
         url: &Url,
         connect_timeout: Duration,
     ) -> Result<Client, reqwest::Error> {
-        let key = Key { reach, origin: url.origin().ascii_serialization(), connect_timeout };
+        let key = Key { purpose, origin: url.origin().ascii_serialization(), connect_timeout };
         if let Some(client) = self.clients.read().get(&key) {
             return Ok(client.clone());
         }
@@ -89,7 +89,7 @@ impl Connections {
         (tls, clock): (&TlsMaterial, &Arc<dyn Clock>),
     ) -> Result<Arc<Pool>, BoxError> {
         let key = (
-            Key { reach: Reach::Provider, origin: url.origin().ascii_serialization(), connect_timeout },
+            Key { purpose: Purpose::Provider, origin: url.origin().ascii_serialization(), connect_timeout },
             http,
             tls.clone(),
         );
@@ -108,11 +108,11 @@ impl Connections {
         tls: ClientConfig,
         connect_timeout: Duration,
     ) -> reqwest::Result<Client> {
-        builder(self.pool, Reach::Socket, connect_timeout).tls_backend_preconfigured(tls).build()
+        builder(self.pool, Purpose::Socket, connect_timeout).tls_backend_preconfigured(tls).build()
     }
 
     fn build(&self, key: &Key, scheme: &str) -> Result<Client, reqwest::Error> {
-        let builder = builder(self.pool, key.reach, key.connect_timeout);
+        let builder = builder(self.pool, key.purpose, key.connect_timeout);
         match scheme {
             // Plain HTTP does not load the machine's certificates, because it may have none.
             "http" => builder.tls_certs_only([]).build(),
@@ -121,7 +121,7 @@ impl Connections {
     }
 }
 
-fn builder(pool: PoolSettings, reach: Reach, connect_timeout: Duration) -> ClientBuilder {
+fn builder(pool: PoolSettings, purpose: Purpose, connect_timeout: Duration) -> ClientBuilder {
     let builder = Egress::client_builder()
         .redirect(reqwest::redirect::Policy::none())
         .referer(false)
@@ -130,10 +130,10 @@ fn builder(pool: PoolSettings, reach: Reach, connect_timeout: Duration) -> Clien
         .pool_max_idle_per_host(pool.idle_connections_max)
         .pool_idle_timeout(pool.idle_connection_time)
         .retry(reqwest::retry::never().max_retries_per_request(0))
-        .user_agent(OUR_USER_AGENT);
-    match reach {
-        Reach::Provider => builder.dns_resolver(Arc::new(Guard(pool.private_addresses))),
-        Reach::Socket => builder.http1_only().dns_resolver(Arc::new(Guard(pool.private_addresses))),
-        Reach::Issuer => builder,
+        .user_agent(GATEWAY_AGENT);
+    match purpose {
+        Purpose::Provider => builder.dns_resolver(Arc::new(AddressFilter(pool.private_addresses))),
+        Purpose::Socket => builder.http1_only().dns_resolver(Arc::new(AddressFilter(pool.private_addresses))),
+        Purpose::Issuer => builder,
     }
 }

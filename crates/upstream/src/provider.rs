@@ -1,8 +1,8 @@
 //! A prepared provider, with its parsed URLs, credentials and connection pool.
 
 use crate::connection_pool::Pool;
-use crate::http_client_cache::Connections;
-use crate::provider_credentials::{self, Identity};
+use crate::http_client_cache::HttpClientCache;
+use crate::provider_credentials::{self, PreparedCredential};
 use crate::{ProviderSettings, Timeouts};
 use http::uri::{InvalidUri, Uri};
 use quorate_dialect::{Dialect, Vendor};
@@ -14,10 +14,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The time after preparation during which a rejection does not replace a provider's temporary credentials.
-const PROOFS_ARE_NEW_FOR: Duration = Duration::from_secs(30);
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
 
 /// The interval at which a node tries again to resolve a provider's missing credentials.
-const LOOKED_FOR_EVERY: Duration = Duration::from_secs(30);
+const MISSING_CREDENTIAL_RETRY: Duration = Duration::from_secs(30);
 
 const TLS_FILES_READ_EVERY: Duration = Duration::from_secs(300);
 
@@ -30,17 +30,17 @@ pub struct Provider {
     pub(crate) timeouts: Timeouts,
     pub(crate) pool: Arc<Pool>,
     /// The source of clients for WebSockets.
-    pub(crate) connections: Arc<Connections>,
+    pub(crate) connections: Arc<HttpClientCache>,
     /// The TLS configuration for WebSockets, if the provider has its own TLS files.
     pub(crate) socket_tls: Option<rustls::ClientConfig>,
     pub(crate) clock: Arc<dyn Clock>,
     prepared_at: MonoTime,
     /// The credentials that resolve on this node. There is at least one.
-    identities: Vec<Identity>,
+    prepared_credentials: Vec<PreparedCredential>,
     /// The ids of `prepared_credentials`, in the same order.
     credentials: Vec<CredentialId>,
     /// The number of credentials in the catalogue, including those that do not resolve on this node.
-    n_written: usize,
+    n_configured: usize,
     /// Ends with a slash.
     base_url: Url,
     /// The addresses of [`COMMON_PATHS`], so that most requests parse none.
@@ -66,10 +66,10 @@ impl Provider {
         name: Name,
         (settings, vendor): (&ProviderSettings, Option<&'static Vendor>),
         base_url: &Url,
-        identities: Vec<Identity>,
-        (pool, connections, clock): (Arc<Pool>, Arc<Connections>, Arc<dyn Clock>),
+        prepared_credentials: Vec<PreparedCredential>,
+        (pool, connections, clock): (Arc<Pool>, Arc<HttpClientCache>, Arc<dyn Clock>),
     ) -> Self {
-        let base_url = folder(base_url);
+        let base_url = with_trailing_slash(base_url);
         Self {
             name,
             dialect: settings.dialect,
@@ -80,9 +80,9 @@ impl Provider {
             socket_tls: None,
             prepared_at: clock.mono(),
             clock,
-            credentials: identities.iter().map(|identity| identity.id).collect(),
-            identities,
-            n_written: settings.credentials.len(),
+            credentials: prepared_credentials.iter().map(|prepared| prepared.id).collect(),
+            prepared_credentials,
+            n_configured: settings.credentials.len(),
             common_urls: COMMON_PATHS.map(|path| Address::of(joined(&base_url, path)).ok()),
             base_url,
         }
@@ -120,36 +120,36 @@ impl Provider {
     /// is empty if that credential does not resolve on this node.
     #[must_use]
     pub fn main_credential(&self) -> &[CredentialId] {
-        let is_there = self.identities.first().is_some_and(|identity| identity.place == 0);
-        &self.credentials[..usize::from(is_there)]
+        let is_resolved = self.prepared_credentials.first().is_some_and(|prepared| prepared.index == 0);
+        &self.credentials[..usize::from(is_resolved)]
     }
 
     /// Returns a label such as `2 of 3` for the credential at `index` of [`Provider::credentials`].
     #[must_use]
-    pub fn credential_shown(&self, place: usize) -> String {
-        provider_credentials::shown(self.identity(place).place, self.n_written)
+    pub fn credential_label(&self, index: usize) -> String {
+        provider_credentials::label(self.credential_at(index).index, self.n_configured)
     }
 
     /// Returns the budget subject of the credential at `index` of [`Provider::credentials`]. It is the same
     /// on all nodes, even if they lack other credentials.
     #[must_use]
-    pub fn credential_subject(&self, place: usize) -> Subject {
-        let written_at = u8::try_from(self.identity(place).place).unwrap_or(u8::MAX);
-        Subject::Credential(self.name.clone(), NonZeroU8::MIN.saturating_add(written_at))
+    pub fn credential_subject(&self, index: usize) -> Subject {
+        let position = u8::try_from(self.credential_at(index).index).unwrap_or(u8::MAX);
+        Subject::Credential(self.name.clone(), NonZeroU8::MIN.saturating_add(position))
     }
 
-    pub(crate) fn identity(&self, place: usize) -> &Identity {
-        self.identities.get(place).unwrap_or(&self.identities[0])
+    pub(crate) fn credential_at(&self, index: usize) -> &PreparedCredential {
+        self.prepared_credentials.get(index).unwrap_or(&self.prepared_credentials[0])
     }
 
     /// Returns whether the provider uses temporary credentials and was prepared only recently.
-    pub(crate) fn has_new_proofs(&self) -> bool {
-        self.identities.iter().any(|identity| identity.keeper.is_some()) && self.age() < PROOFS_ARE_NEW_FOR
+    pub(crate) fn is_in_grace_period(&self) -> bool {
+        self.prepared_credentials.iter().any(|it| it.refresher.is_some()) && self.age() < GRACE_PERIOD
     }
 
     /// Returns whether it is time to look again for missing credentials or renewed certificates.
     pub(crate) fn is_outdated(&self) -> bool {
-        (self.identities.len() < self.n_written && self.age() >= LOOKED_FOR_EVERY)
+        (self.prepared_credentials.len() < self.n_configured && self.age() >= MISSING_CREDENTIAL_RETRY)
             || (self.socket_tls.is_some() && self.age() >= TLS_FILES_READ_EVERY)
     }
 
@@ -180,7 +180,7 @@ impl fmt::Debug for Provider {
 }
 
 /// Returns the URL with a trailing slash, so that relative paths are appended to its path.
-fn folder(url: &Url) -> Url {
+fn with_trailing_slash(url: &Url) -> Url {
     let mut folder = url.clone();
     folder.set_path(&format!("{}/", url.path().trim_end_matches('/')));
     folder

@@ -1,8 +1,8 @@
 //! The node's cache of providers. Each is prepared once per revision of its settings.
 
-use crate::auth::Surroundings;
+use crate::auth::AuthContext;
 use crate::error::TransportError;
-use crate::http_client_cache::Connections;
+use crate::http_client_cache::HttpClientCache;
 use crate::{Credentials, HttpVersion, PoolSettings, Provider, ProviderSetup, ProviderUnusable};
 use parking_lot::RwLock;
 use quorate_domain::{Clock, Name, Revision};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// A node's prepared providers and their connections.
 pub struct Upstream {
     pool: PoolSettings,
-    surroundings: Surroundings,
+    context: AuthContext,
     /// Bounded by the number of providers in the catalogue.
     providers: RwLock<BTreeMap<Name, Prepared>>,
 }
@@ -22,14 +22,14 @@ pub struct Upstream {
 struct Prepared {
     provider: Arc<Provider>,
     revision: Revision,
-    has_refused_us: bool,
+    is_invalidated: bool,
 }
 
 impl Prepared {
     /// Returns the provider, unless it must be prepared again.
     fn current(&self, revision: Revision) -> Option<Arc<Provider>> {
-        let is_forgotten = self.has_refused_us && !self.provider.has_new_proofs();
-        (self.revision == revision && !is_forgotten && !self.provider.is_outdated())
+        let is_stale = self.is_invalidated && !self.provider.is_in_grace_period();
+        (self.revision == revision && !is_stale && !self.provider.is_outdated())
             .then(|| Arc::clone(&self.provider))
     }
 }
@@ -39,9 +39,9 @@ impl Upstream {
     #[must_use]
     pub fn new(pool: PoolSettings, credentials: Credentials, clock: Arc<dyn Clock>) -> Self {
         install_cryptography();
-        let (credentials, connections) = (Arc::new(credentials), Arc::new(Connections::new(pool)));
-        let surroundings = Surroundings { credentials, clock, connections };
-        Self { pool, surroundings, providers: RwLock::default() }
+        let (credentials, connections) = (Arc::new(credentials), Arc::new(HttpClientCache::new(pool)));
+        let context = AuthContext { credentials, clock, connections };
+        Self { pool, context, providers: RwLock::default() }
     }
 
     /// Returns the prepared provider. It is prepared again if `revision` has changed, if it was invalidated,
@@ -69,7 +69,7 @@ impl Upstream {
         }
         providers.insert(
             name.clone(),
-            Prepared { provider: Arc::clone(&provider), revision, has_refused_us: false },
+            Prepared { provider: Arc::clone(&provider), revision, is_invalidated: false },
         );
         Ok(provider)
     }
@@ -85,9 +85,9 @@ impl Upstream {
     ///
     /// A provider with temporary credentials is kept until it is 30 seconds old. Otherwise each request to
     /// one forbidden model would make the requests to all other models wait for a new credential.
-    pub fn forget(&self, name: &Name) {
+    pub fn invalidate(&self, name: &Name) {
         if let Some(prepared) = self.providers.write().get_mut(name) {
-            prepared.has_refused_us = true;
+            prepared.is_invalidated = true;
         }
     }
 
@@ -100,7 +100,7 @@ impl Upstream {
         ProviderSetup { settings, http, tls }: &ProviderSetup,
     ) -> Result<(), Box<dyn std::error::Error>> {
         let mut values = settings.credentials.iter().chain(settings.headers.iter().map(|(_, value)| value));
-        values.try_for_each(|value| self.surroundings.credentials.resolve(value).map(drop))?;
+        values.try_for_each(|value| self.context.credentials.resolve(value).map(drop))?;
         let tls = tls.read()?;
         Ok(if tls.is_empty() { Ok(()) } else { tls.config(*http).map(drop) }?)
     }
@@ -112,15 +112,16 @@ impl Upstream {
             .private_addresses
             .check_host(&base_url)
             .map_err(|source| ProviderUnusable::Address { provider: name.clone(), source })?;
-        let Surroundings { clock, connections, .. } = &self.surroundings;
-        let identities = settings.identities(name, vendor, &self.surroundings)?;
+        let AuthContext { clock, connections, .. } = &self.context;
+        let credentials = settings.prepare_credentials(name, vendor, &self.context)?;
         let tls =
             tls.read().map_err(|source| ProviderUnusable::Credential { provider: name.clone(), source })?;
         let unusable = |source| ProviderUnusable::Client { provider: name.clone(), source };
         let pool = connections.pool(&base_url, settings.timeouts.connect, *http, (&tls, clock));
         let pool = pool.map_err(TransportError::of_connection).map_err(unusable)?;
         let connection = (pool, Arc::clone(connections), Arc::clone(clock));
-        let mut provider = Provider::new(name.clone(), (settings, vendor), &base_url, identities, connection);
+        let mut provider =
+            Provider::new(name.clone(), (settings, vendor), &base_url, credentials, connection);
         provider.socket_tls = (!tls.is_empty())
             .then(|| tls.config(HttpVersion::Http1))
             .transpose()

@@ -1,6 +1,6 @@
 //! A provider's configuration from the catalogue, and the validation of its vendor and base URL.
 
-use crate::{Auth, HttpVersion, Naming, ProviderUnusable, TlsFiles};
+use crate::{Auth, CredentialNamer, HttpVersion, ProviderUnusable, TlsFiles};
 use quorate_dialect::{Dialect, Vendor};
 use quorate_domain::{Name, Secret};
 use reqwest::Url;
@@ -32,7 +32,7 @@ pub struct ProviderSettings {
     /// One credential for each of the operator's accounts at the provider.
     pub credentials: Vec<Secret<String>>,
     /// The key for deriving the credentials' ids.
-    pub naming: Naming,
+    pub naming: CredentialNamer,
     /// The cloud authentication method. Without one, a credential is sent as a header.
     pub auth: Option<Auth>,
     /// Headers that are added to every request.

@@ -34,7 +34,7 @@ pub struct UpstreamResponse {
 }
 
 /// The parts of a request that are needed to decode its response.
-pub(crate) struct Asked {
+pub(crate) struct RequestInfo {
     pub(crate) operation: Operation,
     /// The request id.
     pub(crate) id: String,
@@ -43,7 +43,7 @@ pub(crate) struct Asked {
     /// The request, if it is for embeddings or a ranking, whose decoders read it.
     pub(crate) body: Bytes,
     /// The format in which the client wants the response.
-    pub(crate) words: Words,
+    pub(crate) format: Words,
     pub(crate) ignored: Vec<String>,
     /// The sealer for the ids of stored objects.
     pub(crate) seal: Option<Arc<dyn Seal>>,
@@ -53,10 +53,10 @@ pub(crate) struct Asked {
 
 /// A provider's error response, with its body read.
 #[derive(Debug)]
-pub struct Refusal {
+pub struct ErrorResponse {
     /// The kind of error. It takes the body into account, because some providers report rejected credentials
     /// only there.
-    pub reply: Reply,
+    pub reply: ResponseKind,
     /// The provider's status.
     pub status: StatusCode,
     /// The headers that a client may see.
@@ -69,7 +69,7 @@ pub struct Refusal {
 
 /// The meaning of a provider's response for the gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reply {
+pub enum ResponseKind {
     /// The request succeeded.
     Answer,
     /// The provider rejects the gateway's credentials, or the account has no funds. The client cannot fix
@@ -86,7 +86,7 @@ pub enum Reply {
 pub struct UpstreamBody {
     provider: Name,
     dialect: Dialect,
-    rendering: Rendering,
+    decoder: Decoder,
     seal: Option<Arc<dyn Seal>>,
     response: ResponseBody,
     /// Created at the first wait. Moving a timer to a later time is much cheaper than a new one.
@@ -96,49 +96,55 @@ pub struct UpstreamBody {
 }
 
 /// The conversion that a response body needs.
-enum Rendering {
+enum Decoder {
     /// None.
-    AsItIs,
+    Unchanged,
     /// A stream, translated event by event.
     Events(Box<Translator>),
     /// A buffered response.
-    Answer(Dialect, Words, Heading),
+    Buffered(Dialect, Words, Heading),
     /// Embeddings, with their request and the token count from a response header.
-    Vectors(Dialect, Bytes, Option<Tokens>),
+    Embeddings(Dialect, Bytes, Option<Tokens>),
     /// Embeddings from a Gemini provider for a Gemini client.
-    NativeVectors,
+    NativeEmbeddings,
     /// A rerank result, with its request.
-    Ranking(Dialect, Bytes),
+    Rerank(Dialect, Bytes),
     /// An error response with this status.
-    Refusal(Dialect, u16, Words),
+    Error(Dialect, u16, Words),
     /// The buffered response to a translated request.
     Translated(Arc<Translation>, Heading),
     /// The error response with this status to a translated request.
     TranslatedError(Arc<Translation>, u16),
 }
 
-impl Rendering {
-    fn of(dialect: Dialect, status: StatusCode, headers: &HeaderMap, created: u64, asked: &Asked) -> Self {
-        if let Some(translation) = asked.translation.clone() {
-            let metadata = translation.metadata(format!("chatcmpl-{}", asked.id), created);
+impl Decoder {
+    fn of(
+        dialect: Dialect,
+        status: StatusCode,
+        headers: &HeaderMap,
+        created: u64,
+        info: &RequestInfo,
+    ) -> Self {
+        if let Some(translation) = info.translation.clone() {
+            let metadata = translation.metadata(format!("chatcmpl-{}", info.id), created);
             return match (status.is_success(), is_stream(dialect, headers)) {
                 (false, _) => Self::TranslatedError(translation, status.as_u16()),
                 (true, false) => Self::Translated(translation, metadata),
                 (true, true) => Self::Events(Box::new(Translator::of_translation(translation, metadata))),
             };
         }
-        if needs_no_decoding(dialect, asked.words) {
-            return Self::AsItIs;
+        if needs_no_decoding(dialect, info.format) {
+            return Self::Unchanged;
         }
         if !status.is_success() {
-            return Self::Refusal(dialect, status.as_u16(), asked.words);
+            return Self::Error(dialect, status.as_u16(), info.format);
         }
-        match asked.operation {
-            Operation::Embeddings if asked.words == Words::Providers => return Self::NativeVectors,
+        match info.operation {
+            Operation::Embeddings if info.format == Words::Providers => return Self::NativeEmbeddings,
             Operation::Embeddings => {
-                return Self::Vectors(dialect, asked.body.clone(), input_tokens(dialect, headers));
+                return Self::Embeddings(dialect, info.body.clone(), input_tokens(dialect, headers));
             }
-            Operation::Rerank => return Self::Ranking(dialect, asked.body.clone()),
+            Operation::Rerank => return Self::Rerank(dialect, info.body.clone()),
             Operation::Chat
             | Operation::Completions
             | Operation::Moderations
@@ -149,22 +155,22 @@ impl Rendering {
             | Operation::ImageEdits
             | Operation::ImageVariations => {}
         }
-        let heading = Heading { id: format!("chatcmpl-{}", asked.id), model: asked.model.clone(), created };
+        let metadata = Heading { id: format!("chatcmpl-{}", info.id), model: info.model.clone(), created };
         let translator = if is_stream(dialect, headers) {
-            let translator = Translator::new(dialect, asked.words, heading.clone());
-            translator.map(|translator| translator.with_sealer(asked.seal.clone()))
+            let translator = Translator::new(dialect, info.format, metadata.clone());
+            translator.map(|translator| translator.with_sealer(info.seal.clone()))
         } else {
             None
         };
         match translator {
             Some(translator) => Self::Events(Box::new(translator)),
-            None => Self::Answer(dialect, asked.words, heading),
+            None => Self::Buffered(dialect, info.format, metadata),
         }
     }
 }
 
-pub(crate) fn needs_no_decoding(dialect: Dialect, words: Words) -> bool {
-    dialect.is_openai() && words == Words::OpenAis || words == Words::Unread
+pub(crate) fn needs_no_decoding(dialect: Dialect, format: Words) -> bool {
+    dialect.is_openai() && format == Words::OpenAis || format == Words::Unread
 }
 
 fn is_stream(dialect: Dialect, headers: &HeaderMap) -> bool {
@@ -181,21 +187,21 @@ impl UpstreamResponse {
         provider: &Provider,
         mut response: Response<ResponseBody>,
         deadlines: Deadlines,
-        asked: &Asked,
+        info: &RequestInfo,
     ) -> Self {
         let status = response.status();
         let headers = std::mem::take(response.headers_mut());
         let now = provider.clock.wall();
         let created = now.millis() / 1_000;
-        let rendering = Rendering::of(provider.dialect, status, &headers, created, asked);
+        let decoder = Decoder::of(provider.dialect, status, &headers, created, info);
         let retry_after =
             if status.is_success() { None } else { header_forwarding::retry_after(&headers, now) };
-        let mut headers = header_forwarding::passed_back(headers);
-        if matches!(rendering, Rendering::Events(_)) {
+        let mut headers = header_forwarding::for_client(headers);
+        if matches!(decoder, Decoder::Events(_)) {
             // The translator emits server-sent events, whichever framing the provider used.
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
         }
-        header_forwarding::tell_ignored(&mut headers, &asked.ignored);
+        header_forwarding::insert_ignored_fields(&mut headers, &info.ignored);
         Self {
             status,
             retry_after,
@@ -203,8 +209,8 @@ impl UpstreamResponse {
             body: UpstreamBody {
                 provider: provider.name.clone(),
                 dialect: provider.dialect,
-                rendering,
-                seal: asked.seal.clone(),
+                decoder,
+                seal: info.seal.clone(),
                 response: response.into_body(),
                 timer: None,
                 deadlines,
@@ -215,34 +221,34 @@ impl UpstreamResponse {
 
     /// Classifies the response by its status.
     #[must_use]
-    pub fn reply(&self) -> Reply {
+    pub fn kind(&self) -> ResponseKind {
         match self.status.as_u16() {
-            200..=299 => Reply::Answer,
-            401 | 402 | 403 | 407 => Reply::CredentialsRefused,
-            400..=599 => Reply::Refused,
-            _ => Reply::Unexpected,
+            200..=299 => ResponseKind::Answer,
+            401 | 402 | 403 | 407 => ResponseKind::CredentialsRefused,
+            400..=599 => ResponseKind::Refused,
+            _ => ResponseKind::Unexpected,
         }
     }
 
     /// Reads up to `bytes_max` bytes of an error response, and decodes them.
-    pub async fn refusal(self, bytes_max: usize) -> Refusal {
-        let reply = self.reply();
+    pub async fn read_error(self, bytes_max: usize) -> ErrorResponse {
+        let reply = self.kind();
         let Self { status, headers, retry_after, mut body } = self;
-        let said = body.joined(bytes_max).await.unwrap_or_default();
-        let hints = body.dialect.error_hints(&said);
-        let body = match body.rendering {
-            Rendering::Refusal(dialect, status, words) => dialect.decode_error(status, said, words),
-            Rendering::TranslatedError(translation, status) => translation.decode_error(status, said),
-            Rendering::AsItIs
-            | Rendering::Translated(..)
-            | Rendering::Events(_)
-            | Rendering::Answer(..)
-            | Rendering::Vectors(..)
-            | Rendering::NativeVectors
-            | Rendering::Ranking(..) => said,
+        let bytes = body.read_all_chunks(bytes_max).await.unwrap_or_default();
+        let hints = body.dialect.error_hints(&bytes);
+        let body = match body.decoder {
+            Decoder::Error(dialect, status, format) => dialect.decode_error(status, bytes, format),
+            Decoder::TranslatedError(translation, status) => translation.decode_error(status, bytes),
+            Decoder::Unchanged
+            | Decoder::Translated(..)
+            | Decoder::Events(_)
+            | Decoder::Buffered(..)
+            | Decoder::Embeddings(..)
+            | Decoder::NativeEmbeddings
+            | Decoder::Rerank(..) => bytes,
         };
-        let reply = if hints.refuses_us { Reply::CredentialsRefused } else { reply };
-        Refusal { reply, status, headers, retry_after: retry_after.or(hints.retry_after), body }
+        let reply = if hints.refuses_us { ResponseKind::CredentialsRefused } else { reply };
+        ErrorResponse { reply, status, headers, retry_after: retry_after.or(hints.retry_after), body }
     }
 }
 
@@ -251,8 +257,8 @@ impl UpstreamBody {
     ///
     /// # Errors
     /// The response stalls or breaks off, a deadline passes, or an event is too long.
-    pub async fn piece(&mut self) -> Result<Option<Bytes>, AttemptError> {
-        self.next(Awaited::More).await
+    pub async fn next_chunk(&mut self) -> Result<Option<Bytes>, AttemptError> {
+        self.next(Awaited::Chunk).await
     }
 
     /// Works like [`UpstreamBody::next_chunk`], for a stream that has had no content yet. The content must
@@ -260,7 +266,7 @@ impl UpstreamBody {
     ///
     /// # Errors
     /// As [`UpstreamBody::next_chunk`].
-    pub async fn piece_before_content(&mut self) -> Result<Option<Bytes>, AttemptError> {
+    pub async fn next_chunk_before_content(&mut self) -> Result<Option<Bytes>, AttemptError> {
         self.next(Awaited::Content).await
     }
 
@@ -268,8 +274,8 @@ impl UpstreamBody {
     /// to bound its wait for a slow client.
     #[must_use]
     pub fn time_left(&self) -> (Duration, AttemptError) {
-        let (left, over) = self.deadlines.left(Awaited::Client, self.clock.mono());
-        (left, self.deadlines.missed(over, Awaited::Client, &self.provider))
+        let (left, deadline) = self.deadlines.left(Awaited::Client, self.clock.mono());
+        (left, self.deadlines.error_for(deadline, Awaited::Client, &self.provider))
     }
 
     /// Removes the total and request deadlines, so that the rest of the body can still be read. The caller
@@ -279,20 +285,20 @@ impl UpstreamBody {
     }
 
     async fn next(&mut self, awaited: Awaited) -> Result<Option<Bytes>, AttemptError> {
-        while let Some(piece) = self.received(awaited).await? {
-            let Rendering::Events(translator) = &mut self.rendering else { return Ok(Some(piece)) };
-            let said = translator.feed(&piece);
-            let said = said.map_err(|error| self.too_long(error.bytes_max))?;
-            if !said.is_empty() {
-                return Ok(Some(said));
+        while let Some(chunk) = self.next_raw_chunk(awaited).await? {
+            let Decoder::Events(translator) = &mut self.decoder else { return Ok(Some(chunk)) };
+            let bytes = translator.feed(&chunk);
+            let bytes = bytes.map_err(|error| self.too_long(error.bytes_max))?;
+            if !bytes.is_empty() {
+                return Ok(Some(bytes));
             }
         }
-        let Rendering::Events(translator) = &mut self.rendering else { return Ok(None) };
-        Ok(Some(translator.close()).filter(|said| !said.is_empty()))
+        let Decoder::Events(translator) = &mut self.decoder else { return Ok(None) };
+        Ok(Some(translator.close()).filter(|bytes| !bytes.is_empty()))
     }
 
-    async fn received(&mut self, awaited: Awaited) -> Result<Option<Bytes>, AttemptError> {
-        let (left, over) = self.deadlines.left(awaited, self.clock.mono());
+    async fn next_raw_chunk(&mut self, awaited: Awaited) -> Result<Option<Bytes>, AttemptError> {
+        let (left, deadline) = self.deadlines.left(awaited, self.clock.mono());
         let Self { response, timer, .. } = self;
         let mut is_timer_set = false;
         let chunk_or_timeout = poll_fn(|context| {
@@ -307,14 +313,14 @@ impl UpstreamBody {
             Poll::Ready(None)
         });
         // Past the deadline, chunks that are always ready must not keep the response going.
-        let came = if left.is_zero() { None } else { chunk_or_timeout.await };
-        match came {
-            Some(Ok(piece)) => Ok(piece),
+        let result = if left.is_zero() { None } else { chunk_or_timeout.await };
+        match result {
+            Some(Ok(chunk)) => Ok(chunk),
             Some(Err(error)) => Err(AttemptError::Cut {
                 provider: self.provider.clone(),
                 source: TransportError::of_connection(error),
             }),
-            None => Err(self.deadlines.missed(over, awaited, &self.provider)),
+            None => Err(self.deadlines.error_for(deadline, awaited, &self.provider)),
         }
     }
 
@@ -322,39 +328,39 @@ impl UpstreamBody {
     ///
     /// # Errors
     /// As [`UpstreamBody::next_chunk`], or the body is longer than `bytes_max`.
-    pub async fn whole(mut self, bytes_max: usize) -> Result<Bytes, AttemptError> {
-        let mut whole = self.joined(bytes_max).await?;
+    pub async fn read_to_end(mut self, bytes_max: usize) -> Result<Bytes, AttemptError> {
+        let mut body = self.read_all_chunks(bytes_max).await?;
         if let Some(seal) = &self.seal {
-            whole = sealed(&whole, &**seal);
+            body = sealed(&body, &**seal);
         }
-        Ok(match self.rendering {
-            Rendering::AsItIs | Rendering::Events(_) => whole,
-            Rendering::Answer(dialect, words, heading) => dialect.decode_response(whole, words, heading),
-            Rendering::Vectors(dialect, request, billed) => {
-                dialect.decode_embeddings(&request, whole, billed)
+        Ok(match self.decoder {
+            Decoder::Unchanged | Decoder::Events(_) => body,
+            Decoder::Buffered(dialect, format, metadata) => dialect.decode_response(body, format, metadata),
+            Decoder::Embeddings(dialect, request, billed) => {
+                dialect.decode_embeddings(&request, body, billed)
             }
-            Rendering::Translated(translation, metadata) => translation.decode_response(whole, metadata),
-            Rendering::TranslatedError(translation, status) => translation.decode_error(status, whole),
-            Rendering::NativeVectors => EmbedContent::decode_response(&whole),
-            Rendering::Ranking(dialect, request) => dialect.decode_rerank(&request, whole),
-            Rendering::Refusal(dialect, status, words) => dialect.decode_error(status, whole, words),
+            Decoder::Translated(translation, metadata) => translation.decode_response(body, metadata),
+            Decoder::TranslatedError(translation, status) => translation.decode_error(status, body),
+            Decoder::NativeEmbeddings => EmbedContent::decode_response(&body),
+            Decoder::Rerank(dialect, request) => dialect.decode_rerank(&request, body),
+            Decoder::Error(dialect, status, format) => dialect.decode_error(status, body, format),
         })
     }
 
     /// Reads all chunks into one buffer.
-    async fn joined(&mut self, bytes_max: usize) -> Result<Bytes, AttemptError> {
+    async fn read_all_chunks(&mut self, bytes_max: usize) -> Result<Bytes, AttemptError> {
         let mut first = Bytes::new();
         let mut joined = BytesMut::new();
-        while let Some(piece) = self.piece().await? {
-            if first.len() + joined.len() + piece.len() > bytes_max {
+        while let Some(chunk) = self.next_chunk().await? {
+            if first.len() + joined.len() + chunk.len() > bytes_max {
                 return Err(self.too_long(bytes_max));
             }
             if first.is_empty() && joined.is_empty() {
-                first = piece;
+                first = chunk;
                 continue;
             }
             joined.extend_from_slice(&std::mem::take(&mut first));
-            joined.extend_from_slice(&piece);
+            joined.extend_from_slice(&chunk);
         }
         Ok(if joined.is_empty() { first } else { joined.freeze() })
     }

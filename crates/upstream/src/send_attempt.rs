@@ -1,14 +1,14 @@
 //! Sends one attempt: translates the request, authenticates it, and waits for the head of the response.
 
 use crate::attempt_deadlines::{Awaited, Deadlines};
-use crate::auth::Proof;
-use crate::connection_pool::{OUR_USER_AGENT, SendError};
+use crate::auth::TemporaryCredential;
+use crate::connection_pool::{GATEWAY_AGENT, SendError};
 use crate::error::TransportError;
 use crate::provider::Address;
-use crate::response::{Asked, UpstreamResponse, needs_no_decoding};
-use crate::send_guard::{self, Guarded};
+use crate::response::{RequestInfo, UpstreamResponse, needs_no_decoding};
+use crate::send_guard::{self, GuardedBody};
 use crate::share_request_body::share;
-use crate::{AddressRefused, AttemptError, Permit, Provider};
+use crate::{AddressRefused, AttemptError, PreSendCheck, Provider};
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request};
@@ -37,7 +37,7 @@ pub struct Attempt {
     /// The deadline of the client's request, across all attempts. It is [`MonoTime::NEVER`] if there is none.
     pub deadline: MonoTime,
     /// The check that runs once a connection is ready, just before the request is written.
-    pub permit: Arc<dyn Permit>,
+    pub permit: Arc<dyn PreSendCheck>,
     /// The sealer that replaces the ids of stored objects in native responses with ids for the client.
     pub seal: Option<Arc<dyn Seal>>,
 }
@@ -86,8 +86,8 @@ impl Provider {
         translation: Option<Arc<Translation>>,
         original: Option<&Bytes>,
     ) -> Result<impl Future<Output = Result<UpstreamResponse, AttemptError>> + use<'p>, AttemptError> {
-        let Translated { path, body, ignored } = self.told(&attempt)?;
-        let asked = Asked::new(&attempt, self.dialect, ignored, translation);
+        let Translated { path, body, ignored } = self.encode(&attempt)?;
+        let info = RequestInfo::new(&attempt, self.dialect, ignored, translation);
         attempt.wording.body = match original.and_then(|original| share(&body, original)) {
             Some([head, shared, tail]) => {
                 attempt.wording.rest.splice(..0, [shared, tail]);
@@ -95,77 +95,82 @@ impl Provider {
             }
             None => body,
         };
-        Ok(self.send_as(path, attempt, asked))
+        Ok(self.send_encoded(path, attempt, info))
     }
 
     /// Sends the attempt's body without further translation.
-    async fn send_as(
+    async fn send_encoded(
         &self,
         path: Cow<'static, str>,
         attempt: Attempt,
-        asked: Asked,
+        info: RequestInfo,
     ) -> Result<UpstreamResponse, AttemptError> {
         let deadlines = Deadlines::new(self.timeouts, self.clock.mono(), attempt.deadline);
-        let proof = self.proof(attempt.credential, &deadlines).await?;
+        let temporary = self.temporary_credential(attempt.credential, &deadlines).await?;
         let now = self.clock.mono();
-        if let (Duration::ZERO, over) = deadlines.left(Awaited::Proof, now) {
-            return Err(deadlines.missed(over, Awaited::Proof, &self.name));
+        if let (Duration::ZERO, deadline) = deadlines.left(Awaited::Credential, now) {
+            return Err(deadlines.error_for(deadline, Awaited::Credential, &self.name));
         }
         let deadlines = deadlines.sent(now);
-        let (wait, over) = deadlines.left(Awaited::Answer, now);
+        let (wait, deadline) = deadlines.left(Awaited::FirstByte, now);
         let address =
-            self.address(&path).map_err(|error| self.not_answered(SendError::Unsent(error.into())))?;
-        let sending = self.pool.send(|| self.request(&address, &attempt, proof.as_ref()), now);
+            self.address(&path).map_err(|error| self.attempt_error(SendError::Unsent(error.into())))?;
+        let sending = self.pool.send(|| self.request(&address, &attempt, temporary.as_ref()), now);
         match tokio::time::timeout(wait, sending).await {
-            Ok(Ok(response)) => Ok(UpstreamResponse::new(self, response, deadlines, &asked)),
-            Ok(Err(error)) => Err(self.not_answered(error)),
-            Err(_elapsed) => Err(deadlines.missed(over, Awaited::Answer, &self.name)),
+            Ok(Ok(response)) => Ok(UpstreamResponse::new(self, response, deadlines, &info)),
+            Ok(Err(error)) => Err(self.attempt_error(error)),
+            Err(_elapsed) => Err(deadlines.error_for(deadline, Awaited::FirstByte, &self.name)),
         }
     }
 
     /// Waits for the temporary credential, or returns `None` if the provider takes a static header.
     ///
     /// A failure here costs nothing, because the request has not been sent.
-    pub(crate) async fn proof(
+    pub(crate) async fn temporary_credential(
         &self,
         credential: usize,
         deadlines: &Deadlines,
-    ) -> Result<Option<Proof>, AttemptError> {
-        let Some(keeper) = &self.identity(credential).keeper else { return Ok(None) };
-        let (wait, over) = deadlines.left(Awaited::Proof, self.clock.mono());
-        match tokio::time::timeout(wait, keeper.proof()).await {
-            Ok(Ok(proof)) => Ok(Some(proof)),
+    ) -> Result<Option<TemporaryCredential>, AttemptError> {
+        let Some(refresher) = &self.credential_at(credential).refresher else { return Ok(None) };
+        let (wait, deadline) = deadlines.left(Awaited::Credential, self.clock.mono());
+        match tokio::time::timeout(wait, refresher.current()).await {
+            Ok(Ok(temporary)) => Ok(Some(temporary)),
             Ok(Err(source)) => Err(AttemptError::Unproven { provider: self.name.clone(), source }),
-            Err(_elapsed) => Err(deadlines.missed(over, Awaited::Proof, &self.name)),
+            Err(_elapsed) => Err(deadlines.error_for(deadline, Awaited::Credential, &self.name)),
         }
     }
 
     /// Returns the path and body in the provider's format, with the vendor's differences applied.
-    fn told(&self, attempt: &Attempt) -> Result<Translated, AttemptError> {
+    fn encode(&self, attempt: &Attempt) -> Result<Translated, AttemptError> {
         let Wording { body, own_path, ignored, form_model, is_unread, .. } = attempt.wording.clone();
-        let told = match own_path {
+        let encoded = match own_path {
             Some(path) => Translated { path, body, ignored },
             None => {
-                let told = self.dialect.encode_request(attempt.operation, &body);
-                let told = told.and_then(|told| {
-                    told.with_vendor_fields(self.vendor.map_or(&[], |vendor| vendor.differences))
+                let encoded = self.dialect.encode_request(attempt.operation, &body);
+                let encoded = encoded.and_then(|encoded| {
+                    encoded.with_vendor_fields(self.vendor.map_or(&[], |vendor| vendor.differences))
                 });
-                let told = told.map_err(|source| self.untranslatable(source))?;
-                Translated { ignored: [ignored, told.ignored].concat(), ..told }
+                let encoded = encoded.map_err(|source| self.untranslatable(source))?;
+                Translated { ignored: [ignored, encoded.ignored].concat(), ..encoded }
             }
         };
         Ok(match self.vendor {
             // A request whose response is relayed undecoded already names its path.
-            Some(vendor) if is_unread => told.with_version(vendor),
-            Some(vendor) => told.with_vendor_path(vendor, form_model),
-            None => told,
+            Some(vendor) if is_unread => encoded.with_version(vendor),
+            Some(vendor) => encoded.with_vendor_path(vendor, form_model),
+            None => encoded,
         })
     }
 
-    fn request(&self, address: &Address, attempt: &Attempt, proof: Option<&Proof>) -> Request<Guarded> {
-        let (own, body) = (&self.identity(attempt.credential).headers, &attempt.wording.body);
+    fn request(
+        &self,
+        address: &Address,
+        attempt: &Attempt,
+        temporary: Option<&TemporaryCredential>,
+    ) -> Request<GuardedBody> {
+        let (configured, body) = (&self.credential_at(attempt.credential).headers, &attempt.wording.body);
         // Room for `accept`, `user-agent`, `host` and `content-length` too.
-        let mut headers = HeaderMap::with_capacity(attempt.headers.len() + own.len() + 4);
+        let mut headers = HeaderMap::with_capacity(attempt.headers.len() + configured.len() + 4);
         for (name, value) in &attempt.headers {
             headers.append(name, value.clone());
         }
@@ -173,20 +178,20 @@ impl Provider {
         for (name, value) in self.dialect.headers() {
             headers.entry(HeaderName::from_static(name)).or_insert(HeaderValue::from_static(value));
         }
-        for (name, value) in own {
+        for (name, value) in configured {
             headers.insert(name, value.clone());
         }
         if let Some(content_type) = attempt.headers.get(CONTENT_TYPE) {
             headers.insert(CONTENT_TYPE, content_type.clone());
         }
-        if let Some(proof) = proof {
-            let pieces = std::iter::once(body).chain(&attempt.wording.rest);
-            proof.add_to(&mut headers, (&attempt.method, &address.url), pieces, self.clock.wall());
+        if let Some(temporary) = temporary {
+            let chunks = std::iter::once(body).chain(&attempt.wording.rest);
+            temporary.add_to(&mut headers, (&attempt.method, &address.url), chunks, self.clock.wall());
         }
         headers.entry(ACCEPT).or_insert(const { HeaderValue::from_static("*/*") });
-        headers.entry(USER_AGENT).or_insert(const { HeaderValue::from_static(OUR_USER_AGENT) });
+        headers.entry(USER_AGENT).or_insert(const { HeaderValue::from_static(GATEWAY_AGENT) });
         let mut request =
-            Request::new(Guarded::new(body.clone(), &attempt.wording.rest, Arc::clone(&attempt.permit)));
+            Request::new(GuardedBody::new(body.clone(), &attempt.wording.rest, Arc::clone(&attempt.permit)));
         (*request.method_mut(), *request.uri_mut()) = (attempt.method.clone(), address.uri.clone());
         *request.headers_mut() = headers;
         request
@@ -196,7 +201,7 @@ impl Provider {
         AttemptError::Untranslatable { provider: self.name.clone(), source }
     }
 
-    fn not_answered(&self, error: SendError) -> AttemptError {
+    fn attempt_error(&self, error: SendError) -> AttemptError {
         let provider = self.name.clone();
         match error {
             SendError::Broken(cause) if send_guard::was_withheld(&*cause) => {
@@ -215,7 +220,7 @@ impl Provider {
     }
 }
 
-impl Asked {
+impl RequestInfo {
     /// Keeps no reference to a chat request's body, which can then be freed before the response arrives.
     fn new(
         attempt: &Attempt,
@@ -223,9 +228,9 @@ impl Asked {
         ignored: Vec<String>,
         translation: Option<Arc<Translation>>,
     ) -> Self {
-        let (operation, words, body) = (attempt.operation, attempt.wording.format(), &attempt.wording.body);
+        let (operation, format, body) = (attempt.operation, attempt.wording.format(), &attempt.wording.body);
         let id = attempt.headers.get(X_REQUEST_ID).and_then(|id| id.to_str().ok()).unwrap_or_default();
-        let (model, body) = if translation.is_some() || needs_no_decoding(dialect, words) {
+        let (model, body) = if translation.is_some() || needs_no_decoding(dialect, format) {
             (String::new(), Bytes::new())
         } else if matches!(operation, Operation::Embeddings | Operation::Rerank) {
             (String::new(), body.clone())
@@ -237,7 +242,7 @@ impl Asked {
             id: id.to_owned(),
             model,
             body,
-            words,
+            format,
             ignored,
             seal: attempt.seal.clone(),
             translation,

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 /// A check of whether a request may still be sent.
-pub trait Permit: fmt::Debug + Send + Sync + 'static {
+pub trait PreSendCheck: fmt::Debug + Send + Sync + 'static {
     /// Returns whether the request may be sent now. It is called once for each send, and must not block.
     fn holds(&self) -> bool;
 }
@@ -25,7 +25,7 @@ pub trait Permit: fmt::Debug + Send + Sync + 'static {
 #[derive(Clone, Copy, Debug)]
 pub struct Unconditional;
 
-impl Permit for Unconditional {
+impl PreSendCheck for Unconditional {
     fn holds(&self) -> bool {
         true
     }
@@ -38,34 +38,34 @@ pub(crate) struct Withheld;
 
 /// A request body that yields its chunks only if the check passes.
 #[derive(Debug)]
-pub(crate) struct Guarded {
+pub(crate) struct GuardedBody {
     /// The chunks that have not been yielded yet.
-    pieces: VecDeque<Bytes>,
-    permit: Arc<dyn Permit>,
+    chunks: VecDeque<Bytes>,
+    check: Arc<dyn PreSendCheck>,
     /// Whether the check has passed. It runs once, before the first chunk.
-    has_leave: bool,
+    has_passed: bool,
 }
 
-impl Guarded {
+impl GuardedBody {
     /// Drops empty chunks. HTTP/2 would send each as a frame, and a server closes a connection that has too
     /// many.
-    pub(crate) fn new(body: Bytes, rest: &[Bytes], permit: Arc<dyn Permit>) -> Self {
-        let mut pieces: VecDeque<_> = std::iter::once(body).chain(rest.iter().cloned()).collect();
-        pieces.retain(|piece| !piece.is_empty());
-        if pieces.is_empty() {
+    pub(crate) fn new(body: Bytes, rest: &[Bytes], check: Arc<dyn PreSendCheck>) -> Self {
+        let mut chunks: VecDeque<_> = std::iter::once(body).chain(rest.iter().cloned()).collect();
+        chunks.retain(|chunk| !chunk.is_empty());
+        if chunks.is_empty() {
             // The check runs with the first chunk, so there must be one.
-            pieces.push_back(Bytes::new());
+            chunks.push_back(Bytes::new());
         }
-        Self { pieces, permit, has_leave: false }
+        Self { chunks, check, has_passed: false }
     }
 
     /// Runs the check, and returns all chunks if it passes.
-    pub(crate) fn into_pieces(self) -> Result<VecDeque<Bytes>, Withheld> {
-        self.permit.holds().then_some(self.pieces).ok_or(Withheld)
+    pub(crate) fn into_chunks(self) -> Result<VecDeque<Bytes>, Withheld> {
+        self.check.holds().then_some(self.chunks).ok_or(Withheld)
     }
 }
 
-impl Body for Guarded {
+impl Body for GuardedBody {
     type Data = Bytes;
     type Error = Box<dyn Error + Send + Sync>;
 
@@ -73,17 +73,17 @@ impl Body for Guarded {
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        let Some(piece) = self.pieces.pop_front() else { return Poll::Ready(None) };
-        self.has_leave = self.has_leave || self.permit.holds();
-        Poll::Ready(Some(if self.has_leave { Ok(Frame::data(piece)) } else { Err(Withheld.into()) }))
+        let Some(chunk) = self.chunks.pop_front() else { return Poll::Ready(None) };
+        self.has_passed = self.has_passed || self.check.holds();
+        Poll::Ready(Some(if self.has_passed { Ok(Frame::data(chunk)) } else { Err(Withheld.into()) }))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.pieces.is_empty()
+        self.chunks.is_empty()
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.pieces.iter().map(|piece| piece.len() as u64).sum())
+        SizeHint::with_exact(self.chunks.iter().map(|chunk| chunk.len() as u64).sum())
     }
 }
 

@@ -1,11 +1,11 @@
 //! WebSockets to a provider. They use the same credentials and address rules as other requests.
 
 use crate::attempt_deadlines::Deadlines;
-use crate::auth::Proof;
+use crate::auth::TemporaryCredential;
 use crate::connection_pool::ResponseBody;
 use crate::error::TransportError;
-use crate::http_client_cache::Reach;
-use crate::response::Asked;
+use crate::http_client_cache::Purpose;
+use crate::response::RequestInfo;
 use crate::{AttemptError, Provider, Sent, Timeouts, UpstreamResponse};
 use bytes::Bytes;
 use futures_util::stream::{SplitSink, SplitStream};
@@ -41,13 +41,13 @@ pub struct Socket {
 }
 
 /// The sending half of a [`Socket`].
-pub struct Saying {
+pub struct SocketWriter {
     provider: Name,
     sink: SplitSink<WebSocketStream<Upgraded>, Message>,
 }
 
 /// The receiving half of a [`Socket`].
-pub struct Hearing {
+pub struct SocketReader {
     provider: Name,
     stream: SplitStream<WebSocketStream<Upgraded>>,
 }
@@ -67,39 +67,38 @@ impl Provider {
     ) -> Result<Connected, AttemptError> {
         let client = match &self.socket_tls {
             Some(tls) => self.connections.socket_client(tls.clone(), self.timeouts.connect),
-            None => self.connections.client(Reach::Socket, &self.url(""), self.timeouts.connect),
+            None => self.connections.client(Purpose::Socket, &self.url(""), self.timeouts.connect),
         };
-        let client = client.map_err(|error| self.unconnected(error))?;
-        let proof = self.proof(credential, &self.within(self.timeouts.first_byte)).await?;
+        let client = client.map_err(|error| self.connect_error(error))?;
+        let temporary =
+            self.temporary_credential(credential, &self.deadlines_in(self.timeouts.first_byte)).await?;
         let key = generate_key();
         let mut url = self.url(path);
         url.query_pairs_mut().extend_pairs(query);
-        let connecting = client.execute(self.upgrade(url, headers, credential, (&key, proof)));
+        let connecting = client.execute(self.upgrade(url, headers, credential, (&key, temporary)));
         let response = match tokio::time::timeout(self.timeouts.first_byte, connecting).await {
-            Ok(answered) => answered.map_err(|error| self.unconnected(error))?,
+            Ok(result) => result.map_err(|error| self.connect_error(error))?,
             Err(_elapsed) => {
                 let (after, sent) = (self.timeouts.first_byte, Sent::Request);
                 return Err(AttemptError::FirstByteTimeout { provider: self.name.clone(), after, sent });
             }
         };
         if !is_upgraded(&response, &key) {
-            let asked = Asked {
+            let info = RequestInfo {
                 operation: Operation::Chat,
                 id: String::new(),
                 model: String::new(),
                 body: Bytes::new(),
-                words: Words::OpenAis,
+                format: Words::OpenAis,
                 ignored: Vec::new(),
                 seal: None,
                 translation: None,
             };
-            let deadlines = self.within(self.timeouts.idle);
+            let deadlines = self.deadlines_in(self.timeouts.idle);
             let response = http::Response::from(response).map(ResponseBody::Reqwest);
-            return Ok(Connected::Refused(Box::new(UpstreamResponse::new(
-                self, response, deadlines, &asked,
-            ))));
+            return Ok(Connected::Refused(Box::new(UpstreamResponse::new(self, response, deadlines, &info))));
         }
-        let upgraded = response.upgrade().await.map_err(|error| self.unconnected(error))?;
+        let upgraded = response.upgrade().await.map_err(|error| self.connect_error(error))?;
         let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES);
         let stream = WebSocketStream::from_raw_socket(upgraded, Role::Client, Some(config)).await;
         Ok(Connected::Socket(Box::new(Socket { provider: self.name.clone(), stream })))
@@ -110,12 +109,12 @@ impl Provider {
         url: Url,
         mut headers: HeaderMap,
         credential: usize,
-        (key, proof): (&str, Option<Proof>),
+        (key, temporary): (&str, Option<TemporaryCredential>),
     ) -> Request {
-        headers.extend(self.identity(credential).headers.clone());
+        headers.extend(self.credential_at(credential).headers.clone());
         headers.remove(header::CONTENT_TYPE);
-        if let Some(proof) = proof {
-            proof.add_to(&mut headers, (&Method::GET, &url), std::iter::empty(), self.clock.wall());
+        if let Some(temporary) = temporary {
+            temporary.add_to(&mut headers, (&Method::GET, &url), std::iter::empty(), self.clock.wall());
         }
         headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
         headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
@@ -129,12 +128,12 @@ impl Provider {
     }
 
     /// Returns deadlines that end after `total`, for fetching the credential or reading a rejected handshake.
-    fn within(&self, total: Duration) -> Deadlines {
+    fn deadlines_in(&self, total: Duration) -> Deadlines {
         Deadlines::new(Timeouts { total, ..self.timeouts }, self.clock.mono(), MonoTime::NEVER)
     }
 
     /// Reports a failure as a connection error, because a handshake costs nothing however far it got.
-    fn unconnected(&self, error: reqwest::Error) -> AttemptError {
+    fn connect_error(&self, error: reqwest::Error) -> AttemptError {
         AttemptError::Connect { provider: self.name.clone(), source: TransportError::new(error) }
     }
 }
@@ -149,19 +148,19 @@ fn is_upgraded(response: &Response, key: &str) -> bool {
 impl Socket {
     /// Splits the socket into its sending and receiving halves.
     #[must_use]
-    pub fn split(self) -> (Saying, Hearing) {
+    pub fn split(self) -> (SocketWriter, SocketReader) {
         let Self { provider, stream } = self;
         let (sink, stream) = stream.split();
-        (Saying { provider: provider.clone(), sink }, Hearing { provider, stream })
+        (SocketWriter { provider: provider.clone(), sink }, SocketReader { provider, stream })
     }
 }
 
-impl Saying {
+impl SocketWriter {
     /// Sends a text message. Waits while the provider is not reading.
     ///
     /// # Errors
     /// The connection is broken.
-    pub async fn say(&mut self, text: String) -> Result<(), AttemptError> {
+    pub async fn send(&mut self, text: String) -> Result<(), AttemptError> {
         let sent = self.sink.send(Message::text(text)).await;
         sent.map_err(|error| AttemptError::Cut {
             provider: self.provider.clone(),
@@ -175,12 +174,12 @@ impl Saying {
     }
 }
 
-impl Hearing {
+impl SocketReader {
     /// Returns the next text message, or `None` once the provider has closed the socket.
     ///
     /// # Errors
     /// The connection is broken.
-    pub async fn hear(&mut self) -> Result<Option<Utf8Bytes>, AttemptError> {
+    pub async fn receive(&mut self) -> Result<Option<Utf8Bytes>, AttemptError> {
         while let Some(message) = self.stream.next().await {
             match message {
                 Ok(Message::Text(text)) => return Ok(Some(text)),

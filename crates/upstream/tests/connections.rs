@@ -20,8 +20,8 @@ use parking_lot::Mutex;
 use quorate_dialect::{Dialect, Operation, Wording};
 use quorate_domain::{Clock, LogTime, MonoTime, Name, Revision, Secret};
 use quorate_upstream::{
-    Attempt, AttemptError, Credentials, HttpVersion, Naming, PoolSettings, Provider, ProviderSettings,
-    ProviderSetup, Timeouts, Unconditional, Upstream, UpstreamResponse,
+    Attempt, AttemptError, CredentialNamer, Credentials, HttpVersion, PoolSettings, Provider,
+    ProviderSettings, ProviderSetup, Timeouts, Unconditional, Upstream, UpstreamResponse,
 };
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
@@ -78,9 +78,9 @@ fn pem(label: &str, der: &[u8]) -> String {
 
 /// A clock that the test sets, in seconds.
 #[derive(Default)]
-struct Manual(AtomicU64);
+struct ManualClock(AtomicU64);
 
-impl Clock for Manual {
+impl Clock for ManualClock {
     fn mono(&self) -> MonoTime {
         MonoTime::from_micros(self.0.load(Ordering::SeqCst) * 1_000_000)
     }
@@ -94,7 +94,7 @@ impl Clock for Manual {
 struct Fixture {
     _server: JoinSet<()>,
     provider: Arc<Provider>,
-    clock: Arc<Manual>,
+    clock: Arc<ManualClock>,
     connections: Arc<AtomicUsize>,
     /// The version of each request whose body arrived.
     requests: Arc<Mutex<Vec<Version>>>,
@@ -131,12 +131,12 @@ impl Fixture {
             dialect: Dialect::OpenAi,
             base_url,
             credentials: Vec::new(),
-            naming: Naming { key: Secret::new([7; 16]), node: 1 },
+            naming: CredentialNamer { key: Secret::new([7; 16]), node: 1 },
             auth: None,
             headers: Vec::new(),
             timeouts: Timeouts { connect: LONG, first_byte: LONG, idle: LONG, total: 60 * LONG },
         };
-        let clock = Arc::<Manual>::default();
+        let clock = Arc::<ManualClock>::default();
         let upstream = Upstream::new(PoolSettings::default(), Credentials::new(|_| None), clock.clone());
         let name = Name::parse("acme").expect("letters make a name");
         let provider = upstream.provider(&name, Revision::new(1), || ProviderSetup {
@@ -179,7 +179,7 @@ impl Fixture {
     async fn finish(&self, responses: Vec<UpstreamResponse>) {
         self.release.send_replace(true);
         for response in responses {
-            assert_eq!(response.body.whole(1_024).await.expect("the response is complete"), "{}");
+            assert_eq!(response.body.read_to_end(1_024).await.expect("the response is complete"), "{}");
         }
     }
 

@@ -9,8 +9,9 @@ use futures_util::{StreamExt, stream};
 use quorate_dialect::{Dialect, Operation, Wording};
 use quorate_domain::{Clock, LogTime, MonoTime, Name, Revision, Secret};
 use quorate_upstream::{
-    Attempt, AttemptError, Credentials, Naming, Permit, PoolSettings, PrivateAddresses, Provider,
-    ProviderSettings, ProviderUnusable, Reply, Sent, Timeouts, Unconditional, Upstream, UpstreamResponse,
+    Attempt, AttemptError, CredentialNamer, Credentials, PoolSettings, PreSendCheck, PrivateAddresses,
+    Provider, ProviderSettings, ProviderUnusable, ResponseKind, Sent, Timeouts, Unconditional, Upstream,
+    UpstreamResponse,
 };
 use std::io;
 use std::sync::Arc;
@@ -63,7 +64,7 @@ impl Fixture {
             dialect: Dialect::OpenAi,
             base_url: base_url.to_owned(),
             credentials: vec![Secret::new("${env:KEY}".to_owned())],
-            naming: Naming { key: Secret::new([7; 16]), node: 1 },
+            naming: CredentialNamer { key: Secret::new([7; 16]), node: 1 },
             auth: None,
             headers: vec![("X-Team".to_owned(), Secret::new("blue".to_owned()))],
             timeouts: Timeouts { connect: LONG, first_byte: LONG, idle: LONG, total: LONG },
@@ -111,16 +112,16 @@ fn copy(error: &io::Error) -> io::Error {
 }
 
 /// Returns a response that streams `chunks`, and then fails with `end` if that is set.
-fn body(pieces: &'static [&'static str], end: Option<io::Error>) -> Response {
-    let pieces = stream::iter(pieces.iter().map(|piece| Ok(Bytes::from_static(piece.as_bytes()))));
+fn body(chunks: &'static [&'static str], end: Option<io::Error>) -> Response {
+    let chunks = stream::iter(chunks.iter().map(|chunk| Ok(Bytes::from_static(chunk.as_bytes()))));
     // The server flushes its buffer when the stream yields.
     let end = stream::once(tokio::task::yield_now())
         .flat_map(move |()| stream::iter(end.as_ref().map(copy).map(Err)));
-    Body::from_stream(pieces.chain(end)).into_response()
+    Body::from_stream(chunks.chain(end)).into_response()
 }
 
 #[tokio::test]
-async fn a_request_arrives_as_it_was_sent_and_the_answer_comes_back() {
+async fn a_request_arrives_unchanged_and_the_response_comes_back() {
     let echo = |headers: HeaderMap, body: Bytes| async move {
         let value = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or("?")).unwrap_or("-");
         let seen = ["authorization", "content-type", "openai-beta", "x-team"].map(value).join("|");
@@ -128,10 +129,10 @@ async fn a_request_arrives_as_it_was_sent_and_the_answer_comes_back() {
     };
     let fixture = Fixture::serve(at_chat(echo)).await;
     let response = fixture.send().await.unwrap();
-    assert_eq!((response.status, response.reply()), (StatusCode::OK, Reply::Answer));
+    assert_eq!((response.status, response.kind()), (StatusCode::OK, ResponseKind::Answer));
     assert_eq!(response.headers["x-seen"], "Bearer sk-ours|application/json|v2|blue");
     assert!(!response.headers.contains_key("x-ratelimit-limit-requests"));
-    assert_eq!(response.body.whole(1_000).await.unwrap(), "{ \"model\":\"m\" }");
+    assert_eq!(response.body.read_to_end(1_000).await.unwrap(), "{ \"model\":\"m\" }");
 }
 
 #[tokio::test]
@@ -143,17 +144,17 @@ async fn an_edited_body_arrives_whole_and_its_copy_is_freed_before_it_is_sent() 
         let attempt = Attempt { wording: Wording::internal(edited.clone()), ..attempt() };
         let sending = provider.prepare_sharing(attempt, None, Some(&body("m", 100))).unwrap();
         assert!(edited.is_unique());
-        assert_eq!(sending.await.unwrap().body.whole(1 << 20).await.unwrap(), edited);
+        assert_eq!(sending.await.unwrap().body.read_to_end(1 << 20).await.unwrap(), edited);
     }
 }
 
 #[tokio::test]
-async fn pieces_are_handed_on_as_they_come() {
+async fn chunks_are_returned_as_they_arrive() {
     let fixture = Fixture::serve(at_chat(|| async { body(&["data: a\n\n", "data: b\n\n"], None) })).await;
-    let mut answer = fixture.send().await.unwrap().body;
+    let mut received = fixture.send().await.unwrap().body;
     let mut all = Vec::new();
-    while let Some(piece) = answer.piece().await.unwrap() {
-        all.extend_from_slice(&piece);
+    while let Some(chunk) = received.next_chunk().await.unwrap() {
+        all.extend_from_slice(&chunk);
     }
     assert_eq!(all, b"data: a\n\ndata: b\n\n");
 }
@@ -180,7 +181,7 @@ async fn a_silent_provider_may_have_charged() {
 }
 
 #[tokio::test]
-async fn a_connection_that_breaks_before_the_answer_may_have_charged() {
+async fn a_connection_that_breaks_before_the_response_may_have_charged() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let mut server = JoinSet::new();
@@ -196,14 +197,14 @@ async fn a_connection_that_breaks_before_the_answer_may_have_charged() {
 }
 
 #[tokio::test]
-async fn a_cut_answer_is_told_from_a_finished_one() {
+async fn a_truncated_response_is_an_error() {
     let cut = || async { body(&["data: a\n\n"], Some(io::Error::other("cut"))) };
     let fixture = Fixture::serve(at_chat(cut)).await;
-    let mut answer = fixture.send().await.unwrap().body;
+    let mut received = fixture.send().await.unwrap().body;
     let error = loop {
-        match answer.piece().await {
+        match received.next_chunk().await {
             Ok(Some(_)) => {}
-            Ok(None) => panic!("a cut answer has no end"),
+            Ok(None) => panic!("a truncated response must fail"),
             Err(error) => break error,
         }
     };
@@ -212,47 +213,47 @@ async fn a_cut_answer_is_told_from_a_finished_one() {
 }
 
 #[tokio::test]
-async fn a_stalled_answer_is_given_up() {
+async fn a_stalled_response_times_out() {
     let stalled = || async {
         let first = stream::iter([Ok::<_, io::Error>(Bytes::from_static(b"data: a\n\n"))]);
         Body::from_stream(first.chain(stream::pending()))
     };
     let mut fixture = Fixture::serve(at_chat(stalled)).await;
     fixture.settings.timeouts.idle = SHORT;
-    let mut answer = fixture.send().await.unwrap().body;
-    assert_eq!(answer.piece().await.unwrap().unwrap(), "data: a\n\n");
-    let error = answer.piece().await.unwrap_err();
+    let mut received = fixture.send().await.unwrap().body;
+    assert_eq!(received.next_chunk().await.unwrap().unwrap(), "data: a\n\n");
+    let error = received.next_chunk().await.unwrap_err();
     assert!(matches!(error, AttemptError::IdleTimeout { after: SHORT, .. }), "{error:?}");
 }
 
 #[tokio::test]
-async fn what_comes_of_an_answer_whose_time_is_over_can_still_be_read() {
-    let goes_on = Arc::new(Notify::new());
-    let told = Arc::clone(&goes_on);
+async fn a_body_can_be_read_after_its_deadlines_are_lifted() {
+    let resume = Arc::new(Notify::new());
+    let resumed = Arc::clone(&resume);
     let halting = move || async move {
         let first = stream::iter([Ok::<_, io::Error>(Bytes::from_static(b"data: a\n\n"))]);
         let rest = stream::once(async move {
-            told.notified().await;
+            resumed.notified().await;
             Ok(Bytes::from_static(b"data: b\n\n"))
         });
         Body::from_stream(first.chain(rest))
     };
     let mut fixture = Fixture::serve(at_chat(halting)).await;
     fixture.settings.timeouts.total = SHORT;
-    let mut answer = fixture.send().await.unwrap().body;
-    assert_eq!(answer.piece().await.unwrap().unwrap(), "data: a\n\n");
-    let (left, late) = answer.time_left();
+    let mut received = fixture.send().await.unwrap().body;
+    assert_eq!(received.next_chunk().await.unwrap().unwrap(), "data: a\n\n");
+    let (left, late) = received.time_left();
     assert_eq!(left, SHORT, "the clock stands still");
     assert!(matches!(late, AttemptError::TotalTimeout { sent: Sent::Answering, .. }), "{late:?}");
-    assert!(matches!(answer.piece().await, Err(AttemptError::TotalTimeout { .. })));
-    answer.lift_deadlines();
-    assert!(answer.time_left().0 > LONG);
-    goes_on.notify_one();
-    assert_eq!(answer.piece().await.unwrap().unwrap(), "data: b\n\n");
+    assert!(matches!(received.next_chunk().await, Err(AttemptError::TotalTimeout { .. })));
+    received.lift_deadlines();
+    assert!(received.time_left().0 > LONG);
+    resume.notify_one();
+    assert_eq!(received.next_chunk().await.unwrap().unwrap(), "data: b\n\n");
 }
 
 #[tokio::test]
-async fn the_whole_time_is_bounded_too() {
+async fn the_request_deadline_and_the_total_timeout_end_an_attempt() {
     let mut fixture = Fixture::serve(at_chat(std::future::pending::<()>)).await;
     fixture.settings.timeouts.total = SHORT;
     let provider = fixture.prepare(1).unwrap();
@@ -268,31 +269,31 @@ async fn the_whole_time_is_bounded_too() {
 
 /// A check that passes only the first time.
 #[derive(Debug, Default)]
-struct Once(AtomicU64);
+struct PassesOnce(AtomicU64);
 
-impl Permit for Once {
+impl PreSendCheck for PassesOnce {
     fn holds(&self) -> bool {
         self.0.fetch_add(1, Ordering::AcqRel) == 0
     }
 }
 
 #[tokio::test]
-async fn a_request_that_is_held_back_leaves_nothing_on_the_wire() {
+async fn a_failed_pre_send_check_leaves_nothing_on_the_wire() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let mut server = JoinSet::new();
     server.spawn(async move {
-        for answer in ["HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n", ""] {
+        for response in ["HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n", ""] {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut head = [0; 64 << 10];
             let n_read = stream.read(&mut head).await.unwrap();
-            assert_eq!(n_read == 0, answer.is_empty(), "{:?}", String::from_utf8_lossy(&head[..n_read]));
-            stream.write_all(answer.as_bytes()).await.unwrap();
+            assert_eq!(n_read == 0, response.is_empty(), "{:?}", String::from_utf8_lossy(&head[..n_read]));
+            stream.write_all(response.as_bytes()).await.unwrap();
         }
     });
     let fixture = Fixture::at(&url, JoinSet::new());
     let provider = fixture.prepare(1).unwrap();
-    let permit: Arc<dyn Permit> = Arc::new(Once::default());
+    let permit: Arc<dyn PreSendCheck> = Arc::new(PassesOnce::default());
     let guarded = || Attempt { permit: Arc::clone(&permit), ..attempt() };
     provider.send(guarded()).await.unwrap();
     let error = provider.send(guarded()).await.unwrap_err();
@@ -302,40 +303,40 @@ async fn a_request_that_is_held_back_leaves_nothing_on_the_wire() {
 }
 
 #[tokio::test]
-async fn an_answer_longer_than_allowed_is_not_kept() {
+async fn a_response_over_the_size_limit_is_an_error() {
     let fixture = Fixture::serve(at_chat(|| async { body(&["0123456789", "0123456789"], None) })).await;
-    let error = fixture.send().await.unwrap().body.whole(15).await.unwrap_err();
+    let error = fixture.send().await.unwrap().body.read_to_end(15).await.unwrap_err();
     assert!(matches!(error, AttemptError::TooLong { bytes_max: 15, .. }), "{error:?}");
 }
 
 #[tokio::test]
-async fn what_a_status_means_is_said_by_the_reply() {
-    for (status, reply) in [
-        (StatusCode::UNAUTHORIZED, Reply::CredentialsRefused),
-        (StatusCode::FORBIDDEN, Reply::CredentialsRefused),
-        (StatusCode::BAD_REQUEST, Reply::Refused),
-        (StatusCode::TOO_MANY_REQUESTS, Reply::Refused),
-        (StatusCode::BAD_GATEWAY, Reply::Refused),
+async fn a_response_is_classified_by_its_status() {
+    for (status, kind) in [
+        (StatusCode::UNAUTHORIZED, ResponseKind::CredentialsRefused),
+        (StatusCode::FORBIDDEN, ResponseKind::CredentialsRefused),
+        (StatusCode::BAD_REQUEST, ResponseKind::Refused),
+        (StatusCode::TOO_MANY_REQUESTS, ResponseKind::Refused),
+        (StatusCode::BAD_GATEWAY, ResponseKind::Refused),
     ] {
-        let answer = move || async move { (status, [(header::RETRY_AFTER, "7")]) };
-        let response = Fixture::serve(at_chat(answer)).await.send().await.unwrap();
-        assert_eq!((response.status, response.reply()), (status, reply));
+        let handler = move || async move { (status, [(header::RETRY_AFTER, "7")]) };
+        let response = Fixture::serve(at_chat(handler)).await.send().await.unwrap();
+        assert_eq!((response.status, response.kind()), (status, kind));
         assert_eq!(response.retry_after, Some(Duration::from_secs(7)));
     }
 }
 
 #[tokio::test]
-async fn a_refusal_may_say_in_its_body_alone_whom_it_refuses_and_for_how_long() {
-    const SAID: &str = r#"{"error":{"code":400,"message":"Who?","status":"INVALID_ARGUMENT","details":[{"reason":"API_KEY_INVALID"},{"retryDelay":"7s"}]}}"#;
-    let refuse = post(|| async { (StatusCode::BAD_REQUEST, SAID) });
+async fn an_error_body_can_report_rejected_credentials_and_a_retry_delay() {
+    const BODY: &str = r#"{"error":{"code":400,"message":"Who?","status":"INVALID_ARGUMENT","details":[{"reason":"API_KEY_INVALID"},{"retryDelay":"7s"}]}}"#;
+    let refuse = post(|| async { (StatusCode::BAD_REQUEST, BODY) });
     let mut fixture = Fixture::serve(Router::new().route("/v1/models/m:generateContent", refuse)).await;
     fixture.settings.dialect = Dialect::Gemini;
     let response = fixture.send().await.unwrap();
-    assert_eq!(response.reply(), Reply::Refused, "by its status");
-    let refusal = response.refusal(1_000).await;
-    assert_eq!((refusal.reply, refusal.status), (Reply::CredentialsRefused, StatusCode::BAD_REQUEST));
-    assert_eq!(refusal.retry_after, Some(Duration::from_secs(7)));
-    assert!(refusal.body.starts_with(br#"{"error":{"message":"Who?""#), "{:?}", refusal.body);
+    assert_eq!(response.kind(), ResponseKind::Refused, "by its status");
+    let error = response.read_error(1_000).await;
+    assert_eq!((error.reply, error.status), (ResponseKind::CredentialsRefused, StatusCode::BAD_REQUEST));
+    assert_eq!(error.retry_after, Some(Duration::from_secs(7)));
+    assert!(error.body.starts_with(br#"{"error":{"message":"Who?""#), "{:?}", error.body);
 }
 
 #[tokio::test]
@@ -343,11 +344,11 @@ async fn a_redirect_is_not_followed() {
     let router = at_chat(|| async { Redirect::temporary("/elsewhere") })
         .route("/elsewhere", post(|| async { "our key would go anywhere" }));
     let response = Fixture::serve(router).await.send().await.unwrap();
-    assert_eq!(response.reply(), Reply::Unexpected);
+    assert_eq!(response.kind(), ResponseKind::Unexpected);
 }
 
 #[tokio::test]
-async fn a_new_revision_is_prepared_anew_and_an_old_one_is_kept() {
+async fn a_provider_is_prepared_once_per_revision() {
     let echo = |headers: HeaderMap| async move { ([("x-seen", headers["authorization"].clone())], "") };
     let mut fixture = Fixture::serve(at_chat(echo)).await;
     let first = fixture.prepare(1).unwrap();
@@ -358,23 +359,23 @@ async fn a_new_revision_is_prepared_anew_and_an_old_one_is_kept() {
 }
 
 #[tokio::test]
-async fn each_credential_is_sent_by_its_place_and_one_that_is_missing_here_is_left_out() {
+async fn credentials_are_selected_by_index_and_unresolved_ones_are_skipped() {
     let echo = |headers: HeaderMap| async move { ([("x-seen", headers["authorization"].clone())], "") };
     let mut fixture = Fixture::serve(at_chat(echo)).await;
-    let written = ["${env:NOPE}", "sk-b", "sk-c"];
-    fixture.settings.credentials = written.map(|text| Secret::new(text.to_owned())).to_vec();
+    let configured = ["${env:NOPE}", "sk-b", "sk-c"];
+    fixture.settings.credentials = configured.map(|text| Secret::new(text.to_owned())).to_vec();
     let provider = fixture.prepare(1).unwrap();
-    for (credential, seen, shown) in [(0, "Bearer sk-b", "2 of 3"), (1, "Bearer sk-c", "3 of 3")] {
+    for (credential, seen, label) in [(0, "Bearer sk-b", "2 of 3"), (1, "Bearer sk-c", "3 of 3")] {
         let response = provider.send(Attempt { credential, ..attempt() }).await.unwrap();
         assert_eq!(
-            (response.headers["x-seen"].to_str().unwrap(), &*provider.credential_shown(credential)),
-            (seen, shown)
+            (response.headers["x-seen"].to_str().unwrap(), &*provider.credential_label(credential)),
+            (seen, label)
         );
     }
     assert_eq!((provider.credentials().len(), provider.main_credential().len()), (2, 0));
     fixture.settings.credentials.swap(0, 1);
     let swapped = fixture.prepare(2).unwrap();
-    assert_eq!(swapped.credentials(), provider.credentials(), "they have their names wherever they stand");
+    assert_eq!(swapped.credentials(), provider.credentials(), "ids do not depend on the position");
     assert_eq!(swapped.main_credential(), &provider.credentials()[..1]);
 }
 
@@ -417,7 +418,7 @@ async fn no_secret_is_printed() {
 }
 
 #[tokio::test]
-async fn a_provider_is_only_where_one_may_be() {
+async fn a_provider_at_a_forbidden_address_is_rejected() {
     let refused = |base_url: &str| Fixture::at(base_url, JoinSet::new()).prepare(1).unwrap_err().to_string();
     assert_eq!(
         refused("http://169.254.169.254/latest"),
@@ -428,7 +429,8 @@ async fn a_provider_is_only_where_one_may_be() {
     fixture.settings.base_url = fixture.settings.base_url.replace("127.0.0.1", "localhost");
     fixture.send().await.unwrap();
     let pool = PoolSettings { private_addresses: PrivateAddresses::Refused, ..PoolSettings::default() };
-    fixture.upstream = Upstream::new(pool, Credentials::new(|_| Some("sk".to_owned())), Arc::new(Stopped));
+    fixture.upstream =
+        Upstream::new(pool, Credentials::new(|_| Some("sk".to_owned())), Arc::new(Stopped));
     let error = fixture.send().await.unwrap_err();
     assert!(matches!(error, AttemptError::Misled { .. }), "{error:?}");
     assert!(error.to_string().contains("`node.private_providers`"), "{error}");

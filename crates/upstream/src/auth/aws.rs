@@ -7,9 +7,9 @@
 mod profile;
 
 use super::aws_sigv4::{AwsKeys, BodyDigest, Scope};
-use super::env_files_and_http::{Surroundings, form, request};
+use super::env_files_and_http::{AuthContext, form, request};
 use super::error::{AuthError, Fault, element};
-use super::{AwsRole, Issued, Proof};
+use super::{AwsRole, Issued, TemporaryCredential};
 use http::Method;
 use profile::{PROFILE, Profile, Profiles};
 use quorate_domain::{Name, Secret};
@@ -42,15 +42,15 @@ pub(super) struct Aws {
 }
 
 /// AWS keys and their lifetime.
-struct Lent {
+struct IssuedKeys {
     keys: AwsKeys,
-    lasts: Option<Duration>,
+    lifetime: Option<Duration>,
 }
 
 /// Keys in the JSON format of container metadata, instance metadata and `credential_process`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Written {
+struct KeysJson {
     access_key_id: String,
     secret_access_key: Secret<String>,
     #[serde(alias = "SessionToken")]
@@ -59,68 +59,66 @@ struct Written {
 }
 
 impl Aws {
-    pub(super) async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
-        let own = self.own(surroundings).await?;
-        let Lent { keys, lasts } = match &self.role {
-            Some(role) => self.assume(role, &own.keys, surroundings).await?,
+    pub(super) async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
+        let own = self.node_keys(context).await?;
+        let IssuedKeys { keys, lifetime } = match &self.role {
+            Some(role) => self.assume(role, &own.keys, context).await?,
             None => own,
         };
-        Ok(Issued { proof: Proof::Keys(Arc::new((keys, self.scope.clone()))), lasts })
+        Ok(Issued { credential: TemporaryCredential::Keys(Arc::new((keys, self.scope.clone()))), lifetime })
     }
 
     /// Returns the node's keys from the first source that is present.
-    async fn own(&self, surroundings: &Surroundings) -> Result<Lent, AuthError> {
-        if let Some(written) = &self.credential {
-            let resolved = surroundings
-                .credentials
-                .resolve(written)
-                .map_err(|error| Fault::from(error).at(CREDENTIAL))?;
+    async fn node_keys(&self, context: &AuthContext) -> Result<IssuedKeys, AuthError> {
+        if let Some(reference) = &self.credential {
+            let resolved =
+                context.credentials.resolve(reference).map_err(|error| Fault::from(error).at(CREDENTIAL))?;
             return match resolved.expose().strip_prefix("profile:") {
-                Some(name) => self.of_profile(name, &Profiles::read(surroundings).await?, surroundings).await,
-                None => given(&resolved).map_err(|fault| fault.at(CREDENTIAL)),
+                Some(name) => self.profile_keys(name, &Profiles::read(context).await?, context).await,
+                None => parse_credential(&resolved).map_err(|fault| fault.at(CREDENTIAL)),
             };
         }
-        let variable = |name| surroundings.variable(name);
-        if let Some(keys) = of_environment(surroundings) {
+        let variable = |name| context.variable(name);
+        if let Some(keys) = from_environment(context) {
             return Ok(keys);
         }
         if let (Some(file), Some(role)) = (variable("AWS_WEB_IDENTITY_TOKEN_FILE"), variable("AWS_ROLE_ARN"))
         {
-            return self.web_identity(&file, &role, surroundings).await;
+            return self.web_identity(&file, &role, context).await;
         }
-        let profiles = Profiles::read(surroundings).await?;
+        let profiles = Profiles::read(context).await?;
         if let Some(name) = profiles.with_credentials(variable("AWS_PROFILE")) {
-            return self.of_profile(&name, &profiles, surroundings).await;
+            return self.profile_keys(&name, &profiles, context).await;
         }
-        if let Some(address) = container(surroundings) {
-            return of_container(&address, surroundings).await;
+        if let Some(address) = container_url(context) {
+            return from_container(&address, context).await;
         }
         if variable("AWS_EC2_METADATA_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
             let missing = "no access keys, web identity or container credentials are set, and instance metadata is \
                  disabled";
-            return Err(Fault::Nothing(missing).at("AWS credentials"));
+            return Err(Fault::Missing(missing).at("AWS credentials"));
         }
-        of_machine(surroundings).await
+        from_metadata(context).await
     }
 
-    async fn of_profile(
+    async fn profile_keys(
         &self,
         name: &str,
         profiles: &Profiles,
-        surroundings: &Surroundings,
-    ) -> Result<Lent, AuthError> {
+        context: &AuthContext,
+    ) -> Result<IssuedKeys, AuthError> {
         let (source, roles) = profiles.chain(name).map_err(|fault| fault.at(PROFILE))?;
-        let mut lent = self.of_source(source, surroundings).await?;
+        let mut issued = self.source_keys(source, context).await?;
         for role in roles.iter().rev() {
-            lent = self.assume(role, &lent.keys, surroundings).await?;
+            issued = self.assume(role, &issued.keys, context).await?;
         }
-        Ok(lent)
+        Ok(issued)
     }
 
-    async fn of_source(&self, profile: &Profile, surroundings: &Surroundings) -> Result<Lent, AuthError> {
+    async fn source_keys(&self, profile: &Profile, context: &AuthContext) -> Result<IssuedKeys, AuthError> {
         let get = |key: &str| profile.get(key).cloned();
         if let (Some(file), Some(role)) = (get("web_identity_token_file"), get("role_arn")) {
-            return self.web_identity(&file, &role, surroundings).await;
+            return self.web_identity(&file, &role, context).await;
         }
         if let (Some(id), Some(secret)) = (get("aws_access_key_id"), get("aws_secret_access_key")) {
             let keys = AwsKeys {
@@ -128,15 +126,15 @@ impl Aws {
                 secret: Secret::new(secret),
                 session: get("aws_session_token").map(Secret::new),
             };
-            return Ok(Lent { keys, lasts: Some(FILE_KEYS_LAST) });
+            return Ok(IssuedKeys { keys, lifetime: Some(FILE_KEYS_LAST) });
         }
-        let missing = || Fault::Nothing("the profile's credential_source has no credentials").at(PROFILE);
+        let missing = || Fault::Missing("the profile's credential_source has no credentials").at(PROFILE);
         match (get("credential_process"), get("credential_source").as_deref()) {
-            (Some(command), _) => of_process(&command, surroundings).await.map_err(|fault| fault.at(PROFILE)),
-            (None, Some("Environment")) => of_environment(surroundings).ok_or_else(missing),
-            (None, Some("EcsContainer")) => of_container(&container(surroundings).ok_or_else(missing)?, surroundings).await,
-            (None, Some("Ec2InstanceMetadata")) => of_machine(surroundings).await,
-            (None, _) => Err(Fault::Nothing("the profile has no credentials; for SSO, use credential_process = aws configure export-credentials").at(PROFILE)),
+            (Some(command), _) => from_process(&command, context).await.map_err(|fault| fault.at(PROFILE)),
+            (None, Some("Environment")) => from_environment(context).ok_or_else(missing),
+            (None, Some("EcsContainer")) => from_container(&container_url(context).ok_or_else(missing)?, context).await,
+            (None, Some("Ec2InstanceMetadata")) => from_metadata(context).await,
+            (None, _) => Err(Fault::Missing("the profile has no credentials; for SSO, use credential_process = aws configure export-credentials").at(PROFILE)),
         }
     }
 
@@ -145,10 +143,10 @@ impl Aws {
         &self,
         file: &str,
         role: &str,
-        surroundings: &Surroundings,
-    ) -> Result<Lent, AuthError> {
-        let token = surroundings.file(file).await.map_err(|fault| fault.at(WEB_IDENTITY))?;
-        let session = surroundings.variable("AWS_ROLE_SESSION_NAME");
+        context: &AuthContext,
+    ) -> Result<IssuedKeys, AuthError> {
+        let token = context.file(file).await.map_err(|fault| fault.at(WEB_IDENTITY))?;
+        let session = context.variable("AWS_ROLE_SESSION_NAME");
         let fields = [
             ("Action", WEB_IDENTITY),
             ("Version", VERSION),
@@ -156,16 +154,16 @@ impl Aws {
             ("RoleSessionName", session.as_deref().unwrap_or(&self.session)),
             ("WebIdentityToken", token.expose().as_str()),
         ];
-        let answer = surroundings.told(WEB_IDENTITY, form(&self.issuer(surroundings), &fields)).await?;
-        lent(&answer, surroundings).map_err(|fault| fault.at(WEB_IDENTITY))
+        let response = context.fetch_text(WEB_IDENTITY, form(&self.sts_url(context), &fields)).await?;
+        parse_sts(&response, context).map_err(|fault| fault.at(WEB_IDENTITY))
     }
 
     async fn assume(
         &self,
         role: &AwsRole,
         own: &AwsKeys,
-        surroundings: &Surroundings,
-    ) -> Result<Lent, AuthError> {
+        context: &AuthContext,
+    ) -> Result<IssuedKeys, AuthError> {
         let mut fields = vec![
             ("Action", ASSUME_ROLE),
             ("Version", VERSION),
@@ -173,118 +171,118 @@ impl Aws {
             ("RoleSessionName", self.session.as_str()),
         ];
         fields.extend(role.external_id.as_deref().map(|id| ("ExternalId", id)));
-        let request = form(&self.issuer(surroundings), &fields);
-        let request = request.map(|request| self.signed(request, own, surroundings));
-        let answer = surroundings.told(ASSUME_ROLE, request).await?;
-        lent(&answer, surroundings).map_err(|fault| fault.at(ASSUME_ROLE))
+        let request = form(&self.sts_url(context), &fields);
+        let request = request.map(|request| self.sign_for_sts(request, own, context));
+        let response = context.fetch_text(ASSUME_ROLE, request).await?;
+        parse_sts(&response, context).map_err(|fault| fault.at(ASSUME_ROLE))
     }
 
     /// Signs a request to STS with the node's own keys.
-    fn signed(&self, mut request: Request, own: &AwsKeys, surroundings: &Surroundings) -> Request {
+    fn sign_for_sts(&self, mut request: Request, own: &AwsKeys, context: &AuthContext) -> Request {
         let scope = Scope { service: "sts".to_owned(), ..self.scope.clone() };
         let body = BodyDigest::of(request.body().and_then(Body::as_bytes));
-        let (url, now) = (request.url().clone(), surroundings.clock.wall());
+        let (url, now) = (request.url().clone(), context.clock.wall());
         own.sign(&scope, now, (&Method::POST, &url, body), request.headers_mut());
         request
     }
 
     /// Returns the URL of the region's STS endpoint.
-    fn issuer(&self, surroundings: &Surroundings) -> String {
+    fn sts_url(&self, context: &AuthContext) -> String {
         let region = &self.scope.region;
         let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-        let usual = format!("https://sts.{region}.{domain}");
-        surroundings.address(&["AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"], &usual) + "/"
+        let default = format!("https://sts.{region}.{domain}");
+        context.address(&["AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"], &default) + "/"
     }
 }
 
 /// Returns the role session name for a provider. AWS allows fewer characters than a provider's name may have.
 pub(super) fn session_name(provider: &Name) -> String {
     const LENGTH_MAX: usize = 64;
-    let is_taken = |char: char| char.is_ascii_alphanumeric() || "_+=,.@-".contains(char);
-    let provider = provider.as_str().chars().map(|char| if is_taken(char) { char } else { '-' });
+    let is_allowed = |char: char| char.is_ascii_alphanumeric() || "_+=,.@-".contains(char);
+    let provider = provider.as_str().chars().map(|char| if is_allowed(char) { char } else { '-' });
     "quorate-".chars().chain(provider).take(LENGTH_MAX).collect()
 }
 
-fn of_environment(surroundings: &Surroundings) -> Option<Lent> {
-    let [id, secret, session] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]
-        .map(|it| surroundings.variable(it));
-    Some(Lent {
+fn from_environment(context: &AuthContext) -> Option<IssuedKeys> {
+    let [id, secret, session] =
+        ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"].map(|it| context.variable(it));
+    Some(IssuedKeys {
         keys: AwsKeys { id: id?, secret: Secret::new(secret?), session: session.map(Secret::new) },
-        lasts: None,
+        lifetime: None,
     })
 }
 
 /// Parses the keys in a provider's credential.
-fn given(resolved: &Secret<String>) -> Result<Lent, Fault> {
+fn parse_credential(resolved: &Secret<String>) -> Result<IssuedKeys, Fault> {
     let mut parts = resolved.expose().splitn(3, ':').map(|part| part.trim().to_owned());
     match (parts.next(), parts.next(), parts.next()) {
         (Some(id), Some(secret), session) if !id.is_empty() && !secret.is_empty() => {
             let (secret, session) = (Secret::new(secret), session.map(Secret::new));
-            Ok(Lent { keys: AwsKeys { id, secret, session }, lasts: None })
+            Ok(IssuedKeys { keys: AwsKeys { id, secret, session }, lifetime: None })
         }
         _ => Err(Fault::Malformed("AWS keys must be written as ID:SECRET or ID:SECRET:SESSION")),
     }
 }
 
 /// Returns the URL of the container credentials, if the environment has one.
-fn container(surroundings: &Surroundings) -> Option<String> {
-    let path = surroundings.variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+fn container_url(context: &AuthContext) -> Option<String> {
+    let path = context.variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
     let path = path.map(|path| format!("http://169.254.170.2{path}"));
-    path.or_else(|| surroundings.variable("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
+    path.or_else(|| context.variable("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
 }
 
-async fn of_container(address: &str, surroundings: &Surroundings) -> Result<Lent, AuthError> {
-    let token = match surroundings.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") {
-        Some(file) => Some(surroundings.file(&file).await.map_err(|fault| fault.at(CONTAINER))?),
-        None => surroundings.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN").map(Secret::new),
+async fn from_container(address: &str, context: &AuthContext) -> Result<IssuedKeys, AuthError> {
+    let token = match context.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") {
+        Some(file) => Some(context.file(&file).await.map_err(|fault| fault.at(CONTAINER))?),
+        None => context.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN").map(Secret::new),
     };
     let headers = token.iter().map(|token| ("authorization", token.expose().as_str())).collect::<Vec<_>>();
-    let written = surroundings.asked(CONTAINER, request(Method::GET, address, &headers)).await?;
-    read(written, surroundings).map_err(|fault| fault.at(CONTAINER))
+    let json = context.fetch_json(CONTAINER, request(Method::GET, address, &headers)).await?;
+    parse_keys(json, context).map_err(|fault| fault.at(CONTAINER))
 }
 
 /// Fetches the keys of the instance's role through IMDSv2. Version 1 is not used, because it is open to
 /// request forgery.
-async fn of_machine(surroundings: &Surroundings) -> Result<Lent, AuthError> {
+async fn from_metadata(context: &AuthContext) -> Result<IssuedKeys, AuthError> {
     const SESSION: [(&str, &str); 1] = [("x-aws-ec2-metadata-token-ttl-seconds", "300")];
-    let metadata = surroundings.address(&["AWS_EC2_METADATA_SERVICE_ENDPOINT"], "http://169.254.169.254");
+    let metadata = context.address(&["AWS_EC2_METADATA_SERVICE_ENDPOINT"], "http://169.254.169.254");
     let address = format!("{metadata}/latest/api/token");
-    let token = surroundings.told(METADATA, request(Method::PUT, &address, &SESSION)).await?;
+    let token = context.fetch_text(METADATA, request(Method::PUT, &address, &SESSION)).await?;
     let headers = [("x-aws-ec2-metadata-token", token.expose().as_str())];
     let roles = format!("{metadata}/latest/meta-data/iam/security-credentials/");
-    let role = surroundings.told(METADATA, request(Method::GET, &roles, &headers)).await?;
+    let role = context.fetch_text(METADATA, request(Method::GET, &roles, &headers)).await?;
     let role = role.expose().lines().next().unwrap_or_default();
     let address = format!("{roles}{role}");
-    let written = surroundings.asked(METADATA, request(Method::GET, &address, &headers)).await?;
-    read(written, surroundings).map_err(|fault| fault.at(METADATA))
+    let json = context.fetch_json(METADATA, request(Method::GET, &address, &headers)).await?;
+    parse_keys(json, context).map_err(|fault| fault.at(METADATA))
 }
 
-fn read(written: Written, surroundings: &Surroundings) -> Result<Lent, Fault> {
-    let Written { access_key_id: id, secret_access_key: secret, token: session, expiration } = written;
-    let lasts = expiration.map(|end| surroundings.until(&end).ok_or(Fault::Misunderstood)).transpose()?;
-    Ok(Lent { keys: AwsKeys { id, secret, session }, lasts })
+fn parse_keys(json: KeysJson, context: &AuthContext) -> Result<IssuedKeys, Fault> {
+    let KeysJson { access_key_id: id, secret_access_key: secret, token: session, expiration } = json;
+    let lifetime = expiration.map(|end| context.until(&end).ok_or(Fault::InvalidResponse)).transpose()?;
+    Ok(IssuedKeys { keys: AwsKeys { id, secret, session }, lifetime })
 }
 
 /// Parses the keys in an XML response of STS.
-fn lent(answer: &Secret<String>, surroundings: &Surroundings) -> Result<Lent, Fault> {
-    let value = |name| element(answer.expose(), name).map(str::to_owned).ok_or(Fault::Misunderstood);
-    let written = Written {
+fn parse_sts(response: &Secret<String>, context: &AuthContext) -> Result<IssuedKeys, Fault> {
+    let value = |name| element(response.expose(), name).map(str::to_owned).ok_or(Fault::InvalidResponse);
+    let json = KeysJson {
         access_key_id: value("AccessKeyId")?,
         secret_access_key: Secret::new(value("SecretAccessKey")?),
         token: Some(Secret::new(value("SessionToken")?)),
         expiration: Some(value("Expiration")?),
     };
-    read(written, surroundings)
+    parse_keys(json, context)
 }
 
-async fn of_process(command: &str, surroundings: &Surroundings) -> Result<Lent, Fault> {
+async fn from_process(command: &str, context: &AuthContext) -> Result<IssuedKeys, Fault> {
     let running =
         Command::new("/bin/sh").args(["-c", command]).stdin(Stdio::null()).kill_on_drop(true).output();
     let output =
-        tokio::time::timeout(PROCESS_TIMEOUT, running).await.map_err(|_| Fault::Late(PROCESS_TIMEOUT))?;
+        tokio::time::timeout(PROCESS_TIMEOUT, running).await.map_err(|_| Fault::Timeout(PROCESS_TIMEOUT))?;
     let output = output
         .ok()
         .filter(|it| it.status.success())
         .ok_or(Fault::Malformed("its credential_process failed"))?;
-    read(serde_json::from_slice(&output.stdout).map_err(|_| Fault::Misunderstood)?, surroundings)
+    parse_keys(serde_json::from_slice(&output.stdout).map_err(|_| Fault::InvalidResponse)?, context)
 }

@@ -42,8 +42,8 @@ pub(super) struct BodyDigest(pub(super) String);
 
 impl BodyDigest {
     /// Hashes the concatenation of `chunks`.
-    pub(super) fn of<'b>(pieces: impl IntoIterator<Item = &'b [u8]>) -> Self {
-        Self(hex(&pieces.into_iter().fold(Sha256::new(), Sha256::chain_update).finalize()))
+    pub(super) fn of<'b>(chunks: impl IntoIterator<Item = &'b [u8]>) -> Self {
+        Self(hex(&chunks.into_iter().fold(Sha256::new(), Sha256::chain_update).finalize()))
     }
 }
 
@@ -85,12 +85,12 @@ impl AwsKeys {
         let day = date.split('T').next().unwrap_or_default();
         let scope = format!("{day}/{region}/{service}/aws4_request");
         let (names, request) = signed.canonical();
-        let said = format!("{ALGORITHM}\n{date}\n{scope}\n{}", hex(&Sha256::digest(request)));
+        let string_to_sign = format!("{ALGORITHM}\n{date}\n{scope}\n{}", hex(&Sha256::digest(request)));
         let first = format!("AWS4{}", self.secret.expose()).into_bytes();
         let key = [day, region.as_str(), service.as_str(), "aws4_request"]
             .into_iter()
             .fold(first, |key, part| hmac(&key, part));
-        let signature = hex(&hmac(&key, &said));
+        let signature = hex(&hmac(&key, &string_to_sign));
         format!("{ALGORITHM} Credential={}/{scope}, SignedHeaders={names}, Signature={signature}", self.id)
     }
 }
@@ -130,14 +130,14 @@ fn to_be_signed(url: &Url, headers: &HeaderMap) -> HeaderMap {
 
 /// Percent-encodes the path a second time, as every service except S3 requires.
 fn canonical_path(path: &str) -> String {
-    let mut whole = String::new();
+    let mut canonical = String::new();
     for part in path.split('/').filter(|part| !part.is_empty()) {
-        whole.extend(std::iter::once("/").chain(utf8_percent_encode(part, IN_PATH)));
+        canonical.extend(std::iter::once("/").chain(utf8_percent_encode(part, IN_PATH)));
     }
-    if whole.is_empty() || path.ends_with('/') {
-        whole.push('/');
+    if canonical.is_empty() || path.ends_with('/') {
+        canonical.push('/');
     }
-    whole
+    canonical
 }
 
 fn canonical_query(query: &str) -> String {

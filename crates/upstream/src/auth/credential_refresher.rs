@@ -7,7 +7,7 @@ use super::aws_sigv4::Scope;
 use super::entra::{self, Entra};
 use super::error::Fault;
 use super::google::Google;
-use super::{Auth, AuthError, Issued, Proof, Surroundings};
+use super::{Auth, AuthContext, AuthError, Issued, TemporaryCredential};
 use quorate_domain::{Clock, MonoTime, Name, Secret, Span};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,35 +22,35 @@ const PAUSE_MAX: Duration = Duration::from_secs(15);
 const RENEWAL_MIN: Duration = Duration::from_secs(1);
 
 /// The cache of one temporary credential. Dropping it stops the renewal task.
-pub(crate) struct Keeper {
-    known: watch::Receiver<Known>,
-    wanted: Arc<Notify>,
+pub(crate) struct CredentialRefresher {
+    latest: watch::Receiver<Latest>,
+    demand: Arc<Notify>,
     clock: Arc<dyn Clock>,
     _renewal: JoinSet<()>,
 }
 
 /// The result of the latest renewals. An unexpired credential takes precedence over a failure to renew it.
 #[derive(Debug, Default)]
-struct Known {
-    proof: Option<(Proof, MonoTime)>,
+struct Latest {
+    credential: Option<(TemporaryCredential, MonoTime)>,
     failure: Option<Arc<AuthError>>,
 }
 
-impl Known {
-    fn at(&self, now: MonoTime) -> Option<Result<Proof, Arc<AuthError>>> {
-        let proof = self.proof.as_ref().filter(|(_, end)| *end > now).map(|(proof, _)| Ok(proof.clone()));
-        proof.or_else(|| self.failure.clone().map(Err))
+impl Latest {
+    fn at(&self, now: MonoTime) -> Option<Result<TemporaryCredential, Arc<AuthError>>> {
+        let valid = self.credential.as_ref().filter(|(_, end)| *end > now);
+        valid.map(|(credential, _)| Ok(credential.clone())).or_else(|| self.failure.clone().map(Err))
     }
 }
 
-impl Keeper {
+impl CredentialRefresher {
     /// Spawns the renewal task, which stays idle until the first request. `credential` is presented to the
     /// issuer, and never to the provider.
-    pub(crate) fn of(
+    pub(crate) fn spawn(
         provider: &Name,
         auth: &Auth,
         credential: Option<&Secret<String>>,
-        surroundings: &Surroundings,
+        context: &AuthContext,
     ) -> Self {
         let credential = credential.cloned();
         let issuer = match auth.clone() {
@@ -66,27 +66,27 @@ impl Keeper {
                 Issuer::Entra(Entra { tenant, client_id, scope, credential })
             }
         };
-        let (provider, surroundings) = (provider.clone(), surroundings.clone());
-        let (told, known) = watch::channel(Known::default());
-        let (wanted, clock) = (Arc::new(Notify::new()), Arc::clone(&surroundings.clock));
-        let renewal = Renewal { provider, issuer, surroundings, told, wanted: Arc::clone(&wanted) };
+        let (provider, context) = (provider.clone(), context.clone());
+        let (publisher, latest) = watch::channel(Latest::default());
+        let (demand, clock) = (Arc::new(Notify::new()), Arc::clone(&context.clock));
+        let renewal = Renewal { provider, issuer, context, publisher, demand: Arc::clone(&demand) };
         let mut tasks = JoinSet::new();
         tasks.spawn(renewal.run());
-        Self { known, wanted, clock, _renewal: tasks }
+        Self { latest, demand, clock, _renewal: tasks }
     }
 
     /// Returns the current credential. Waits if none has been issued yet, or if the last one has expired.
     ///
     /// # Errors
     /// There is no valid credential, and the latest try to obtain one has just failed.
-    pub(crate) async fn proof(&self) -> Result<Proof, Arc<AuthError>> {
-        let mut known = self.known.clone();
+    pub(crate) async fn current(&self) -> Result<TemporaryCredential, Arc<AuthError>> {
+        let mut latest = self.latest.clone();
         loop {
-            self.wanted.notify_one();
-            if let Some(answer) = known.borrow_and_update().at(self.clock.mono()) {
-                return answer;
+            self.demand.notify_one();
+            if let Some(result) = latest.borrow_and_update().at(self.clock.mono()) {
+                return result;
             }
-            known.changed().await.expect("the task lives as long as its keeper");
+            latest.changed().await.expect("the task lives as long as its refresher");
         }
     }
 }
@@ -99,11 +99,11 @@ enum Issuer {
 }
 
 impl Issuer {
-    async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
+    async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
         match self {
-            Self::Aws(aws) => aws.issue(surroundings).await,
-            Self::Google(google) => google.issue(surroundings).await,
-            Self::Entra(entra) => entra.issue(surroundings).await,
+            Self::Aws(aws) => aws.issue(context).await,
+            Self::Google(google) => google.issue(context).await,
+            Self::Entra(entra) => entra.issue(context).await,
         }
     }
 }
@@ -112,9 +112,9 @@ impl Issuer {
 struct Renewal {
     provider: Name,
     issuer: Issuer,
-    surroundings: Surroundings,
-    told: watch::Sender<Known>,
-    wanted: Arc<Notify>,
+    context: AuthContext,
+    publisher: watch::Sender<Latest>,
+    demand: Arc<Notify>,
 }
 
 impl Renewal {
@@ -122,40 +122,40 @@ impl Renewal {
         let mut pause = PAUSE_MIN;
         loop {
             // An unused credential is not renewed, because its provider may have been deleted.
-            self.wanted.notified().await;
-            match self.issuer.issue(&self.surroundings).await.and_then(unexpired) {
+            self.demand.notified().await;
+            match self.issuer.issue(&self.context).await.and_then(unexpired) {
                 Ok(issued) => {
                     pause = PAUSE_MIN;
-                    let rest = self.tell(issued);
-                    tokio::time::sleep(rest).await;
+                    let delay = self.publish(issued);
+                    tokio::time::sleep(delay).await;
                 }
                 Err(error) => {
                     tracing::warn!(provider = %self.provider, %error, "cannot obtain a temporary credential for a provider");
-                    self.told.send_modify(|known| known.failure = Some(Arc::new(error)));
+                    self.publisher.send_modify(|latest| latest.failure = Some(Arc::new(error)));
                     tokio::time::sleep(pause).await;
                     pause = (pause * 2).min(PAUSE_MAX);
                     // Requests that arrive from now on wait for the result of the next try.
-                    self.told.send_modify(|known| known.failure = None);
+                    self.publisher.send_modify(|latest| latest.failure = None);
                 }
             }
         }
     }
 
     /// Publishes a credential, and returns the delay until its renewal.
-    fn tell(&self, Issued { proof, lasts }: Issued) -> Duration {
-        let end = match lasts {
-            Some(lasts) => self.surroundings.clock.mono().plus(Span::of(lasts)),
+    fn publish(&self, Issued { credential, lifetime }: Issued) -> Duration {
+        let end = match lifetime {
+            Some(lifetime) => self.context.clock.mono().plus(Span::of(lifetime)),
             None => MonoTime::NEVER,
         };
-        self.told.send_replace(Known { proof: Some((proof, end)), failure: None });
-        lasts.map_or(Duration::MAX, renewed_after)
+        self.publisher.send_replace(Latest { credential: Some((credential, end)), failure: None });
+        lifetime.map_or(Duration::MAX, renewal_delay)
     }
 }
 
 /// Rejects a credential that has expired on arrival. Otherwise requests would wait for one renewal after
 /// another, without end.
 fn unexpired(issued: Issued) -> Result<Issued, AuthError> {
-    if issued.lasts.is_some_and(|lasts| lasts.is_zero()) {
+    if issued.lifetime.is_some_and(|lifetime| lifetime.is_zero()) {
         return Err(Fault::Expired.at("the issued temporary credential"));
     }
     Ok(issued)
@@ -166,7 +166,7 @@ fn unexpired(issued: Issued) -> Result<Issued, AuthError> {
 ///
 /// Some issuers return the same credential until shortly before it expires. Those are called again after the
 /// same share of the remaining time.
-fn renewed_after(lasts: Duration) -> Duration {
+fn renewal_delay(lifetime: Duration) -> Duration {
     let share = 0.6 + 0.2 * f64::from(getrandom::u32().unwrap_or_default()) / f64::from(u32::MAX);
-    lasts.mul_f64(share).max(RENEWAL_MIN)
+    lifetime.mul_f64(share).max(RENEWAL_MIN)
 }

@@ -1,9 +1,9 @@
 //! Obtains Microsoft Entra access tokens with a client secret, a federated token or a managed identity.
 
 use super::Issued;
-use super::env_files_and_http::{Surroundings, form, pairs, request};
+use super::env_files_and_http::{AuthContext, form, request, url_encode};
 use super::error::{AuthError, Fault};
-use super::oauth_token::Granted;
+use super::oauth_token::TokenResponse;
 use http::Method;
 use quorate_domain::Secret;
 
@@ -12,7 +12,7 @@ pub(super) const SCOPE: &str = "https://cognitiveservices.azure.com/.default";
 
 const SECRET: &str = "Entra token request with the client secret";
 const FEDERATED: &str = "Entra token request for the workload identity";
-const MACHINE: &str = "Entra token request for the managed identity";
+const MANAGED: &str = "Entra token request for the managed identity";
 
 /// The Entra authentication settings of one provider.
 pub(super) struct Entra {
@@ -24,72 +24,70 @@ pub(super) struct Entra {
 }
 
 impl Entra {
-    pub(super) async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
+    pub(super) async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
         if let Some(credential) = &self.credential {
-            let secret = surroundings.credentials.resolve(credential);
+            let secret = context.credentials.resolve(credential);
             let secret = secret.map_err(|error| Fault::from(error).at(SECRET))?;
-            return self
-                .application(SECRET, &[("client_secret", secret.expose().as_str())], surroundings)
-                .await;
+            return self.application(SECRET, &[("client_secret", secret.expose().as_str())], context).await;
         }
-        if let Some(file) = surroundings.variable("AZURE_FEDERATED_TOKEN_FILE") {
-            let token = surroundings.file(&file).await.map_err(|fault| fault.at(FEDERATED))?;
+        if let Some(file) = context.variable("AZURE_FEDERATED_TOKEN_FILE") {
+            let token = context.file(&file).await.map_err(|fault| fault.at(FEDERATED))?;
             let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
-            let proof = [("client_assertion_type", kind), ("client_assertion", token.expose().as_str())];
-            return self.application(FEDERATED, &proof, surroundings).await;
+            let auth = [("client_assertion_type", kind), ("client_assertion", token.expose().as_str())];
+            return self.application(FEDERATED, &auth, context).await;
         }
-        if let Some(secret) = surroundings.variable("AZURE_CLIENT_SECRET") {
-            return self.application(SECRET, &[("client_secret", &secret)], surroundings).await;
+        if let Some(secret) = context.variable("AZURE_CLIENT_SECRET") {
+            return self.application(SECRET, &[("client_secret", &secret)], context).await;
         }
-        Granted::asked(MACHINE, self.of_machine(surroundings), surroundings).await
+        TokenResponse::fetch(MANAGED, self.managed_identity_request(context), context).await
     }
 
-    /// Requests a token for an application, which authenticates with the form fields in `auth_fields`.
+    /// Requests a token for an application, which authenticates with the form fields in `auth`.
     async fn application(
         &self,
         step: &'static str,
-        proof: &[(&str, &str)],
-        surroundings: &Surroundings,
+        auth: &[(&str, &str)],
+        context: &AuthContext,
     ) -> Result<Issued, AuthError> {
-        let tenant = self.tenant.clone().or_else(|| surroundings.variable("AZURE_TENANT_ID"));
-        let (Some(tenant), Some(client)) = (tenant, self.client(surroundings)) else {
+        let tenant = self.tenant.clone().or_else(|| context.variable("AZURE_TENANT_ID"));
+        let (Some(tenant), Some(client)) = (tenant, self.client(context)) else {
             let missing =
                 "set the provider's `tenant` and `client_id`, or AZURE_TENANT_ID and AZURE_CLIENT_ID";
-            return Err(Fault::Nothing(missing).at(step));
+            return Err(Fault::Missing(missing).at(step));
         };
-        let authority = surroundings.address(&["AZURE_AUTHORITY_HOST"], "https://login.microsoftonline.com");
+        let authority = context.address(&["AZURE_AUTHORITY_HOST"], "https://login.microsoftonline.com");
         let address = format!("{authority}/{tenant}/oauth2/v2.0/token");
-        let known = [
+        let common = [
             ("grant_type", "client_credentials"),
             ("client_id", client.as_str()),
             ("scope", self.scope.as_str()),
         ];
-        let fields: Vec<_> = known.into_iter().chain(proof.iter().copied()).collect();
-        Granted::asked(step, form(&address, &fields), surroundings).await
+        let fields: Vec<_> = common.into_iter().chain(auth.iter().copied()).collect();
+        TokenResponse::fetch(step, form(&address, &fields), context).await
     }
 
     /// Returns the client id, which names the application or selects one of several managed identities.
-    fn client(&self, surroundings: &Surroundings) -> Option<String> {
-        self.client_id.clone().or_else(|| surroundings.variable("AZURE_CLIENT_ID"))
+    fn client(&self, context: &AuthContext) -> Option<String> {
+        self.client_id.clone().or_else(|| context.variable("AZURE_CLIENT_ID"))
     }
 
     /// Builds the token request of a managed identity. App Service and similar services name their endpoint
     /// in the environment. All virtual machines use the same address.
-    fn of_machine(&self, surroundings: &Surroundings) -> Result<reqwest::Request, Fault> {
+    fn managed_identity_request(&self, context: &AuthContext) -> Result<reqwest::Request, Fault> {
         // These endpoints take a resource, which is the scope without `/.default`.
         let resource = self.scope.strip_suffix("/.default").unwrap_or(&self.scope);
-        let client = self.client(surroundings);
+        let client = self.client(context);
         let mut query = vec![("resource", resource)];
         query.extend(client.as_deref().map(|id| ("client_id", id)));
-        let variable = |name| surroundings.variable(name);
+        let variable = |name| context.variable(name);
         if let (Some(address), Some(key)) = (variable("IDENTITY_ENDPOINT"), variable("IDENTITY_HEADER")) {
             query.push(("api-version", "2019-08-01"));
-            let address = format!("{address}?{}", pairs(&query));
+            let address = format!("{address}?{}", url_encode(&query));
             return request(Method::GET, &address, &[("x-identity-header", &key)]);
         }
         query.push(("api-version", "2018-02-01"));
-        let host = surroundings.address(&["AZURE_POD_IDENTITY_AUTHORITY_HOST"], "http://169.254.169.254");
-        let address = format!("{host}/metadata/identity/oauth2/token?{}", pairs(&query));
+        let host = context.address(&["AZURE_POD_IDENTITY_AUTHORITY_HOST"], "http://169.254.169.254");
+        let address = format!("{host}/metadata/identity/oauth2/token?{}", url_encode(&query));
         request(Method::GET, &address, &[("metadata", "true")])
     }
 }

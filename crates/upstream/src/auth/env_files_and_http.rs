@@ -1,8 +1,8 @@
 //! Gives cloud authentication access to the node's environment, files and clock, and to identity services.
 
 use super::aws_sigv4::IN_QUERY;
-use super::error::{AuthError, Fault, Said};
-use crate::http_client_cache::{Connections, Reach};
+use super::error::{AuthError, ErrorDetail, Fault};
+use crate::http_client_cache::{HttpClientCache, Purpose};
 use crate::{CredentialError, Credentials};
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Method, StatusCode};
@@ -15,29 +15,29 @@ use std::time::Duration;
 
 /// A short timeout suffices, because identity services are near or fast. It matters on a machine without
 /// instance metadata, where the address never responds and requests wait.
-const CONNECT_TIME: Duration = Duration::from_secs(2);
-const ANSWER_TIME: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// No valid response of an identity service is larger.
-const ANSWER_BYTES_MAX: usize = 256 << 10;
+const RESPONSE_BYTES_MAX: usize = 256 << 10;
 
 /// The node's resources that cloud authentication uses.
 #[derive(Clone)]
-pub(crate) struct Surroundings {
+pub(crate) struct AuthContext {
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) connections: Arc<Connections>,
+    pub(crate) connections: Arc<HttpClientCache>,
 }
 
-impl Surroundings {
+impl AuthContext {
     /// Returns an environment variable, unless it is unset or empty.
     pub(super) fn variable(&self, name: &str) -> Option<String> {
         self.credentials.variable(name).filter(|value| !value.is_empty())
     }
 
     /// Returns the first of `variables` that is set, or else `default`, without a trailing slash.
-    pub(super) fn address(&self, variables: &[&str], usual: &str) -> String {
-        let own = variables.iter().find_map(|name| self.variable(name));
-        own.unwrap_or_else(|| usual.to_owned()).trim_end_matches('/').to_owned()
+    pub(super) fn address(&self, variables: &[&str], default: &str) -> String {
+        let configured = variables.iter().find_map(|name| self.variable(name));
+        configured.unwrap_or_else(|| default.to_owned()).trim_end_matches('/').to_owned()
     }
 
     /// Reads a file. The content is not cached, because token files are replaced every hour.
@@ -67,56 +67,56 @@ impl Surroundings {
     }
 
     /// Sends a request to an identity service, and parses the JSON response.
-    pub(super) async fn asked<T: DeserializeOwned>(
+    pub(super) async fn fetch_json<T: DeserializeOwned>(
         &self,
         step: &'static str,
         request: Result<Request, Fault>,
     ) -> Result<T, AuthError> {
-        let answer = self.told(step, request).await?;
+        let response = self.fetch_text(step, request).await?;
         // The parse error is dropped, because it could quote a secret.
-        serde_json::from_str(answer.expose()).map_err(|_| Fault::Misunderstood.at(step))
+        serde_json::from_str(response.expose()).map_err(|_| Fault::InvalidResponse.at(step))
     }
 
     /// Sends a request to an identity service, and returns the response body.
-    pub(super) async fn told(
+    pub(super) async fn fetch_text(
         &self,
         step: &'static str,
         request: Result<Request, Fault>,
     ) -> Result<Secret<String>, AuthError> {
-        self.told_by(Reach::Issuer, step, request).await
+        self.fetch_text_for(Purpose::Issuer, step, request).await
     }
 
     /// Works like [`Self::fetch_text`], under the address rules of `purpose`.
-    pub(super) async fn told_by(
+    pub(super) async fn fetch_text_for(
         &self,
-        reach: Reach,
+        purpose: Purpose,
         step: &'static str,
         request: Result<Request, Fault>,
     ) -> Result<Secret<String>, AuthError> {
-        let answer = async { self.exchange(reach, request?).await };
-        let answer = tokio::time::timeout(ANSWER_TIME, answer).await;
+        let response = async { self.exchange(purpose, request?).await };
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, response).await;
         let (status, body) =
-            answer.unwrap_or(Err(Fault::Late(ANSWER_TIME))).map_err(|fault| fault.at(step))?;
+            response.unwrap_or(Err(Fault::Timeout(RESPONSE_TIMEOUT))).map_err(|fault| fault.at(step))?;
         if status.is_success() {
             return Ok(Secret::new(body));
         }
-        Err(Fault::Refused { status, said: Said::of(&body) }.at(step))
+        Err(Fault::Rejected { status, detail: ErrorDetail::of(&body) }.at(step))
     }
 
-    async fn exchange(&self, reach: Reach, request: Request) -> Result<(StatusCode, String), Fault> {
-        let elsewhere = Fault::Malformed("a machine's own token may be sent only to Google's token exchange");
-        self.connections.check(reach, request.url()).map_err(|_| elsewhere)?;
-        let client = self.connections.client(reach, request.url(), CONNECT_TIME);
+    async fn exchange(&self, purpose: Purpose, request: Request) -> Result<(StatusCode, String), Fault> {
+        let forbidden = Fault::Malformed("a machine's own token may be sent only to Google's token exchange");
+        self.connections.check(purpose, request.url()).map_err(|_| forbidden)?;
+        let client = self.connections.client(purpose, request.url(), CONNECT_TIMEOUT);
         let client = client.map_err(Fault::unreachable)?;
         let mut response = client.execute(request).await.map_err(Fault::unreachable)?;
         let mut body = Vec::new();
-        while let Some(piece) = response.chunk().await.map_err(Fault::unreachable)? {
-            if body.len() + piece.len() > ANSWER_BYTES_MAX {
-                return Err(Fault::Misunderstood);
+        while let Some(chunk) = response.chunk().await.map_err(Fault::unreachable)? {
+            if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
+                return Err(Fault::InvalidResponse);
             }
-            body.extend_from_slice(&piece);
+            body.extend_from_slice(&chunk);
         }
-        let body = String::from_utf8(body).map_err(|_| Fault::Misunderstood)?;
+        let body = String::from_utf8(body).map_err(|_| Fault::InvalidResponse)?;
         Ok((response.status(), body))
     }
 }
@@ -127,9 +127,9 @@ pub(super) fn request(method: Method, address: &str, headers: &[(&str, &str)]) -
         .map_err(|_| Fault::Malformed("the identity service's address is not a valid URL"))?;
     let mut request = Request::new(method, url);
     for (name, value) in headers {
-        let unfit = Fault::Malformed("a header name or value is invalid");
+        let invalid = Fault::Malformed("a header name or value is invalid");
         let (Ok(name), Ok(mut value)) = (name.parse::<HeaderName>(), HeaderValue::from_str(value)) else {
-            return Err(unfit);
+            return Err(invalid);
         };
         value.set_sensitive(true);
         request.headers_mut().insert(name, value);
@@ -142,12 +142,12 @@ pub(super) fn form(address: &str, fields: &[(&str, &str)]) -> Result<Request, Fa
     const FORM: HeaderValue = HeaderValue::from_static("application/x-www-form-urlencoded");
     let mut request = request(Method::POST, address, &[])?;
     request.headers_mut().insert(CONTENT_TYPE, FORM);
-    *request.body_mut() = Some(pairs(fields).into());
+    *request.body_mut() = Some(url_encode(fields).into());
     Ok(request)
 }
 
 /// Encodes fields for a query or a form.
-pub(super) fn pairs(fields: &[(&str, &str)]) -> String {
+pub(super) fn url_encode(fields: &[(&str, &str)]) -> String {
     let pair = |(name, value): &(&str, &str)| format!("{name}={}", utf8_percent_encode(value, IN_QUERY));
     fields.iter().map(pair).collect::<Vec<_>>().join("&")
 }

@@ -26,22 +26,19 @@ pub(super) enum Fault {
     Malformed(&'static str),
     /// The node has no credentials for this cloud.
     #[error("this node has no cloud identity: {0}")]
-    Nothing(&'static str),
+    Missing(&'static str),
     /// The request to the identity service failed.
     #[error("no response: {0}")]
     Unreachable(String),
     /// The identity service or credential process did not respond in time.
     #[error("no response within {0:?}")]
-    Late(Duration),
+    Timeout(Duration),
     /// The identity service returned an error status.
-    #[error("refused with status {}{said}", .status.as_u16())]
-    Refused {
-        status: StatusCode,
-        said: Said,
-    },
+    #[error("refused with status {}{detail}", .status.as_u16())]
+    Rejected { status: StatusCode, detail: ErrorDetail },
     /// The response has an unexpected format. Its content is left out, because it may be a secret.
     #[error("invalid response")]
-    Misunderstood,
+    InvalidResponse,
     /// The credential had expired when it arrived.
     #[error("it has already expired")]
     Expired,
@@ -49,7 +46,7 @@ pub(super) enum Fault {
 
 /// The error code and message in an identity service's response.
 #[derive(Debug)]
-pub(super) struct Said(String);
+pub(super) struct ErrorDetail(String);
 
 impl Fault {
     pub(super) const fn at(self, step: &'static str) -> AuthError {
@@ -63,7 +60,7 @@ impl Fault {
     }
 }
 
-impl Said {
+impl ErrorDetail {
     /// Extracts the error codes and messages of AWS, Google and Entra from JSON or XML.
     ///
     /// Keeps only the first line of each, and limits the length. AWS continues with the request as it should
@@ -77,12 +74,12 @@ impl Said {
         let found =
             NAMES.iter().filter_map(|name| in_json(name).or_else(|| element(body, name).map(str::to_owned)));
         let line = |text: String| text.lines().next().unwrap_or_default().trim().to_owned();
-        let whole = found.map(line).collect::<Vec<_>>().join(": ");
-        Self(whole.chars().filter(|char| !char.is_control()).take(LENGTH_MAX).collect())
+        let joined = found.map(line).collect::<Vec<_>>().join(": ");
+        Self(joined.chars().filter(|char| !char.is_control()).take(LENGTH_MAX).collect())
     }
 }
 
-impl fmt::Display for Said {
+impl fmt::Display for ErrorDetail {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0.is_empty() { Ok(()) } else { write!(f, ": {}", self.0) }
     }
@@ -99,16 +96,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_says_why_but_not_what_was_signed() {
-        let said = |body: &str| Said::of(body).to_string();
+    fn an_error_keeps_the_reason_but_not_the_signed_request() {
+        let detail = |body: &str| ErrorDetail::of(body).to_string();
         let xml = "<ErrorResponse><Error><Code>SignatureDoesNotMatch</Code><Message>It does not match.\n\n\
             The Canonical String should have been 'x-amz-security-token:IQoJ'</Message></Error></ErrorResponse>";
-        assert_eq!(said(xml), ": SignatureDoesNotMatch: It does not match.");
+        assert_eq!(detail(xml), ": SignatureDoesNotMatch: It does not match.");
         let entra =
             r#"{"error":"invalid_client","error_description":"AADSTS7000215: Invalid.\r\nTrace ID: 1"}"#;
-        assert_eq!(said(entra), ": invalid_client: AADSTS7000215: Invalid.");
+        assert_eq!(detail(entra), ": invalid_client: AADSTS7000215: Invalid.");
         let google = r#"{"error":{"code":403,"message":"Permission denied","status":"PERMISSION_DENIED"}}"#;
-        assert_eq!(said(google), ": Permission denied");
-        assert_eq!(said("<html>"), "");
+        assert_eq!(detail(google), ": Permission denied");
+        assert_eq!(detail("<html>"), "");
     }
 }

@@ -1,10 +1,10 @@
 //! Obtains Google access tokens for a service account, a federated workload, a user or the instance.
 
-use super::env_files_and_http::{Surroundings, form, request};
+use super::env_files_and_http::{AuthContext, form, request};
 use super::error::{AuthError, Fault};
-use super::oauth_token::{Granted, token};
-use super::{Issued, Proof, jwt};
-use crate::http_client_cache::Reach;
+use super::oauth_token::{TokenResponse, token};
+use super::{Issued, TemporaryCredential, jwt};
+use crate::http_client_cache::Purpose;
 use http::Method;
 use http::header::CONTENT_TYPE;
 use quorate_domain::Secret;
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// The scope for all of Google Cloud. The account's roles limit its permissions.
 const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
-const TOKENS: &str = "https://oauth2.googleapis.com/token";
+const TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 
 const CREDENTIAL: &str = "Google's credential file";
 const SERVICE_ACCOUNT: &str = "Google token request for the service account";
@@ -34,7 +34,7 @@ pub(super) struct Google {
 /// A credential file.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Written {
+enum CredentialFile {
     ServiceAccount(ServiceAccount),
     ExternalAccount(ExternalAccount),
     AuthorizedUser(AuthorizedUser),
@@ -52,7 +52,7 @@ struct ServiceAccount {
     client_email: String,
     private_key_id: Option<String>,
     private_key: Secret<String>,
-    #[serde(default = "tokens")]
+    #[serde(default = "default_token_uri")]
     token_uri: String,
 }
 
@@ -62,24 +62,24 @@ struct ExternalAccount {
     audience: String,
     subject_token_type: String,
     token_url: String,
-    credential_source: Source,
+    credential_source: SubjectTokenSource,
     service_account_impersonation_url: Option<String>,
 }
 
 /// The location of a federated workload's subject token.
 #[derive(Deserialize)]
-struct Source {
+struct SubjectTokenSource {
     file: Option<String>,
     url: Option<String>,
     #[serde(default)]
     headers: BTreeMap<String, Secret<String>>,
     #[serde(default)]
-    format: Format,
+    format: SubjectTokenFormat,
 }
 
 /// The format of a subject token: plain text, or a field of a JSON object.
 #[derive(Default, Deserialize)]
-struct Format {
+struct SubjectTokenFormat {
     subject_token_field_name: Option<String>,
 }
 
@@ -89,7 +89,7 @@ struct AuthorizedUser {
     client_id: String,
     client_secret: Secret<String>,
     refresh_token: Secret<String>,
-    #[serde(default = "tokens")]
+    #[serde(default = "default_token_uri")]
     token_uri: String,
 }
 
@@ -101,56 +101,55 @@ struct Impersonated {
     expire_time: String,
 }
 
-fn tokens() -> String {
-    TOKENS.to_owned()
+fn default_token_uri() -> String {
+    TOKEN_URL.to_owned()
 }
 
 impl Google {
-    pub(super) async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
-        let written = match &self.credential {
-            Some(credential) => surroundings.credentials.resolve(credential).map(Some).map_err(Fault::from),
-            None => match surroundings.variable("GOOGLE_APPLICATION_CREDENTIALS") {
-                Some(file) => surroundings.file(&file).await.map(Some),
+    pub(super) async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
+        let contents = match &self.credential {
+            Some(credential) => context.credentials.resolve(credential).map(Some).map_err(Fault::from),
+            None => match context.variable("GOOGLE_APPLICATION_CREDENTIALS") {
+                Some(file) => context.file(&file).await.map(Some),
                 None => {
-                    let folder = surroundings.path("CLOUDSDK_CONFIG", ".config/gcloud");
-                    surroundings
-                        .optional_file(folder.map(|it| it + "/application_default_credentials.json"))
-                        .await
+                    let folder = context.path("CLOUDSDK_CONFIG", ".config/gcloud");
+                    context.optional_file(folder.map(|it| it + "/application_default_credentials.json")).await
                 }
             },
         };
-        let Some(written) = written.map_err(|fault| fault.at(CREDENTIAL))? else {
-            return of_machine(surroundings).await;
+        let Some(contents) = contents.map_err(|fault| fault.at(CREDENTIAL))? else {
+            return from_metadata(context).await;
         };
         // The parse error is dropped, because it could quote the key.
         let unknown =
             |_| Fault::Malformed("it does not describe a service account, an external account or a user");
-        let file: Written =
-            serde_json::from_str(written.expose()).map_err(unknown).map_err(|fault| fault.at(CREDENTIAL))?;
-        file.issue(surroundings).await
+        let file: CredentialFile =
+            serde_json::from_str(contents.expose()).map_err(unknown).map_err(|fault| fault.at(CREDENTIAL))?;
+        file.issue(context).await
     }
 }
 
-impl Written {
-    async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
+impl CredentialFile {
+    async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
         match self {
-            Self::ServiceAccount(account) => account.issue(surroundings).await,
-            Self::ExternalAccount(account) => account.issue(surroundings).await,
-            Self::AuthorizedUser(user) => user.issue(surroundings).await,
+            Self::ServiceAccount(account) => account.issue(context).await,
+            Self::ExternalAccount(account) => account.issue(context).await,
+            Self::AuthorizedUser(user) => user.issue(context).await,
             Self::ImpersonatedServiceAccount {
                 service_account_impersonation_url: url,
                 source_credentials,
                 delegates,
             } => {
-                let Proof::Token(bearer) = Box::pin(source_credentials.issue(surroundings)).await?.proof
+                let TemporaryCredential::Token(bearer) =
+                    Box::pin(source_credentials.issue(context)).await?.credential
                 else {
-                    return Err(Fault::Misunderstood.at(IMPERSONATION));
+                    return Err(Fault::InvalidResponse.at(IMPERSONATION));
                 };
                 impersonate(
                     url,
                     bearer.to_str().unwrap_or_default(),
                     delegates.as_deref().unwrap_or_default(),
-                    surroundings,
+                    context,
                 )
                 .await
             }
@@ -159,41 +158,42 @@ impl Written {
 }
 
 impl ServiceAccount {
-    async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
-        const TIME: u64 = 3_600;
-        let now = surroundings.clock.wall().millis() / 1_000;
+    async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
+        const TTL_S: u64 = 3_600;
+        let now = context.clock.wall().millis() / 1_000;
         let (issuer, audience) = (&self.client_email, &self.token_uri);
-        let claims = json!({ "iss": issuer, "aud": audience, "scope": SCOPE, "iat": now, "exp": now + TIME });
+        let claims =
+            json!({ "iss": issuer, "aud": audience, "scope": SCOPE, "iat": now, "exp": now + TTL_S });
         let signed = jwt::signed(self.private_key_id.as_deref(), &claims, &self.private_key);
         let request = signed.and_then(|assertion| {
             let grant = ("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer");
             form(&self.token_uri, &[grant, ("assertion", assertion.expose().as_str())])
         });
-        Granted::asked(SERVICE_ACCOUNT, request, surroundings).await
+        TokenResponse::fetch(SERVICE_ACCOUNT, request, context).await
     }
 }
 
 impl AuthorizedUser {
-    async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
+    async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
         let fields = [
             ("grant_type", "refresh_token"),
             ("client_id", self.client_id.as_str()),
             ("client_secret", self.client_secret.expose().as_str()),
             ("refresh_token", self.refresh_token.expose().as_str()),
         ];
-        Granted::asked(USER, form(&self.token_uri, &fields), surroundings).await
+        TokenResponse::fetch(USER, form(&self.token_uri, &fields), context).await
     }
 }
 
 impl ExternalAccount {
-    async fn issue(&self, surroundings: &Surroundings) -> Result<Issued, AuthError> {
+    async fn issue(&self, context: &AuthContext) -> Result<Issued, AuthError> {
         // The subject token may come from the metadata service only if it goes to Google. Otherwise the
         // author of the credential file could have the instance's own token sent anywhere.
         let is_googles = Url::parse(&self.token_url).is_ok_and(|url| {
             url.scheme() == "https" && url.host_str().is_some_and(|host| host.ends_with(".googleapis.com"))
         });
-        let reach = if is_googles { Reach::Issuer } else { Reach::Provider };
-        let subject = self.credential_source.token(reach, surroundings).await?;
+        let purpose = if is_googles { Purpose::Issuer } else { Purpose::Provider };
+        let subject = self.credential_source.token(purpose, context).await?;
         let fields = [
             ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
             ("requested_token_type", "urn:ietf:params:oauth:token-type:access_token"),
@@ -204,11 +204,11 @@ impl ExternalAccount {
         ];
         let exchange = form(&self.token_url, &fields);
         let Some(address) = &self.service_account_impersonation_url else {
-            return Granted::asked(EXCHANGE, exchange, surroundings).await;
+            return TokenResponse::fetch(EXCHANGE, exchange, context).await;
         };
-        let own: Granted = surroundings.asked(EXCHANGE, exchange).await?;
-        let bearer = format!("Bearer {}", own.access_token.expose());
-        impersonate(address, &bearer, &[], surroundings).await
+        let federated: TokenResponse = context.fetch_json(EXCHANGE, exchange).await?;
+        let bearer = format!("Bearer {}", federated.access_token.expose());
+        impersonate(address, &bearer, &[], context).await
     }
 }
 
@@ -217,7 +217,7 @@ async fn impersonate(
     address: &str,
     bearer: &str,
     delegates: &[String],
-    surroundings: &Surroundings,
+    context: &AuthContext,
 ) -> Result<Issued, AuthError> {
     let body = if delegates.is_empty() {
         json!({ "scope": [SCOPE] })
@@ -229,36 +229,38 @@ async fn impersonate(
         *request.body_mut() = Some(body.to_string().into());
         request
     });
-    let given: Impersonated = surroundings.asked(IMPERSONATION, request).await?;
-    let lasts = surroundings.until(&given.expire_time).ok_or(Fault::Misunderstood);
-    lasts.and_then(|lasts| token(&given.access_token, lasts)).map_err(|fault| fault.at(IMPERSONATION))
+    let response: Impersonated = context.fetch_json(IMPERSONATION, request).await?;
+    let lifetime = context.until(&response.expire_time).ok_or(Fault::InvalidResponse);
+    lifetime
+        .and_then(|lifetime| token(&response.access_token, lifetime))
+        .map_err(|fault| fault.at(IMPERSONATION))
 }
 
-impl Source {
-    async fn token(&self, reach: Reach, surroundings: &Surroundings) -> Result<Secret<String>, AuthError> {
-        let said = match (&self.file, &self.url) {
-            (Some(file), _) => surroundings.file(file).await.map_err(|fault| fault.at(SUBJECT))?,
+impl SubjectTokenSource {
+    async fn token(&self, purpose: Purpose, context: &AuthContext) -> Result<Secret<String>, AuthError> {
+        let text = match (&self.file, &self.url) {
+            (Some(file), _) => context.file(file).await.map_err(|fault| fault.at(SUBJECT))?,
             (None, Some(url)) => {
                 let headers =
                     self.headers.iter().map(|(name, value)| (name.as_str(), value.expose().as_str()));
                 let request = request(Method::GET, url, &headers.collect::<Vec<_>>());
-                surroundings.told_by(reach, SUBJECT, request).await?
+                context.fetch_text_for(purpose, SUBJECT, request).await?
             }
             (None, None) => {
                 let other = "it must come from a file or a URL; AWS and executable sources are not supported";
                 return Err(Fault::Malformed(other).at(SUBJECT));
             }
         };
-        let Some(field) = &self.format.subject_token_field_name else { return Ok(said) };
-        let object: Option<Value> = serde_json::from_str(said.expose()).ok();
+        let Some(field) = &self.format.subject_token_field_name else { return Ok(text) };
+        let object: Option<Value> = serde_json::from_str(text.expose()).ok();
         let token = object.as_ref().and_then(|object| object.get(field)?.as_str());
-        token.map(|token| Secret::new(token.to_owned())).ok_or_else(|| Fault::Misunderstood.at(SUBJECT))
+        token.map(|token| Secret::new(token.to_owned())).ok_or_else(|| Fault::InvalidResponse.at(SUBJECT))
     }
 }
 
-async fn of_machine(surroundings: &Surroundings) -> Result<Issued, AuthError> {
-    let host = surroundings.address(&["GCE_METADATA_HOST"], "169.254.169.254");
+async fn from_metadata(context: &AuthContext) -> Result<Issued, AuthError> {
+    let host = context.address(&["GCE_METADATA_HOST"], "169.254.169.254");
     let address = format!("http://{host}/computeMetadata/v1/instance/service-accounts/default/token");
     let request = request(Method::GET, &address, &[("metadata-flavor", "Google")]);
-    Granted::asked(METADATA, request, surroundings).await
+    TokenResponse::fetch(METADATA, request, context).await
 }

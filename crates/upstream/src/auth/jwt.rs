@@ -25,9 +25,9 @@ pub(super) fn signed(
     if let Some(id) = id {
         head["kid"] = json!(id);
     }
-    let said = format!("{}.{}", encoded(head.to_string()), encoded(claims.to_string()));
-    let signature = signer.sign(said.as_bytes()).map_err(|_| unusable)?;
-    Ok(Secret::new(format!("{said}.{}", encoded(signature))))
+    let message = format!("{}.{}", encoded(head.to_string()), encoded(claims.to_string()));
+    let signature = signer.sign(message.as_bytes()).map_err(|_| unusable)?;
+    Ok(Secret::new(format!("{message}.{}", encoded(signature))))
 }
 
 fn encoded(bytes: impl AsRef<[u8]>) -> String {

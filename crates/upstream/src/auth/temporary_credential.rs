@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// A credential that authenticates requests to a cloud provider.
 #[derive(Clone, Debug)]
-pub(crate) enum Proof {
+pub(crate) enum TemporaryCredential {
     /// The value of the `authorization` header.
     Token(HeaderValue),
     /// Keys that sign each request.
@@ -20,11 +20,11 @@ pub(crate) enum Proof {
 /// A temporary credential and its lifetime. `None` means that it never expires.
 #[derive(Debug)]
 pub(super) struct Issued {
-    pub(super) proof: Proof,
-    pub(super) lasts: Option<Duration>,
+    pub(super) credential: TemporaryCredential,
+    pub(super) lifetime: Option<Duration>,
 }
 
-impl Proof {
+impl TemporaryCredential {
     /// Adds the token or the signature to the headers. The rest of the request must be final.
     pub(crate) fn add_to<'b>(
         &self,

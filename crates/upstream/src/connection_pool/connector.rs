@@ -1,6 +1,6 @@
 //! Opens a socket to one origin: TCP, the operator's proxy if there is one, and TLS.
 
-use crate::address_filter::Guard;
+use crate::address_filter::AddressFilter;
 use crate::error_chain::BoxError;
 use crate::{Egress, PrivateAddresses};
 use futures_util::future::{BoxFuture, FutureExt, TryFutureExt};
@@ -20,7 +20,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tower::{ServiceExt, service_fn};
 
-pub(crate) const OUR_USER_AGENT: &str = concat!("quorate/", env!("CARGO_PKG_VERSION"));
+pub(crate) const GATEWAY_AGENT: &str = concat!("quorate/", env!("CARGO_PKG_VERSION"));
 
 /// A peer that vanishes is noticed within a minute, and a NAT keeps an idle connection.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
@@ -44,7 +44,7 @@ pub(super) enum Negotiated {
 pub(crate) struct Connector {
     pub(super) origin: Uri,
     pub(super) timeout: Duration,
-    tcp: HttpConnector<Guard>,
+    tcp: HttpConnector<AddressFilter>,
     tls: Option<Arc<ClientConfig>>,
     proxy: Option<Intercept>,
 }
@@ -57,7 +57,7 @@ impl Connector {
         (timeout, private): (Duration, PrivateAddresses),
         tls: impl FnOnce() -> Result<ClientConfig, rustls::Error>,
     ) -> Result<Self, rustls::Error> {
-        let mut tcp = HttpConnector::new_with_resolver(Guard(private));
+        let mut tcp = HttpConnector::new_with_resolver(AddressFilter(private));
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
         // The connector divides this time between the addresses of a host name.
@@ -124,7 +124,7 @@ impl Connector {
         if let Some(credentials) = proxy.basic_auth() {
             tunnel = tunnel.with_auth(credentials.clone());
         }
-        let headers = HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(OUR_USER_AGENT))]);
+        let headers = HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(GATEWAY_AGENT))]);
         tunnel
             .with_headers(headers)
             .oneshot(self.origin.clone())

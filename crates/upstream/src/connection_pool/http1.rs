@@ -6,7 +6,7 @@
 use super::SendError;
 use super::connector::Socket;
 use crate::error_chain::BoxError;
-use crate::send_guard::Guarded;
+use crate::send_guard::GuardedBody;
 use futures_util::FutureExt;
 use futures_util::task::AtomicWaker;
 use http::{Request, Response};
@@ -25,9 +25,9 @@ const ROUNDS_MAX: usize = 4;
 
 pub(super) struct Connection {
     pub(super) created_at: MonoTime,
-    sender: http1::SendRequest<Guarded>,
+    sender: http1::SendRequest<GuardedBody>,
     /// `None` once it has ended. Dropping it fails the request or the body that still waits.
-    driver: Option<http1::Connection<TokioIo<Socket>, Guarded>>,
+    driver: Option<http1::Connection<TokioIo<Socket>, GuardedBody>>,
     wakeups: Arc<Wakeups>,
     /// The waker of `wakeups`.
     waker: Waker,
@@ -68,7 +68,10 @@ impl Connection {
     }
 
     /// Sends a request, and waits for the head of its response.
-    pub(super) async fn send(&mut self, request: Request<Guarded>) -> Result<Response<Incoming>, SendError> {
+    pub(super) async fn send(
+        &mut self,
+        request: Request<GuardedBody>,
+    ) -> Result<Response<Incoming>, SendError> {
         let mut response = pin!(self.sender.try_send_request(request));
         let result = poll_fn(|context| self.drive(context, |context| response.as_mut().poll(context))).await;
         result.map_err(|error| match error.message() {

@@ -3,7 +3,7 @@
 use super::SendError;
 use super::connector::Socket;
 use crate::error_chain::BoxError;
-use crate::send_guard::Guarded;
+use crate::send_guard::GuardedBody;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use h2::client::SendRequest;
@@ -148,7 +148,7 @@ impl Slot {
     }
 
     /// Sends a request, once [`Slot::wait`] has allowed it.
-    pub(super) async fn send(self, request: Request<Guarded>) -> Result<Response<Body>, SendError> {
+    pub(super) async fn send(self, request: Request<GuardedBody>) -> Result<Response<Body>, SendError> {
         let closed = |error: h2::Error| {
             Connection::enter(&Arc::downgrade(&self.connection), Phase::Closed);
             SendError::Unsent(error.into())
@@ -156,19 +156,19 @@ impl Slot {
         let (head, body) = split(request);
         let mut sender = self.connection.sender.get().expect("the connection was opened").clone();
         poll_fn(|context| sender.poll_ready(context)).await.map_err(closed)?;
-        let take_pieces =
-            |body: Guarded| body.into_pieces().map_err(|withheld| SendError::Broken(withheld.into()));
+        let take_chunks =
+            |body: GuardedBody| body.into_chunks().map_err(|withheld| SendError::Broken(withheld.into()));
         let response = if body.size_hint().lower() == 0 {
             // The head is the whole request, so the check runs before it is sent.
-            take_pieces(body)?;
+            take_chunks(body)?;
             sender.send_request(head, true).map_err(closed)?.0
         } else {
             let (response, mut stream) = sender.send_request(head, false).map_err(closed)?;
             // The stream may have to wait, and the check must run after that.
             poll_fn(|context| sender.poll_ready(context)).await.map_err(closed)?;
-            let mut pieces = take_pieces(body)?;
+            let mut chunks = take_chunks(body)?;
             // If the server has reset the stream, the response says why.
-            while pieces.pop_front().is_some_and(|piece| stream.send_data(piece, pieces.is_empty()).is_ok()) {
+            while chunks.pop_front().is_some_and(|chunk| stream.send_data(chunk, chunks.is_empty()).is_ok()) {
             }
             response
         };
@@ -190,7 +190,7 @@ impl Drop for Slot {
 }
 
 /// Returns the head in the form that HTTP/2 requires (RFC 9113, section 8.2.2), and the body.
-fn split(request: Request<Guarded>) -> (Request<()>, Guarded) {
+fn split(request: Request<GuardedBody>) -> (Request<()>, GuardedBody) {
     let (mut head, body) = request.into_parts();
     for name in [CONNECTION, TE, TRANSFER_ENCODING, UPGRADE] {
         head.headers.remove(name);

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use quorate_dialect::{Dialect, Operation, Wording};
 use quorate_domain::{Clock, LogTime, MonoTime, Name, Revision, Secret};
 use quorate_upstream::{
-    Attempt, AttemptError, Auth, Credentials, Naming, PoolSettings, ProviderSettings, Timeouts,
+    Attempt, AttemptError, Auth, CredentialNamer, Credentials, PoolSettings, ProviderSettings, Timeouts,
     Unconditional, Upstream,
 };
 use std::collections::BTreeMap;
@@ -23,15 +23,15 @@ const LONG: Duration = Duration::from_secs(20);
 
 /// A clock that only the test advances. It starts at noon on 1 January 2027.
 #[derive(Default)]
-pub(super) struct Hands(AtomicU64);
+pub(super) struct ManualClock(AtomicU64);
 
-impl Hands {
-    pub(super) fn move_on(&self, seconds: u64) {
+impl ManualClock {
+    pub(super) fn advance(&self, seconds: u64) {
         self.0.fetch_add(seconds * 1_000, Ordering::AcqRel);
     }
 }
 
-impl Clock for Hands {
+impl Clock for ManualClock {
     fn mono(&self) -> MonoTime {
         MonoTime::from_micros(1_000_000 + self.0.load(Ordering::Acquire) * 1_000)
     }
@@ -43,7 +43,7 @@ impl Clock for Hands {
 
 /// A request that the mock server received.
 #[derive(Clone, Debug)]
-pub(super) struct Asked {
+pub(super) struct Recorded {
     /// The method and target, such as `GET /path?query`.
     pub(super) line: String,
     pub(super) headers: BTreeMap<String, String>,
@@ -52,17 +52,17 @@ pub(super) struct Asked {
 
 /// The mock server's scripted responses and recorded requests.
 #[derive(Default)]
-pub(super) struct World {
-    answers: Mutex<BTreeMap<String, (u16, String)>>,
-    asked: Mutex<Vec<Asked>>,
-    was_asked: Notify,
+pub(super) struct MockServer {
+    responses: Mutex<BTreeMap<String, (u16, String)>>,
+    requests: Mutex<Vec<Recorded>>,
+    on_request: Notify,
 }
 
 /// The node under test and its mock server, which stops when this is dropped.
-pub(super) struct Machine {
+pub(super) struct Fixture {
     pub(super) address: String,
-    pub(super) clock: Arc<Hands>,
-    world: Arc<World>,
+    pub(super) clock: Arc<ManualClock>,
+    mock: Arc<MockServer>,
     environment: BTreeMap<String, String>,
     auth: Auth,
     credential: Option<String>,
@@ -70,7 +70,7 @@ pub(super) struct Machine {
     _server: JoinSet<()>,
 }
 
-async fn answer(State(world): State<Arc<World>>, request: Request) -> (StatusCode, String) {
+async fn handle(State(mock): State<Arc<MockServer>>, request: Request) -> (StatusCode, String) {
     let line = format!("{} {}", request.method(), request.uri());
     let headers = request.headers().iter();
     let headers = headers.map(|(name, value)| (name.to_string(), value.to_str().unwrap().to_owned()));
@@ -78,27 +78,26 @@ async fn answer(State(world): State<Arc<World>>, request: Request) -> (StatusCod
     let body = axum::body::to_bytes(request.into_body(), 1 << 20).await.unwrap();
     let body = String::from_utf8(body.to_vec()).unwrap();
     let path = line.split('?').next().unwrap_or_default().to_owned();
-    world.asked.lock().push(Asked { line, headers, body });
-    world.was_asked.notify_waiters();
-    let answers = world.answers.lock();
-    let (status, body) = answers.get(&path).cloned().unwrap_or((404, String::new()));
+    mock.requests.lock().push(Recorded { line, headers, body });
+    mock.on_request.notify_waiters();
+    let responses = mock.responses.lock();
+    let (status, body) = responses.get(&path).cloned().unwrap_or((404, String::new()));
     (StatusCode::from_u16(status).unwrap(), body)
 }
 
-impl Machine {
+impl Fixture {
     pub(super) async fn new(auth: Auth) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
-        let world = Arc::new(World::default());
-        let router = Router::new().fallback(answer).with_state(Arc::clone(&world));
+        let mock = Arc::new(MockServer::default());
+        let router = Router::new().fallback(handle).with_state(Arc::clone(&mock));
         let mut server = JoinSet::new();
         server.spawn(async move { axum::serve(listener, router).await.unwrap() });
         let (clock, environment) = (Arc::default(), BTreeMap::new());
         let (credential, upstream) = (None, Mutex::default());
-        let machine =
-            Self { address, clock, world, environment, auth, credential, upstream, _server: server };
-        machine.answers("POST /v1/chat/completions", "{}");
-        machine
+        let fixture = Self { address, clock, mock, environment, auth, credential, upstream, _server: server };
+        fixture.respond("POST /v1/chat/completions", "{}");
+        fixture
     }
 
     pub(super) fn with_variable(mut self, name: &str, value: &str) -> Self {
@@ -112,23 +111,23 @@ impl Machine {
     }
 
     /// Sets the response to a method and path.
-    pub(super) fn answers(&self, line: &str, body: impl ToString) {
-        self.world.answers.lock().insert(line.to_owned(), (200, body.to_string()));
+    pub(super) fn respond(&self, line: &str, body: impl ToString) {
+        self.mock.responses.lock().insert(line.to_owned(), (200, body.to_string()));
     }
 
-    pub(super) fn refuses(&self, line: &str, status: u16, body: impl ToString) {
-        self.world.answers.lock().insert(line.to_owned(), (status, body.to_string()));
+    pub(super) fn fail_with(&self, line: &str, status: u16, body: impl ToString) {
+        self.mock.responses.lock().insert(line.to_owned(), (status, body.to_string()));
     }
 
     /// Sends a request to the provider, and returns it as the provider received it.
-    pub(super) async fn send(&self) -> Result<Asked, AttemptError> {
+    pub(super) async fn send(&self) -> Result<Recorded, AttemptError> {
         let upstream = Arc::clone(self.upstream.lock().get_or_insert_with(|| Arc::new(self.upstream())));
         let settings = || ProviderSettings {
             vendor: None,
             dialect: Dialect::OpenAi,
             base_url: format!("{}/v1", self.address),
             credentials: self.credential.clone().map(Secret::new).into_iter().collect(),
-            naming: Naming { key: Secret::new([7; 16]), node: 1 },
+            naming: CredentialNamer { key: Secret::new([7; 16]), node: 1 },
             auth: Some(self.auth.clone()),
             headers: Vec::new(),
             timeouts: Timeouts { connect: LONG, first_byte: LONG, idle: LONG, total: LONG },
@@ -146,12 +145,12 @@ impl Machine {
             seal: None,
         };
         provider.send(attempt).await?;
-        Ok(self.asked("POST /v1/chat/completions").pop().unwrap())
+        Ok(self.received("POST /v1/chat/completions").pop().unwrap())
     }
 
     /// Invalidates the provider, as the gateway does when its credentials are rejected.
-    pub(super) fn note_refusal(&self) {
-        self.upstream.lock().as_ref().unwrap().forget(&Name::parse("acme/eu").unwrap());
+    pub(super) fn invalidate(&self) {
+        self.upstream.lock().as_ref().unwrap().invalidate(&Name::parse("acme/eu").unwrap());
     }
 
     fn upstream(&self) -> Upstream {
@@ -162,28 +161,28 @@ impl Machine {
     }
 
     /// Returns the requests received for a method and path.
-    pub(super) fn asked(&self, line: &str) -> Vec<Asked> {
-        let asked = self.world.asked.lock();
-        asked.iter().filter(|asked| asked.line.split('?').next() == Some(line)).cloned().collect()
+    pub(super) fn received(&self, line: &str) -> Vec<Recorded> {
+        let requests = self.mock.requests.lock();
+        requests.iter().filter(|request| request.line.split('?').next() == Some(line)).cloned().collect()
     }
 
     /// Waits until a method and path have been requested `times` times.
-    pub(super) async fn was_asked(&self, line: &str, times: usize) {
+    pub(super) async fn wait_for_requests(&self, line: &str, times: usize) {
         let enough = async {
             loop {
-                let asked = self.world.was_asked.notified();
-                tokio::pin!(asked);
-                asked.as_mut().enable();
-                if self.asked(line).len() >= times {
+                let next = self.mock.on_request.notified();
+                tokio::pin!(next);
+                next.as_mut().enable();
+                if self.received(line).len() >= times {
                     return;
                 }
-                asked.await;
+                next.await;
             }
         };
         tokio::time::timeout(LONG, enough).await.unwrap();
     }
 }
 
-pub(super) fn bearer(asked: &Asked) -> &str {
-    asked.headers["authorization"].strip_prefix("Bearer ").unwrap()
+pub(super) fn bearer(request: &Recorded) -> &str {
+    request.headers["authorization"].strip_prefix("Bearer ").unwrap()
 }

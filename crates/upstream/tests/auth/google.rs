@@ -1,34 +1,34 @@
 //! Each way to obtain a Google access token.
 
-use super::fixture::{Machine, bearer};
+use super::fixture::{Fixture, bearer};
 use quorate_upstream::Auth;
 use serde_json::json;
 use std::path::Path;
 
-fn granted(token: &str) -> String {
+fn token_json(token: &str) -> String {
     json!({ "access_token": token, "expires_in": 3_599, "token_type": "Bearer" }).to_string()
 }
 
-async fn with_file(contents: &serde_json::Value) -> (Machine, tempfile::NamedTempFile) {
-    let (file, machine) = (tempfile::NamedTempFile::new().unwrap(), Machine::new(Auth::Google).await);
-    std::fs::write(file.path(), contents.to_string().replace("ADDRESS", &machine.address)).unwrap();
+async fn with_file(contents: &serde_json::Value) -> (Fixture, tempfile::NamedTempFile) {
+    let (file, fixture) = (tempfile::NamedTempFile::new().unwrap(), Fixture::new(Auth::Google).await);
+    std::fs::write(file.path(), contents.to_string().replace("ADDRESS", &fixture.address)).unwrap();
     let reference = format!("${{file:{}}}", file.path().display());
-    (machine.with_credential(&reference), file)
+    (fixture.with_credential(&reference), file)
 }
 
 #[tokio::test]
-async fn a_service_account_signs_for_itself() {
+async fn a_service_account_exchanges_a_signed_jwt() {
     let pem = format!("-----BEGIN PRIVATE KEY-----\n{}-----END PRIVATE KEY-----\n", include_str!("key.txt"));
-    let (machine, _file) = with_file(&json!({
+    let (fixture, _file) = with_file(&json!({
         "type": "service_account", "client_email": "gateway@acme.example", "private_key_id": "k1",
         "private_key": pem, "token_uri": "ADDRESS/token",
     }))
     .await;
-    machine.answers("POST /token", granted("of-the-account"));
-    assert_eq!(bearer(&machine.send().await.unwrap()), "of-the-account");
-    let body = machine.asked("POST /token").remove(0).body;
-    let beginning = "grant_type=urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer&assertion=eyJ";
-    assert!(body.starts_with(beginning), "{body}");
+    fixture.respond("POST /token", token_json("of-the-account"));
+    assert_eq!(bearer(&fixture.send().await.unwrap()), "of-the-account");
+    let body = fixture.received("POST /token").remove(0).body;
+    let prefix = "grant_type=urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer&assertion=eyJ";
+    assert!(body.starts_with(prefix), "{body}");
 }
 
 /// Returns the credential file of a federated workload whose subject token is in the JSON file `subject`.
@@ -43,51 +43,51 @@ fn external(subject: &Path, more: serde_json::Value) -> serde_json::Value {
 }
 
 #[tokio::test]
-async fn a_workload_is_vouched_for_by_somebody_else() {
+async fn a_federated_workload_exchanges_its_subject_token() {
     let subject = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(subject.path(), r#"{"id":"a-pod"}"#).unwrap();
-    let (machine, _file) = with_file(&external(subject.path(), json!({}))).await;
-    machine.answers("POST /exchange", granted("of-the-pool"));
-    assert_eq!(bearer(&machine.send().await.unwrap()), "of-the-pool");
-    let body = machine.asked("POST /exchange").remove(0).body;
+    let (fixture, _file) = with_file(&external(subject.path(), json!({}))).await;
+    fixture.respond("POST /exchange", token_json("of-the-pool"));
+    assert_eq!(bearer(&fixture.send().await.unwrap()), "of-the-pool");
+    let body = fixture.received("POST /exchange").remove(0).body;
     assert!(body.ends_with("token-type%3Ajwt&subject_token=a-pod"), "{body}");
 }
 
 #[tokio::test]
-async fn a_workload_may_speak_for_a_service_account() {
+async fn a_federated_workload_impersonates_a_service_account() {
     let subject = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(subject.path(), r#"{"id":"a-pod"}"#).unwrap();
     let more = json!({ "service_account_impersonation_url": "ADDRESS/speak" });
-    let (machine, _file) = with_file(&external(subject.path(), more)).await;
-    machine.answers("POST /exchange", granted("of-the-pool"));
+    let (fixture, _file) = with_file(&external(subject.path(), more)).await;
+    fixture.respond("POST /exchange", token_json("of-the-pool"));
     let given = json!({ "accessToken": "of-the-account", "expireTime": "2027-01-01T13:00:00Z" });
-    machine.answers("POST /speak", given);
-    assert_eq!(bearer(&machine.send().await.unwrap()), "of-the-account");
-    assert_eq!(bearer(&machine.asked("POST /speak")[0]), "of-the-pool");
+    fixture.respond("POST /speak", given);
+    assert_eq!(bearer(&fixture.send().await.unwrap()), "of-the-account");
+    assert_eq!(bearer(&fixture.received("POST /speak")[0]), "of-the-pool");
 }
 
 #[tokio::test]
-async fn a_machine_of_google_has_a_token() {
-    let machine = Machine::new(Auth::Google).await;
-    let host = machine.address.trim_start_matches("http://").to_owned();
-    let machine = machine.with_variable("GCE_METADATA_HOST", &host);
+async fn a_token_comes_from_instance_metadata() {
+    let fixture = Fixture::new(Auth::Google).await;
+    let host = fixture.address.trim_start_matches("http://").to_owned();
+    let fixture = fixture.with_variable("GCE_METADATA_HOST", &host);
     let line = "GET /computeMetadata/v1/instance/service-accounts/default/token";
-    machine.answers(line, granted("of-the-machine"));
-    assert_eq!(bearer(&machine.send().await.unwrap()), "of-the-machine");
-    assert_eq!(machine.asked(line)[0].headers["metadata-flavor"], "Google");
+    fixture.respond(line, token_json("of-the-machine"));
+    assert_eq!(bearer(&fixture.send().await.unwrap()), "of-the-machine");
+    assert_eq!(fixture.received(line)[0].headers["metadata-flavor"], "Google");
 }
 
 #[tokio::test]
-async fn a_file_of_another_kind_is_not_repeated() {
-    let (machine, _file) = with_file(&json!({ "type": "hunter2" })).await;
-    let error = format!("{:?}", machine.send().await.unwrap_err());
+async fn an_unknown_credential_file_is_not_quoted_in_the_error() {
+    let (fixture, _file) = with_file(&json!({ "type": "hunter2" })).await;
+    let error = format!("{:?}", fixture.send().await.unwrap_err());
     assert!(error.contains("it does not describe") && !error.contains("hunter2"), "{error}");
 }
 
 #[tokio::test]
 async fn the_default_credentials_of_gcloud_impersonate_a_service_account() {
-    let (home, machine) = (tempfile::tempdir().unwrap(), Machine::new(Auth::Google).await);
-    let (folder, address) = (home.path().join(".config/gcloud"), machine.address.clone());
+    let (home, fixture) = (tempfile::tempdir().unwrap(), Fixture::new(Auth::Google).await);
+    let (folder, address) = (home.path().join(".config/gcloud"), fixture.address.clone());
     let file = json!({
         "type": "impersonated_service_account", "delegates": ["between"],
         "service_account_impersonation_url": format!("{address}/generate"),
@@ -98,13 +98,13 @@ async fn the_default_credentials_of_gcloud_impersonate_a_service_account() {
     });
     std::fs::create_dir_all(&folder).unwrap();
     std::fs::write(folder.join("application_default_credentials.json"), file.to_string()).unwrap();
-    let machine = machine
+    let fixture = fixture
         .with_variable("HOME", home.path().to_str().unwrap())
         .with_variable("GCE_METADATA_HOST", address.trim_start_matches("http://"));
-    machine.answers("POST /token", granted("user"));
-    machine
-        .answers("POST /generate", json!({ "accessToken": "account", "expireTime": "2027-01-01T13:00:00Z" }));
-    assert_eq!(bearer(&machine.send().await.unwrap()), "account");
-    let request = machine.asked("POST /generate").remove(0);
+    fixture.respond("POST /token", token_json("user"));
+    fixture
+        .respond("POST /generate", json!({ "accessToken": "account", "expireTime": "2027-01-01T13:00:00Z" }));
+    assert_eq!(bearer(&fixture.send().await.unwrap()), "account");
+    let request = fixture.received("POST /generate").remove(0);
     assert_eq!((bearer(&request), request.body.contains("between")), ("user", true));
 }

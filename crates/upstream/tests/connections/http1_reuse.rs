@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-const WHOLE: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
+const COMPLETE: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
 const UNFINISHED: &str = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\n{}\r\n";
 
 async fn start() -> (Fixture, TcpListener) {
@@ -39,7 +39,7 @@ async fn on_new_connection(
         respond(&mut socket, response).await;
         socket
     });
-    assert_eq!(response.body.piece().await.expect("a chunk").as_deref(), Some(&b"{}"[..]));
+    assert_eq!(response.body.next_chunk().await.expect("a chunk").as_deref(), Some(&b"{}"[..]));
     (response, socket)
 }
 
@@ -49,7 +49,7 @@ async fn assert_closed(mut socket: TcpStream) {
 
 #[tokio::test]
 async fn a_connection_is_reused_if_the_end_of_the_response_has_arrived_unread() {
-    for response in [WHOLE.to_owned(), format!("{UNFINISHED}0\r\n\r\n")] {
+    for response in [COMPLETE.to_owned(), format!("{UNFINISHED}0\r\n\r\n")] {
         let (fixture, listener) = start().await;
         let (first, mut socket) = on_new_connection(&fixture, &listener, &response).await;
         drop(first);
@@ -72,7 +72,7 @@ async fn a_response_that_is_dropped_early_closes_its_connection() {
 async fn a_connection_that_the_provider_closed_while_idle_costs_no_request() {
     let (fixture, listener) = start().await;
     for _ in 0..5 {
-        let (response, socket) = on_new_connection(&fixture, &listener, WHOLE).await;
+        let (response, socket) = on_new_connection(&fixture, &listener, COMPLETE).await;
         drop((response, socket));
         // The runtime polls its sockets before a timer fires.
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -82,7 +82,7 @@ async fn a_connection_that_the_provider_closed_while_idle_costs_no_request() {
 #[tokio::test]
 async fn an_idle_connection_is_closed_after_its_time() {
     let (fixture, listener) = start().await;
-    let (response, socket) = on_new_connection(&fixture, &listener, WHOLE).await;
+    let (response, socket) = on_new_connection(&fixture, &listener, COMPLETE).await;
     drop(response);
     fixture.clock.0.store(30, Ordering::SeqCst);
     assert_closed(socket).await;

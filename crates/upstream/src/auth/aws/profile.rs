@@ -4,7 +4,7 @@
 //! rules.
 
 use crate::auth::error::{AuthError, Fault};
-use crate::auth::{AwsRole, Surroundings};
+use crate::auth::{AuthContext, AwsRole};
 use std::collections::BTreeMap;
 
 pub(super) const PROFILE: &str = "AWS profile";
@@ -16,12 +16,12 @@ pub(super) type Profile = BTreeMap<String, String>;
 pub(super) struct Profiles(BTreeMap<String, Profile>);
 
 impl Profiles {
-    pub(super) async fn read(surroundings: &Surroundings) -> Result<Self, AuthError> {
+    pub(super) async fn read(context: &AuthContext) -> Result<Self, AuthError> {
         let mut profiles = Self::default();
         for (variable, in_home) in
             [("AWS_CONFIG_FILE", ".aws/config"), ("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials")]
         {
-            let text = surroundings.optional_file(surroundings.path(variable, in_home)).await;
+            let text = context.optional_file(context.path(variable, in_home)).await;
             text.map_err(|fault| fault.at(PROFILE))?.iter().for_each(|text| profiles.add(text.expose()));
         }
         Ok(profiles)
@@ -61,7 +61,7 @@ impl Profiles {
             let profile = self
                 .0
                 .get(name)
-                .ok_or(Fault::Nothing("the profile is in neither ~/.aws/config nor ~/.aws/credentials"))?;
+                .ok_or(Fault::Missing("the profile is in neither ~/.aws/config nor ~/.aws/credentials"))?;
             let is_source = profile.contains_key("web_identity_token_file")
                 || (!roles.is_empty() && profile.contains_key("aws_access_key_id"));
             let Some(arn) = profile.get("role_arn").filter(|_| !is_source) else {

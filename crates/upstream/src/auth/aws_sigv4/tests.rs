@@ -101,7 +101,7 @@ fn headers_and_bodies_are_signed_as_aws_signs_them() {
 }
 
 #[test]
-fn a_request_is_signed_with_its_host_and_type_and_whatever_is_for_aws() {
+fn a_signature_covers_host_content_type_and_amz_headers() {
     let url =
         Url::parse("https://bedrock-runtime.eu-west-1.amazonaws.com:8443/model/a%3Ab/converse").unwrap();
     let mut headers = HeaderMap::new();
@@ -112,9 +112,9 @@ fn a_request_is_signed_with_its_host_and_type_and_whatever_is_for_aws() {
     let at = LogTime::from_millis(1_440_938_160_000);
     keys.sign(&scope(), at, (&Method::POST, &url, BodyDigest::of([&b"{"[..], b"}"])), &mut headers);
     let authorization = headers[http::header::AUTHORIZATION].to_str().unwrap();
-    let beginning = "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, \
+    let prefix = "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, \
         SignedHeaders=content-type;host;x-amz-date;x-amz-meta;x-amz-security-token, Signature=";
-    assert!(authorization.starts_with(beginning), "{authorization}");
+    assert!(authorization.starts_with(prefix), "{authorization}");
     assert_eq!(headers["x-amz-date"], AT);
     assert!(!format!("{headers:?}").contains("of-a-session"), "{headers:?}");
     assert_eq!(canonical_path(url.path()), "/model/a%253Ab/converse");
