@@ -2,4 +2,6 @@
 
 pub(crate) mod event_queue;
 pub(crate) mod journal_disk;
+pub(crate) mod node_state;
 pub(crate) mod request_state;
+pub(crate) mod tally_memory;

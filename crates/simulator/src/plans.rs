@@ -4,5 +4,7 @@ pub(crate) mod clock_drift;
 pub(crate) mod crash_scenarios;
 pub(crate) mod extra_faults;
 pub(crate) mod plan_format;
+pub(crate) mod random_plan;
 pub(crate) mod recall_race_scenarios;
+pub(crate) mod scenario_builders;
 pub(crate) mod usage_estimates;

@@ -1,8 +1,8 @@
 //! Nobody waits for long while there is enough for everybody who waits (L2).
 
 use crate::harness::seed_campaign::Violation;
+use crate::model::node_state::Node;
 use crate::plans::plan_format::Plan;
-use crate::simulation::node_funds_worker::Node;
 use quorate_domain::BudgetId;
 use quorate_ledger::Ledger;
 use std::collections::BTreeMap;

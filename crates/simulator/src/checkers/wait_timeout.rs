@@ -1,8 +1,8 @@
 //! Nobody is kept waiting beyond its patience (L2): a node that runs serves or refuses, whatever it can reach.
 
 use crate::harness::seed_campaign::Violation;
+use crate::model::node_state::Node;
 use crate::plans::plan_format::Plan;
-use crate::simulation::node_funds_worker::Node;
 
 /// So long a request may wait at each budget of its path after its patience is over: half a second for proof, and what it
 /// takes a node to look and to write its journal twice.

@@ -1,12 +1,9 @@
 //! Plans for deaths and cuts at the one moment that matters: messages of a life that is over, deaths between an answer and the
 //! journal, and nodes that go on with what they hold of a bucket while nobody hears them.
 
-use crate::plans::plan_format::{
-    BudgetPlan, Direction, DiskFate, Fault, KindPlan, Making, Plan, RequestPlan, Timing, What,
-};
-use crate::plans::recall_race_scenarios::{plan, small, timing};
-use quorate_domain::{Refill, Unit};
-use quorate_ledger::Reserve;
+use crate::plans::plan_format::{Direction, DiskFate, Fault, KindPlan, Plan, RequestPlan, Timing, What};
+use crate::plans::scenario_builders::{plan, small, timing};
+use quorate_domain::Refill;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -98,12 +95,7 @@ fn cut_off(seed: u64, refill: Refill, declared: u64, spends_at: u64) -> Plan {
         Fault { at_us: declared - 100_000, what: What::CutOff { node: LOST, for_us, which } },
         Fault { at_us: declared, what: What::Expire { node: LOST } },
     ];
-    let budget = BudgetPlan {
-        kind: KindPlan::Bucket(refill),
-        unit: Unit::Tokens,
-        limit: CAPACITY,
-        reserve: Reserve::Bound,
-        making: Making::Written,
-    };
-    Plan { nodes: 2, budgets: vec![budget], ..plan(seed, CAPACITY, timing(1_000, 0), requests, faults) }
+    let mut plan = plan(seed, CAPACITY, timing(1_000, 0), requests, faults);
+    plan.budgets[0].kind = KindPlan::Bucket(refill);
+    Plan { nodes: 2, ..plan }
 }

@@ -3,12 +3,8 @@
 //! In two of them a request for nearly all of a budget is about to be turned away. One node holds a large slice, and its
 //! requests end without cost at that moment: always enough is unreserved for the large request, and never in sight.
 
-use crate::plans::crash_scenarios;
-use crate::plans::plan_format::{
-    BudgetPlan, Direction, Fault, KindPlan, Making, Plan, RequestPlan, Timing, What,
-};
-use quorate_domain::Unit;
-use quorate_ledger::Reserve;
+use crate::plans::plan_format::{Direction, Fault, Plan, RequestPlan, What};
+use crate::plans::scenario_builders::{SMALL, plan, small, timing};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -16,7 +12,6 @@ const HOLDER: usize = 0;
 const SPENDER: usize = 1;
 /// Where the large request comes.
 const LARGE: usize = 2;
-const SMALL: u64 = 10;
 /// When it happens.
 const MOMENT_US: u64 = 1_000_000;
 
@@ -26,7 +21,7 @@ pub(crate) fn of(seed: u64) -> Option<Plan> {
         7 => Some(late_answer(seed)),
         11 => Some(change_of_mode(seed)),
         15 => Some(unseen_spending(seed)),
-        _ => crash_scenarios::of(seed),
+        _ => None,
     }
 }
 
@@ -83,43 +78,4 @@ fn change_of_mode(seed: u64) -> Plan {
     let large = RequestPlan { bound: limit - 1_000, ..small(at_us, LARGE, 0, 1_000) };
     let first = RequestPlan { bound: 1, ..small(100_000, HOLDER, 0, 1_000) };
     plan(seed, limit, timing(20_000, 0), vec![first, patient, large], Vec::new())
-}
-
-pub(crate) fn timing(message_us: u64, late: u32) -> Timing {
-    Timing { message_us, sync_us: 200, lost: 0, doubled: 0, late }
-}
-
-pub(crate) fn plan(
-    seed: u64,
-    limit: u64,
-    timing: Timing,
-    mut requests: Vec<RequestPlan>,
-    faults: Vec<Fault>,
-) -> Plan {
-    requests.sort_by_key(|request| request.at_us);
-    let budget = BudgetPlan {
-        kind: KindPlan::Lifetime,
-        unit: Unit::Tokens,
-        limit,
-        reserve: Reserve::Bound,
-        making: Making::Written,
-    };
-    let drift_ppm = Vec::new();
-    Plan { seed, nodes: 3, starts_at_ms: 0, budgets: vec![budget], timing, requests, faults, drift_ppm }
-}
-
-pub(crate) fn small(at_us: u64, node: usize, actual: u64, takes_us: u64) -> RequestPlan {
-    RequestPlan {
-        at_us,
-        node,
-        path: vec![0],
-        bound: SMALL,
-        expected: SMALL,
-        cut_to: None,
-        actual: Some(actual),
-        takes_us,
-        patience_us: 0,
-        leaves_after_us: None,
-        may_overspend: false,
-    }
 }

@@ -1,8 +1,7 @@
 //! Buckets that go by estimates: what requests are expected to use is drawn anew, from nothing to their bound, so that many use
 //! more.
 
-use crate::plans::plan_format::{BudgetPlan, KindPlan, Plan, RequestPlan};
-use crate::simulation::event_loop::in_unit;
+use crate::plans::plan_format::{BudgetPlan, KindPlan, Plan, RequestPlan, in_unit};
 use quorate_domain::Unit;
 use quorate_ledger::Reserve;
 use rand::{Rng, RngExt};

@@ -1,8 +1,8 @@
 //! What the protocol costs and what it leaves unused: one budget, many nodes, a steady load until it is spent.
 
-use crate::plans::plan_format::{BudgetPlan, KindPlan, Making, Plan, RequestPlan, Timing};
+use crate::plans::plan_format::{Plan, RequestPlan, Timing};
+use crate::plans::scenario_builders;
 use crate::simulation::event_loop::{Report, run};
-use quorate_domain::Unit;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -25,7 +25,7 @@ const AFTER_US: u64 = 60_000_000;
 /// What was measured for each number of nodes and each headroom.
 #[derive(Debug)]
 pub struct Measured {
-    cells: Vec<Cell>,
+    pub(super) cells: Vec<Cell>,
 }
 
 /// One line of the table.
@@ -73,12 +73,6 @@ impl Measured {
         let rows: String = self.cells.iter().map(|cell| cell.row() + "\n").collect();
         format!("{HEAD}{rows}")
     }
-
-    /// The figure of `docs/quotas.md`.
-    #[must_use]
-    pub fn figure(&self) -> String {
-        crate::protocol_cost::svg_figure::of(&self.cells)
-    }
 }
 
 const HEAD: &str = "\
@@ -125,7 +119,7 @@ fn plan(nodes: usize, headroom: u64) -> Plan {
     let limit = headroom * BOUND;
     let length_us = limit / MEAN * 1_000_000 / RATE + AFTER_US;
     let count = length_us / 1_000_000 * RATE;
-    let mut requests: Vec<_> = (0..count)
+    let requests = (0..count)
         .map(|_| RequestPlan {
             at_us: draw.random_range(0..length_us),
             node: draw.random_range(0..nodes),
@@ -140,21 +134,6 @@ fn plan(nodes: usize, headroom: u64) -> Plan {
             may_overspend: false,
         })
         .collect();
-    requests.sort_by_key(|request| request.at_us);
-    Plan {
-        seed,
-        nodes,
-        starts_at_ms: 0,
-        budgets: vec![BudgetPlan {
-            kind: KindPlan::Lifetime,
-            unit: Unit::Tokens,
-            limit,
-            reserve: quorate_ledger::Reserve::Bound,
-            making: Making::Written,
-        }],
-        timing: Timing { message_us: 1_000, sync_us: 1_000, lost: 0, doubled: 0, late: 0 },
-        requests,
-        faults: Vec::new(),
-        drift_ppm: Vec::new(),
-    }
+    let timing = Timing { message_us: 1_000, sync_us: 1_000, lost: 0, doubled: 0, late: 0 };
+    Plan { nodes, ..scenario_builders::plan(seed, limit, timing, requests, Vec::new()) }
 }

@@ -1,7 +1,7 @@
 //! Draws what was measured: a line for each number of nodes, over the headroom. In colours that can be read on white and on
 //! black.
 
-use crate::protocol_cost::measured_table::Cell;
+use crate::protocol_cost::measured_table::{Cell, Measured};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
@@ -25,8 +25,15 @@ struct Panel {
     headrooms: BTreeSet<u64>,
 }
 
-/// The figure, as a text in SVG.
-pub(crate) fn of(cells: &[Cell]) -> String {
+impl Measured {
+    /// The figure of `docs/quotas.md`.
+    #[must_use]
+    pub fn figure(&self) -> String {
+        svg(&self.cells)
+    }
+}
+
+fn svg(cells: &[Cell]) -> String {
     let nodes: BTreeSet<usize> = cells.iter().map(|cell| cell.nodes).collect();
     let headrooms: BTreeSet<u64> = cells.iter().map(|cell| cell.headroom).collect();
     let panels = [

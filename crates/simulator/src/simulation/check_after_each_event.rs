@@ -6,17 +6,10 @@
 use crate::checkers::wait_timeout;
 use crate::harness::seed_campaign::Violation;
 use crate::model::request_state::State;
-use crate::simulation::event_loop::{World, budget_id, node_id};
+use crate::plans::plan_format::{budget_id, node_id};
+use crate::simulation::world_state::{Judged, World};
 use quorate_domain::{BudgetId, PlaceId, SessionId};
 use quorate_ledger::{Account, Budget, Place};
-
-/// Up to where things were judged.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Judged {
-    entries: usize,
-    truths: u64,
-    journals: u64,
-}
 
 impl World {
     pub(crate) fn judge(&mut self) {

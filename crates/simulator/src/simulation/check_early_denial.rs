@@ -1,9 +1,9 @@
 //! Nobody is told before its patience is over that a bucket is spent who could be served in its turn within it (G2).
 
 use crate::harness::seed_campaign::Violation;
-use crate::plans::plan_format::RequestPlan;
-use crate::simulation::event_loop::{World, place_of};
-use crate::simulation::node_funds_worker::Node;
+use crate::model::node_state::Node;
+use crate::plans::plan_format::{RequestPlan, place_of};
+use crate::simulation::world_state::World;
 use quorate_domain::{BudgetId, PlaceId};
 use quorate_ledger::{Budget, SessionState};
 use quorate_wallet::{Cause, Refusal};

@@ -3,8 +3,8 @@
 
 use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
-use crate::plans::plan_format::{Making, Plan};
-use crate::simulation::event_loop::{World, budget_id};
+use crate::plans::plan_format::{Making, Plan, budget_id};
+use crate::simulation::world_state::World;
 use quorate_domain::{EndUserId, Name};
 use quorate_ledger::{Command, MeetEndUser};
 
@@ -48,24 +48,10 @@ impl World {
         if self.now >= since + LIMIT_US {
             return false;
         }
-        let place = plan.node;
-        self.tell_of_an_end_user(place);
+        self.transmit(plan.node, UNAWAITED, &Command::MeetEndUser(the_only_one()));
         self.plan.requests[number].at_us = self.now + AGAIN_US;
         self.after(AGAIN_US, Event::Arrives(number));
         true
-    }
-
-    fn tell_of_an_end_user(&mut self, place: usize) {
-        let node = &self.nodes[place];
-        let life = node.life;
-        if node.is_mute || self.is_lost() {
-            return;
-        }
-        let copies = if self.is_doubled() { 2 } else { 1 };
-        for _ in 0..copies {
-            let (delay, command) = (self.message_delay(), Command::MeetEndUser(the_only_one()));
-            self.after(delay, Event::Proposed { node: place, life, exchange: UNAWAITED, command });
-        }
     }
 
     /// Before an entry: whether somebody else has told of him.

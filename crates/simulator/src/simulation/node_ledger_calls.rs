@@ -2,10 +2,12 @@
 
 use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
-use crate::simulation::event_loop::{World, boot_id, node_id};
-use quorate_domain::{MonoTime, Span};
-use quorate_ledger::{Answer, Command, Evidence, Mark, OpenSession, Outcome, Sync, TellMarks};
-use quorate_wallet::{Speech, Wallet};
+use crate::model::node_state::Exchange;
+use crate::plans::plan_format::{boot_id, node_id};
+use crate::simulation::world_state::World;
+use quorate_domain::Span;
+use quorate_ledger::{Answer, Command, Evidence, OpenSession, Outcome, Sync, TellMarks};
+use quorate_wallet::Wallet;
 use rand::RngExt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,16 +16,6 @@ const REPORT_EVERY: Duration = Duration::from_millis(250);
 pub(crate) const EXCHANGE_LIMIT_US: u64 = 400_000;
 /// After so long a paused node is tried again.
 const PAUSE_US: u64 = 20_000;
-
-/// What a node waits for an answer to.
-#[derive(Debug)]
-pub(crate) enum Exchange {
-    /// Part of the journal; the session is opened with the rest.
-    Telling(Vec<Mark>),
-    Opening,
-    Saying(Speech, MonoTime),
-    Closing,
-}
 
 impl World {
     pub(crate) fn speak(&mut self, place: usize, wallet: &Wallet, is_urgent: bool) {
@@ -69,20 +61,26 @@ impl World {
         node.exchanges += 1;
         let (life, number) = (node.life, node.exchanges);
         node.exchange = Some((number, exchange));
-        let (is_mute, is_one_way) = (node.is_mute, node.is_mute != node.is_deaf);
-        if is_one_way {
+        if node.is_mute != node.is_deaf {
             self.coverage.reach(Reached::CutOffOneWay);
         }
         self.after(EXCHANGE_LIMIT_US, Event::GivesUp { node: place, life, exchange: number });
-        if is_mute || self.is_lost() {
-            return self.watch_loss(command);
+        if !self.transmit(place, number, command) {
+            self.watch_loss(command);
         }
-        let copies = if self.is_doubled() { 2 } else { 1 };
+    }
+
+    /// Puts a command on the network, which may duplicate it. Returns `false` if the command is lost.
+    pub(crate) fn transmit(&mut self, place: usize, exchange: u64, command: &Command) -> bool {
+        if self.nodes[place].is_mute || self.is_lost() {
+            return false;
+        }
+        let (life, copies) = (self.nodes[place].life, if self.is_doubled() { 2 } else { 1 });
         for _ in 0..copies {
             let delay = self.message_delay();
-            let command = command.clone();
-            self.after(delay, Event::Proposed { node: place, life, exchange: number, command });
+            self.after(delay, Event::Proposed { node: place, life, exchange, command: command.clone() });
         }
+        true
     }
 
     pub(crate) fn gives_up(&mut self, place: usize, life: u64, exchange: u64) {

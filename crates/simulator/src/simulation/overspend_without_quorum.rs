@@ -3,31 +3,14 @@
 
 use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
-use crate::model::request_state::{Request, State};
-use crate::simulation::event_loop::{World, node_id};
+use crate::model::request_state::State;
+use crate::plans::plan_format::node_id;
 use crate::simulation::request_lifecycle::cost;
-use quorate_domain::{BudgetId, Unit};
-use quorate_wallet::{Charge, Overdrafts, OverspendMark, Reservation, Wallet};
+use crate::simulation::world_state::World;
+use quorate_domain::Unit;
+use quorate_wallet::{Charge, Overdrafts, Reservation, Wallet};
 use rand::RngExt;
 use std::sync::Arc;
-
-/// A node's part in it.
-#[derive(Debug, Default)]
-pub(crate) struct Overdrawn {
-    /// Of this life of the node.
-    pub(crate) drafts: Option<Arc<Overdrafts>>,
-    /// Requests that may not be sent before the journal holds what they may overspend.
-    uncovered: Vec<(usize, Reservation)>,
-    writing: Option<Vec<OverspendMark>>,
-}
-
-impl Overdrawn {
-    /// What was foreseen of requests that its node has not sent, and never will.
-    pub(crate) fn never_sent(&self, requests: &[Request]) -> impl Iterator<Item = (BudgetId, u64)> {
-        let unsent = self.uncovered.iter().flat_map(|(number, _)| &requests[*number].overdrawn);
-        unsent.map(|(budget, _, reserved)| (*budget, *reserved))
-    }
-}
 
 impl World {
     /// Whether a node has reason to believe that no majority can be reached.

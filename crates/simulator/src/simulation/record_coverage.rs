@@ -1,8 +1,9 @@
 //! Looks on, and takes down which of the states that matter a run reaches. Changes nothing.
 
 use crate::coverage_states::Reached;
-use crate::simulation::event_loop::{World, boot_id, node_id, place_of};
-use crate::simulation::node_funds_worker::Node;
+use crate::model::node_state::Node;
+use crate::plans::plan_format::{boot_id, node_id, place_of};
+use crate::simulation::world_state::World;
 use quorate_domain::{Amount, BudgetId, Round, SessionId};
 use quorate_ledger::{
     Answer, Budget, BudgetReport, Command, Evidence, HolderState, HoldingReport, Mark, Outcome, Place,

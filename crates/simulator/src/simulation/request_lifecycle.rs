@@ -3,13 +3,14 @@
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
 use crate::model::event_queue::Event;
-use crate::model::request_state::State;
+use crate::model::node_state::Untold;
+use crate::model::request_state::{Request, State};
 use crate::oracles::true_spending::Spot;
-use crate::plans::plan_format::{BudgetPlan, RequestPlan};
-use crate::simulation::event_loop::{World, budget_id, in_unit, node_id, place_of};
+use crate::plans::plan_format::{BudgetPlan, RequestPlan, budget_id, in_unit, node_id, place_of};
+use crate::simulation::world_state::World;
 use quorate_domain::{Amount, BudgetId, MonoTime, NanoUsd, Tokens, Unit, WindowId};
 use quorate_ledger::Reserve;
-use quorate_wallet::{Charge, Cost, Need, Overrun, Reservation, Wallet};
+use quorate_wallet::{Charge, Cost, Need, Reservation, Wallet};
 
 pub(crate) fn cost(tokens: u64) -> Cost {
     Cost { tokens: Tokens::new(tokens), money: NanoUsd::ZERO }
@@ -79,10 +80,7 @@ impl World {
 
     pub(crate) fn leaves(&mut self, number: usize) {
         let place = self.plan.requests[number].node;
-        let (state, id, life) = {
-            let request = &self.requests[number];
-            (request.state, request.id, request.life)
-        };
+        let Request { state, id, life, .. } = self.requests[number];
         if state == State::Waits && self.nodes[place].life == life {
             self.requests[number].state = State::Left;
             self.nodes[place].tickets.remove(&id);
@@ -248,14 +246,4 @@ impl World {
             }
         }
     }
-}
-
-/// Overrun of a request whose end nobody has heard of yet, because no journal holds it.
-#[derive(Debug)]
-pub(crate) struct Untold {
-    overrun: Overrun,
-    /// What is in the books of its session.
-    booked: Vec<(Spot, u64)>,
-    /// What is told as overspent, since its session is over.
-    owed: Vec<(BudgetId, u64)>,
 }

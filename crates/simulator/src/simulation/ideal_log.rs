@@ -1,0 +1,138 @@
+//! The replicated log.
+
+use crate::checkers::log_entry_effects::Bounds;
+use crate::checkers::queue_fairness::Passed;
+use crate::coverage_states::Reached;
+use crate::model::event_queue::Event;
+use crate::oracles::true_spending::Spot;
+use crate::plans::plan_format::{KindPlan, Making, budget_id};
+use crate::simulation::end_user_provisioning;
+use crate::simulation::world_state::World;
+use quorate_domain::{Amount, BudgetId, LogTime};
+use quorate_ledger::{Budget, BudgetSpec, Command, Expected, Kind, Outcome, Place, PutBudget};
+
+impl World {
+    fn wall_ms(&self) -> u64 {
+        const BEGINNING_MS: u64 = 1_800_000_000_000 / 60_000 * 60_000;
+        let wall = BEGINNING_MS + self.plan.starts_at_ms + self.now / 1_000;
+        wall.saturating_add_signed(self.log.wall_offset_ms)
+    }
+
+    /// Log time of an entry that is agreed on now.
+    pub(crate) fn log_time(&self) -> LogTime {
+        LogTime::from_millis(self.wall_ms()).max(self.log.ledger.time())
+    }
+
+    /// An entry is agreed on, and on its way to every replica.
+    pub(crate) fn append(&mut self, command: Command) -> Option<Outcome> {
+        if !self.log.has_leader {
+            return None;
+        }
+        let at = self.log_time();
+        let central = self.log.ledger.central().clone();
+        let waited = self.waited_for();
+        let bounds = Bounds::of(&self.log.ledger, at, &command);
+        let outcome = self.log.ledger.apply(at, command.clone());
+        let is_kept = bounds.check(&self.log.ledger, &outcome);
+        let mut lines = std::mem::take(&mut self.lines);
+        let cannot_be_met = |budget, session, place: &Place| self.cannot_be_met(budget, session, place);
+        let is_fair = lines.follow(&self.log.ledger, &command, &cannot_be_met);
+        self.lines = lines;
+        if is_fair == Ok(Passed::WhoCannotBeMet) {
+            self.coverage.reach(Reached::PassedOver);
+        }
+        if let Err(violation) = is_kept.and(is_fair.map(|_| ())) {
+            self.violation.get_or_insert(violation);
+        }
+        self.watch_modes(&central, &command);
+        self.watch_answers(&outcome);
+        self.watch_buckets(&waited);
+        self.rates.follow(&self.log.ledger);
+        self.log.entries.push((at, command));
+        let upto = self.log.entries.len();
+        for node in 0..self.nodes.len() {
+            self.replicate(node, upto);
+        }
+        Some(outcome)
+    }
+
+    /// The leader says what has become of what dead sessions held of buckets.
+    pub(crate) fn resolve_what_is_due(&mut self) {
+        let due: Vec<_> = self.log.ledger.due_resolutions().collect();
+        for resolve in due {
+            let spot = (resolve.budget, resolve.window, resolve.session);
+            let before = self.charged_in(spot);
+            if self.append(Command::Resolve(resolve)).is_some() {
+                self.coverage.reach(Reached::DoubtLeaked);
+                self.oracle.resolved_as_spent(spot, self.charged_in(spot) - before);
+            }
+        }
+    }
+
+    /// What the ledger counts as used in the window of a session.
+    fn charged_in(&self, (budget, window, _): Spot) -> u64 {
+        let account = self.log.ledger.budget(budget).and_then(|found| found.account(window));
+        account.map_or(0, |account| account.used().get())
+    }
+
+    pub(crate) fn replicate(&mut self, node: usize, upto: usize) {
+        let life = self.nodes[node].life;
+        if !self.nodes[node].is_deaf && self.nodes[node].is_up {
+            let delay = self.message_delay();
+            self.after(delay, Event::Applies { node, life, upto });
+        }
+    }
+
+    pub(crate) fn set_limit(&mut self, place: usize, limit: u64) {
+        let budget = self.plan.budgets[place].clone();
+        let name = end_user_provisioning::subject(budget.making, place);
+        let spec = BudgetSpec {
+            subject: name.parse().expect("letters and a number name a subject"),
+            unit: budget.unit,
+            kind: match budget.kind {
+                KindPlan::Lifetime => Kind::Lifetime,
+                KindPlan::Minutes => Kind::Fixed(quorate_domain::Period::Minute),
+                KindPlan::Bucket(refill) => Kind::Bucket(refill),
+            },
+            limit: Amount::new(limit),
+            auto_resolve: quorate_ledger::AutoResolve::Never,
+            reserve: budget.reserve,
+        };
+        // Of a template nothing is spent, but of what is made from it.
+        let id = budget_id(if budget.making == Making::Template { place + 1 } else { place });
+        let before = self.log.ledger.budget(id).cloned();
+        let outcome = self.append(Command::PutBudget(PutBudget { spec, expected: Expected::Any }));
+        if let (Some(before), Some(_)) = (before, outcome) {
+            let open = before.current();
+            let granted = open.used().get() + open.outstanding().get();
+            if granted > limit && !matches!(budget.kind, KindPlan::Bucket(_)) {
+                self.coverage.reach(Reached::CutBelowGranted);
+            }
+            for account in before.accounts() {
+                self.oracle.keep_allowing(id, account.window().id, &before);
+            }
+            self.oracle.allow(id, open.window().id, limit.max(granted).max(self.granted_first(id, &before)));
+            if let Some(next) = before.next() {
+                let granted = next.used().get() + next.outstanding().get();
+                self.oracle.allow(id, next.window().id, limit.max(granted));
+            }
+        }
+    }
+
+    /// What of a bucket had leaked when its limit was set may have been granted before it was.
+    fn granted_first(&self, id: BudgetId, before: &Budget) -> u64 {
+        let Some(after) = self.log.ledger.budget(id).map(Budget::current) else { return 0 };
+        let granted = after.used().get() + after.outstanding().get();
+        granted.min(before.limit_at(self.log.ledger.time()).get())
+    }
+
+    pub(crate) fn proposed(&mut self, node: usize, life: u64, exchange: u64, command: Command) {
+        self.watch_message(node, &command);
+        let Some(outcome) = self.append(command) else { return };
+        if self.nodes[node].is_deaf || self.is_lost() {
+            return;
+        }
+        let delay = self.message_delay();
+        self.after(delay, Event::Answered { node, life, exchange, outcome });
+    }
+}
