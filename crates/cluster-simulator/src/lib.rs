@@ -13,6 +13,7 @@ mod random_streams;
 mod run_in_subprocess;
 mod run_phases;
 mod simulated_host;
+mod simulated_time;
 mod story_and_digest;
 mod workloads;
 

@@ -206,6 +206,8 @@ impl Listed for Plan {
     }
 }
 
+/// The route that all requests name.
+pub(crate) const ROUTE: &str = "gpt";
 /// Keys that send requests. The last of them is revoked on the way.
 pub(crate) const KEYS: usize = 4;
 

@@ -4,7 +4,7 @@
 use crate::coverage_states::Reached;
 use crate::random_plan::Plan;
 use crate::run_phases::Report;
-use quorate_simulator::{Counts, Coverage, Outcome, Violation};
+use quorate_simulator::{Counts, Outcome, Violation};
 use std::process::{Command, Stdio};
 
 /// Runs this program for one seed.
@@ -32,18 +32,7 @@ pub fn report_of(plan: &Plan) -> Report {
 /// A process that dies is a broken promise.
 fn fallen(seed: u64, what: String) -> Report {
     let violation = Some(Violation { id: "process".to_owned(), what });
-    let (coverage, story) = (Coverage::default(), Vec::new());
-    Report {
-        seed,
-        violation,
-        coverage,
-        digest: 0,
-        admitted: 0,
-        denied: 0,
-        entries: 0,
-        simulated_ms: 0,
-        story,
-    }
+    Report { seed, violation, ..Report::default() }
 }
 
 fn ask(words: &[&str]) -> Result<Report, String> {

@@ -1,9 +1,9 @@
 //! One run: a cluster is founded and grown, traffic and harm go on for a while, everything is healed, and the judge closes the books.
 
-use crate::cluster::shared_state::{World, node_id};
+use crate::cluster::shared_state::{Alive, World, node_id};
 use crate::coverage_states::Reached;
 use crate::random_plan::{Fault, KEYS, Plan, RequestPlan, What};
-use crate::simulated_host::node_process::Death;
+use crate::simulated_host::faulty_network::Death;
 use crate::workloads::admin_operations::{
     Book, all_owner, apply, is_there, key_text, new_key, new_key_that, new_route, organisation, pepper,
     permits, put, spec,
@@ -38,7 +38,7 @@ const FAR: Span = Span::from_millis(1_800_000);
 const RUN_MAX: Duration = Duration::from_secs(300);
 
 /// What came of a run.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
     /// The seed.
     pub seed: u64,
@@ -87,7 +87,7 @@ pub fn run(plan: &Plan, tells: bool) -> Report {
             admitted: judge.admitted,
             denied: judge.denied,
             entries,
-            simulated_ms: crate::simulated_host::drifting_clock::millis(world.at()),
+            simulated_ms: crate::simulated_time::millis(world.at()),
             story: world.story.lines(),
         }
     });
@@ -163,9 +163,8 @@ impl World {
 
     /// Whether a node is in the table, as one that runs knows.
     fn is_member(&self, place: usize) -> bool {
-        let known = |alive: &Arc<crate::cluster::node_lifecycle::Alive>| {
-            alive.replica.state().membership.read().get(node_id(place)).is_some()
-        };
+        let known =
+            |alive: &Arc<Alive>| alive.replica.state().membership.read().get(node_id(place)).is_some();
         self.all_alive().iter().any(known)
     }
 
@@ -195,7 +194,7 @@ impl World {
             self.seat_all().await;
             let votes = || {
                 let all = self.all_alive();
-                let sees = |alive: &Arc<crate::cluster::node_lifecycle::Alive>| {
+                let sees = |alive: &Arc<Alive>| {
                     let status = alive.replica.status();
                     status.leader.is_some()
                         && status.peers.iter().filter(|peer| peer.votes).count() == place + 1
@@ -364,7 +363,7 @@ impl World {
     fn is_well(&self) -> bool {
         let all = self.all_alive();
         let drains = self.seats.iter().any(|seat| seat.now.lock().drains);
-        let serves = |alive: &Arc<crate::cluster::node_lifecycle::Alive>| {
+        let serves = |alive: &Arc<Alive>| {
             let is_fresh = alive.replica.lease().0.is_fresh(alive.clock.mono());
             alive.replica.status().leader.is_some() && alive.funds.is_open() && is_fresh
         };

@@ -5,3 +5,4 @@ pub(crate) mod crashing_disk;
 pub(crate) mod drifting_clock;
 pub(crate) mod faulty_network;
 pub(crate) mod node_process;
+pub(crate) mod peer_sockets;

@@ -1,6 +1,6 @@
 //! What has happened, for people; and a digest of it, by which two runs are compared.
 
-use crate::simulated_host::drifting_clock::{millis, now};
+use crate::simulated_time::{millis, now};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::Instant;

@@ -1,12 +1,13 @@
 //! A node: what `quorate serve` builds, but for its servers. The replica, the journal, the treasurer and the ticker are the real
 //! ones, and so is everything below them down to the host.
 
-use crate::cluster::shared_state::World;
+use crate::cluster::shared_state::{Alive, World};
 use crate::coverage_states::Reached;
 use crate::simulated_host::crashing_disk::NodeDisk;
 use crate::simulated_host::drifting_clock::NodeClock;
-use crate::simulated_host::faulty_network::{NodeNetwork, address};
-use crate::simulated_host::node_process::{Death, Life};
+use crate::simulated_host::faulty_network::{Death, address};
+use crate::simulated_host::node_process::Life;
+use crate::simulated_host::peer_sockets::NodeNetwork;
 use prometheus_client::registry::Registry;
 use quorate_consensus::host::Host;
 use quorate_consensus::{
@@ -20,7 +21,6 @@ use quorate_lease::RevocationBound;
 use quorate_ledger::Mark;
 use quorate_membership::{JoinToken, Levels, Mismatch};
 use quorate_node::{BridgedJournal, BridgedReplica, keep_time};
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -35,30 +35,6 @@ const RETURN_LIMIT: Duration = Duration::from_secs(5);
 const TOKEN_TTL: Span = Span::from_millis(60 * 24 * 60 * 60 * 1_000);
 /// Between two tries to join.
 const JOIN_PAUSE: Duration = Duration::from_millis(500);
-
-/// A node that serves.
-pub(crate) struct Alive {
-    pub(crate) life: Arc<Life>,
-    pub(crate) replica: Replica,
-    pub(crate) bridged: Arc<dyn quorate_gateway::replica::Replica>,
-    pub(crate) funds: Funds,
-    pub(crate) admission: Arc<Admission>,
-    pub(crate) queue: BudgetQueue,
-    pub(crate) journal: Journal,
-    pub(crate) clock: Arc<dyn Clock>,
-    /// Requests under way.
-    pub(crate) busy: AtomicUsize,
-    pub(crate) stop_money: CancellationToken,
-    pub(crate) money_stopped: CancellationToken,
-    stop_raft: CancellationToken,
-    raft_stopped: CancellationToken,
-}
-
-impl fmt::Debug for Alive {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Alive").field("node", &self.life.node).finish_non_exhaustive()
-    }
-}
 
 impl World {
     /// Starts what is on a machine.

@@ -1,27 +1,31 @@
 //! All there is in a run, and who is alive in it.
 
-use crate::cluster::node_lifecycle::Alive;
 use crate::coverage_states::Reached;
 use crate::invariant_checker::Judge;
 use crate::random_plan::{Plan, Who};
 use crate::random_streams::Chance;
 use crate::simulated_host::crash_trigger::Tripwire;
 use crate::simulated_host::crashing_disk::{Image, Platter};
-use crate::simulated_host::drifting_clock::{MachineClock, now};
-use crate::simulated_host::faulty_network::Hub;
-use crate::simulated_host::node_process::{Death, Life};
+use crate::simulated_host::drifting_clock::MachineClock;
+use crate::simulated_host::faulty_network::{Death, Hub};
+use crate::simulated_host::node_process::Life;
+use crate::simulated_time::now;
 use crate::story_and_digest::Story;
 use parking_lot::Mutex;
-use quorate_consensus::Role;
-use quorate_domain::{BootId, BudgetId, LogTime, NodeId, WindowId};
+use quorate_consensus::{Journal, Replica, Role};
+use quorate_domain::{BootId, BudgetId, Clock, LogTime, NodeId, WindowId};
+use quorate_gateway::Funds;
+use quorate_gateway::simulator_exports::{Admission, BudgetQueue};
 use quorate_simulator::MachineMemory;
 use quorate_wallet::TallyStore;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 /// All there is in a run.
 #[derive(Debug)]
@@ -152,23 +156,25 @@ impl World {
             .max_by_key(|alive| alive.replica.state().history().map(|history| history.applied))
     }
 
-    /// Where whoever leads is; of two, the one of the later term.
-    pub(crate) fn leader(&self) -> Option<usize> {
-        let leaders = self.all_alive().into_iter().filter_map(|alive| {
-            let status = alive.replica.status();
-            (status.role == Role::Leader).then_some((status.term, alive.life.node))
-        });
-        leaders.max().map(|(_, place)| place)
-    }
-
-    /// A leader whose place another has taken, and does not know it. In openraft's order of votes two may lead in one term.
-    pub(crate) fn former_leader(&self) -> Option<Arc<Alive>> {
+    /// Returns the term and the index of each node that considers itself the leader, in ascending order.
+    fn leaders(&self) -> Vec<(u64, usize)> {
         let leaders = self.all_alive().into_iter().filter_map(|alive| {
             let status = alive.replica.status();
             (status.role == Role::Leader).then_some((status.term, alive.life.node))
         });
         let mut leaders: Vec<_> = leaders.collect();
         leaders.sort_unstable();
+        leaders
+    }
+
+    /// Where whoever leads is; of two, the one of the later term.
+    pub(crate) fn leader(&self) -> Option<usize> {
+        self.leaders().pop().map(|(_, place)| place)
+    }
+
+    /// A leader whose place another has taken, and does not know it. In openraft's order of votes two may lead in one term.
+    pub(crate) fn former_leader(&self) -> Option<Arc<Alive>> {
+        let leaders = self.leaders();
         (leaders.len() > 1).then(|| self.alive(leaders[0].1)).flatten()
     }
 
@@ -261,4 +267,28 @@ impl World {
 /// The node that a place has in a cluster that grew one by one.
 pub(crate) fn node_id(place: usize) -> NodeId {
     NodeId::new(place as u64 + 1)
+}
+
+/// A node that serves.
+pub(crate) struct Alive {
+    pub(crate) life: Arc<Life>,
+    pub(crate) replica: Replica,
+    pub(crate) bridged: Arc<dyn quorate_gateway::replica::Replica>,
+    pub(crate) funds: Funds,
+    pub(crate) admission: Arc<Admission>,
+    pub(crate) queue: BudgetQueue,
+    pub(crate) journal: Journal,
+    pub(crate) clock: Arc<dyn Clock>,
+    /// Requests under way.
+    pub(crate) busy: AtomicUsize,
+    pub(crate) stop_money: CancellationToken,
+    pub(crate) money_stopped: CancellationToken,
+    pub(super) stop_raft: CancellationToken,
+    pub(super) raft_stopped: CancellationToken,
+}
+
+impl fmt::Debug for Alive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Alive").field("node", &self.life.node).finish_non_exhaustive()
+    }
 }

@@ -425,15 +425,14 @@ impl Disk for NodeDisk {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::simulated_host::faulty_network::{Hub, Latency};
-    use crate::simulated_host::node_process::Death;
+    use crate::simulated_host::faulty_network::{Death, Hub, Latency};
     use crate::story_and_digest::Story;
 
     const TABLE: Table = Table("records");
 
     fn begin(platter: &Arc<Platter>) -> (NodeDisk, Arc<Life>) {
         let latency = Latency { usual_us: 100, late: 0, late_us: 200 };
-        let story = Arc::new(Story::new(crate::simulated_host::drifting_clock::now(), false));
+        let story = Arc::new(Story::new(crate::simulated_time::now(), false));
         let life = Arc::new(Life::new(
             0,
             Arc::new(Hub::new(latency, (Chance::of(1, 1), story), vec![Arc::default()])),

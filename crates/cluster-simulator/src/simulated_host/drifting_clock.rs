@@ -1,19 +1,13 @@
 //! Time in a run: the runtime's paused clock, and what each node's clocks make of it.
 
+use crate::simulated_time::now;
 use parking_lot::Mutex;
 use quorate_domain::{Clock, LogTime, MonoTime};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::Instant;
 
 /// Some full minute of some day. A run begins a little before, so that a window ends while requests come.
 const MINUTE_MS: u64 = 1_700_000_100_000;
-
-/// The runtime's time.
-#[expect(clippy::disallowed_methods, reason = "the clock of a paused runtime is the simulation's own")]
-pub(crate) fn now() -> Instant {
-    Instant::now()
-}
 
 /// A machine's clock: its time of day is wrong by some time that jumps, and both run a little fast or slow.
 #[derive(Debug)]
@@ -70,9 +64,4 @@ impl Clock for NodeClock {
         let shown = self.machine.day_ms + self.machine.micros(self.machine.start) / 1_000;
         LogTime::from_millis(shown.saturating_add_signed(*self.machine.ahead_ms.lock()))
     }
-}
-
-/// Milliseconds, for people.
-pub(crate) fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

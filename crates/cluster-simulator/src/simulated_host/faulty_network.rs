@@ -3,20 +3,18 @@
 
 use crate::random_streams::Chance;
 use crate::simulated_host::crash_trigger::Tripwire;
-use crate::simulated_host::drifting_clock::now;
-use crate::simulated_host::node_process::{Death, Life};
+use crate::simulated_time::now;
 use crate::story_and_digest::Story;
 use parking_lot::Mutex;
-use quorate_consensus::host::{BoxedFuture, Network, Socket, Stream};
+use quorate_consensus::host::Stream;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
+use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, Sleep};
@@ -36,6 +34,15 @@ pub(crate) struct Latency {
     pub(crate) late: u64,
     /// Which takes up to so long.
     pub(crate) late_us: u64,
+}
+
+/// How a life ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Death {
+    /// The process dies: the machine closes its connections.
+    Killed,
+    /// The machine is gone: nobody is told anything.
+    Vanished,
 }
 
 /// All of the network.
@@ -197,8 +204,15 @@ impl Hub {
         pipe
     }
 
-    async fn dial(self: &Arc<Self>, life: &Arc<Life>, to: SocketAddr) -> io::Result<Stream> {
-        let (from, at) = (life.node, node_at(to));
+    pub(super) fn listen(&self, address: SocketAddr) -> mpsc::Receiver<Stream> {
+        let (sender, accepted) = mpsc::channel(BACKLOG);
+        self.state.lock().listeners.insert(address, sender);
+        accepted
+    }
+
+    /// Waits for one round trip, and then until the two machines can reach each other.
+    pub(super) async fn handshake(&self, from: usize, to: SocketAddr) {
+        let at = node_at(to);
         tokio::time::sleep(self.delay() + self.delay()).await;
         loop {
             let is_free = {
@@ -212,9 +226,10 @@ impl Hub {
             }
             self.changed.notified().await;
         }
-        if !life.lives() {
-            return std::future::pending().await;
-        }
+    }
+
+    pub(super) fn connect(self: &Arc<Self>, from: usize, to: SocketAddr) -> io::Result<Stream> {
+        let at = node_at(to);
         let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
         let listener = self.state.lock().listeners.get(&to).cloned().ok_or_else(refused)?;
         let (there, back) = (self.pipe(from, at), self.pipe(at, from));
@@ -370,49 +385,5 @@ impl Drop for ReadEnd {
             self.pipe.state.lock().has_reader_left = true;
             self.pipe.wake();
         }
-    }
-}
-
-/// The network as one life of one node sees it.
-#[derive(Debug)]
-pub(crate) struct NodeNetwork(pub(crate) Arc<Life>);
-
-/// Where one life of one node listens.
-#[derive(Debug)]
-struct Listening {
-    address: SocketAddr,
-    accepted: tokio::sync::Mutex<mpsc::Receiver<Stream>>,
-}
-
-impl Network for NodeNetwork {
-    fn listen(&self, address: SocketAddr) -> BoxedFuture<'_, io::Result<Box<dyn Socket>>> {
-        Box::pin(async move {
-            let (sender, accepted) = mpsc::channel(BACKLOG);
-            self.0.hub.state.lock().listeners.insert(address, sender);
-            let accepted = tokio::sync::Mutex::new(accepted);
-            Ok(Box::new(Listening { address, accepted }) as Box<dyn Socket>)
-        })
-    }
-
-    fn dial<'a>(&'a self, address: &'a str) -> BoxedFuture<'a, io::Result<Stream>> {
-        Box::pin(async move {
-            let to = address.parse().map_err(|_| io::Error::from(io::ErrorKind::InvalidInput))?;
-            self.0.hub.dial(&self.0, to).await
-        })
-    }
-}
-
-impl Socket for Listening {
-    fn address(&self) -> io::Result<SocketAddr> {
-        Ok(self.address)
-    }
-
-    fn accept(&self) -> BoxedFuture<'_, io::Result<Stream>> {
-        Box::pin(async {
-            match self.accepted.lock().await.recv().await {
-                Some(stream) => Ok(stream),
-                None => std::future::pending().await,
-            }
-        })
     }
 }

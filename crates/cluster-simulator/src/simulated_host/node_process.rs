@@ -1,19 +1,10 @@
 //! One life of one node: what runs in it, and how it ends.
 
-use crate::simulated_host::faulty_network::Hub;
+use crate::simulated_host::faulty_network::{Death, Hub};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::task::JoinSet;
-
-/// How a life ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Death {
-    /// The process dies: the machine closes its connections.
-    Killed,
-    /// The machine is gone: nobody is told anything.
-    Vanished,
-}
 
 /// One life of one node.
 #[derive(Debug)]

@@ -1,11 +1,9 @@
 //! Operators: one keeps a book of limits that nobody else writes, so that every answer can be held against it; one creates keys and
 //! revokes them; one changes the limit of a budget that is being spent.
 
-use crate::cluster::node_lifecycle::Alive;
-use crate::cluster::shared_state::World;
+use crate::cluster::shared_state::{Alive, World};
 use crate::coverage_states::Reached;
-use crate::random_plan::RequestPlan;
-use crate::workloads::client_requests::ROUTE;
+use crate::random_plan::{ROUTE, RequestPlan};
 use quorate_catalog::{
     Actor, ApiKeyText, Apply, Change, Command as CatalogCommand, Expected as CatalogExpected, KeySpec,
     NewKey, Outcome as CatalogOutcome, Owner, Pepper, Role,

@@ -1,11 +1,10 @@
 //! Clients, and the provider with its bill. Requests run the gateway's own admission, queue, send guard and settlement.
 //! Only HTTP, routing and the sizing of a request are simulated.
 
-use crate::cluster::node_lifecycle::Alive;
-use crate::cluster::shared_state::World;
+use crate::cluster::shared_state::{Alive, World};
 use crate::coverage_states::Reached;
 use crate::invariant_checker::{Spot, Wait};
-use crate::random_plan::{Provider, RequestPlan};
+use crate::random_plan::{Provider, ROUTE, RequestPlan};
 use crate::workloads::reserve_or_overspend::Foreseen;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
@@ -23,9 +22,6 @@ use tokio::sync::oneshot;
 
 /// A node waits no longer for a provider.
 const GIVES_UP_AFTER: Duration = Duration::from_secs(4);
-
-/// The route that all requests name.
-pub(crate) const ROUTE: &str = "gpt";
 
 /// What became of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]

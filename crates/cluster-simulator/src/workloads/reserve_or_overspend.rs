@@ -1,9 +1,8 @@
 //! Reserves through the gateway's budget queue, and tells the checker what a key without a quorum may overspend.
 
-use crate::cluster::node_lifecycle::Alive;
-use crate::cluster::shared_state::World;
+use crate::cluster::shared_state::{Alive, World};
 use crate::coverage_states::Reached;
-use crate::workloads::client_requests::ROUTE;
+use crate::random_plan::ROUTE;
 use quorate_domain::{BudgetId, NodeId, Span, Unit};
 use quorate_gateway::simulator_exports::{NotReserved, Payer, Queued};
 use quorate_wallet::{Need, Reservation};
