@@ -1,5 +1,8 @@
 //! The table of the project's goals, which every part of the benchmark adds to.
 
+/// Ten times the input may take this many times the time and memory.
+pub(crate) const GROWTH_MAX: f64 = 11.0;
+
 /// Figures that should not exceed their limits.
 #[derive(Debug, Default)]
 pub(crate) struct Goals(Vec<String>);

@@ -6,7 +6,7 @@ use crate::arguments::Plan;
 use crate::goals::Goals;
 use crate::plot::{self, Bar};
 use crate::report::ONE_NODE;
-use crate::rounds::Sample;
+use crate::sample::Sample;
 use crate::statistics::{median, quantile};
 use crate::target::Target;
 use crate::workloads::{NATIVE, SMALL, Workload};

@@ -38,6 +38,7 @@ mod quorate;
 mod records;
 mod report;
 mod rounds;
+mod sample;
 mod scale;
 mod startup;
 mod statistics;

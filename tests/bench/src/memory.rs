@@ -1,10 +1,9 @@
 //! The resident memory that open streams and requests in flight add to a new node.
 
-use crate::goals::Goals;
+use crate::goals::{GROWTH_MAX, Goals};
 use crate::http::Connection;
 use crate::quorate::{self, Cluster};
 use crate::report::ONE_NODE;
-use crate::scale::GROWTH_MAX;
 use crate::startup::resident_mib;
 use crate::workloads::Workload;
 use anyhow::{Result, ensure};

@@ -5,7 +5,7 @@ use crate::agreement::{Point, Scheduling};
 use crate::arguments::Plan;
 use crate::goals::Goals;
 use crate::plot::{self, Bar};
-use crate::rounds::Sample;
+use crate::sample::Sample;
 use crate::startup::StartupCost;
 use crate::statistics::median;
 use crate::workloads::{NATIVE, PACED, SMALL, TRANSLATED, WORKLOADS};

@@ -5,16 +5,16 @@ use crate::agreement::{self, Scheduling};
 use crate::arguments::Plan;
 use crate::goals::Goals;
 use crate::litellm::{self, is_litellm};
-use crate::load::{self, Found};
 use crate::machine;
 use crate::process::{self, MEASURED_CORE, OTHER_CORE};
 use crate::quorate::{self, Cluster};
 use crate::records;
 use crate::report::{self, BASELINE, ONE_NODE, Report, THREE_NODES, WITH_TLS};
+use crate::sample::{Sample, sample};
 use crate::startup;
 use crate::target::{self, Target};
 use crate::tls::Certificate;
-use crate::workloads::{HUGE, WORKLOADS, Workload};
+use crate::workloads::{HUGE, WORKLOADS};
 use crate::writes;
 use crate::{access, content, instructions, latency, memory, mixed_traffic, nginx, scale};
 use anyhow::{Result, ensure};
@@ -29,17 +29,6 @@ const WARM_UP: Duration = Duration::from_millis(500);
 const PARTS: [&str; 7] = ["traffic", "mixed", "memory", "scale", "records", "content", "access"];
 /// For LiteLLM and for 4 MB bodies. A request can take a tenth of a second, so more would outlast the round.
 const FEW_CONNECTIONS: usize = 4;
-
-/// One target with one body in one round.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Sample {
-    pub(crate) round: usize,
-    pub(crate) workload: &'static str,
-    pub(crate) target: &'static str,
-    pub(crate) found: Found,
-    /// CPU seconds of the target's processes per 1,000 answers.
-    pub(crate) cpu: f64,
-}
 
 /// Measures and writes the report.
 pub(crate) async fn measure(plan: &Plan) -> Result<()> {
@@ -170,20 +159,4 @@ async fn sample_all(plan: &Plan, targets: &[Target]) -> Result<Vec<Sample>> {
         eprintln!("bench: round {round} of {}", plan.rounds);
     }
     Ok(samples)
-}
-
-/// Runs a closed loop. Also returns the CPU seconds per 1,000 responses.
-pub(crate) async fn sample(
-    target: &Target,
-    workload: &Workload,
-    connections: usize,
-    slice: Duration,
-) -> Result<(Found, f64)> {
-    let bytes = workload.request(&target.key);
-    let before = process::cpu_seconds(target.process.id());
-    let found = load::run(target, &bytes, connections, slice).await?;
-    let used = process::cpu_seconds(target.process.id()) - before;
-    #[expect(clippy::cast_precision_loss, reason = "nobody counts to 2^53 answers")]
-    let thousands = found.answers.max(1) as f64 / 1_000.0;
-    Ok((found, used / thousands))
 }

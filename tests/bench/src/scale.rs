@@ -10,9 +10,6 @@ use anyhow::Result;
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// Ten times the input may take this many times the time and memory.
-pub(crate) const GROWTH_MAX: f64 = 11.0;
-
 pub(crate) async fn measure(
     plan: &Plan,
     binary: &Path,

@@ -2,7 +2,7 @@
 
 use crate::arguments::Plan;
 use crate::process::{self, MEASURED_CORE, OTHER_CORE};
-use crate::rounds::sample;
+use crate::sample::sample;
 use crate::workloads::SMALL;
 use crate::{clock, quorate};
 use anyhow::{Result, ensure};

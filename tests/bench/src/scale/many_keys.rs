@@ -1,9 +1,8 @@
 //! One node with up to a million keys, each with a budget: memory, start-up, admission, a snapshot and a joining node.
 
-use super::GROWTH_MAX;
 use crate::arguments::Plan;
 use crate::clock;
-use crate::goals::Goals;
+use crate::goals::{GROWTH_MAX, Goals};
 use crate::http::Connection;
 use crate::process::{self, poll};
 use crate::quorate::{self, Administrator, Cluster, Launch};

@@ -1,10 +1,9 @@
 //! The CPU of ten times the body, and of ten times the events.
 
-use super::GROWTH_MAX;
 use crate::arguments::Plan;
-use crate::goals::Goals;
+use crate::goals::{GROWTH_MAX, Goals};
 use crate::quorate;
-use crate::rounds::sample;
+use crate::sample::sample;
 use crate::statistics::median;
 use crate::workloads::Workload;
 use anyhow::{Result, ensure};
