@@ -84,14 +84,8 @@ impl PrivateAddresses {
     /// Returns the allowed addresses among `found`. Fails if there are none.
     fn allowed(self, found: impl Iterator<Item = SocketAddr>) -> Result<Vec<SocketAddr>, BoxError> {
         let mut refused = None;
-        let mut is_allowed = |address: &SocketAddr| match self.check(address.ip()) {
-            Ok(()) => true,
-            Err(error) => {
-                refused = Some(error);
-                false
-            }
-        };
-        let allowed: Vec<_> = found.filter(|address| is_allowed(address)).collect();
+        let allowed: Vec<_> =
+            found.filter(|it| self.check(it.ip()).map_err(|error| refused = Some(error)).is_ok()).collect();
         match refused {
             _ if !allowed.is_empty() => Ok(allowed),
             Some(refused) => Err(refused.into()),

@@ -157,18 +157,18 @@ pub fn forwardable(client: &HeaderMap) -> HeaderMap {
             && !GATEWAY_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
             && !SENSITIVE_WORDS.iter().any(|word| text.contains(word))
     };
-    let mut forwarded = HeaderMap::new();
-    for (name, value) in client.iter().filter(|(name, _)| is_forwarded(name)) {
-        forwarded.append(name.clone(), value.clone());
-    }
-    forwarded
+    filtered(client, is_forwarded)
 }
 
 /// Narrows the result of [`forwardable`] for a provider with another API than the client's.
 #[must_use]
 pub fn forwardable_to_others(forwardable: &HeaderMap) -> HeaderMap {
+    filtered(forwardable, |name| FOR_ANY_API.contains(&name.as_str()))
+}
+
+fn filtered(headers: &HeaderMap, is_kept: impl Fn(&HeaderName) -> bool) -> HeaderMap {
     let mut forwarded = HeaderMap::new();
-    for (name, value) in forwardable.iter().filter(|(name, _)| FOR_ANY_API.contains(&name.as_str())) {
+    for (name, value) in headers.iter().filter(|(name, _)| is_kept(name)) {
         forwarded.append(name.clone(), value.clone());
     }
     forwarded

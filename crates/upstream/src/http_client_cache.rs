@@ -73,7 +73,9 @@ impl HttpClientCache {
         if let Some(client) = self.clients.read().get(&key) {
             return Ok(client.clone());
         }
-        let client = self.build(&key, url.scheme())?;
+        let builder = builder(self.pool, purpose, connect_timeout);
+        // Plain HTTP does not load the machine's certificates, because it may have none.
+        let client = if url.scheme() == "http" { builder.tls_certs_only([]) } else { builder }.build()?;
         Ok(self.clients.write().entry(key).or_insert(client).clone())
     }
 
@@ -109,15 +111,6 @@ impl HttpClientCache {
         connect_timeout: Duration,
     ) -> reqwest::Result<Client> {
         builder(self.pool, Purpose::Socket, connect_timeout).tls_backend_preconfigured(tls).build()
-    }
-
-    fn build(&self, key: &Key, scheme: &str) -> Result<Client, reqwest::Error> {
-        let builder = builder(self.pool, key.purpose, key.connect_timeout);
-        match scheme {
-            // Plain HTTP does not load the machine's certificates, because it may have none.
-            "http" => builder.tls_certs_only([]).build(),
-            _ => builder.build(),
-        }
     }
 }
 

@@ -118,16 +118,10 @@ enum Decoder {
 }
 
 impl Decoder {
-    fn of(
-        dialect: Dialect,
-        status: StatusCode,
-        headers: &HeaderMap,
-        created: u64,
-        info: &RequestInfo,
-    ) -> Self {
+    fn of(dialect: Dialect, status: StatusCode, head: &HeaderMap, created: u64, info: &RequestInfo) -> Self {
         if let Some(translation) = info.translation.clone() {
             let metadata = translation.metadata(format!("chatcmpl-{}", info.id), created);
-            return match (status.is_success(), is_stream(dialect, headers)) {
+            return match (status.is_success(), is_stream(dialect, head)) {
                 (false, _) => Self::TranslatedError(translation, status.as_u16()),
                 (true, false) => Self::Translated(translation, metadata),
                 (true, true) => Self::Events(Box::new(Translator::of_translation(translation, metadata))),
@@ -142,7 +136,7 @@ impl Decoder {
         match info.operation {
             Operation::Embeddings if info.format == Words::Providers => return Self::NativeEmbeddings,
             Operation::Embeddings => {
-                return Self::Embeddings(dialect, info.body.clone(), input_tokens(dialect, headers));
+                return Self::Embeddings(dialect, info.body.clone(), input_tokens(dialect, head));
             }
             Operation::Rerank => return Self::Rerank(dialect, info.body.clone()),
             Operation::Chat
@@ -156,7 +150,7 @@ impl Decoder {
             | Operation::ImageVariations => {}
         }
         let metadata = Heading { id: format!("chatcmpl-{}", info.id), model: info.model.clone(), created };
-        let translator = if is_stream(dialect, headers) {
+        let translator = if is_stream(dialect, head) {
             let translator = Translator::new(dialect, info.format, metadata.clone());
             translator.map(|translator| translator.with_sealer(info.seal.clone()))
         } else {

@@ -6,6 +6,9 @@
     reason = "a test that finds something else has failed, and reads better without references"
 )]
 
+#[path = "support/default_settings.rs"]
+mod default_settings;
+
 mod auth {
     mod aws;
     mod entra;

@@ -2,6 +2,8 @@
 //!
 //! The provider finishes no response until the test lets it, so nothing here depends on the machine's speed.
 
+#[path = "support/default_settings.rs"]
+mod default_settings;
 #[path = "connections/http1_reuse.rs"]
 mod http1_reuse;
 #[path = "connections/http2_resends.rs"]
@@ -12,16 +14,15 @@ use axum::body::{Body, Bytes};
 use axum::extract::Request;
 use futures_util::future::join_all;
 use futures_util::stream;
-use http::{HeaderMap, Method, Version};
+use http::Version;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
-use quorate_dialect::{Dialect, Operation, Wording};
-use quorate_domain::{Clock, LogTime, MonoTime, Name, Revision, Secret};
+use quorate_dialect::Wording;
+use quorate_domain::{Clock, LogTime, MonoTime, Name, Revision};
 use quorate_upstream::{
-    Attempt, AttemptError, CredentialNamer, Credentials, HttpVersion, PoolSettings, Provider,
-    ProviderSettings, ProviderSetup, Timeouts, Unconditional, Upstream, UpstreamResponse,
+    AttemptError, Credentials, HttpVersion, PoolSettings, Provider, ProviderSetup, Upstream, UpstreamResponse,
 };
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
@@ -126,16 +127,8 @@ impl Fixture {
 
     /// A client of a server that the test runs itself.
     fn at(base_url: String, http: HttpVersion, server: JoinSet<()>) -> Self {
-        let settings = ProviderSettings {
-            vendor: None,
-            dialect: Dialect::OpenAi,
-            base_url,
-            credentials: Vec::new(),
-            naming: CredentialNamer { key: Secret::new([7; 16]), node: 1 },
-            auth: None,
-            headers: Vec::new(),
-            timeouts: Timeouts { connect: LONG, first_byte: LONG, idle: LONG, total: 60 * LONG },
-        };
+        let mut settings = default_settings::settings(base_url, LONG);
+        settings.timeouts.total = 60 * LONG;
         let clock = Arc::<ManualClock>::default();
         let upstream = Upstream::new(PoolSettings::default(), Credentials::new(|_| None), clock.clone());
         let name = Name::parse("acme").expect("letters make a name");
@@ -163,17 +156,7 @@ impl Fixture {
     }
 
     async fn send_body(&self, wording: Wording) -> Result<UpstreamResponse, AttemptError> {
-        let attempt = Attempt {
-            method: Method::POST,
-            operation: Operation::Chat,
-            credential: 0,
-            headers: HeaderMap::new(),
-            wording,
-            deadline: MonoTime::NEVER,
-            permit: Arc::new(Unconditional),
-            seal: None,
-        };
-        self.provider.send(attempt).await
+        self.provider.send(default_settings::attempt(wording)).await
     }
 
     async fn finish(&self, responses: Vec<UpstreamResponse>) {

@@ -1,17 +1,19 @@
 //! Attempts against a local provider that responds, rejects, stalls, disconnects or stays silent.
 
+#[path = "support/default_settings.rs"]
+mod default_settings;
+
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::post;
 use futures_util::{StreamExt, stream};
-use quorate_dialect::{Dialect, Operation, Wording};
+use quorate_dialect::{Dialect, Wording};
 use quorate_domain::{Clock, LogTime, MonoTime, Name, Revision, Secret};
 use quorate_upstream::{
-    Attempt, AttemptError, CredentialNamer, Credentials, PoolSettings, PreSendCheck, PrivateAddresses,
-    Provider, ProviderSettings, ProviderUnusable, ResponseKind, Sent, Timeouts, Unconditional, Upstream,
-    UpstreamResponse,
+    Attempt, AttemptError, Credentials, PoolSettings, PreSendCheck, PrivateAddresses, Provider,
+    ProviderSettings, ProviderUnusable, ResponseKind, Sent, Upstream, UpstreamResponse,
 };
 use std::io;
 use std::sync::Arc;
@@ -48,26 +50,20 @@ struct Fixture {
 
 impl Fixture {
     async fn serve(router: Router) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has free ports");
-        let address = listener.local_addr().expect("a bound listener has an address");
+        let (listener, url) = listen().await;
         let mut server = JoinSet::new();
         server.spawn(async move {
             axum::serve(listener, router).await.expect("the test server runs until it is dropped");
         });
-        Self::at(&format!("http://{address}/v1/"), server)
+        Self::at(&format!("{url}/v1/"), server)
     }
 
     fn at(base_url: &str, server: JoinSet<()>) -> Self {
         let credentials = Credentials::new(|name| (name == "KEY").then(|| "sk-ours".to_owned()));
         let settings = ProviderSettings {
-            vendor: None,
-            dialect: Dialect::OpenAi,
-            base_url: base_url.to_owned(),
             credentials: vec![Secret::new("${env:KEY}".to_owned())],
-            naming: CredentialNamer { key: Secret::new([7; 16]), node: 1 },
-            auth: None,
             headers: vec![("X-Team".to_owned(), Secret::new("blue".to_owned()))],
-            timeouts: Timeouts { connect: LONG, first_byte: LONG, idle: LONG, total: LONG },
+            ..default_settings::settings(base_url.to_owned(), LONG)
         };
         let upstream = Upstream::new(PoolSettings::default(), credentials, Arc::new(Stopped));
         Self { _server: server, upstream, settings }
@@ -83,20 +79,18 @@ impl Fixture {
     }
 }
 
+async fn listen() -> (TcpListener, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has free ports");
+    let url = format!("http://{}", listener.local_addr().expect("a bound listener has an address"));
+    (listener, url)
+}
+
 fn attempt() -> Attempt {
     let mut headers = HeaderMap::new();
     headers.insert("openai-beta", "v2".parse().expect("a word is a header value"));
     headers.insert("x-team", "red".parse().expect("a word is a header value"));
-    Attempt {
-        method: http::Method::POST,
-        operation: Operation::Chat,
-        credential: 0,
-        headers,
-        wording: Wording::internal(Bytes::from_static(b"{ \"model\":\"m\" }")),
-        deadline: MonoTime::NEVER,
-        permit: Arc::new(Unconditional),
-        seal: None,
-    }
+    let body = Wording::internal(Bytes::from_static(b"{ \"model\":\"m\" }"));
+    Attempt { headers, ..default_settings::attempt(body) }
 }
 
 fn at_chat<H, T>(handler: H) -> Router
@@ -161,10 +155,9 @@ async fn chunks_are_returned_as_they_arrive() {
 
 #[tokio::test]
 async fn a_refused_connection_cost_nothing() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
+    let (listener, url) = listen().await;
     drop(listener);
-    let error = Fixture::at(&format!("http://{address}"), JoinSet::new()).send().await.unwrap_err();
+    let error = Fixture::at(&url, JoinSet::new()).send().await.unwrap_err();
     assert!(matches!(error, AttemptError::Connect { .. }), "{error:?}");
     assert!(!error.may_have_been_charged() && error.is_worth_another_target());
 }
@@ -182,15 +175,14 @@ async fn a_silent_provider_may_have_charged() {
 
 #[tokio::test]
 async fn a_connection_that_breaks_before_the_response_may_have_charged() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
+    let (listener, url) = listen().await;
     let mut server = JoinSet::new();
     server.spawn(async move {
         while let Ok((mut connection, _)) = listener.accept().await {
             let _ = connection.read(&mut [0; 64]).await;
         }
     });
-    let error = Fixture::at(&format!("http://{address}"), server).send().await.unwrap_err();
+    let error = Fixture::at(&url, server).send().await.unwrap_err();
     assert!(matches!(error, AttemptError::Broken { .. }), "{error:?}");
     assert_eq!(error.sent(), Sent::Request);
     assert_eq!(error.unsent().sent(), Sent::Nothing);
@@ -279,8 +271,7 @@ impl PreSendCheck for PassesOnce {
 
 #[tokio::test]
 async fn a_failed_pre_send_check_leaves_nothing_on_the_wire() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
+    let (listener, url) = listen().await;
     let mut server = JoinSet::new();
     server.spawn(async move {
         for response in ["HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n", ""] {
@@ -429,8 +420,7 @@ async fn a_provider_at_a_forbidden_address_is_rejected() {
     fixture.settings.base_url = fixture.settings.base_url.replace("127.0.0.1", "localhost");
     fixture.send().await.unwrap();
     let pool = PoolSettings { private_addresses: PrivateAddresses::Refused, ..PoolSettings::default() };
-    fixture.upstream =
-        Upstream::new(pool, Credentials::new(|_| Some("sk".to_owned())), Arc::new(Stopped));
+    fixture.upstream = Upstream::new(pool, Credentials::new(|_| Some("sk".to_owned())), Arc::new(Stopped));
     let error = fixture.send().await.unwrap_err();
     assert!(matches!(error, AttemptError::Misled { .. }), "{error:?}");
     assert!(error.to_string().contains("`node.private_providers`"), "{error}");

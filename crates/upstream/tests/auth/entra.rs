@@ -1,6 +1,6 @@
 //! Each way to obtain a Microsoft Entra access token.
 
-use super::fixture::{Fixture, bearer};
+use super::fixture::{Fixture, bearer, token_json};
 use quorate_upstream::Auth;
 use serde_json::json;
 
@@ -14,7 +14,7 @@ fn auth(tenant: Option<&str>) -> Auth {
 async fn an_application_has_a_secret() {
     let fixture = Fixture::new(auth(Some("acme"))).await.with_credential("s3cret&");
     let fixture = fixture.with_variable("AZURE_AUTHORITY_HOST", "ADDRESS/");
-    fixture.respond(TOKENS, json!({ "access_token": "of-the-application", "expires_in": 3_599 }));
+    fixture.respond(TOKENS, token_json("of-the-application", 3_599));
     assert_eq!(bearer(&fixture.send().await.unwrap()), "of-the-application");
     assert_eq!(
         fixture.received(TOKENS)[0].body,
@@ -32,7 +32,7 @@ async fn a_workload_identity_uses_its_federated_token_file() {
         .with_variable("AZURE_AUTHORITY_HOST", "ADDRESS/")
         .with_variable("AZURE_TENANT_ID", "acme")
         .with_variable("AZURE_FEDERATED_TOKEN_FILE", &file.path().display().to_string());
-    fixture.respond(TOKENS, json!({ "access_token": "of-the-workload", "expires_in": 3_599 }));
+    fixture.respond(TOKENS, token_json("of-the-workload", 3_599));
     assert_eq!(bearer(&fixture.send().await.unwrap()), "of-the-workload");
     let body = fixture.received(TOKENS).remove(0).body;
     assert!(body.ends_with("client-assertion-type%3Ajwt-bearer&client_assertion=a-pod"), "{body}");
@@ -77,7 +77,7 @@ async fn the_environment_has_the_secret() {
         .with_variable("AZURE_CLIENT_SECRET", "of-env")
         .with_variable("AZURE_AUTHORITY_HOST", "ADDRESS/")
         .with_variable("AZURE_POD_IDENTITY_AUTHORITY_HOST", "ADDRESS");
-    fixture.respond(TOKENS, json!({ "access_token": "granted", "expires_in": 3_599 }));
+    fixture.respond(TOKENS, token_json("granted", 3_599));
     assert_eq!(bearer(&fixture.send().await.unwrap()), "granted");
     assert!(fixture.received(TOKENS)[0].body.ends_with("&client_secret=of-env"));
 }

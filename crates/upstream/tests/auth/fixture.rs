@@ -1,16 +1,14 @@
 //! A node with a configurable environment, and a mock server that plays its provider and identity services.
 
+use crate::default_settings::{attempt, settings};
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use parking_lot::Mutex;
-use quorate_dialect::{Dialect, Operation, Wording};
+use quorate_dialect::Wording;
 use quorate_domain::{Clock, LogTime, MonoTime, Name, Revision, Secret};
-use quorate_upstream::{
-    Attempt, AttemptError, Auth, CredentialNamer, Credentials, PoolSettings, ProviderSettings, Timeouts,
-    Unconditional, Upstream,
-};
+use quorate_upstream::{AttemptError, Auth, Credentials, PoolSettings, ProviderSettings, Upstream};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -122,29 +120,14 @@ impl Fixture {
     /// Sends a request to the provider, and returns it as the provider received it.
     pub(super) async fn send(&self) -> Result<Recorded, AttemptError> {
         let upstream = Arc::clone(self.upstream.lock().get_or_insert_with(|| Arc::new(self.upstream())));
-        let settings = || ProviderSettings {
-            vendor: None,
-            dialect: Dialect::OpenAi,
-            base_url: format!("{}/v1", self.address),
+        let configure = || ProviderSettings {
             credentials: self.credential.clone().map(Secret::new).into_iter().collect(),
-            naming: CredentialNamer { key: Secret::new([7; 16]), node: 1 },
             auth: Some(self.auth.clone()),
-            headers: Vec::new(),
-            timeouts: Timeouts { connect: LONG, first_byte: LONG, idle: LONG, total: LONG },
+            ..settings(format!("{}/v1", self.address), LONG)
         };
         let name = Name::parse("acme/eu").unwrap();
-        let provider = upstream.provider(&name, Revision::new(1), settings).unwrap();
-        let attempt = Attempt {
-            method: http::Method::POST,
-            operation: Operation::Chat,
-            credential: 0,
-            headers: HeaderMap::new(),
-            wording: Wording::internal(Bytes::from_static(b"{}")),
-            deadline: MonoTime::NEVER,
-            permit: Arc::new(Unconditional),
-            seal: None,
-        };
-        provider.send(attempt).await?;
+        let provider = upstream.provider(&name, Revision::new(1), configure).unwrap();
+        provider.send(attempt(Wording::internal(Bytes::from_static(b"{}")))).await?;
         Ok(self.received("POST /v1/chat/completions").pop().unwrap())
     }
 
@@ -185,4 +168,8 @@ impl Fixture {
 
 pub(super) fn bearer(request: &Recorded) -> &str {
     request.headers["authorization"].strip_prefix("Bearer ").unwrap()
+}
+
+pub(super) fn token_json(token: &str, seconds: u64) -> String {
+    serde_json::json!({ "access_token": token, "expires_in": seconds }).to_string()
 }

@@ -1,8 +1,7 @@
 //! A temporary credential is fetched once, renewed before it expires, and used while it is valid.
 
-use super::fixture::Fixture;
+use super::fixture::{Fixture, token_json};
 use quorate_upstream::{Auth, Sent};
-use serde_json::json;
 
 const TOKENS: &str = "POST /acme/oauth2/v2.0/token";
 
@@ -10,10 +9,6 @@ async fn fixture() -> Fixture {
     let tenant = Some("acme".to_owned());
     let auth = Auth::Entra { tenant, client_id: Some("gateway".to_owned()), scope: None };
     Fixture::new(auth).await.with_credential("secret").with_variable("AZURE_AUTHORITY_HOST", "ADDRESS")
-}
-
-fn token_json(token: &str, seconds: u64) -> String {
-    json!({ "access_token": token, "expires_in": seconds }).to_string()
 }
 
 #[tokio::test]
