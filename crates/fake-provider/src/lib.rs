@@ -7,31 +7,24 @@
 //! With [`Behaviour::strict`] it rejects what real vendors reject (see [`strict`]), signs its reasoning, and can
 //! lead an agent through a [`Behaviour::script`].
 
-mod bedrock;
+mod apis;
 mod behaviour;
+mod benchmark_responses;
 mod bill;
-mod chat;
 mod clock;
-mod clouds;
-mod cohere;
-mod control;
-mod embeddings;
-mod endpoint;
-mod gemini;
-mod instant;
-mod kept;
-mod messages;
-mod newer;
+mod concurrency_stats;
+mod control_endpoints;
+mod http_reply;
 mod prompt;
 mod realtime;
-mod rejections;
-mod reply;
+mod seeded_text;
 mod server;
-mod stats;
-mod stream;
+mod stored_objects;
+mod streamed_response;
 pub mod strict;
-mod text;
-mod turn;
+mod strict_rejections;
+mod strict_response;
+mod vendor_urls;
 
 pub use behaviour::{Behaviour, OnDisconnect, ScriptStep, UsageReport};
 pub use bill::{Entry, Outcome, Totals};

@@ -2,9 +2,9 @@
 
 mod session;
 
-use crate::reply::{self, Reply};
+use crate::concurrency_stats::Inside;
+use crate::http_reply::{self, Reply};
 use crate::server::Shared;
-use crate::stats::Inside;
 use futures_util::{SinkExt, StreamExt};
 use hyper::header::{CONNECTION, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, UPGRADE};
 use hyper::http::request::Parts;
@@ -38,19 +38,19 @@ pub(crate) fn model(address: &Uri) -> String {
 /// Answers the wish for a WebSocket.
 pub(crate) fn begin(head: &Parts, upgrade: OnUpgrade, inside: Inside, talk: &Mutex<Option<Talk>>) -> Reply {
     let Some(key) = head.headers.get(SEC_WEBSOCKET_KEY) else {
-        return reply::refusal(
+        return http_reply::refusal(
             StatusCode::UPGRADE_REQUIRED,
             "no_websocket",
             "this path requires a WebSocket",
         );
     };
-    let mut reply = Response::new(reply::whole(""));
+    let mut reply = Response::new(http_reply::whole(""));
     *reply.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
     reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("upgrade"));
     reply.headers_mut().insert(UPGRADE, HeaderValue::from_static("websocket"));
     *talk.lock() =
         Some(Talk { upgrade, headers: head.headers.clone(), model: model(&head.uri), _inside: inside });
-    reply::with_header(reply, SEC_WEBSOCKET_ACCEPT.as_str(), &derive_accept_key(key.as_bytes()))
+    http_reply::with_header(reply, SEC_WEBSOCKET_ACCEPT.as_str(), &derive_accept_key(key.as_bytes()))
 }
 
 impl Talk {

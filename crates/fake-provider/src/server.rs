@@ -2,26 +2,26 @@
 
 mod strict_mode;
 
-use crate::bedrock::{self, ConverseRequest};
+use crate::apis::anthropic::{self, MessagesRequest};
+use crate::apis::bedrock::{self, ConverseRequest};
+use crate::apis::cloud_embeddings::Embedder;
+use crate::apis::cohere;
+use crate::apis::gemini::{self, EmbedRequest, GenerateRequest};
+use crate::apis::openai_chat::{self, ChatRequest, Generation};
+use crate::apis::openai_embeddings::EmbeddingsRequest;
+use crate::apis::responses_and_transcripts::{self, ResponsesRequest};
 use crate::behaviour::{Behaviour, OnDisconnect};
+use crate::benchmark_responses::Instant;
 use crate::bill::{self, Bill, OpenEntry};
-use crate::chat::{self, ChatRequest, Generation};
-use crate::clouds::Embedder;
-use crate::cohere;
-use crate::control;
-use crate::embeddings::EmbeddingsRequest;
-use crate::gemini::{self, EmbedRequest, GenerateRequest};
-use crate::instant::Instant;
-use crate::kept::{self, Kept};
-use crate::messages::{self, MessagesRequest};
-use crate::newer::{self, ResponsesRequest};
+use crate::concurrency_stats::{Inside, Stats};
+use crate::control_endpoints;
+use crate::http_reply::{self, Reply};
 use crate::prompt;
 use crate::realtime::{self, Talk};
-use crate::rejections::Rejected;
-use crate::reply::{self, Reply};
-use crate::stats::{Inside, Stats};
-use crate::text;
-use crate::turn::Accepted;
+use crate::seeded_text;
+use crate::stored_objects::{self, Kept};
+use crate::strict_rejections::Rejected;
+use crate::strict_response::Accepted;
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -146,11 +146,11 @@ async fn answer(shared: &Shared, mut request: Request<Incoming>, talk: &Mutex<Op
     let upgrade = hyper::upgrade::on(&mut request);
     let (head, body) = request.into_parts();
     let Ok(body) = body.collect().await.map(http_body_util::Collected::to_bytes) else {
-        return reply::refusal(StatusCode::BAD_REQUEST, "incomplete_body", "the body ended too early");
+        return http_reply::refusal(StatusCode::BAD_REQUEST, "incomplete_body", "the body ended too early");
     };
     let path = head.uri.path();
     if path.starts_with("/_") {
-        return control::answer(shared, &head.method, path, &body);
+        return control_endpoints::answer(shared, &head.method, path, &body);
     }
     let inside = shared.stats.enter();
     let behaviour = shared.behaviour();
@@ -183,10 +183,10 @@ async fn answer(shared: &Shared, mut request: Request<Incoming>, talk: &Mutex<Op
         }
         ("POST", "/v1/chat/completions") => call.chat(&body).await.unwrap_or_else(|refusal| *refusal),
         ("POST", "/v1/messages") => {
-            call.messages(&body).await.unwrap_or_else(|refusal| messages::refusal(&refusal))
+            call.messages(&body).await.unwrap_or_else(|refusal| anthropic::refusal(&refusal))
         }
         ("POST", "/v1/messages/count_tokens") => {
-            call.count_tokens(&body).unwrap_or_else(|refusal| messages::refusal(&refusal))
+            call.count_tokens(&body).unwrap_or_else(|refusal| anthropic::refusal(&refusal))
         }
         ("POST", "/v1/embeddings") => call.embeddings(&body).await.unwrap_or_else(|refusal| *refusal),
         ("GET", "/v1/models") => models(&call.behaviour),
@@ -200,14 +200,15 @@ async fn answer(shared: &Shared, mut request: Request<Incoming>, talk: &Mutex<Op
         }
         ("POST", "/v1/images/edits" | "/v1/images/variations") => {
             let picture = json!({"created": 1, "data": [{"b64_json": "aGk="}]});
-            reply::json(StatusCode::OK, &picture)
+            http_reply::json(StatusCode::OK, &picture)
         }
         ("POST", "/v1/files") => call.keep_file(&body),
         ("POST", "/v1/batches") => call.batch(&body).await.unwrap_or_else(|refusal| *refusal),
         (method, path) => {
             let kept = shared.kept.answer(method, path, head.uri.query().unwrap_or_default());
-            let nothing =
-                || reply::refusal(StatusCode::NOT_FOUND, "unknown_url", &format!("no such path: {path}"));
+            let nothing = || {
+                http_reply::refusal(StatusCode::NOT_FOUND, "unknown_url", &format!("no such path: {path}"))
+            };
             kept.unwrap_or_else(nothing)
         }
     }
@@ -245,7 +246,7 @@ impl Call<'_> {
         let request: MessagesRequest = parse(body)?;
         if request.max_tokens.is_none() {
             let message = "max_tokens: Field required";
-            return Err(Box::new(reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", message)));
+            return Err(Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", message)));
         }
         let behaviour = self.admit(&request.model, &request.texts())?;
         at_fault(self.lenient(request.fault()))?;
@@ -256,7 +257,7 @@ impl Call<'_> {
         let request: MessagesRequest = parse(body)?;
         let behaviour = self.admit(&request.model, &request.texts())?;
         let tokens = request.generation(behaviour).prompt_tokens;
-        Ok(reply::json(StatusCode::OK, &serde_json::json!({ "input_tokens": tokens })))
+        Ok(http_reply::json(StatusCode::OK, &serde_json::json!({ "input_tokens": tokens })))
     }
 
     async fn gemini(self, model: &str, method: &str, body: &[u8]) -> Result<Reply, Box<Reply>> {
@@ -266,7 +267,7 @@ impl Call<'_> {
             let request =
                 request.embeddings(model).map_err(|error| Box::new(gemini::at_fault(&error.to_string())))?;
             let (_, answer) = self.embed(&request).await.map_err(refused)?;
-            return Ok(reply::json(StatusCode::OK, &gemini::embedded(&answer)));
+            return Ok(http_reply::json(StatusCode::OK, &gemini::embedded(&answer)));
         }
         let request: GenerateRequest = parse(body).map_err(refused)?;
         let behaviour = self.admit(model, &request.texts()).map_err(refused)?;
@@ -275,7 +276,7 @@ impl Call<'_> {
         }
         if method == "countTokens" {
             let tokens = request.generation(model, behaviour).prompt_tokens;
-            return Ok(reply::json(StatusCode::OK, &serde_json::json!({ "totalTokens": tokens })));
+            return Ok(http_reply::json(StatusCode::OK, &serde_json::json!({ "totalTokens": tokens })));
         }
         Ok(self.generate(method == "streamGenerateContent", request.generation(model, behaviour)).await)
     }
@@ -296,13 +297,13 @@ impl Call<'_> {
                 let request: cohere::EmbedRequest = parse(body)?;
                 let request = request.embeddings().map_err(|error| unreadable(&error))?;
                 let (_, answer) = self.embed(&request).await?;
-                Ok(reply::json(StatusCode::OK, &cohere::embedded(&answer)))
+                Ok(http_reply::json(StatusCode::OK, &cohere::embedded(&answer)))
             }
             "/v1/rerank" => {
                 let request: cohere::RerankRequest = parse(body)?;
                 self.admit(&request.model, &[])?;
                 self.shared.bill.open(self.headers, &request.model, 0).close(bill::Outcome::Finished);
-                Ok(reply::json(StatusCode::OK, &request.answer()))
+                Ok(http_reply::json(StatusCode::OK, &request.answer()))
             }
             _ => {
                 let request: cohere::ChatRequest = parse(body)?;
@@ -319,7 +320,7 @@ impl Call<'_> {
         let stops = is_stream && generation.behaviour.on_disconnect == OnDisconnect::Stop;
         entry.owe_on_disconnect(if stops { 0 } else { generation.completion_tokens() });
         wait(&generation.behaviour).await;
-        chat::answer(is_stream, generation, encoded, entry, self.inside)
+        openai_chat::answer(is_stream, generation, encoded, entry, self.inside)
     }
 
     async fn respond(self, body: &[u8]) -> Result<Reply, Box<Reply>> {
@@ -329,14 +330,20 @@ impl Call<'_> {
             None => 0,
             Some(id) => self.shared.kept.tokens_of(id).ok_or_else(|| {
                 let message = format!("Previous response with id '{id}' not found.");
-                Box::new(reply::refusal(StatusCode::BAD_REQUEST, "previous_response_not_found", &message))
+                Box::new(http_reply::refusal(
+                    StatusCode::BAD_REQUEST,
+                    "previous_response_not_found",
+                    &message,
+                ))
             })?,
         };
         let mut generation = request.generation(behaviour, before);
         let entry_id = self.headers.get("x-request-id").and_then(|id| id.to_str().ok()).unwrap_or("0");
         let encoded = self.accepted.as_ref().and_then(|accepted| accepted.encode(&mut generation));
-        let response =
-            encoded.map_or_else(|| newer::whole(&generation, entry_id), |encoded| encoded.buffered);
+        let response = encoded.map_or_else(
+            || responses_and_transcripts::whole(&generation, entry_id),
+            |encoded| encoded.buffered,
+        );
         self.shared.kept.keep(response.clone(), request.input.to_string().into());
         if request.background {
             let mut entry = self.shared.bill.open(self.headers, &generation.model, generation.prompt_tokens);
@@ -344,31 +351,31 @@ impl Call<'_> {
             entry.close(bill::Outcome::Finished);
             let mut queued = response;
             (queued["status"], queued["usage"], queued["output"]) = (json!("queued"), Value::Null, json!([]));
-            return Ok(reply::json(StatusCode::OK, &queued));
+            return Ok(http_reply::json(StatusCode::OK, &queued));
         }
         Ok(self.generate(request.stream, generation).await)
     }
 
     async fn write_down(self, body: &Bytes) -> Result<Reply, Box<Reply>> {
-        let parts = kept::form(body);
+        let parts = stored_objects::form(body);
         let part = |name: &str| {
             parts.iter().find(|part| part.0 == name).map(|part| part.2.clone()).unwrap_or_default()
         };
         let model = String::from_utf8_lossy(&part("model")).into_owned();
         let behaviour = self.admit(&model, &[])?;
-        let generation = newer::transcript(&model, &part("file"), behaviour);
+        let generation = responses_and_transcripts::transcript(&model, &part("file"), behaviour);
         Ok(self.generate(part("stream") == "true", generation).await)
     }
 
     fn keep_file(&self, body: &Bytes) -> Reply {
-        let parts = kept::form(body);
+        let parts = stored_objects::form(body);
         let purpose =
             parts.iter().find(|part| part.0 == "purpose").map(|part| String::from_utf8_lossy(&part.2));
         let Some((_, filename, content)) = parts.iter().find(|part| part.0 == "file") else {
-            return reply::refusal(StatusCode::BAD_REQUEST, "missing_file", "the request has no file");
+            return http_reply::refusal(StatusCode::BAD_REQUEST, "missing_file", "the request has no file");
         };
         let file = self.shared.kept.keep_file(filename, &purpose.unwrap_or_default(), content.clone());
-        reply::json(StatusCode::OK, &file)
+        http_reply::json(StatusCode::OK, &file)
     }
 
     /// Answers all requests of a file at once: this provider has time. They are billed before it says so, which may be late or never.
@@ -391,7 +398,7 @@ impl Call<'_> {
         batch["created_at"] = json!(1_700_000_000);
         self.shared.kept.keep(batch.clone(), Bytes::new());
         wait(&behaviour).await;
-        Ok(reply::json(StatusCode::OK, &batch))
+        Ok(http_reply::json(StatusCode::OK, &batch))
     }
 
     /// Bills the request in a line, and gives its answer.
@@ -415,19 +422,19 @@ impl Call<'_> {
             Some("/v1/responses") => {
                 let request: ResponsesRequest = parse(&body)?;
                 let generation = request.generation(self.admit(&request.model, &request.texts())?, 0);
-                newer::whole(&generation, &billed(&generation))
+                responses_and_transcripts::whole(&generation, &billed(&generation))
             }
             _ => {
                 let request: ChatRequest = parse(&body)?;
                 let generation = request.generation(self.admit(&request.model, &request.texts())?);
-                chat::completion(&generation, &billed(&generation))
+                openai_chat::completion(&generation, &billed(&generation))
             }
         })
     }
 
     async fn embeddings(self, body: &[u8]) -> Result<Reply, Box<Reply>> {
         let (request_id, answer) = self.embed(&parse(body)?).await?;
-        Ok(reply::with_header(reply::json(StatusCode::OK, &answer), "x-request-id", &request_id))
+        Ok(http_reply::with_header(http_reply::json(StatusCode::OK, &answer), "x-request-id", &request_id))
     }
 
     async fn embed_in_cloud(self, embedder: Embedder, model: &str, body: &[u8]) -> Result<Reply, Box<Reply>> {
@@ -451,10 +458,11 @@ impl Call<'_> {
         let behaviour = self.adjusted(texts)?;
         if !behaviour.models.is_empty() && !behaviour.models.iter().any(|known| known == model) {
             let message = format!("The model `{model}` does not exist");
-            return Err(Box::new(reply::refusal(StatusCode::NOT_FOUND, "model_not_found", &message)));
+            return Err(Box::new(http_reply::refusal(StatusCode::NOT_FOUND, "model_not_found", &message)));
         }
-        let drawn = text::draw(behaviour.seed, self.shared.draws.fetch_add(1, Ordering::Relaxed));
-        if text::falls_into(behaviour.error_rate, drawn) || self.fails_first(&behaviour, model, texts) {
+        let drawn = seeded_text::draw(behaviour.seed, self.shared.draws.fetch_add(1, Ordering::Relaxed));
+        if seeded_text::falls_into(behaviour.error_rate, drawn) || self.fails_first(&behaviour, model, texts)
+        {
             Err(Box::new(failure(&behaviour)))
         } else {
             Ok(behaviour)
@@ -482,7 +490,7 @@ impl Call<'_> {
             .iter()
             .try_fold((*self.behaviour).clone(), |behaviour, changes| behaviour.with(changes))
             .map_err(|error| {
-                Box::new(reply::refusal(StatusCode::BAD_REQUEST, "bad_behaviour", &error.to_string()))
+                Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "bad_behaviour", &error.to_string()))
             })
     }
 }
@@ -492,12 +500,12 @@ fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, Box<Reply>>
 }
 
 fn unreadable(error: &serde_json::Error) -> Box<Reply> {
-    Box::new(reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", &error.to_string()))
+    Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", &error.to_string()))
 }
 
 /// Refuses a conversation that is at fault.
 fn at_fault(fault: Option<&str>) -> Result<(), Box<Reply>> {
-    let refused = |fault| Box::new(reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", fault));
+    let refused = |fault| Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", fault));
     fault.map(refused).map_or(Ok(()), Err)
 }
 
@@ -517,9 +525,9 @@ fn failure(behaviour: &Behaviour) -> Reply {
 
 fn refusal(behaviour: &Behaviour, status: u16, code: &str, message: &str) -> Reply {
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let reply = reply::refusal(status, code, message);
+    let reply = http_reply::refusal(status, code, message);
     match behaviour.retry_after_s {
-        Some(seconds) => reply::with_header(reply, "retry-after", &seconds.to_string()),
+        Some(seconds) => http_reply::with_header(reply, "retry-after", &seconds.to_string()),
         None => reply,
     }
 }
@@ -528,5 +536,5 @@ fn models(behaviour: &Behaviour) -> Reply {
     let model =
         |id: &String| json!({"id": id, "object": "model", "created": 1_700_000_000, "owned_by": "fake"});
     let models: Vec<Value> = behaviour.models.iter().map(model).collect();
-    reply::json(StatusCode::OK, &json!({"object": "list", "data": models}))
+    http_reply::json(StatusCode::OK, &json!({"object": "list", "data": models}))
 }

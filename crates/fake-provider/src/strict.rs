@@ -8,24 +8,24 @@
 
 mod anthropic;
 mod bedrock;
-mod chat;
-mod claude;
+mod chat_completions;
+mod claude_versions;
 mod cohere;
 mod embeddings;
 mod gemini;
-pub(crate) mod json;
-pub(crate) mod model;
+pub(crate) mod json_accessors;
+pub(crate) mod model_family;
 mod openai;
-mod responses;
+mod reasoning_signature;
+mod responses_api;
 mod rule;
-mod signature;
 mod vendor;
 
+pub use reasoning_signature::sign;
 pub use rule::{Rejection, Rule};
-pub use signature::sign;
 pub use vendor::{Api, Vendor};
 
-use model::Model;
+use model_family::Model;
 use rule::Request;
 use serde_json::Value;
 
@@ -44,8 +44,8 @@ pub fn check(
 ) -> Result<(), Rejection> {
     let request = Request { vendor, model: &Model::parse(model), headers, body };
     match api {
-        Api::Chat => chat::check(&request),
-        Api::Responses => responses::check(&request),
+        Api::Chat => chat_completions::check(&request),
+        Api::Responses => responses_api::check(&request),
         Api::Messages => anthropic::check(&request),
         Api::Gemini => gemini::check(&request),
         Api::Converse => bedrock::check(&request),
@@ -56,7 +56,7 @@ pub fn check(
 
 /// Returns every rule.
 pub fn rules() -> impl Iterator<Item = &'static Rule> {
-    let openai = [openai::RULES, chat::RULES, responses::RULES];
-    let others = [anthropic::RULES, claude::RULES, gemini::RULES, bedrock::RULES, cohere::RULES];
+    let openai = [openai::RULES, chat_completions::RULES, responses_api::RULES];
+    let others = [anthropic::RULES, claude_versions::RULES, gemini::RULES, bedrock::RULES, cohere::RULES];
     openai.into_iter().chain(others).chain([embeddings::RULES]).flatten()
 }

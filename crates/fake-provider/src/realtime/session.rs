@@ -5,7 +5,7 @@
 use crate::behaviour::{Behaviour, UsageReport};
 use crate::bill::{OpenEntry, Outcome};
 use crate::prompt;
-use crate::text;
+use crate::seeded_text;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -179,7 +179,7 @@ impl Session {
             return self.end("completed");
         }
         let tokens = answer.tokens.div_ceil(answer.behaviour.chunks.max(1)).min(answer.tokens - answer.given);
-        let words = text::words(answer.behaviour.seed, answer.given, tokens);
+        let words = seeded_text::words(answer.behaviour.seed, answer.given, tokens);
         answer.given += tokens;
         answer.entry.generate(tokens);
         let delta = |kind: &str, delta: &str| json!({"type": kind, "event_id": "event_3", "response_id": answer.id, "item_id": "item_said", "output_index": 0, "content_index": 0, "delta": delta});

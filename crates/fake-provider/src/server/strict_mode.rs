@@ -1,13 +1,13 @@
 //! Strict mode in the server: validates a request before the usual handlers get it.
 
 use super::{BEHAVIOUR_HEADER, Call, parse};
-use crate::endpoint::Endpoint;
-use crate::rejections::Rejected;
-use crate::reply::Reply;
-use crate::strict::model::Model;
+use crate::http_reply::Reply;
+use crate::strict::model_family::Model;
 use crate::strict::{self, Vendor};
-use crate::turn::Accepted;
-use crate::{prompt, text};
+use crate::strict_rejections::Rejected;
+use crate::strict_response::Accepted;
+use crate::vendor_urls::Endpoint;
+use crate::{prompt, seeded_text};
 use bytes::Bytes;
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
@@ -41,7 +41,7 @@ impl Call<'_> {
             return Ok(None);
         };
         let Some(api) = endpoint.api else { return Ok(Some((endpoint.path, bytes.clone()))) };
-        let model = endpoint.model.unwrap_or_else(|| strict::json::text(&body["model"]).to_owned());
+        let model = endpoint.model.unwrap_or_else(|| strict::json_accessors::text(&body["model"]).to_owned());
         let vendor = behaviour.vendor.or(endpoint.vendor).unwrap_or_else(|| Vendor::infer(api, &model));
         let headers: Vec<(&str, &str)> = self
             .headers
@@ -59,7 +59,8 @@ impl Call<'_> {
         // The body is part of the nonce, so that two providers with one seed give a conversation distinct
         // ids.
         let count = self.shared.accepted.fetch_add(1, Ordering::Relaxed);
-        let nonce = text::draw(text::draw(behaviour.seed, count), u64::from(crc32fast::hash(&bytes)));
+        let nonce =
+            seeded_text::draw(seeded_text::draw(behaviour.seed, count), u64::from(crc32fast::hash(&bytes)));
         let request_id = self.headers.get("x-request-id").and_then(|id| id.to_str().ok());
         let id = request_id.map_or_else(|| format!("{nonce:016x}"), str::to_owned);
         self.accepted = Some(Accepted { api, vendor, model: Model::parse(&model), body, id, nonce });

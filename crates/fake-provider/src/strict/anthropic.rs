@@ -1,10 +1,12 @@
 //! Rules for the structure of a Messages request, at Anthropic and on Vertex AI.
 
-use super::json::{among, first_set, has_type, is_base64, is_name, keys, list, schemas, text, unknown_key};
-use super::model::Family;
+use super::json_accessors::{
+    among, first_set, has_type, is_base64, is_name, keys, list, schemas, text, unknown_key,
+};
+use super::model_family::Family;
 use super::rule::{Checked, Request, rules};
 use super::vendor::Vendor;
-use super::{claude, openai};
+use super::{claude_versions, openai};
 use serde_json::Value;
 
 rules! {
@@ -86,7 +88,7 @@ pub(super) fn check(request: &Request<'_>) -> Checked {
         header.flat_map(|(_, value)| value.split(',')).map(str::trim).filter(|beta| !beta.is_empty());
     let betas: Vec<&str> = in_header.chain(list(&body["anthropic_beta"]).iter().map(text)).collect();
     envelope(request, &betas)?;
-    claude::parameters(request, betas.iter().any(|beta| beta.starts_with("interleaved-thinking")))?;
+    claude_versions::parameters(request, betas.iter().any(|beta| beta.starts_with("interleaved-thinking")))?;
     STOP.require(list(&body["stop_sequences"]).iter().all(|stop| !text(stop).trim().is_empty()), &[])?;
     list(&body["tools"]).iter().enumerate().try_for_each(|(index, each)| tool(index, each))?;
     constrained_schema("output_config.format.schema", &body["output_config"]["format"]["schema"])?;
@@ -94,7 +96,7 @@ pub(super) fn check(request: &Request<'_>) -> Checked {
     messages(request)?;
     pairing(list(&body["messages"]))?;
     cache_marks(body)?;
-    claude::signatures(request)
+    claude_versions::signatures(request)
 }
 
 fn envelope(request: &Request<'_>, betas: &[&str]) -> Checked {

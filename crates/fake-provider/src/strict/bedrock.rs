@@ -1,8 +1,8 @@
 //! Rules for Bedrock's Converse API. A request for Claude must also pass Anthropic's rules.
 
 use super::anthropic;
-use super::json::{among, duplicate, is_base64, is_name, keys, list, outside, text, unknown_key};
-use super::model::{Family, Model};
+use super::json_accessors::{among, duplicate, is_base64, is_name, keys, list, outside, text, unknown_key};
+use super::model_family::{Family, Model};
 use super::rule::{Checked, Rejection, Request, rules};
 use serde_json::{Map, Value, json};
 

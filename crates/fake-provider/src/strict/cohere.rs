@@ -1,7 +1,7 @@
 //! Rules for version 2 of Cohere's chat API.
 
-use super::chat;
-use super::json::{among, list, outside, text, unknown_key};
+use super::chat_completions;
+use super::json_accessors::{among, list, outside, text, unknown_key};
 use super::rule::{Checked, Request, rules};
 use serde_json::Value;
 
@@ -41,7 +41,7 @@ pub(super) fn check(request: &Request<'_>) -> Checked {
     }
     let messages = list(&body["messages"]);
     messages.iter().enumerate().try_for_each(|(index, each)| message(index, each))?;
-    chat::pairing(messages)
+    chat_completions::pairing(messages)
 }
 
 fn message(index: usize, message: &Value) -> Checked {

@@ -1,6 +1,6 @@
 //! Rules for embeddings: how many texts each vendor takes in one request.
 
-use super::json::list;
+use super::json_accessors::list;
 use super::rule::{Checked, Request, rules};
 use super::vendor::Vendor;
 

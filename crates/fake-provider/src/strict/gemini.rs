@@ -1,9 +1,9 @@
 //! Rules for `generateContent`, in the Gemini API and on Vertex AI.
 
-use super::json::{among, field, is_name, keys, list, outside, schemas, snake_case, text};
-use super::model::{Family::Gemini, Model};
+use super::json_accessors::{among, field, is_name, keys, list, outside, schemas, snake_case, text};
+use super::model_family::{Family::Gemini, Model};
+use super::reasoning_signature;
 use super::rule::{Checked, Request, rules};
-use super::signature;
 use super::vendor::Vendor;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
@@ -214,7 +214,8 @@ fn signatures(request: &Request<'_>, turns: &[&[Value]]) -> Checked {
             let bytes = bytes(signature).unwrap_or_default();
             let is_placeholder =
                 among(signature, PLACEHOLDERS) || among(&String::from_utf8_lossy(&bytes), PLACEHOLDERS);
-            let is_own = signature::is_valid(&STANDARD.encode(bytes), request.vendor, request.model, "");
+            let is_own =
+                reasoning_signature::is_valid(&STANDARD.encode(bytes), request.vendor, request.model, "");
             SIGNATURE.require(signature.is_empty() || is_placeholder || is_own, &[])?;
         }
         let first_call = parts(turn).find(|part| !field(part, "functionCall").is_null());

@@ -1,9 +1,9 @@
 //! Rules of OpenAI and Azure that chat completions and Responses share.
 
-use super::json::{
+use super::json_accessors::{
     among, data_url, first_set, has_type, is_base64, is_name, keys, list, outside, schemas, text,
 };
-use super::model::{Family, Model};
+use super::model_family::{Family, Model};
 use super::rule::{Checked, Request, rules};
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! Rules, the requests that they are applied to, and their rejections.
 
-use super::model::Model;
+use super::model_family::Model;
 use super::vendor::Vendor;
 use serde::Serialize;
 use serde_json::Value;

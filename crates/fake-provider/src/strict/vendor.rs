@@ -1,6 +1,6 @@
 //! The APIs that strict mode knows, and the vendors that serve them.
 
-use super::model::{Family, Model};
+use super::model_family::{Family, Model};
 use serde::{Deserialize, Serialize};
 
 /// A request format.

@@ -1,14 +1,14 @@
 //! A turn as a response of `generateContent`.
 
-use super::tools::ToolCall;
+use super::tool_calls::ToolCall;
 use super::{Encoded, Turn};
-use crate::strict::json::field;
-use crate::strict::model::Family;
+use crate::strict::json_accessors::field;
+use crate::strict::model_family::Family;
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
     let Turn { generation, request, .. } = *turn;
-    let mut buffered = crate::gemini::whole(generation, &request.id);
+    let mut buffered = crate::apis::gemini::whole(generation, &request.id);
     if let Some(usage) = buffered.get_mut("usageMetadata") {
         let total: u64 = ["candidatesTokenCount", "thoughtsTokenCount"]
             .iter()

@@ -1,9 +1,9 @@
 //! OpenAI's newer APIs: responses and transcripts, whole and as events of their own.
 
+use crate::apis::openai_chat::{Generation, Words};
 use crate::behaviour::Behaviour;
-use crate::chat::{Generation, Words};
 use crate::prompt;
-use crate::text;
+use crate::seeded_text;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -85,7 +85,7 @@ fn cost(generation: &Generation, by_length: bool) -> Value {
 
 /// A whole answer.
 pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
-    let words = text::words(generation.behaviour.seed, 0, generation.completion_tokens());
+    let words = seeded_text::words(generation.behaviour.seed, 0, generation.completion_tokens());
     match &generation.words {
         Words::Transcript { by_length } => json!({"text": words, "usage": cost(generation, *by_length)}),
         Words::Responses { previous } => response(generation, id, previous.as_deref(), &words),
@@ -110,7 +110,7 @@ fn response(generation: &Generation, id: &str, previous: Option<&str>, words: &s
 
 /// The event that brings some text, after those that come before the first.
 pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> String {
-    let delta = text::words(generation.behaviour.seed, from, to - from);
+    let delta = seeded_text::words(generation.behaviour.seed, from, to - from);
     let Words::Responses { previous } = &generation.words else {
         return event("transcript.text.delta", json!({"delta": delta}));
     };

@@ -1,9 +1,9 @@
 //! Decides what the model does next: the script's next step, a forced call, or text.
 
 use super::Accepted;
-use super::tools::{Choice, Tool, ToolCall};
-use crate::chat::Generation;
-use crate::strict::json::{field, list, text};
+use super::tool_calls::{Choice, Tool, ToolCall};
+use crate::apis::openai_chat::Generation;
+use crate::strict::json_accessors::{field, list, text};
 use serde_json::{Map, Value, json};
 
 /// Returns the turn's calls, and its text unless that is the usual generated words.

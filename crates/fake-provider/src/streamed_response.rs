@@ -1,17 +1,17 @@
 //! The answer as a stream of events, billed chunk by chunk as it is generated.
 
-use crate::bedrock;
+use crate::apis::anthropic;
+use crate::apis::bedrock;
+use crate::apis::cohere;
+use crate::apis::gemini;
+use crate::apis::openai_chat::{Generation, Words};
+use crate::apis::responses_and_transcripts;
 use crate::behaviour::OnDisconnect;
 use crate::bill::{OpenEntry, Outcome};
-use crate::chat::{Generation, Words};
-use crate::cohere;
-use crate::gemini;
-use crate::messages;
-use crate::newer;
-use crate::reply::Body;
-use crate::stats::Inside;
-use crate::text;
-use crate::turn::Encoded;
+use crate::concurrency_stats::Inside;
+use crate::http_reply::Body;
+use crate::seeded_text;
+use crate::strict_response::Encoded;
 use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::{BodyExt, StreamBody};
@@ -108,12 +108,12 @@ impl Stream {
         }
         Some(match self.generation.words {
             Words::OpenAi => Bytes::from_static(b"data: [DONE]\n\n"),
-            Words::Anthropic => messages::ended().into(),
+            Words::Anthropic => anthropic::ended().into(),
             Words::Gemini { .. } => gemini::ended(&self.generation, &self.id).into(),
             Words::Bedrock { .. } => bedrock::ended(&self.generation, &self.id).into(),
             Words::Cohere => cohere::ended(&self.generation).into(),
             Words::Responses { .. } | Words::Transcript { .. } => {
-                newer::ended(&self.generation, self.own_id()).into()
+                responses_and_transcripts::ended(&self.generation, self.own_id()).into()
             }
         })
     }
@@ -183,18 +183,18 @@ impl Stream {
             Words::OpenAi => {}
             Words::Anthropic => {
                 let begun =
-                    if number == 0 { messages::begun(&self.generation, &self.id) } else { String::new() };
-                return (begun + &messages::grown(&text::words(seed, from, to - from))).into();
+                    if number == 0 { anthropic::begun(&self.generation, &self.id) } else { String::new() };
+                return (begun + &anthropic::grown(&seeded_text::words(seed, from, to - from))).into();
             }
             Words::Gemini { .. } => return gemini::grown(&self.generation, &self.id, from, to).into(),
             Words::Bedrock { .. } => return bedrock::grown(&self.generation, from, to).into(),
             Words::Cohere => return cohere::grown(&self.generation, &self.id, from, to).into(),
             Words::Responses { .. } | Words::Transcript { .. } => {
-                return newer::grown(&self.generation, self.own_id(), from, to).into();
+                return responses_and_transcripts::grown(&self.generation, self.own_id(), from, to).into();
             }
         }
         let delta = |choice| {
-            let words = text::words(seed + choice, from, to - from);
+            let words = seeded_text::words(seed + choice, from, to - from);
             let delta = if number == 0 {
                 json!({"role": "assistant", "content": words})
             } else {
@@ -216,7 +216,7 @@ impl Stream {
     fn finish(&mut self) -> Bytes {
         if self.generation.words == Words::Anthropic {
             self.next = Next::Done;
-            return messages::finished(&self.generation).into();
+            return anthropic::finished(&self.generation).into();
         }
         let says_usage = self.generation.include_usage && self.generation.usage().is_some();
         self.next = if says_usage { Next::Usage } else { Next::Done };

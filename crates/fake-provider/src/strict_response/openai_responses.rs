@@ -1,13 +1,13 @@
 //! A turn as a response of the Responses API.
 
-use super::tools::ToolCall;
+use super::tool_calls::ToolCall;
 use super::{Encoded, Turn, named_event};
-use crate::newer;
-use crate::strict::json::list;
+use crate::apis::responses_and_transcripts;
+use crate::strict::json_accessors::list;
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
-    let mut buffered = newer::whole(turn.generation, &turn.request.id);
+    let mut buffered = responses_and_transcripts::whole(turn.generation, &turn.request.id);
     let mut message = buffered["output"][0].take();
     message["content"][0]["text"] = json!(turn.text());
     let reasoning = turn.reasoning.as_deref().map(|text| reasoning(turn, text));

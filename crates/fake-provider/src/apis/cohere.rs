@@ -1,11 +1,11 @@
 //! `/v1/chat`, `/v1/embed` and `/v1/rerank`: the same answers in Cohere's words, which tell what was read besides what is billed.
 
+use crate::apis::openai_chat::{Generation, Words};
+use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour::Behaviour;
-use crate::chat::{Generation, Words};
-use crate::embeddings::EmbeddingsRequest;
+use crate::http_reply::{self, Reply};
 use crate::prompt;
-use crate::reply::{self, Reply};
-use crate::text;
+use crate::seeded_text;
 use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -77,7 +77,7 @@ fn usage(generation: &Generation) -> Value {
 
 /// The whole answer. Who calls tools says its text as a plan.
 pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
-    let words = text::words(generation.behaviour.seed, 0, generation.tokens);
+    let words = seeded_text::words(generation.behaviour.seed, 0, generation.tokens);
     let message = if generation.calls.is_empty() {
         json!({"role": "assistant", "content": [{"type": "text", "text": words}]})
     } else {
@@ -88,7 +88,7 @@ pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
 
 /// What a stream brings of the answer, from one token to another.
 pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> String {
-    let words = text::words(generation.behaviour.seed, from, to - from);
+    let words = seeded_text::words(generation.behaviour.seed, from, to - from);
     let begun = if from == 0 {
         let message =
             json!({"role": "assistant", "content": [], "tool_plan": "", "tool_calls": [], "citations": []});
@@ -170,7 +170,7 @@ impl RerankRequest {
 /// The same refusal in Cohere's words.
 pub(crate) fn refusal(refused: &Reply) -> Reply {
     let body = json!({"id": "x", "message": "simulated failure of the fake provider"});
-    let mut told = reply::json(refused.status(), &body);
+    let mut told = http_reply::json(refused.status(), &body);
     if let Some(after) = refused.headers().get(RETRY_AFTER) {
         told.headers_mut().insert(RETRY_AFTER, after.clone());
     }

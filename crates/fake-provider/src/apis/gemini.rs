@@ -1,11 +1,11 @@
 //! `/v1/models/MODEL:METHOD`: the same answers in the words of Google's Gemini API. It refuses what that refuses in conversations with tools.
 
+use crate::apis::openai_chat::{Generation, Words};
+use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour::Behaviour;
-use crate::chat::{Generation, Words};
-use crate::embeddings::EmbeddingsRequest;
+use crate::http_reply::{self, Reply};
 use crate::prompt;
-use crate::reply::{self, Reply};
-use crate::text;
+use crate::seeded_text;
 use hyper::StatusCode;
 use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
@@ -120,7 +120,7 @@ pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> St
 }
 
 fn said(generation: &Generation, from: u64, to: u64) -> Vec<Value> {
-    let mut part = json!({"text": text::words(generation.behaviour.seed, from, to - from)});
+    let mut part = json!({"text": seeded_text::words(generation.behaviour.seed, from, to - from)});
     if from < to && to <= thoughts(generation) {
         part["thought"] = json!(true);
     }
@@ -218,5 +218,5 @@ pub(crate) fn at_fault(fault: &str) -> Reply {
 
 fn told(status: StatusCode, word: &str, message: &str, details: &[Value]) -> Reply {
     let error = json!({"code": status.as_u16(), "message": message, "status": word, "details": details});
-    reply::json(status, &json!({"error": error}))
+    http_reply::json(status, &json!({"error": error}))
 }

@@ -1,8 +1,8 @@
 //! A turn as a response of Bedrock's Converse API.
 
 use super::{Encoded, Turn};
-use crate::bedrock::{self, event};
-use crate::strict::model::Family;
+use crate::apis::bedrock::{self, event};
+use crate::strict::model_family::Family;
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {

@@ -1,6 +1,6 @@
 //! A model's family and version, derived from its name, and when a model of that family thinks.
 
-use super::json::{field, text};
+use super::json_accessors::{field, text};
 use serde_json::Value;
 
 /// A line of models whose rules depend on the version.

@@ -1,8 +1,8 @@
 //! Rules for the Responses API.
 
-use super::json::{among, first_set, list, text, unknown_key};
+use super::json_accessors::{among, first_set, list, text, unknown_key};
 use super::rule::{Checked, Request, rules};
-use super::{openai, signature};
+use super::{openai, reasoning_signature};
 use serde_json::Value;
 
 rules! {
@@ -53,7 +53,7 @@ pub(super) fn check(request: &Request<'_>) -> Checked {
     }
     pairing(body, items)?;
     for item in items.iter().filter(|item| item["type"] == "reasoning") {
-        let is_valid = |content| signature::is_valid(content, vendor, model, "");
+        let is_valid = |content| reasoning_signature::is_valid(content, vendor, model, "");
         ENCRYPTED.require(item["encrypted_content"].as_str().is_none_or(is_valid), &[&text(&item["id"])])?;
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! What the provider keeps for its one account: responses, files and batches. Whoever has the key sees everything.
 
-use crate::reply::{self, Reply};
+use crate::http_reply::{self, Reply};
 use bytes::Bytes;
 use hyper::StatusCode;
 use parking_lot::Mutex;
@@ -59,26 +59,28 @@ impl Kept {
         let mut things = self.0.lock();
         let Some(thing) = things.get(id).cloned() else {
             let message = format!("no object has the id {id}");
-            return Some(reply::refusal(StatusCode::NOT_FOUND, "not_found", &message));
+            return Some(http_reply::refusal(StatusCode::NOT_FOUND, "not_found", &message));
         };
         Some(match (method, below) {
-            ("GET", "content") => {
-                reply::reply(StatusCode::OK, "application/octet-stream", reply::whole(thing.content))
-            }
+            ("GET", "content") => http_reply::reply(
+                StatusCode::OK,
+                "application/octet-stream",
+                http_reply::whole(thing.content),
+            ),
             ("GET", "input_items") => {
                 let input: Value = serde_json::from_slice(&thing.content).unwrap_or_default();
                 let item = json!({"id": "msg_in", "type": "message", "role": "user", "content": input});
                 let list = json!({"object": "list", "data": [item], "has_more": false, "first_id": "msg_in", "last_id": "msg_in"});
-                reply::json(StatusCode::OK, &list)
+                http_reply::json(StatusCode::OK, &list)
             }
             ("DELETE", "") => {
                 things.remove(id);
-                reply::json(
+                http_reply::json(
                     StatusCode::OK,
                     &json!({"id": id, "object": thing.shown["object"], "deleted": true}),
                 )
             }
-            _ => reply::json(StatusCode::OK, &thing.shown),
+            _ => http_reply::json(StatusCode::OK, &thing.shown),
         })
     }
 
@@ -90,7 +92,7 @@ impl Kept {
         let all = things.iter().filter(|(_, thing)| thing.shown["object"] == object);
         let mut rest = all.skip_while(|(id, _)| after.is_some_and(|after| id.as_str() <= after));
         let data: Vec<_> = rest.by_ref().take(2).map(|(_, thing)| &thing.shown).collect();
-        reply::json(
+        http_reply::json(
             StatusCode::OK,
             &json!({"object": "list", "data": data, "has_more": rest.next().is_some()}),
         )

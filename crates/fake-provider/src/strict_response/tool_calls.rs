@@ -2,9 +2,9 @@
 //! format.
 
 use super::Accepted;
-use crate::strict::json::{among, field, list, text};
+use crate::seeded_text::draw;
+use crate::strict::json_accessors::{among, field, list, text};
 use crate::strict::{Api, Vendor};
-use crate::text::draw;
 use serde_json::{Value, json};
 
 /// A tool that the client runs.

@@ -1,11 +1,11 @@
 //! `/v1/messages`: the same answers as for chat completions, in Anthropic's words.
 
-use crate::bedrock::stop_reason;
+use crate::apis::bedrock::stop_reason;
+use crate::apis::openai_chat::{Generation, Words};
 use crate::behaviour::Behaviour;
-use crate::chat::{Generation, Words};
+use crate::http_reply::{self, Reply};
 use crate::prompt;
-use crate::reply::{self, Reply};
-use crate::text;
+use crate::seeded_text;
 use hyper::StatusCode;
 use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
@@ -89,7 +89,7 @@ fn usage(generation: &Generation, names: &[(&str, &str)]) -> Value {
 
 /// The whole answer.
 pub(crate) fn message(generation: &Generation, id: &str) -> Value {
-    let words = text::words(generation.behaviour.seed, 0, generation.tokens);
+    let words = seeded_text::words(generation.behaviour.seed, 0, generation.tokens);
     let mut content = vec![json!({"type": "text", "text": words})];
     content.extend(generation.calls.iter().map(|name| call(name, &json!({"of": name}))));
     json!({
@@ -156,7 +156,7 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
         _ => "invalid_request_error",
     };
     let body = json!({"type": "error", "error": {"type": kind, "message": "simulated failure of the fake provider"}});
-    let mut told = reply::json(status, &body);
+    let mut told = http_reply::json(status, &body);
     if let Some(after) = refused.headers().get(RETRY_AFTER) {
         told.headers_mut().insert(RETRY_AFTER, after.clone());
     }

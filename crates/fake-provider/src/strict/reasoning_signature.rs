@@ -1,8 +1,8 @@
 //! Signatures for reasoning: keyed hashes that the provider verifies without state. They are not secure.
 
-use super::model::{Family, Model};
+use super::model_family::{Family, Model};
 use super::vendor::Vendor;
-use crate::text::draw;
+use crate::seeded_text::draw;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 

@@ -1,8 +1,8 @@
 //! Strict mode's rejections: the log that tests read, and each vendor's error response.
 
-use crate::reply::{self, Reply};
+use crate::apis::{bedrock, gemini};
+use crate::http_reply::{self, Reply};
 use crate::strict::{Api, Rejection, Vendor};
-use crate::{bedrock, gemini};
 use hyper::StatusCode;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ impl Rejected {
     /// Returns a 400 in the vendor's error shape. The header `x-fake-rule` names the rule.
     pub(crate) fn response(&self) -> Reply {
         let Rejection { rule, message, code, .. } = &self.rejection;
-        let invalid = |body: Value| reply::json(StatusCode::BAD_REQUEST, &body);
+        let invalid = |body: Value| http_reply::json(StatusCode::BAD_REQUEST, &body);
         let kind = "invalid_request_error";
         let response = match (self.api, self.vendor) {
             (Api::Messages, _) => {
@@ -44,6 +44,6 @@ impl Rejected {
             }
             _ => invalid(json!({"error": {"message": message, "type": kind, "param": null, "code": code}})),
         };
-        reply::with_header(response, "x-fake-rule", rule)
+        http_reply::with_header(response, "x-fake-rule", rule)
     }
 }

@@ -1,8 +1,8 @@
 //! Answers rendered beforehand, for benchmarks: no parsing, no faults, totals instead of a bill.
 
 use crate::bill::Totals;
-use crate::reply::{self, Reply};
-use crate::text;
+use crate::http_reply::{self, Reply};
+use crate::seeded_text;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use http_body_util::{BodyExt, StreamBody};
@@ -35,14 +35,18 @@ impl Instant {
     pub(crate) fn answer(&self, request: &[u8]) -> Reply {
         self.requests.fetch_add(1, Ordering::Relaxed);
         if !wants_stream(request) {
-            return reply::reply(StatusCode::OK, "application/json", reply::whole(self.whole.clone()));
+            return http_reply::reply(
+                StatusCode::OK,
+                "application/json",
+                http_reply::whole(self.whole.clone()),
+            );
         }
         // One write for each event, as a provider's are: hyper joins what is ready at the same time.
         let frames = stream::iter(self.events.clone()).then(|event| async {
             tokio::task::yield_now().await;
             Ok(Frame::data(event))
         });
-        reply::reply(StatusCode::OK, "text/event-stream", StreamBody::new(frames).boxed_unsync())
+        http_reply::reply(StatusCode::OK, "text/event-stream", StreamBody::new(frames).boxed_unsync())
     }
 
     /// What all answers add up to.
@@ -67,7 +71,7 @@ fn usage() -> serde_json::Value {
 }
 
 fn whole_answer(seed: u64) -> Bytes {
-    let message = json!({"role": "assistant", "content": text::words(seed, 0, COMPLETION_TOKENS)});
+    let message = json!({"role": "assistant", "content": seeded_text::words(seed, 0, COMPLETION_TOKENS)});
     let answer = json!({
         "id": "chatcmpl-instant", "object": "chat.completion", "created": 0, "model": "instant",
         "choices": [{"index": 0, "message": message, "logprobs": null, "finish_reason": "stop"}],
@@ -84,7 +88,7 @@ fn events(seed: u64) -> Vec<Bytes> {
         });
         Bytes::from(format!("data: {chunk}\n\n"))
     };
-    let words = |position| json!({"content": text::words(seed, position, COMPLETION_TOKENS / CHUNKS)});
+    let words = |position| json!({"content": seeded_text::words(seed, position, COMPLETION_TOKENS / CHUNKS)});
     let delta = |position| json!([{"index": 0, "delta": words(position), "finish_reason": null}]);
     let mut events: Vec<Bytes> = (0..CHUNKS).map(|position| event(delta(position), json!(null))).collect();
     events.push(event(json!([]), usage()));

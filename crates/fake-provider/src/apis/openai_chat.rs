@@ -1,18 +1,18 @@
 //! `/v1/chat/completions`: what is asked for, what is generated, and the answer in one piece.
 
-use crate::bedrock;
+use crate::apis::anthropic;
+use crate::apis::bedrock;
+use crate::apis::cohere;
+use crate::apis::gemini;
+use crate::apis::responses_and_transcripts;
 use crate::behaviour::{Behaviour, UsageReport};
 use crate::bill::{OpenEntry, Outcome};
-use crate::cohere;
-use crate::gemini;
-use crate::messages;
-use crate::newer;
+use crate::concurrency_stats::Inside;
+use crate::http_reply::{self, Body, Reply};
 use crate::prompt;
-use crate::reply::{self, Body, Reply};
-use crate::stats::Inside;
-use crate::stream;
-use crate::text;
-use crate::turn::Encoded;
+use crate::seeded_text;
+use crate::streamed_response;
+use crate::strict_response::Encoded;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use http_body_util::{BodyExt, StreamBody};
@@ -217,23 +217,29 @@ pub(crate) fn answer(
     let request_id = entry.request_id().to_owned();
     let reply = if is_stream {
         let media_type = generation.words.stream_type();
-        let body = stream::body(generation, encoded, entry, inside);
-        reply::with_header(reply::reply(StatusCode::OK, media_type, body), "cache-control", "no-cache")
+        let body = streamed_response::body(generation, encoded, entry, inside);
+        http_reply::with_header(
+            http_reply::reply(StatusCode::OK, media_type, body),
+            "cache-control",
+            "no-cache",
+        )
     } else {
-        reply::reply(StatusCode::OK, "application/json", whole(&generation, encoded, entry))
+        http_reply::reply(StatusCode::OK, "application/json", whole(&generation, encoded, entry))
     };
-    reply::with_header(reply, "x-request-id", &request_id)
+    http_reply::with_header(reply, "x-request-id", &request_id)
 }
 
 fn whole(generation: &Generation, encoded: Option<Encoded>, mut entry: OpenEntry) -> Body {
     entry.generate(generation.completion_tokens());
     let lenient = || match &generation.words {
         Words::OpenAi => completion(generation, entry.request_id()),
-        Words::Anthropic => messages::message(generation, entry.request_id()),
+        Words::Anthropic => anthropic::message(generation, entry.request_id()),
         Words::Gemini { .. } => gemini::whole(generation, entry.request_id()),
         Words::Bedrock { .. } => bedrock::whole(generation, entry.request_id()),
         Words::Cohere => cohere::whole(generation, entry.request_id()),
-        Words::Responses { .. } | Words::Transcript { .. } => newer::whole(generation, entry.request_id()),
+        Words::Responses { .. } | Words::Transcript { .. } => {
+            responses_and_transcripts::whole(generation, entry.request_id())
+        }
     };
     let answer = encoded.map_or_else(lenient, |encoded| encoded.buffered);
     let answer = Bytes::from(answer.to_string());
@@ -242,12 +248,12 @@ fn whole(generation: &Generation, encoded: Option<Encoded>, mut entry: OpenEntry
         return cut_in_the_middle(&answer);
     }
     entry.close(Outcome::Finished);
-    reply::whole(answer)
+    http_reply::whole(answer)
 }
 
 pub(crate) fn completion(generation: &Generation, id: &str) -> Value {
     let choice = |index| {
-        let content = text::words(generation.behaviour.seed + index, 0, generation.tokens);
+        let content = seeded_text::words(generation.behaviour.seed + index, 0, generation.tokens);
         let mut message = json!({"role": "assistant", "content": content, "refusal": null});
         if !generation.calls.is_empty() {
             message["tool_calls"] = json!(generation.whole_function_calls());

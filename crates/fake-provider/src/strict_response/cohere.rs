@@ -1,11 +1,11 @@
 //! A turn as a response of Cohere's chat API. The text beside calls is their plan.
 
-use super::chat::function_call;
+use super::openai_chat::function_call;
 use super::{Encoded, Turn, named_event};
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
-    let mut buffered = crate::cohere::whole(turn.generation, &turn.request.id);
+    let mut buffered = crate::apis::cohere::whole(turn.generation, &turn.request.id);
     let event = |kind: &str, index: usize, message: Value| {
         named_event(kind, json!({"index": index, "delta": {"message": message}}))
     };

@@ -2,23 +2,23 @@
 //!
 //! Token counts, usage reports and stream faults are those of the [`Generation`].
 
-mod chat;
+mod anthropic;
+mod bedrock;
 mod cohere;
-mod converse;
 mod gemini;
-mod messages;
-mod responses;
-mod script;
-mod tools;
+mod openai_chat;
+mod openai_responses;
+mod tool_calls;
+mod tool_script;
 
-use crate::chat::Generation;
-use crate::strict::json::field;
-use crate::strict::model::{Family, Model};
+use crate::apis::openai_chat::Generation;
+use crate::seeded_text;
+use crate::strict::json_accessors::field;
+use crate::strict::model_family::{Family, Model};
 use crate::strict::{self, Api, Vendor};
-use crate::text;
 use bytes::Bytes;
 use serde_json::{Value, json};
-use tools::ToolCall;
+use tool_calls::ToolCall;
 
 /// A request that strict mode has accepted.
 #[derive(Debug)]
@@ -60,13 +60,14 @@ impl Accepted {
     ///
     /// A model that thinks spends a quarter of its tokens on reasoning.
     pub(crate) fn encode(&self, generation: &mut Generation) -> Option<Encoded> {
-        let (calls, scripted_text) = script::next(self, generation);
+        let (calls, scripted_text) = tool_script::next(self, generation);
         generation.calls = calls.iter().map(|call| call.name.clone()).collect();
         let (seed, chunks) = (generation.behaviour.seed, generation.behaviour.chunks.max(1));
         let reasoning_tokens = if self.thinks() { generation.tokens / 4 } else { 0 };
-        let reasoning = self.thinks().then(|| text::words(seed, 0, reasoning_tokens));
-        let text = scripted_text
-            .unwrap_or_else(|| text::words(seed, reasoning_tokens, generation.tokens - reasoning_tokens));
+        let reasoning = self.thinks().then(|| seeded_text::words(seed, 0, reasoning_tokens));
+        let text = scripted_text.unwrap_or_else(|| {
+            seeded_text::words(seed, reasoning_tokens, generation.tokens - reasoning_tokens)
+        });
         let words: Vec<&str> = text.split_inclusive(' ').collect();
         let chunks = usize::try_from(chunks).unwrap_or(1);
         let piece =
@@ -74,11 +75,11 @@ impl Accepted {
         let pieces = (0..chunks).map(piece).collect();
         let turn = Turn { request: self, generation, reasoning, reasoning_tokens, pieces, calls };
         Some(match self.api {
-            Api::Chat => chat::encode(&turn),
-            Api::Responses => responses::encode(&turn),
-            Api::Messages => messages::encode(&turn),
+            Api::Chat => openai_chat::encode(&turn),
+            Api::Responses => openai_responses::encode(&turn),
+            Api::Messages => anthropic::encode(&turn),
             Api::Gemini => gemini::encode(&turn),
-            Api::Converse => converse::encode(&turn),
+            Api::Converse => bedrock::encode(&turn),
             Api::Cohere => cohere::encode(&turn),
             Api::Embeddings => return None,
         })

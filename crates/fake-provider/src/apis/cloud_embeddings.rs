@@ -1,8 +1,8 @@
 //! Embeddings as clouds have them: `:predict` of Vertex AI, and `/invoke` of Bedrock for Titan and Cohere.
 
-use crate::embeddings::EmbeddingsRequest;
+use crate::apis::openai_embeddings::EmbeddingsRequest;
+use crate::http_reply::{self, Reply};
 use crate::prompt;
-use crate::reply::{self, Reply};
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
@@ -44,13 +44,13 @@ impl Embedder {
         let body = match self {
             Self::Vertex => {
                 let predictions: Vec<_> = vectors.into_iter().zip(request.texts()).map(prediction).collect();
-                return reply::json(StatusCode::OK, &json!({"predictions": predictions}));
+                return http_reply::json(StatusCode::OK, &json!({"predictions": predictions}));
             }
             Self::Titan => json!({"embedding": vectors.first(), "inputTextTokenCount": tokens}),
             Self::Cohere => json!({"embeddings": {"float": vectors}}),
         };
-        let reply = reply::json(StatusCode::OK, &body);
-        reply::with_header(reply, "x-amzn-bedrock-input-token-count", &tokens.to_string())
+        let reply = http_reply::json(StatusCode::OK, &body);
+        http_reply::with_header(reply, "x-amzn-bedrock-input-token-count", &tokens.to_string())
     }
 }
 

@@ -1,7 +1,7 @@
 //! `/v1/embeddings`: a vector for each input, the same for the same input.
 
 use crate::prompt;
-use crate::text;
+use crate::seeded_text;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -75,8 +75,8 @@ fn inputs(input: &Value) -> Vec<&Value> {
 }
 
 fn vector(seed: u64, input: &str, dimensions: u64) -> Vec<f32> {
-    let seed = input.bytes().fold(seed, |seed, byte| text::draw(seed, u64::from(byte)));
-    let byte = |position| u8::try_from(text::draw(seed, position) >> 56).unwrap_or_default();
+    let seed = input.bytes().fold(seed, |seed, byte| seeded_text::draw(seed, u64::from(byte)));
+    let byte = |position| u8::try_from(seeded_text::draw(seed, position) >> 56).unwrap_or_default();
     (0..dimensions).map(|position| (f32::from(byte(position)) - 127.5) / 128.0).collect()
 }
 

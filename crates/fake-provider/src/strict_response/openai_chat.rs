@@ -1,14 +1,14 @@
 //! A turn as a chat completion. Each vendor has its own field for reasoning.
 
-use super::tools::ToolCall;
+use super::tool_calls::ToolCall;
 use super::{Encoded, Turn};
 use crate::strict::Vendor;
-use crate::strict::model::Family;
+use crate::strict::model_family::Family;
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
     let Turn { generation, request, .. } = *turn;
-    let mut buffered = crate::chat::completion(generation, &request.id);
+    let mut buffered = crate::apis::openai_chat::completion(generation, &request.id);
     if let Some(usage) = buffered.get_mut("usage").filter(|_| turn.reasoning.is_some()) {
         let tokens = turn.reasoning_tokens * generation.choices;
         usage["completion_tokens_details"] = json!({"reasoning_tokens": tokens});

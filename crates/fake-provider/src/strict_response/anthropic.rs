@@ -4,7 +4,7 @@ use super::{Encoded, Turn, named_event};
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
-    let mut buffered = crate::messages::message(turn.generation, &turn.request.id);
+    let mut buffered = crate::apis::anthropic::message(turn.generation, &turn.request.id);
     let mut opening = buffered.clone();
     (opening["content"], opening["stop_reason"]) = (json!([]), Value::Null);
     if let Some(tokens) = opening["usage"].get_mut("output_tokens") {

@@ -1,10 +1,10 @@
 //! Rules for chat completions: OpenAI, Azure, DeepSeek, Mistral, Groq, xAI and OpenRouter.
 
-use super::json::{among, first_set, is_base64, is_name, list, outside, text, unknown_key};
-use super::model::{Family, Model};
+use super::json_accessors::{among, first_set, is_base64, is_name, list, outside, text, unknown_key};
+use super::model_family::{Family, Model};
 use super::rule::{Checked, Request, rules};
 use super::vendor::Vendor;
-use super::{openai, signature};
+use super::{openai, reasoning_signature};
 use serde_json::Value;
 
 rules! {
@@ -313,7 +313,7 @@ fn openrouter(model: &Model, messages: &[Value]) -> Checked {
             let is_placeholder =
                 model.family == Family::Gemini && proof == "skip_thought_signature_validator";
             DETAILS_INVALID.require(
-                is_placeholder || signature::is_valid(proof, Vendor::OpenRouter, model, covered),
+                is_placeholder || reasoning_signature::is_valid(proof, Vendor::OpenRouter, model, covered),
                 &[&upstream_error],
             )?;
             (thinking, is_signed) = (String::new(), true);

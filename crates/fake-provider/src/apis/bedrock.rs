@@ -1,11 +1,11 @@
 //! `/v1/model/MODEL/converse` and `/converse-stream`: the same answers in the words of Amazon Bedrock, whose streams are messages of bytes. It refuses
 //! what that refuses in conversations with tools.
 
+use crate::apis::openai_chat::{Generation, Words};
 use crate::behaviour::Behaviour;
-use crate::chat::{Generation, Words};
+use crate::http_reply::{self, Reply};
 use crate::prompt;
-use crate::reply::{self, Reply};
-use crate::text;
+use crate::seeded_text;
 use hyper::StatusCode;
 use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
@@ -133,10 +133,10 @@ pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
     let (seed, thoughts) = (generation.behaviour.seed, thoughts(generation));
     let mut content = Vec::new();
     if thoughts > 0 {
-        let thought = json!({"text": text::words(seed, 0, thoughts), "signature": SIGNATURE});
+        let thought = json!({"text": seeded_text::words(seed, 0, thoughts), "signature": SIGNATURE});
         content.push(json!({"reasoningContent": {"reasoningText": thought}}));
     }
-    content.push(json!({"text": text::words(seed, thoughts, generation.tokens - thoughts)}));
+    content.push(json!({"text": seeded_text::words(seed, thoughts, generation.tokens - thoughts)}));
     content.extend(generation.calls.iter().map(|name| {
         json!({"toolUse": {"toolUseId": format!("tooluse_{name}_{id}"), "name": name, "input": {"of": name}}})
     }));
@@ -152,7 +152,7 @@ pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
 
 /// What a stream brings of the answer, from one token to another.
 pub(crate) fn grown(generation: &Generation, from: u64, to: u64) -> Vec<u8> {
-    let words = text::words(generation.behaviour.seed, from, to - from);
+    let words = seeded_text::words(generation.behaviour.seed, from, to - from);
     let begun = if from == 0 { event("messageStart", &json!({"role": "assistant"})) } else { Vec::new() };
     let delta = |index: u64, delta: Value| {
         event("contentBlockDelta", &json!({"contentBlockIndex": index, "delta": delta}))
@@ -226,5 +226,5 @@ pub(crate) fn at_fault(fault: &str) -> Reply {
 }
 
 fn told(status: StatusCode, kind: &str, message: &str) -> Reply {
-    reply::with_header(reply::json(status, &json!({"message": message})), "x-amzn-errortype", kind)
+    http_reply::with_header(http_reply::json(status, &json!({"message": message})), "x-amzn-errortype", kind)
 }

@@ -2,10 +2,10 @@
 //!
 //! They read a Messages request, and hold at every vendor that serves Claude.
 
-use super::json::{among, list, outside, text};
-use super::model::{Family::Claude, Model};
+use super::json_accessors::{among, list, outside, text};
+use super::model_family::{Family::Claude, Model};
+use super::reasoning_signature;
 use super::rule::{Checked, Request, rules};
-use super::signature;
 use serde_json::Value;
 
 rules! {
@@ -131,7 +131,8 @@ pub(super) fn signatures(request: &Request<'_>) -> Checked {
                 _ => continue,
             };
             SIGNATURE_MISSING.require(block[name].is_string(), &[&index, &position])?;
-            let is_valid = signature::is_valid(text(&block[name]), vendor, model, text(&block["thinking"]));
+            let is_valid =
+                reasoning_signature::is_valid(text(&block[name]), vendor, model, text(&block["thinking"]));
             SIGNATURE.require(is_valid, &[&index, &position, &name, &kind])?;
         }
     }
