@@ -11,9 +11,9 @@ pub(crate) mod queue_snapshot;
 pub(crate) mod recall_rounds;
 pub(crate) mod request_queue;
 
-use crate::account::request_queue::Line;
+use crate::account::request_queue::RequestQueue;
 use crate::vec_map::VecMap;
-use crate::{Central, Holding, Mark, Place, Shown, SpendingReport};
+use crate::{Holding, QueueEntry, RecallState, RoundEvidence, SpendingReport, Watermark};
 use quorate_domain::{Amount, Round, SessionId, Window};
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +24,7 @@ pub enum Mode {
     #[default]
     Grant,
     /// Request by request: holders return at once what was not granted to a request of theirs by name.
-    Central(Central),
+    Central(RecallState),
 }
 
 /// The account of one window.
@@ -33,7 +33,7 @@ pub struct Account {
     window: Window,
     mode: Mode,
     /// Requests that wait. Empty in grant mode.
-    line: Line,
+    line: RequestQueue,
     /// The number of the latest round, of all spells of central mode.
     last_round: Round,
     /// How often it was changed: tells a newer view from an older one.
@@ -69,8 +69,8 @@ pub(crate) struct Proof {
     pub(crate) overrun: Amount,
 }
 
-impl From<&Mark> for Proof {
-    fn from(mark: &Mark) -> Self {
+impl From<&Watermark> for Proof {
+    fn from(mark: &Watermark) -> Self {
         Self { spent_bound: mark.spent_bound, settled: mark.settled, overrun: mark.overrun }
     }
 }
@@ -80,7 +80,7 @@ impl Account {
         Self {
             window,
             mode: Mode::Grant,
-            line: Line::default(),
+            line: RequestQueue::default(),
             last_round: Round::default(),
             version: 0,
             holdings: VecMap::new(),
@@ -123,13 +123,13 @@ impl Account {
 
     /// How many requests wait in line.
     #[must_use]
-    pub fn line_length(&self) -> usize {
+    pub fn queue_len(&self) -> usize {
         self.line.len()
     }
 
     /// Who stands in line: the session, and its request.
-    pub fn line(&self) -> impl Iterator<Item = (SessionId, Place)> {
-        self.line.all().map(|waiting| (waiting.session, waiting.place))
+    pub fn queue(&self) -> impl Iterator<Item = (SessionId, QueueEntry)> {
+        self.line.all().map(|queued| (queued.session, queued.place))
     }
 
     /// All that was reported as spent or charged for the dead, overrun apart.
@@ -194,13 +194,13 @@ impl Account {
     }
 
     /// What is known of instants after the beginning of round `from`.
-    pub fn shown_from(&self, from: Round) -> impl Iterator<Item = Shown<'_>> {
-        self.central().into_iter().flat_map(move |central| central.shown_from(from))
+    pub fn evidence_from(&self, from: Round) -> impl Iterator<Item = RoundEvidence<'_>> {
+        self.central().into_iter().flat_map(move |central| central.evidence_from(from))
     }
 
     /// Central mode, if it is in it.
     #[must_use]
-    pub const fn central(&self) -> Option<&Central> {
+    pub const fn central(&self) -> Option<&RecallState> {
         match &self.mode {
             Mode::Grant => None,
             Mode::Central(central) => Some(central),
@@ -219,19 +219,19 @@ impl Account {
     /// Whether a round waits for answers.
     #[must_use]
     pub fn is_round_under_way(&self) -> bool {
-        self.central().is_some_and(Central::is_under_way)
+        self.central().is_some_and(RecallState::is_under_way)
     }
 
     /// Whether another round begins as soon as the one under way is complete.
     #[must_use]
     pub fn is_round_called(&self) -> bool {
-        self.central().is_some_and(Central::is_called)
+        self.central().is_some_and(RecallState::is_called)
     }
 
     /// Whether the round under way waits for this session's answer.
     #[must_use]
-    pub fn asks(&self, session: SessionId) -> bool {
-        self.central().is_some_and(|central| central.asks(session))
+    pub fn awaits_ack(&self, session: SessionId) -> bool {
+        self.central().is_some_and(|central| central.awaits_ack(session))
     }
 
     /// Whether it is handed out request by request.
@@ -240,28 +240,28 @@ impl Account {
         matches!(self.mode, Mode::Central(_))
     }
 
-    // What happens to it. Each ends with `settle_down`.
+    // What happens to it. Each ends with `advance`.
 
     /// The limit was changed from `old`. More granted than it allows is called back at once.
     pub(crate) fn limit_changed(&mut self, old: Amount, terms: &Terms<'_>) {
         // What goes into a debt is not there for anybody.
         let grown = self.free(terms.limit).saturating_sub(self.free(old));
         if let Mode::Central(central) = &mut self.mode {
-            central.grew(grown);
+            central.add_unreserved(grown);
         } else if !self.excess(terms.limit).is_zero() {
-            self.begin_central(terms);
+            self.begin_recall(terms);
         }
-        self.settle_down(terms);
+        self.advance(terms);
     }
 
     /// So much more was spent without a grant. If less is left than is granted, it is called back at once.
-    pub(crate) fn overspent(&mut self, by: Amount, terms: &Terms<'_>) {
+    pub(crate) fn add_overspend(&mut self, by: Amount, terms: &Terms<'_>) {
         self.overspend = self.overspend.saturating_add(by);
         self.recall_excess(terms);
     }
 
     /// Raises what is used to this amount, as if a closed session had spent the difference.
-    pub(crate) fn use_at_least(&mut self, spent: Amount, terms: &Terms<'_>) {
+    pub(crate) fn raise_used_to(&mut self, spent: Amount, terms: &Terms<'_>) {
         let more = spent.saturating_sub(self.used());
         self.closed_used = self.closed_used.saturating_add(more);
         self.committed = self.committed.saturating_add(more);
@@ -270,69 +270,74 @@ impl Account {
 
     fn recall_excess(&mut self, terms: &Terms<'_>) {
         if !self.is_central() && !self.excess(terms.limit).is_zero() {
-            self.begin_central(terms);
+            self.begin_recall(terms);
         }
-        self.settle_down(terms);
+        self.advance(terms);
     }
 
     /// Takes a report: the larger of what was known and what is said, so that old copies change nothing.
     /// `false` if it contradicts the grants; nothing is changed then.
-    pub(crate) fn record(&mut self, session: SessionId, report: &SpendingReport, terms: &Terms<'_>) -> bool {
+    pub(crate) fn record_report(
+        &mut self,
+        session: SessionId,
+        report: &SpendingReport,
+        terms: &Terms<'_>,
+    ) -> bool {
         let known = self.holdings.get(&session).cloned().unwrap_or_default();
         let merged = Holding {
             used: known.used.max(report.used),
             returned: known.returned.max(report.returned),
             overrun: known.overrun.max(report.overrun),
-            heard: known.heard.max(report.heard.map(|heard| heard.round).unwrap_or_default()),
+            heard: known.heard.max(report.heard.map(|ack| ack.round).unwrap_or_default()),
             ..known.clone()
         };
         if !merged.is_consistent() {
             return false;
         }
-        self.speaks(session);
+        self.clear_silent(session);
         let granted = merged.granted;
         self.replace(session, &known, merged);
         // What it returns with its answer belongs to the round; what it returns later was reserved when it answered.
-        if let (Some(heard), Mode::Central(central)) = (report.heard, &mut self.mode) {
-            central.answer(session, heard.round, heard.granted == granted);
+        if let (Some(ack), Mode::Central(central)) = (report.heard, &mut self.mode) {
+            central.acknowledge(session, ack.round, ack.granted == granted);
         }
-        self.settle_down(terms);
+        self.advance(terms);
         true
     }
 
     /// The window is over: nothing more is granted in it, so nobody waits for it either.
     pub(crate) fn end(&mut self) {
-        self.line = Line::default();
+        self.line = RequestQueue::default();
         self.version += 1;
     }
 
-    fn speaks(&mut self, session: SessionId) {
+    fn clear_silent(&mut self, session: SessionId) {
         if let Mode::Central(central) = &mut self.mode {
-            central.speaks(session);
+            central.clear_silent(session);
         }
     }
 
     /// A session that died has overrun so much, as is known now.
-    pub(crate) fn overran(&mut self, session: SessionId, overrun: Amount, terms: &Terms<'_>) {
+    pub(crate) fn raise_overrun(&mut self, session: SessionId, overrun: Amount, terms: &Terms<'_>) {
         let Some(known) = self.holdings.get(&session).cloned() else { return };
         let overrun = known.overrun.max(overrun);
         self.replace(session, &known, Holding { overrun, ..known.clone() });
-        self.settle_down(terms);
+        self.advance(terms);
     }
 
     /// The same of one that holds nothing any more: its doubt has ended.
-    pub(crate) fn had_overrun(&mut self, more: Amount, terms: &Terms<'_>) {
+    pub(crate) fn add_overrun(&mut self, more: Amount, terms: &Terms<'_>) {
         self.overrun = self.overrun.saturating_add(more);
-        self.settle_down(terms);
+        self.advance(terms);
     }
 
     /// A session is dead. What it holds is in doubt, and its requests are gone.
-    pub(crate) fn lose(&mut self, session: SessionId, terms: &Terms<'_>) {
-        self.line.lose(session);
+    pub(crate) fn drop_session(&mut self, session: SessionId, terms: &Terms<'_>) {
+        self.line.drop_session(session);
         if let Mode::Central(central) = &mut self.mode {
-            central.lose(session);
+            central.drop_session(session);
         }
-        self.settle_down(terms);
+        self.advance(terms);
     }
 
     /// Ends a session's holding with the proof its journal gives: above the bound nothing was spent.
@@ -348,10 +353,10 @@ impl Account {
         let closed = Holding { used, returned, overrun, ..known.clone() };
         self.replace(session, &known, closed);
         if let Mode::Central(central) = &mut self.mode {
-            central.turned_up(session, known.outstanding());
+            central.settle_session(session, known.outstanding());
         }
         self.fold(session);
-        self.lose(session, terms);
+        self.drop_session(session, terms);
     }
 
     /// Takes back what a session holds above a bound, and leaves it the rest.
@@ -360,19 +365,19 @@ impl Account {
         let returned = known.returned.max(known.granted.saturating_sub(bound.max(known.used)));
         self.replace(session, &known, Holding { returned, ..known.clone() });
         if let Mode::Central(central) = &mut self.mode {
-            central.turned_up(session, returned.saturating_sub(known.returned));
+            central.settle_session(session, returned.saturating_sub(known.returned));
         }
-        self.settle_down(terms);
+        self.advance(terms);
     }
 
     /// Of a session's requests only these are there still: nothing more is granted to the others, and no round counts them.
-    pub(crate) fn keeps_in_line(&mut self, session: SessionId, places: &[Place]) {
-        self.line.keep(session, places);
+    pub(crate) fn retain_queued(&mut self, session: SessionId, entries: &[QueueEntry]) {
+        self.line.retain(session, entries);
     }
 
     /// A session's requests are gone: nothing more is granted to them.
-    pub(crate) fn leaves_line(&mut self, session: SessionId) {
-        self.line.lose(session);
+    pub(crate) fn dequeue_session(&mut self, session: SessionId) {
+        self.line.drop_session(session);
     }
 
     /// Adds a session's spending to the closed sum and forgets the session. Only when it has nothing outstanding.
@@ -391,9 +396,9 @@ impl Account {
     }
 
     /// Whatever happened: serves the line, and concludes rounds until one waits for answers.
-    fn settle_down(&mut self, terms: &Terms<'_>) {
+    fn advance(&mut self, terms: &Terms<'_>) {
         self.version += 1;
-        self.serve_line(terms);
+        self.serve_queue(terms);
         while let Mode::Central(central) = &mut self.mode
             && central.conclude()
         {
@@ -405,7 +410,7 @@ impl Account {
         self.committed = self.committed.saturating_sub(old.kept()).saturating_add(new.kept());
         self.overrun = self.overrun.saturating_add(new.overrun.saturating_sub(old.overrun));
         if let Mode::Central(central) = &mut self.mode {
-            central.arrived(session, new.returned.saturating_sub(old.returned));
+            central.count_return(session, new.returned.saturating_sub(old.returned));
         }
         if !new.is_empty() {
             self.holdings.insert(session, new);

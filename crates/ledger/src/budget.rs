@@ -9,8 +9,8 @@ pub(crate) mod temporary_increase;
 pub(crate) mod time_zones;
 
 use crate::account::Terms;
-use crate::budget::rate_limit_refill::{Leak, Measure};
-use crate::budget::time_zones::Zones;
+use crate::budget::rate_limit_refill::{BucketLevel, RefillState};
+use crate::budget::time_zones::TimeZones;
 use crate::session::grants_in_doubt::RESOLUTIONS_KEPT;
 use crate::vec_map::VecMap;
 use crate::{Account, BudgetSpec, Origin, Resolution};
@@ -27,7 +27,7 @@ pub struct Budget {
     /// The open window, and earlier ones that are not settled yet, oldest first; never empty.
     accounts: VecMap<WindowId, Account>,
     /// What has leaked, if it is a bucket.
-    leak: Option<Leak>,
+    leak: Option<RefillState>,
     /// Doubt that was resolved, the latest last; so many as are kept.
     resolutions: VecDeque<Resolution>,
     /// The window after the open one, once somebody was granted of it ahead. Nothing of it is spent before it begins.
@@ -37,16 +37,16 @@ pub struct Budget {
 }
 
 /// How long before a window begins its first grants may be asked for: so that nobody has to wait for one when it does.
-pub const ASKED_AHEAD: Span = Span::from_millis(30_000);
+pub const NEXT_WINDOW_LEAD: Span = Span::from_millis(30_000);
 
 impl Budget {
     /// A new budget, of which nothing is spent.
-    pub(crate) fn new(spec: BudgetSpec, revision: Revision, at: LogTime, zones: &Zones) -> Self {
+    pub(crate) fn new(spec: BudgetSpec, revision: Revision, at: LogTime, zones: &TimeZones) -> Self {
         let window = zones.window(&spec.kind, at);
         let mut accounts = VecMap::new();
         accounts.insert(window.id, Account::new(window));
-        let leak = spec.kind.refill().map(|refill| Leak::new(refill, at));
-        Self { spec, revision, accounts, leak, resolutions: VecDeque::new(), next: None, origin: None }
+        let state = spec.kind.refill().map(|refill| RefillState::new(refill, at));
+        Self { spec, revision, accounts, leak: state, resolutions: VecDeque::new(), next: None, origin: None }
     }
 
     /// What it limits.
@@ -99,55 +99,55 @@ impl Budget {
     /// The most that may be spent in the open window in all: of a bucket, what it holds and what has leaked.
     #[must_use]
     pub fn limit(&self) -> Amount {
-        self.spec.limit.saturating_add(self.leaked())
+        self.spec.limit.saturating_add(self.refilled())
     }
 
     /// The same at a later time, if nothing happens until then.
     #[must_use]
     pub fn limit_at(&self, at: LogTime) -> Amount {
-        self.spec.limit.saturating_add(self.leaked_at(at))
+        self.spec.limit.saturating_add(self.refilled_at(at))
     }
 
     /// The most that it can be so long after `at`, whatever is spent until then: that leaks too.
     pub(crate) fn limit_at_most(&self, at: LogTime, within: Span) -> Amount {
-        let measure = self.measure();
-        let leaked = self.leak.map(|leak| leak.at(at, measure).at_most(at.plus(within), measure).leaked());
+        let level = self.level();
+        let leaked = self.leak.map(|state| state.at(at, level).at_most(at.plus(within), level).refilled());
         self.spec.limit.saturating_add(leaked.unwrap_or_default())
     }
 
     /// How long it takes from `at` until so much more has leaked: nothing but a bucket leaks, and of what is not spent
     /// nothing does.
     #[must_use]
-    pub fn leaks_in(&self, more: Amount, at: LogTime) -> Option<Span> {
-        let measure = self.measure();
-        self.leak?.at(at, measure).time_for(more, measure)
+    pub fn refills_in(&self, more: Amount, at: LogTime) -> Option<Span> {
+        let level = self.level();
+        self.leak?.at(at, level).time_for(more, level)
     }
 
     /// How long it takes from `at` until all that is known as spent has leaked; `None` if it is no bucket.
     #[must_use]
     pub fn is_full_in(&self, at: LogTime) -> Option<Span> {
-        self.leaks_in(self.measure().spent.saturating_sub(self.leaked_at(at)), at)
+        self.refills_in(self.level().spent.saturating_sub(self.refilled_at(at)), at)
     }
 
-    pub(crate) fn leaked(&self) -> Amount {
-        self.leak.map_or(Amount::ZERO, |leak| leak.leaked())
+    pub(crate) fn refilled(&self) -> Amount {
+        self.leak.map_or(Amount::ZERO, |state| state.refilled())
     }
 
-    pub(crate) fn leaked_at(&self, at: LogTime) -> Amount {
-        self.leak.map_or(Amount::ZERO, |leak| leak.at(at, self.measure()).leaked())
+    pub(crate) fn refilled_at(&self, at: LogTime) -> Amount {
+        self.leak.map_or(Amount::ZERO, |state| state.at(at, self.level()).refilled())
     }
 
-    fn measure(&self) -> Measure {
+    fn level(&self) -> BucketLevel {
         let account = self.current();
         let spent = account.used().saturating_add(account.beyond_grants());
-        Measure { capacity: self.spec.limit, spent }
+        BucketLevel { capacity: self.spec.limit, spent }
     }
 
     /// Lets leak what has leaked by now. Before anything is changed: what an entry tells leaks only from then on.
-    pub(crate) fn leak(&mut self, at: LogTime, is_live: &dyn Fn(SessionId) -> bool) {
-        let Some(leak) = self.leak else { return };
+    pub(crate) fn apply_refill(&mut self, at: LogTime, is_live: &dyn Fn(SessionId) -> bool) {
+        let Some(state) = self.leak else { return };
         let before = self.limit();
-        self.leak = Some(leak.at(at, self.measure()));
+        self.leak = Some(state.at(at, self.level()));
         let limit = self.limit();
         if limit > before
             && let Some(current) = self.accounts.values_mut().next_back()
@@ -157,7 +157,7 @@ impl Budget {
     }
 
     /// The account of the window that contains `at`: empty if nobody has asked for any of it yet.
-    pub(crate) fn account_at(&self, at: LogTime, zones: &Zones) -> Cow<'_, Account> {
+    pub(crate) fn account_at(&self, at: LogTime, zones: &TimeZones) -> Cow<'_, Account> {
         let kept = [Some(self.current()), self.next()].into_iter().flatten();
         let open = kept.into_iter().find(|account| !account.window().has_ended_at(at));
         open.map_or_else(|| Cow::Owned(Account::new(self.next_window(at, zones))), Cow::Borrowed)
@@ -180,17 +180,17 @@ impl Budget {
 
     /// Whether one that is made now would be the same: nothing counts in it any more, nobody waits for it, and nobody who
     /// lives holds anything of it.
-    pub(crate) fn is_as_new_at(&self, at: LogTime, is_live: &dyn Fn(SessionId) -> bool) -> bool {
-        let is_quiet = |account: &Account| account.line_length() == 0 && account.is_settled(is_live);
+    pub(crate) fn is_unused_at(&self, at: LogTime, is_live: &dyn Fn(SessionId) -> bool) -> bool {
+        let is_quiet = |account: &Account| account.queue_len() == 0 && account.is_settled(is_live);
         let open = self.current();
-        let counts = || !open.outstanding().is_zero() || self.measure().spent > self.leaked_at(at);
+        let counts = || !open.outstanding().is_zero() || self.level().spent > self.refilled_at(at);
         let is_over = |account: &Account| account.window().has_ended_at(at);
         self.accounts().chain(self.next()).all(is_quiet)
             && self.next().is_none_or(is_over)
             && (is_over(open) || !counts())
     }
 
-    pub(crate) fn note(&mut self, resolution: Resolution) {
+    pub(crate) fn record_resolution(&mut self, resolution: Resolution) {
         if self.resolutions.len() == RESOLUTIONS_KEPT {
             self.resolutions.pop_front();
         }
@@ -219,7 +219,7 @@ impl Budget {
     }
 
     /// Opens the window that contains `at` if the open one is over, with what was granted of it ahead.
-    pub(crate) fn roll(&mut self, at: LogTime, zones: &Zones) {
+    pub(crate) fn roll(&mut self, at: LogTime, zones: &TimeZones) {
         while self.current().window().has_ended_at(at) {
             let ahead = self.next.take().map(|next| *next);
             let account = ahead.unwrap_or_else(|| Account::new(self.next_window(at, zones)));
@@ -232,11 +232,11 @@ impl Budget {
 
     /// The window that an ask is about: the open one, or the one after it if that begins soon. `None` if the window asked for
     /// is neither.
-    pub(crate) fn asked_for(
+    pub(crate) fn requested_window(
         &mut self,
         wanted: Option<WindowId>,
         at: LogTime,
-        zones: &Zones,
+        zones: &TimeZones,
     ) -> Option<Window> {
         let open = self.current().window();
         let Some(wanted) = wanted.filter(|wanted| *wanted != open.id) else { return Some(open) };
@@ -245,22 +245,22 @@ impl Budget {
     }
 
     /// The window after the open one, once it may be asked for.
-    pub(crate) fn upcoming(&self, at: LogTime, zones: &Zones) -> Option<Window> {
+    pub(crate) fn upcoming(&self, at: LogTime, zones: &TimeZones) -> Option<Window> {
         let open = self.current().window();
-        let end = open.end.filter(|end| !open.has_ended_at(at) && end.since(at) <= ASKED_AHEAD)?;
+        let end = open.end.filter(|end| !open.has_ended_at(at) && end.since(at) <= NEXT_WINDOW_LEAD)?;
         Some(self.next().map_or_else(|| self.next_window(end, zones), Account::window))
     }
 
     /// The window that contains `at`, which is after the open one. If the rules of its zone were replaced meanwhile, it has
     /// what the open one leaves: windows never overlap, and their ids rise.
-    fn next_window(&self, at: LogTime, zones: &Zones) -> Window {
+    fn next_window(&self, at: LogTime, zones: &TimeZones) -> Window {
         zones.window(&self.spec.kind, at).after(self.current().window())
     }
 
     /// Forgets finished windows of which nobody who lives holds anything, but for the latest, which people want to look
     /// at. With them goes what the dead held of them: it was counted as spent to the end.
     pub(crate) fn forget_settled_windows(&mut self, is_live: &dyn Fn(SessionId) -> bool) -> Vec<WindowId> {
-        let finished = self.accounts.len().saturating_sub(WINDOWS_TO_LOOK_AT);
+        let finished = self.accounts.len().saturating_sub(WINDOWS_KEPT);
         let over = self.accounts.iter().take(finished);
         let settled: Vec<_> = over.filter(|(_, a)| a.is_settled(is_live)).map(|(id, _)| *id).collect();
         settled.iter().for_each(|window| drop(self.accounts.remove(window)));
@@ -269,4 +269,4 @@ impl Budget {
 }
 
 /// The open window and the one before it are kept even when nothing can change in them any more.
-const WINDOWS_TO_LOOK_AT: usize = 2;
+const WINDOWS_KEPT: usize = 2;

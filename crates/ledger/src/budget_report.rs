@@ -1,6 +1,6 @@
 //! A budget as people want to see it: where every unit of its limit is.
 
-use crate::{Account, Budget, BudgetSpec, Central, Ledger, Reserve, Resolution, SessionState};
+use crate::{Account, Budget, BudgetSpec, Ledger, RecallState, Reserve, Resolution, SessionState};
 use quorate_domain::{Amount, BudgetId, LogTime, NodeId, Revision, SessionId, UtcOffset, Window};
 use serde::{Deserialize, Serialize};
 
@@ -145,7 +145,7 @@ impl Ledger {
     fn report_on(&self, id: BudgetId, budget: &Budget, account: &Account) -> BudgetReport {
         let holdings: Vec<_> =
             account.holdings().filter_map(|(s, _)| self.holding_report(account, s)).collect();
-        let (leaked, limit) = (budget.leaked_at(self.time()), budget.limit_at(self.time()));
+        let (leaked, limit) = (budget.refilled_at(self.time()), budget.limit_at(self.time()));
         let (used, overrun) = match budget.spec().reserve {
             Reserve::Bound => (account.used(), account.overrun()),
             Reserve::Estimate => (account.used().saturating_add(account.overrun()), Amount::ZERO),
@@ -158,7 +158,7 @@ impl Ledger {
             window: account.window(),
             offset_at_end: self.zones().offset(&budget.spec().kind, account.window().end.unwrap_or_default()),
             is_central: account.is_central(),
-            waiting: account.line_length(),
+            waiting: account.queue_len(),
             leaked,
             used: used.saturating_sub(leaked),
             crash_charged: account.crash_charged().min(used.saturating_sub(leaked)),
@@ -179,18 +179,18 @@ impl Ledger {
             made_from: budget.origin().map(|origin| origin.template),
             end_users: self
                 .template(id)
-                .map(|template| EndUsers { count: template.made().len(), most: template.end_users_max() }),
+                .map(|template| EndUsers { count: template.copies().len(), most: template.end_users_max() }),
         }
     }
 
     fn holding_report(&self, account: &Account, session: SessionId) -> Option<HoldingReport> {
-        let life = self.session(session)?;
+        let info = self.session(session)?;
         let holding = account.holding(session)?;
         Some(HoldingReport {
-            node: life.node,
+            node: info.node,
             session,
-            state: state_of(account, session, life.state),
-            since: life.since,
+            state: state_of(account, session, info.state),
+            since: info.since,
             granted: holding.granted,
             used: holding.used,
             returned: holding.returned,
@@ -200,9 +200,9 @@ impl Ledger {
     }
 }
 
-fn state_of(account: &Account, session: SessionId, life: SessionState) -> HolderState {
-    let is_silent = account.central().is_some_and(|central: &Central| central.is_silent(session));
-    match life {
+fn state_of(account: &Account, session: SessionId, state: SessionState) -> HolderState {
+    let is_silent = account.central().is_some_and(|central: &RecallState| central.is_silent(session));
+    match state {
         SessionState::Live if is_silent => HolderState::Silent,
         SessionState::Live => HolderState::Live,
         SessionState::Frozen => HolderState::Frozen,

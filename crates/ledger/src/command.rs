@@ -2,7 +2,7 @@
 //!
 //! The order of variants and fields is a stored format: add at the end, never reorder.
 
-use crate::{BudgetSpec, Evidence, Increase, Mark, Sync};
+use crate::{BudgetSpec, Evidence, Increase, Sync, Watermark};
 use quorate_domain::{
     Amount, BootId, BudgetId, EndUserId, Name, NodeId, Revision, SessionId, Subject, TimeZone, WindowId,
 };
@@ -43,9 +43,9 @@ pub enum Command {
     /// The same as [`Command::PutBudget`] for all end users of an organisation, and for how many.
     PutTemplate(PutTemplate),
     /// An end user was seen: makes the budgets that he has not yet by the templates of his organisation.
-    MeetEndUser(MeetEndUser),
+    MeetEndUser(ProvisionEndUser),
     /// Part of what a node's journal proves, ahead of [`Command::OpenSession`], where all of it does not fit into one entry.
-    TellMarks(TellMarks),
+    TellMarks(UploadWatermarks),
     /// A copy of the ledger goes on without the original: its counters leave out so many that no revision, budget or session is given
     /// a number a second time.
     GoOn {
@@ -59,7 +59,7 @@ pub enum Command {
     /// Afterwards each open window has used at least the amount beside it, which another gateway may have spent.
     PutBudgets(Vec<(BudgetSpec, Amount)>),
     /// The same as [`Command::MeetEndUser`], within the share of a team or a user. Needs cluster level 4.
-    MeetEndUserOf(MeetEndUser, Subject),
+    MeetEndUserOf(ProvisionEndUser, Subject),
 }
 
 impl Command {
@@ -128,7 +128,7 @@ pub struct PutTemplate {
 
 /// An end user who was seen.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MeetEndUser {
+pub struct ProvisionEndUser {
     /// Whose end user.
     pub organisation: Name,
     /// What it calls him.
@@ -151,13 +151,13 @@ pub struct OpenSession {
 
 /// Part of what a node's journal proves. It counts when this start of its process opens a session with the rest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TellMarks {
+pub struct UploadWatermarks {
     /// The node.
     pub node: NodeId,
     /// This start of its process.
     pub boot: BootId,
     /// As in [`Evidence::Intact`].
-    pub marks: Vec<Mark>,
+    pub marks: Vec<Watermark>,
 }
 
 /// An operator's or a rule's word on what a dead session spent.

@@ -10,7 +10,7 @@ mod resolve_doubt;
 
 use crate::account::{Proof, Terms};
 use crate::budget::lookup_table::BudgetTable;
-use crate::budget::time_zones::Zones;
+use crate::budget::time_zones::TimeZones;
 use crate::{
     Account, Budget, BudgetSpec, Command, EndUserShares, Expected, Increases, NodeRecord, OpenSession,
     Outcome, PutBudget, PutTemplate, Rejection, Session, SessionState, Template,
@@ -33,7 +33,7 @@ pub struct Ledger {
     nodes: BTreeMap<NodeId, NodeRecord>,
     /// Budgets whose open window is handed out request by request: holders look here for what to return at once.
     central: BTreeSet<BudgetId>,
-    zones: Zones,
+    zones: TimeZones,
     templates: BTreeMap<BudgetId, Template>,
     /// Not part of the stored layout, which is frozen.
     #[serde(skip)]
@@ -67,10 +67,10 @@ impl Ledger {
             Command::PutTemplate(PutTemplate { put, end_users_max }) => {
                 self.put_budget(put, Some(end_users_max))
             }
-            Command::MeetEndUser(meet) => self.meet(meet, None),
-            Command::MeetEndUserOf(meet, tenant) => self.meet(meet, Some(&tenant)),
+            Command::MeetEndUser(user) => self.provision(user, None),
+            Command::MeetEndUserOf(user, tenant) => self.provision(user, Some(&tenant)),
             Command::RemoveBudget { budget, expected } => self.remove_budget(budget, expected),
-            Command::TellMarks(tell) => Ok(self.hear_marks(tell)),
+            Command::TellMarks(upload) => Ok(self.store_watermarks(upload)),
             Command::OpenSession(open) => self.open_session(&open),
             Command::Sync(sync) => self.sync(&sync),
             Command::CloseSession { session } => self.close_session(session),
@@ -80,7 +80,7 @@ impl Ledger {
                 self.zones.put(zone);
                 Ok(Outcome::Done)
             }
-            Command::GoOn { left_out } => Ok(self.go_on(left_out)),
+            Command::GoOn { left_out } => Ok(self.skip_ids(left_out)),
             Command::PutBudgets(budgets) => self.put_budgets(budgets),
             Command::Increase(increase) => self.increase(increase),
         };
@@ -115,9 +115,9 @@ impl Ledger {
         self.budgets.of_subject(subject)
     }
 
-    /// The window that follows the open one of a budget, once it may be asked for (see [`ASKED_AHEAD`]).
+    /// The window that follows the open one of a budget, once it may be asked for (see [`NEXT_WINDOW_LEAD`]).
     ///
-    /// [`ASKED_AHEAD`]: crate::ASKED_AHEAD
+    /// [`NEXT_WINDOW_LEAD`]: crate::ASKED_AHEAD
     #[must_use]
     pub fn upcoming(&self, budget: BudgetId) -> Option<Window> {
         self.budget(budget)?.upcoming(self.time, &self.zones)
@@ -140,7 +140,7 @@ impl Ledger {
         self.zones.iter()
     }
 
-    pub(crate) const fn zones(&self) -> &Zones {
+    pub(crate) const fn zones(&self) -> &TimeZones {
         &self.zones
     }
 
@@ -164,7 +164,7 @@ impl Ledger {
 
     /// How far the journal of a node had come when the ledger last heard of it, in generations.
     #[must_use]
-    pub fn journal_of(&self, node: NodeId) -> u64 {
+    pub fn journal_generation(&self, node: NodeId) -> u64 {
         self.nodes.get(&node).map(|record| record.generation).unwrap_or_default()
     }
 
@@ -191,7 +191,7 @@ impl Ledger {
         Ok(())
     }
 
-    fn go_on(&mut self, left_out: u64) -> Outcome {
+    fn skip_ids(&mut self, left_out: u64) -> Outcome {
         let beyond = |number: u64| number.saturating_add(left_out);
         self.revision = Revision::new(beyond(self.revision.get()));
         self.last_budget = BudgetId::new(beyond(self.last_budget.get()));
@@ -201,18 +201,18 @@ impl Ledger {
 
     fn put_budget(&mut self, put: PutBudget, end_users_max: Option<u32>) -> Result<Outcome, Rejection> {
         self.zones.check(&put.spec.kind)?;
-        let is_made = |id: &BudgetId| self.budgets.get(id).is_some_and(|found| found.origin().is_some());
+        let is_copy = |id: &BudgetId| self.budgets.get(id).is_some_and(|found| found.origin().is_some());
         let budget = match (self.budgets.find(put.spec.key()), put.expected) {
             // Nobody wrote it: whoever does so now begins with what is spent of it.
-            (Some(made), Expected::Absent) if is_made(&made) => {
-                self.set_budget(made, &put.spec, Expected::Any)?
+            (Some(copy), Expected::Absent) if is_copy(&copy) => {
+                self.set_budget(copy, &put.spec, Expected::Any)?
             }
             (Some(existing), Expected::Absent) => return Err(Rejection::BudgetExists(existing)),
             (None, Expected::Revision(_)) => return Err(Rejection::BudgetAbsent),
             (None, Expected::Absent | Expected::Any) => self.create_budget(put.spec),
             (Some(existing), expected) => self.set_budget(existing, &put.spec, expected)?,
         };
-        self.bound_template(budget, end_users_max);
+        self.register_template(budget, end_users_max);
         Ok(Outcome::BudgetStored { budget, revision: self.revision })
     }
 
@@ -232,13 +232,13 @@ impl Ledger {
     ) -> Result<BudgetId, Rejection> {
         self.expect_budget(id, expected)?;
         self.revision = self.revision.next();
-        self.write(id, spec, self.revision);
-        self.written(id, spec, self.revision);
+        self.apply_spec(id, spec, self.revision);
+        self.propagate_write(id, spec, self.revision);
         Ok(id)
     }
 
-    fn write(&mut self, id: BudgetId, spec: &BudgetSpec, revision: Revision) {
-        self.leak(id);
+    fn apply_spec(&mut self, id: BudgetId, spec: &BudgetSpec, revision: Revision) {
+        self.apply_refill(id);
         let sessions = &self.sessions;
         let is_live = |session| is_live(sessions, session);
         if let Some(budget) = self.budgets.get_mut(&id) {
@@ -248,19 +248,19 @@ impl Ledger {
             }
             budget.set(spec, revision, &is_live);
         }
-        self.index(id);
+        self.update_central_index(id);
     }
 
     fn remove_budget(&mut self, id: BudgetId, expected: Expected) -> Result<Outcome, Rejection> {
         self.expect_budget(id, expected)?;
-        self.unmake(id);
+        self.remove_copies(id);
         self.drop_budget(id);
-        self.forget_the_empty();
+        self.remove_empty_sessions();
         Ok(Outcome::Done)
     }
 
     fn drop_budget(&mut self, id: BudgetId) {
-        self.stands_for_itself(id);
+        self.detach_from_template(id);
         let Some(budget) = self.budgets.remove(&id) else { return };
         let accounts = budget.accounts().chain(budget.next());
         let windows: Vec<_> = accounts.map(|account| account.window().id).collect();
@@ -293,14 +293,14 @@ impl Ledger {
             return Err(Rejection::LaterSession { node: open.node, latest });
         }
         let mut record = self.nodes.get(&open.node).cloned().unwrap_or_default();
-        let told = std::mem::take(&mut record.told).remove(&open.boot).unwrap_or_default();
-        let generation = self.settle_earlier_sessions(open, &told, &record);
+        let uploaded = std::mem::take(&mut record.told).remove(&open.boot).unwrap_or_default();
+        let generation = self.settle_earlier_sessions(open, &uploaded, &record);
         // Whatever its journal had to say of them it has said.
         record.unproven.clear();
         let session = SessionId::new(self.last_session.get() + 1);
         self.last_session = session;
         self.nodes.insert(open.node, NodeRecord { latest: session, generation, ..record });
-        let life = Session {
+        let info = Session {
             node: open.node,
             boot: open.boot,
             state: SessionState::Live,
@@ -308,7 +308,7 @@ impl Ledger {
             holds: BTreeSet::new(),
             since: self.time,
         };
-        self.sessions.insert(session, life);
+        self.sessions.insert(session, info);
         Ok(Outcome::SessionOpened { session })
     }
 
@@ -321,39 +321,39 @@ impl Ledger {
         (is_again && session.state == SessionState::Live).then_some(latest)
     }
 
-    fn doubt(&mut self, session: SessionId) {
-        self.end_life(session, SessionState::InDoubt);
-        self.release_what_is_sure(session);
+    fn put_in_doubt(&mut self, session: SessionId) {
+        self.end_session(session, SessionState::InDoubt);
+        self.release_settled_holdings(session);
         self.forget_if_empty(session);
     }
 
     /// A live session is alive no longer. What it holds stays counted as spent.
-    fn end_life(&mut self, session: SessionId, state: SessionState) {
-        let Some(life) = self.sessions.get_mut(&session) else { return };
-        if life.state != SessionState::Live {
+    fn end_session(&mut self, session: SessionId, state: SessionState) {
+        let Some(info) = self.sessions.get_mut(&session) else { return };
+        if info.state != SessionState::Live {
             return;
         }
-        (life.state, life.since) = (state, self.time);
-        for (budget, window) in life.holds.clone() {
-            self.with_account(budget, window, |account, terms| account.lose(session, terms));
+        (info.state, info.since) = (state, self.time);
+        for (budget, window) in info.holds.clone() {
+            self.with_account(budget, window, |account, terms| account.drop_session(session, terms));
         }
     }
 
     fn close_holding(&mut self, session: SessionId, budget: BudgetId, window: WindowId, proof: &Proof) {
         let unit = self.budgets.get(&budget).map(|budget| budget.spec().unit);
         // What leaks at this instant must not be granted to it first: its journal may hold a bound from before it gave back.
-        self.with_account(budget, window, |account, _| account.leaves_line(session));
-        self.leak(budget);
+        self.with_account(budget, window, |account, _| account.dequeue_session(session));
+        self.apply_refill(budget);
         // Nothing runs any more that a dead process had begun.
         let proof = if unit == Some(Unit::Permits) { &Proof::default() } else { proof };
         self.with_account(budget, window, |account, terms| account.close(session, proof, terms));
     }
 
     /// Lets a bucket leak until now. Before anything more is known as spent of it: that leaks from now on.
-    fn leak(&mut self, id: BudgetId) {
+    fn apply_refill(&mut self, id: BudgetId) {
         let sessions = &self.sessions;
         if let Some(budget) = self.budgets.get_mut(&id) {
-            budget.leak(self.time, &|session| is_live(sessions, session));
+            budget.apply_refill(self.time, &|session| is_live(sessions, session));
         }
     }
 
@@ -369,12 +369,12 @@ impl Ledger {
         let budget = self.budgets.get_mut(&id)?;
         let limit = budget.limit().saturating_sub(self.increases.gone_by(id, window));
         let changed = change(budget.account_mut(window)?, &Terms { limit, is_live: &is_live });
-        self.index(id);
+        self.update_central_index(id);
         Some(changed)
     }
 
     /// Keeps `central` true after a change of a budget.
-    fn index(&mut self, id: BudgetId) {
+    fn update_central_index(&mut self, id: BudgetId) {
         let is_central = self.budgets.get(&id).is_some_and(|budget| budget.current().is_central());
         if is_central {
             self.central.insert(id);
@@ -384,21 +384,21 @@ impl Ledger {
     }
 
     /// Opens the window of a budget that contains the present.
-    fn turn(&mut self, id: BudgetId) {
+    fn roll_window(&mut self, id: BudgetId) {
         let Some(budget) = self.budgets.get_mut(&id) else { return };
         budget.roll(self.time, &self.zones);
         let sessions = &self.sessions;
         let forgotten = budget.forget_settled_windows(&|session| is_live(sessions, session));
         forgotten.iter().for_each(|window| self.release_all(id, *window));
         if !forgotten.is_empty() {
-            self.forget_the_empty();
+            self.remove_empty_sessions();
         }
-        self.index(id);
+        self.update_central_index(id);
     }
 
     fn close_session(&mut self, session: SessionId) -> Result<Outcome, Rejection> {
-        let life = self.sessions.get(&session).ok_or(Rejection::UnknownSession(session))?;
-        let holds = life.holds.clone();
+        let info = self.sessions.get(&session).ok_or(Rejection::UnknownSession(session))?;
+        let holds = info.holds.clone();
         let outstanding = |(budget, window): &(BudgetId, WindowId)| {
             let account = self.budgets.get(budget).and_then(|budget| budget.account(*window));
             account
@@ -411,7 +411,7 @@ impl Ledger {
         for (budget, window) in holds {
             self.with_account(budget, window, |account, terms| {
                 account.fold(session);
-                account.lose(session, terms);
+                account.drop_session(session, terms);
             });
         }
         self.sessions.remove(&session);
@@ -420,20 +420,20 @@ impl Ledger {
 
     fn expire_session(&mut self, session: SessionId) -> Result<Outcome, Rejection> {
         self.sessions.get(&session).ok_or(Rejection::UnknownSession(session))?;
-        self.doubt(session);
+        self.put_in_doubt(session);
         Ok(Outcome::Done)
     }
 
     fn release(&mut self, session: SessionId, budget: BudgetId, window: WindowId) {
-        if let Some(life) = self.sessions.get_mut(&session) {
-            life.holds.remove(&(budget, window));
+        if let Some(info) = self.sessions.get_mut(&session) {
+            info.holds.remove(&(budget, window));
         }
     }
 
     /// A window is forgotten: nobody holds anything of it any more.
     fn release_all(&mut self, budget: BudgetId, window: WindowId) {
-        for life in self.sessions.values_mut() {
-            life.holds.remove(&(budget, window));
+        for info in self.sessions.values_mut() {
+            info.holds.remove(&(budget, window));
         }
         self.forget_unproven(budget, window);
     }
@@ -448,5 +448,5 @@ impl Ledger {
 }
 
 fn is_live(sessions: &BTreeMap<SessionId, Session>, session: SessionId) -> bool {
-    sessions.get(&session).is_some_and(|life| life.state == SessionState::Live)
+    sessions.get(&session).is_some_and(|info| info.state == SessionState::Live)
 }

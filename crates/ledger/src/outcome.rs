@@ -26,7 +26,7 @@ pub enum Outcome {
     /// The report was taken; one answer to each ask, in order.
     Synced {
         /// The answers.
-        answers: Vec<Answer>,
+        answers: Vec<GrantResponse>,
     },
     /// The session is not alive: its node must stop spending at once and open a new one.
     Fenced,
@@ -36,7 +36,7 @@ pub enum Outcome {
 
 /// The answer to one ask.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Answer {
+pub enum GrantResponse {
     /// What the session holds in the current window after the ask.
     Holds {
         /// The budget.
@@ -74,12 +74,12 @@ pub struct View {
     /// Requests of the session that were granted what they need, and how much that is, as far as it mentioned them last.
     pub served: Vec<(PlaceId, Amount)>,
     /// In central mode: which spell of it, and which round.
-    pub central: Option<Spell>,
+    pub central: Option<RecallView>,
 }
 
 /// Central mode as one session sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spell {
+pub struct RecallView {
     /// The round with which it began: another number is another spell.
     pub since: Round,
     /// The round under way, or the latest.
@@ -98,10 +98,10 @@ impl View {
             version: account.version(),
             granted: holding.map(|holding| holding.granted).unwrap_or_default(),
             served: holding.map(|holding| holding.served.clone().into_iter().collect()).unwrap_or_default(),
-            central: account.central().map(|central| Spell {
+            central: account.central().map(|central| RecallView {
                 since: central.since(),
                 round: central.round(),
-                is_asked: central.asks(session),
+                is_asked: central.awaits_ack(session),
             }),
         }
     }

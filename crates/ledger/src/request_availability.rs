@@ -1,11 +1,11 @@
 //! What a request that waits may still hope for. Decided on one replica, without a word to the log.
 
-use crate::{Account, Budget, Ledger, Shown};
+use crate::{Account, Budget, Ledger, RoundEvidence};
 use quorate_domain::{Amount, BudgetId, PlaceId, Round, SessionId, Span, WindowId};
 
 /// What a request that waits for an amount of a budget may hope for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Prospect {
+pub enum Availability {
     /// It is larger than the whole budget.
     TooBig,
     /// The budget is spent: even if everyone returned everything, it would not be enough.
@@ -26,7 +26,7 @@ pub enum Prospect {
 
 /// Where a request stands in line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct QueuePosition {
     /// The window it waits for.
     pub window: WindowId,
     /// The first round that shows something about it.
@@ -39,7 +39,7 @@ pub struct Standing {
 
 /// How long a request waits, and behind whom. Nothing but a bucket fills again meanwhile.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Patience {
+pub struct WaitLimit {
     /// So long it may wait from any instant after it came.
     pub within: Span,
     /// What those take who are served before it.
@@ -70,60 +70,68 @@ impl Ledger {
     /// What a request for `need` may hope for; without its place in line, only what no return can change. True of the instant
     /// this replica shows.
     #[must_use]
-    pub fn prospect(
+    pub fn availability(
         &self,
         budget: BudgetId,
         need: Amount,
-        patience: Patience,
-        standing: Option<Standing>,
-    ) -> Option<(Prospect, Shortage)> {
+        wait: WaitLimit,
+        position: Option<QueuePosition>,
+    ) -> Option<(Availability, Shortage)> {
         let found = self.budget(budget)?;
         let account = found.account_at(self.time(), self.zones());
-        let shortage = self.shortage(found, &account, need, patience);
-        let prospect = self.hopeless(need, patience.ahead, &shortage);
-        Some((prospect.unwrap_or_else(|| self.judge(&account, need, standing)), shortage))
+        let shortage = self.shortage(found, &account, need, wait);
+        let denial = self.certain_denial(need, wait.ahead, &shortage);
+        Some((denial.unwrap_or_else(|| self.denial_by_round(&account, need, position)), shortage))
     }
 
     /// Of a bucket nobody is called hopeless who could be served now, nor who could be served in its turn within its patience.
-    fn hopeless(&self, need: Amount, ahead: Amount, shortage: &Shortage) -> Option<Prospect> {
+    fn certain_denial(&self, need: Amount, ahead: Amount, shortage: &Shortage) -> Option<Availability> {
         if need > shortage.limit {
-            return Some(Prospect::TooBig);
+            return Some(Availability::TooBig);
         }
         let all = shortage.free.saturating_add(shortage.held);
         let now = all.saturating_sub(shortage.owed);
         let then = all.saturating_add(shortage.coming).saturating_sub(shortage.owed);
         let in_turn = if shortage.coming.is_zero() { need } else { need.saturating_add(ahead) };
-        let is_hopeless = need > now && in_turn > then;
+        let is_denied = need > now && in_turn > then;
         // The cause is doubt if the request could be served, now or in its turn, with what dead sessions hold.
         let with_doubt = all.saturating_add(shortage.in_doubt);
         let is_in_doubt = need <= with_doubt.saturating_sub(shortage.owed)
             || in_turn <= with_doubt.saturating_add(shortage.coming).saturating_sub(shortage.owed);
-        is_hopeless.then_some(if is_in_doubt { Prospect::InDoubt } else { Prospect::Spent })
+        is_denied.then_some(if is_in_doubt { Availability::InDoubt } else { Availability::Spent })
     }
 
-    fn judge(&self, account: &Account, need: Amount, standing: Option<Standing>) -> Prospect {
-        let proof = standing.filter(|standing| standing.window == account.window().id).and_then(|standing| {
-            let Standing { proves_from, session, id, .. } = standing;
-            let denies = |shown: &Shown<'_>| need > shown.left_for(session, id);
-            account.shown_from(proves_from).filter(denies).min_by_key(|shown| shown.doubtful().count())
+    fn denial_by_round(
+        &self,
+        account: &Account,
+        need: Amount,
+        position: Option<QueuePosition>,
+    ) -> Availability {
+        let proof = position.filter(|position| position.window == account.window().id).and_then(|position| {
+            let QueuePosition { proves_from, session, id, .. } = position;
+            let denies = |evidence: &RoundEvidence<'_>| need > evidence.left_for(session, id);
+            account
+                .evidence_from(proves_from)
+                .filter(denies)
+                .min_by_key(|evidence| evidence.doubtful().count())
         });
-        let Some(shown) = proof else { return Prospect::Open };
-        let lost = self.lost(account).filter(|(session, _)| !shown.is_doubtful(*session));
-        Prospect::Held {
-            doubtful: sum(shown.doubtful().map(|(_, held)| held)),
+        let Some(evidence) = proof else { return Availability::Open };
+        let lost = self.dead_holdings(account).filter(|(session, _)| !evidence.is_doubtful(*session));
+        Availability::Held {
+            doubtful: sum(evidence.doubtful().map(|(_, held)| held)),
             lost: sum(lost.map(|(_, held)| held)),
         }
     }
 
-    fn shortage(&self, budget: &Budget, account: &Account, need: Amount, patience: Patience) -> Shortage {
+    fn shortage(&self, budget: &Budget, account: &Account, need: Amount, wait: WaitLimit) -> Shortage {
         let now = self.time();
-        let is_first = patience.ahead.is_zero();
+        let is_first = wait.ahead.is_zero();
         let limit_then = if is_first {
-            budget.limit_at(now.plus(patience.within))
+            budget.limit_at(now.plus(wait.within))
         } else {
-            budget.limit_at_most(now, patience.within)
+            budget.limit_at_most(now, wait.within)
         };
-        let in_doubt = sum(self.lost(account).map(|(_, held)| held));
+        let in_doubt = sum(self.dead_holdings(account).map(|(_, held)| held));
         let limit = budget.limit_at(now);
         let (free, owed) = (account.free(limit), account.excess(limit));
         Shortage {
@@ -133,12 +141,12 @@ impl Ledger {
             in_doubt,
             owed,
             coming: limit_then.saturating_sub(limit),
-            refills_in: budget.leaks_in(need.saturating_add(owed).saturating_sub(free), now),
+            refills_in: budget.refills_in(need.saturating_add(owed).saturating_sub(free), now),
         }
     }
 
     /// What dead sessions hold.
-    fn lost(&self, account: &Account) -> impl Iterator<Item = (SessionId, Amount)> {
+    fn dead_holdings(&self, account: &Account) -> impl Iterator<Item = (SessionId, Amount)> {
         let held = account.holdings().map(|(session, holding)| (session, holding.outstanding()));
         held.filter(|(session, _)| !self.is_live(*session))
     }

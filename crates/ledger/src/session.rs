@@ -3,7 +3,7 @@
 pub(crate) mod grants_in_doubt;
 pub(crate) mod journal_evidence;
 
-use crate::Mark;
+use crate::Watermark;
 use quorate_domain::{Amount, BootId, BudgetId, LogTime, NodeId, SessionId, WindowId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,7 +38,7 @@ pub struct Session {
 }
 
 /// What a start of a node's process has told of its journal.
-pub(crate) type Told = BTreeMap<(SessionId, BudgetId, WindowId), Mark>;
+pub(crate) type Uploaded = BTreeMap<(SessionId, BudgetId, WindowId), Watermark>;
 
 /// What a dead session held of one window, once its doubt has ended.
 pub(crate) type Unproven = (BudgetId, WindowId, SessionId);
@@ -54,7 +54,7 @@ pub struct NodeRecord {
     pub overspent: BTreeMap<BudgetId, Amount>,
     /// What each start of its process has told of its journal, until one of them opens a session: what an earlier one has told may come
     /// late.
-    pub(crate) told: BTreeMap<BootId, Told>,
+    pub(crate) told: BTreeMap<BootId, Uploaded>,
     /// Of what its dead sessions held and was settled without the word of its journal: how much went beyond grants, as far as was known.
     /// The journal may know of more, and tells it when the node opens its next session.
     pub(crate) unproven: BTreeMap<Unproven, Amount>,

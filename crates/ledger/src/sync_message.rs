@@ -6,7 +6,7 @@ use quorate_domain::{Amount, BudgetId, PlaceId, Round, SessionId, WindowId};
 use serde::{Deserialize, Serialize};
 
 /// So many requests of one session stand in the line of one window; the session keeps the others in its own.
-pub const PLACES_MAX: usize = 64;
+pub const QUEUE_ENTRIES_MAX: usize = 64;
 
 /// Spending of one session, cumulative since the session began, and its wishes. Duplicates and old copies are harmless:
 /// of reports the larger number counts, and wishes count once.
@@ -21,7 +21,7 @@ pub struct Sync {
     /// What was spent and given back.
     pub reports: Vec<SpendingReport>,
     /// What is wanted. Answered one by one, in this order.
-    pub asks: Vec<Ask>,
+    pub asks: Vec<GrantRequest>,
     /// What was spent without grants.
     pub overspent: Vec<Overspent>,
 }
@@ -49,13 +49,13 @@ pub struct SpendingReport {
     /// Billed beyond what was reserved since the session began: a provider broke its own limit.
     pub overrun: Amount,
     /// In central mode: the round that is answered with this report.
-    pub heard: Option<Heard>,
+    pub heard: Option<RecallAck>,
 }
 
 /// The answer to a round: nothing is unreserved here that is not in `returned`, and nothing will be spent that was not
 /// granted to a request by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Heard {
+pub struct RecallAck {
     /// The round.
     pub round: Round,
     /// Everything granted to the session, as far as it knew. If there is more, the answer does not count.
@@ -64,14 +64,14 @@ pub struct Heard {
 
 /// A wish for grants. A request is granted what it needs once, however often it is mentioned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ask {
+pub struct GrantRequest {
     /// The budget.
     pub budget: BudgetId,
     /// The window the node has an account for; `None` if it has none and takes the current one.
     pub window: Option<WindowId>,
-    /// All requests of the session that wait for this budget, first come first, up to [`crate::PLACES_MAX`]. In line
+    /// All requests of the session that wait for this budget, first come first, up to [`crate::QUEUE_ENTRIES_MAX`]. In line
     /// are these and no others.
-    pub places: Vec<Place>,
+    pub places: Vec<QueueEntry>,
     /// Welcome beyond their needs, as a target for everything granted so far; as far as the ledger sees fit.
     pub want: Amount,
     /// Whether proof is needed that nothing is left.
@@ -92,7 +92,7 @@ pub enum Urgency {
 
 /// A request in line, as its session names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct QueueEntry {
     /// Its name.
     pub id: PlaceId,
     /// What it needs: less is of no use to it now.
@@ -103,9 +103,9 @@ pub struct Place {
     pub is_last_call: bool,
 }
 
-impl Place {
+impl QueueEntry {
     /// What it takes of so much: nothing, if that is less than it needs.
-    pub(crate) fn takes_of(&self, pool: Amount) -> Option<Amount> {
+    pub(crate) fn grant_from(&self, pool: Amount) -> Option<Amount> {
         (self.need <= pool).then(|| self.most.max(self.need).min(pool))
     }
 }

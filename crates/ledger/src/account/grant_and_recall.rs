@@ -1,10 +1,10 @@
 //! Decides how much to grant, and when to recall unused grants.
 
-use super::queue_snapshot::Turns;
-use super::recall_rounds::{Call, Central, Holder};
-use super::request_queue::{Line, Waiting};
+use super::queue_snapshot::QueueSnapshot;
+use super::recall_rounds::{Holder, RecallState, RoundStart};
+use super::request_queue::{QueuedRequest, RequestQueue};
 use super::{Account, Mode, Terms};
-use crate::{Ask, Holding, Place, Urgency};
+use crate::{GrantRequest, Holding, QueueEntry, Urgency};
 use quorate_domain::{Amount, SessionId};
 
 /// Part of the pool that one grant may take beyond its need: half, shared among the holders. Grants so shrink
@@ -20,41 +20,41 @@ const GRANT_FROM_REQUESTS: u64 = 4;
 impl Account {
     /// Grants what the session's requests need, or puts them in line; and what is welcome beyond it, as far as it is
     /// fair.
-    pub(crate) fn ask(&mut self, session: SessionId, ask: &Ask, terms: &Terms<'_>) {
-        self.speaks(session);
-        self.forget_served(session, ask);
-        let new = self.unserved(session, ask);
+    pub(crate) fn request_grant(&mut self, session: SessionId, request: &GrantRequest, terms: &Terms<'_>) {
+        self.clear_silent(session);
+        self.forget_served(session, request);
+        let new = self.unserved(session, request);
         self.choose_mode(session, &new, terms);
         match &self.mode {
-            Mode::Grant => self.grant(session, &new, ask.want, terms),
+            Mode::Grant => self.grant(session, &new, request.want, terms),
             // Who was served in grant mode, and waits still, waits like everybody.
-            Mode::Central(_) => self.line.update(session, &self.unserved(session, ask)),
+            Mode::Central(_) => self.line.update(session, &self.unserved(session, request)),
         }
-        self.settle_down(terms);
-        self.call_round(ask.urgency, terms);
-        self.settle_down(terms);
+        self.advance(terms);
+        self.request_round(request.urgency, terms);
+        self.advance(terms);
     }
 
-    fn grant(&mut self, session: SessionId, new: &[Place], want: Amount, terms: &Terms<'_>) {
+    fn grant(&mut self, session: SessionId, new: &[QueueEntry], want: Amount, terms: &Terms<'_>) {
         let known = self.holdings.get(&session).cloned().unwrap_or_default();
         let need = sum_of(new);
         let fair = self.fair_share(session, terms);
         // The want is a target for everything granted so far, so that a repeated ask grants nothing twice.
         let left = self.free(terms.limit).saturating_sub(need);
-        let welcome = want.saturating_sub(known.granted).saturating_sub(need).min(fair).min(left);
+        let extra = want.saturating_sub(known.granted).saturating_sub(need).min(fair).min(left);
         let mut holding =
-            Holding { granted: known.granted.saturating_add(need).saturating_add(welcome), ..known.clone() };
-        holding.served.extend(new.iter().map(|place| (place.id, place.most)));
+            Holding { granted: known.granted.saturating_add(need).saturating_add(extra), ..known.clone() };
+        holding.served.extend(new.iter().map(|entry| (entry.id, entry.most)));
         self.replace(session, &known, holding);
     }
 
     /// Grants to the first in line what they need, as long as the pool has it.
-    pub(super) fn serve_line(&mut self, terms: &Terms<'_>) {
-        let Some(since) = self.central().map(Central::since) else { return };
-        while let Some(served) = self.first_in_line()
-            && let Some(amount) = served.place.takes_of(self.free(terms.limit))
+    pub(super) fn serve_queue(&mut self, terms: &Terms<'_>) {
+        let Some(since) = self.central().map(RecallState::since) else { return };
+        while let Some(served) = self.next_in_queue()
+            && let Some(amount) = served.place.grant_from(self.free(terms.limit))
         {
-            self.line.served(&served);
+            self.line.remove(&served);
             let known = self.holdings.get(&served.session).cloned().unwrap_or_default();
             let mut holding = Holding { granted: known.granted.saturating_add(amount), ..known.clone() };
             holding.served.insert(served.place.id, amount);
@@ -68,31 +68,31 @@ impl Account {
 
     /// Whose turn it is: nobody may be waiting any more for what would be granted to a silent session, and who cannot be met
     /// holds up nobody.
-    fn first_in_line(&self) -> Option<Waiting> {
-        self.line.all().find(|waiting| !self.is_passed_over(waiting.session, &waiting.place)).copied()
+    fn next_in_queue(&self) -> Option<QueuedRequest> {
+        self.line.all().find(|queued| !self.is_skipped(queued.session, &queued.place)).copied()
     }
 
-    fn nobody_speaks_in_line(&self) -> bool {
+    fn is_queue_silent(&self) -> bool {
         let is_silent = |session| self.central().is_some_and(|central| central.is_silent(session));
-        self.line.all().all(|waiting| is_silent(waiting.session))
+        self.line.all().all(|queued| is_silent(queued.session))
     }
 
     /// Whether those behind a request in line are served before it.
-    fn is_passed_over(&self, session: SessionId, place: &Place) -> bool {
-        self.central().is_some_and(|central| central.is_silent(session) || central.has_denied(session, place))
+    fn is_skipped(&self, session: SessionId, entry: &QueueEntry) -> bool {
+        self.central().is_some_and(|central| central.is_silent(session) || central.has_denied(session, entry))
     }
 
-    fn unserved(&self, session: SessionId, ask: &Ask) -> Vec<Place> {
+    fn unserved(&self, session: SessionId, request: &GrantRequest) -> Vec<QueueEntry> {
         let holding = self.holdings.get(&session);
         let is_served =
-            |place: &&Place| holding.is_some_and(|holding| holding.served.contains_key(&place.id));
-        ask.places.iter().filter(|place| !is_served(place)).copied().collect()
+            |entry: &&QueueEntry| holding.is_some_and(|holding| holding.served.contains_key(&entry.id));
+        request.places.iter().filter(|entry| !is_served(entry)).copied().collect()
     }
 
     /// What a session does not mention any more it knows of, or has no use for.
-    fn forget_served(&mut self, session: SessionId, ask: &Ask) {
+    fn forget_served(&mut self, session: SessionId, request: &GrantRequest) {
         if let Some(holding) = self.holdings.get_mut(&session) {
-            holding.served.retain(|served, _| ask.places.iter().any(|place| place.id == *served));
+            holding.served.retain(|served, _| request.places.iter().any(|entry| entry.id == *served));
         }
     }
 
@@ -102,21 +102,21 @@ impl Account {
         self.free(terms.limit).split(SHARE_OF_POOL * sharers)
     }
 
-    fn choose_mode(&mut self, session: SessionId, new: &[Place], terms: &Terms<'_>) {
+    fn choose_mode(&mut self, session: SessionId, new: &[QueueEntry], terms: &Terms<'_>) {
         let (fair, free) = (self.fair_share(session, terms), self.free(terms.limit));
-        let largest = new.iter().map(|place| place.most).max().unwrap_or_default();
+        let largest = new.iter().map(|entry| entry.most).max().unwrap_or_default();
         match &self.mode {
             Mode::Grant if fair < largest.saturating_mul(CENTRAL_BELOW_REQUESTS) || sum_of(new) > free => {
-                self.begin_central(terms);
+                self.begin_recall(terms);
             }
             Mode::Central(_)
-                if self.nobody_speaks_in_line()
+                if self.is_queue_silent()
                     && sum_of(new) <= free
                     && !largest.is_zero()
                     && fair >= largest.saturating_mul(GRANT_FROM_REQUESTS) =>
             {
                 self.mode = Mode::Grant;
-                self.line = Line::default();
+                self.line = RequestQueue::default();
                 self.forget_all_served();
             }
             Mode::Grant | Mode::Central(_) => {}
@@ -129,22 +129,23 @@ impl Account {
         self.holdings.values_mut().for_each(|holding| holding.served.clear());
     }
 
-    pub(super) fn begin_central(&mut self, terms: &Terms<'_>) {
+    pub(super) fn begin_recall(&mut self, terms: &Terms<'_>) {
         self.forget_all_served();
         self.last_round = self.next_round();
         let (free, holders) = (self.free(terms.limit), self.holders(terms));
         // The line begins with central mode.
-        self.mode = Mode::Central(Central::begin(self.last_round, free, &holders, Turns::default()));
+        self.mode =
+            Mode::Central(RecallState::begin(self.last_round, free, &holders, QueueSnapshot::default()));
     }
 
-    fn call_round(&mut self, urgency: Urgency, terms: &Terms<'_>) {
+    fn request_round(&mut self, urgency: Urgency, terms: &Terms<'_>) {
         let Mode::Central(central) = &mut self.mode else { return };
         let call = match urgency {
             Urgency::CanWait => return,
-            Urgency::Proof => central.call(None),
-            Urgency::Overdue(round) => central.call(Some(round)),
+            Urgency::Proof => central.request_round(None),
+            Urgency::Overdue(round) => central.request_round(Some(round)),
         };
-        if call == Call::BeginNow {
+        if call == RoundStart::BeginNow {
             self.begin_round(terms);
         }
     }
@@ -153,8 +154,8 @@ impl Account {
         self.last_round = self.next_round();
         let (round, free, holders) = (self.last_round, self.free(terms.limit), self.holders(terms));
         if let Mode::Central(central) = &mut self.mode {
-            let turns = Turns::of(&self.line, |session| central.is_silent(session));
-            central.begin_round(round, free, &holders, turns);
+            let snapshot = QueueSnapshot::of(&self.line, |session| central.is_silent(session));
+            central.begin_round(round, free, &holders, snapshot);
         }
     }
 
@@ -172,6 +173,6 @@ impl Account {
     }
 }
 
-fn sum_of(places: &[Place]) -> Amount {
-    places.iter().fold(Amount::ZERO, |sum, place| sum.saturating_add(place.most))
+fn sum_of(entries: &[QueueEntry]) -> Amount {
+    entries.iter().fold(Amount::ZERO, |sum, entry| sum.saturating_add(entry.most))
 }

@@ -5,20 +5,20 @@
 //! whatever it does not need for a request that was granted to it by name, and answers. Holders in central mode admit
 //! nothing by themselves, so what was unreserved at the first answer has all arrived in the pool by the last one: it is
 //! at most what was in the pool when the round began, and what arrived since from those who had not answered yet. That
-//! sum is the [`Tally`].
+//! sum is the [`RoundTotal`].
 //!
 //! A holder that had not heard of central mode when the round began may have spent from its grant meanwhile, unseen:
 //! such a round proves nothing about it, and the next one does. (G2 in docs/quotas.md.)
 
-use crate::Place;
-use crate::account::queue_snapshot::Turns;
+use crate::QueueEntry;
+use crate::account::queue_snapshot::QueueSnapshot;
 use quorate_domain::{Amount, PlaceId, Round, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of a window that is handed out request by request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Central {
+pub struct RecallState {
     /// The first round of this spell of central mode.
     since: Round,
     /// The round under way, or the latest.
@@ -31,11 +31,11 @@ pub struct Central {
     /// then, or died since.
     unproven: BTreeMap<SessionId, Amount>,
     /// Who stood in line when it began.
-    turns: Turns,
+    turns: QueueSnapshot,
     /// Somebody wants another round after this one.
     is_called: bool,
     /// What the latest round that is complete has shown.
-    tally: Option<Box<Tally>>,
+    tally: Option<Box<RoundTotal>>,
     /// Those in line for whom the latest round has left too little, and how much that was at most.
     denied: BTreeMap<(SessionId, PlaceId), Amount>,
     /// Those who kept a round waiting in vain, and have said nothing since: nothing is granted to their requests, which
@@ -46,7 +46,7 @@ pub struct Central {
 /// What a round has shown: at an instant after it began, no more than this was unreserved in the whole cluster, but for
 /// what the doubtful hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tally {
+pub struct RoundTotal {
     /// The round.
     pub round: Round,
     /// No more than this was unreserved.
@@ -54,19 +54,19 @@ pub struct Tally {
     /// Sessions about which the round proves nothing, and what they held when it began.
     pub doubtful: BTreeMap<SessionId, Amount>,
     /// Who stood in line when it began.
-    pub turns: Turns,
+    pub turns: QueueSnapshot,
 }
 
 /// What is known of an instant while a round was under way.
 #[derive(Clone, Copy, Debug)]
-pub struct Shown<'a> {
+pub struct RoundEvidence<'a> {
     /// No more than this was unreserved, but for what the doubtful hold.
     pub at_most: Amount,
-    turns: &'a Turns,
+    turns: &'a QueueSnapshot,
     doubtful: [&'a BTreeMap<SessionId, Amount>; 2],
 }
 
-impl Shown<'_> {
+impl RoundEvidence<'_> {
     /// The most that was unreserved and not owed to those who stood in line before a request.
     #[must_use]
     pub fn left_for(&self, session: SessionId, id: PlaceId) -> Amount {
@@ -97,22 +97,22 @@ pub(crate) struct Holder {
     pub(crate) outstanding: Amount,
 }
 
-impl Central {
+impl RecallState {
     /// Begins central mode, with its first round.
-    pub(crate) fn begin(round: Round, free: Amount, holders: &[Holder], turns: Turns) -> Self {
+    pub(crate) fn begin(round: Round, free: Amount, holders: &[Holder], snapshot: QueueSnapshot) -> Self {
         let mut central = Self {
             since: round,
             round,
             arrived: Amount::ZERO,
             unanswered: BTreeMap::new(),
             unproven: BTreeMap::new(),
-            turns: Turns::default(),
+            turns: QueueSnapshot::default(),
             is_called: false,
             tally: None,
             denied: BTreeMap::new(),
             silent: BTreeSet::new(),
         };
-        central.begin_round(round, free, holders, turns);
+        central.begin_round(round, free, holders, snapshot);
         central
     }
 
@@ -135,7 +135,7 @@ impl Central {
 
     /// Whether the round under way waits for an answer of this session.
     #[must_use]
-    pub fn asks(&self, session: SessionId) -> bool {
+    pub fn awaits_ack(&self, session: SessionId) -> bool {
         self.unanswered.contains_key(&session)
     }
 
@@ -153,13 +153,13 @@ impl Central {
 
     /// What is known of instants after the beginning of round `from`: by the latest round that is complete, and by the
     /// one under way.
-    pub fn shown_from(&self, from: Round) -> impl Iterator<Item = Shown<'_>> {
-        let complete = self.tally.as_ref().filter(|tally| tally.round >= from).map(|tally| Shown {
-            at_most: tally.at_most,
-            turns: &tally.turns,
-            doubtful: [&tally.doubtful, const { &BTreeMap::new() }],
+    pub fn evidence_from(&self, from: Round) -> impl Iterator<Item = RoundEvidence<'_>> {
+        let complete = self.tally.as_ref().filter(|total| total.round >= from).map(|total| RoundEvidence {
+            at_most: total.at_most,
+            turns: &total.turns,
+            doubtful: [&total.doubtful, const { &BTreeMap::new() }],
         });
-        let so_far = (self.is_under_way() && self.round >= from).then_some(Shown {
+        let so_far = (self.is_under_way() && self.round >= from).then_some(RoundEvidence {
             at_most: self.arrived,
             turns: &self.turns,
             doubtful: [&self.unproven, &self.unanswered],
@@ -169,15 +169,15 @@ impl Central {
 
     /// Whether the latest round that ended has shown that a request cannot be met, but for what silent sessions hold. It is told so,
     /// and nobody behind it waits until it has heard it.
-    pub(crate) fn has_denied(&self, session: SessionId, place: &Place) -> bool {
-        self.denied.get(&(session, place.id)).is_some_and(|left| place.need > *left)
+    pub(crate) fn has_denied(&self, session: SessionId, entry: &QueueEntry) -> bool {
+        self.denied.get(&(session, entry.id)).is_some_and(|left| entry.need > *left)
     }
 
     /// The round has ended. If nobody was unaware of central mode, who gave no answer is all that is not known. Otherwise it
     /// judges nobody: whom an earlier one denied would never hear of it, now that this one's tally is told.
-    fn deny(&mut self) {
-        let can_judge = self.unproven.is_empty();
-        self.denied = if can_judge { self.turns.denied(self.arrived).collect() } else { BTreeMap::new() };
+    fn record_denials(&mut self) {
+        let is_conclusive = self.unproven.is_empty();
+        self.denied = if is_conclusive { self.turns.denied(self.arrived).collect() } else { BTreeMap::new() };
     }
 
     /// Whether a session kept a round waiting in vain, and has said nothing since.
@@ -187,20 +187,20 @@ impl Central {
     }
 
     /// A session says something. If it was silent, what it holds may be there for those who were denied without it.
-    pub(crate) fn speaks(&mut self, session: SessionId) {
+    pub(crate) fn clear_silent(&mut self, session: SessionId) {
         if self.silent.remove(&session) {
             self.denied.clear();
         }
     }
 
     /// The pool grew by this much.
-    pub(crate) fn grew(&mut self, amount: Amount) {
+    pub(crate) fn add_unreserved(&mut self, amount: Amount) {
         self.arrived = self.arrived.saturating_add(amount);
     }
 
     /// A session that held so much has ended. Rounds that counted it as in doubt show nothing any more: whether it turned out to be
     /// spent or was taken to be, it may have been unreserved all the time, and no denial could name it now.
-    pub(crate) fn turned_up(&mut self, session: SessionId, amount: Amount) {
+    pub(crate) fn settle_session(&mut self, session: SessionId, amount: Amount) {
         if amount.is_zero() {
             return;
         }
@@ -208,20 +208,20 @@ impl Central {
         let is_counted = self.unanswered.contains_key(&session) || self.unproven.contains_key(&session);
         if !is_counted {
             self.tally = None;
-            self.grew(amount);
+            self.add_unreserved(amount);
         }
     }
 
     /// This much came back to the pool from a session. Whoever has answered had nothing unreserved then, so that what
     /// comes back from it later was reserved at the first answer, or was in the pool.
-    pub(crate) fn arrived(&mut self, session: SessionId, amount: Amount) {
+    pub(crate) fn count_return(&mut self, session: SessionId, amount: Amount) {
         if self.unanswered.contains_key(&session) || self.unproven.contains_key(&session) {
-            self.grew(amount);
+            self.add_unreserved(amount);
         }
     }
 
     /// A session answers a round. `is_complete`: it knew of everything that was granted to it.
-    pub(crate) fn answer(&mut self, session: SessionId, round: Round, is_complete: bool) {
+    pub(crate) fn acknowledge(&mut self, session: SessionId, round: Round, is_complete: bool) {
         if is_complete && round == self.round {
             self.unanswered.remove(&session);
         }
@@ -229,7 +229,7 @@ impl Central {
 
     /// A session is dead: no answer is to be expected of it. The round proves nothing about what it held, which may have
     /// been unreserved when it began; the next round begins without it.
-    pub(crate) fn lose(&mut self, session: SessionId) {
+    pub(crate) fn drop_session(&mut self, session: SessionId) {
         self.silent.remove(&session);
         if let Some(held) = self.unanswered.remove(&session) {
             self.unproven.insert(session, held);
@@ -237,17 +237,17 @@ impl Central {
     }
 
     /// Somebody wants a round that begins after now; `overdue` is one that was waited for in vain.
-    pub(crate) fn call(&mut self, overdue: Option<Round>) -> Call {
+    pub(crate) fn request_round(&mut self, overdue: Option<Round>) -> RoundStart {
         if self.is_complete() {
-            return Call::BeginNow;
+            return RoundStart::BeginNow;
         }
         if overdue == Some(self.round) {
             self.silent.extend(self.unanswered.keys());
-            self.deny();
-            return Call::BeginNow;
+            self.record_denials();
+            return RoundStart::BeginNow;
         }
         self.is_called = true;
-        Call::AfterThis
+        RoundStart::AfterThis
     }
 
     /// Takes down what a complete round has shown. `true` if another one should begin now.
@@ -255,18 +255,24 @@ impl Central {
         if !self.is_complete() {
             return false;
         }
-        if self.tally.as_ref().is_none_or(|tally| tally.round < self.round) {
+        if self.tally.as_ref().is_none_or(|total| total.round < self.round) {
             let doubtful = self.unproven.clone();
-            let (turns, at_most) = (self.turns.clone(), self.arrived);
-            self.deny();
-            self.tally = Some(Box::new(Tally { round: self.round, at_most, doubtful, turns }));
+            let (snapshot, at_most) = (self.turns.clone(), self.arrived);
+            self.record_denials();
+            self.tally = Some(Box::new(RoundTotal { round: self.round, at_most, doubtful, turns: snapshot }));
         }
         std::mem::take(&mut self.is_called)
     }
 
-    pub(crate) fn begin_round(&mut self, round: Round, free: Amount, holders: &[Holder], turns: Turns) {
+    pub(crate) fn begin_round(
+        &mut self,
+        round: Round,
+        free: Amount,
+        holders: &[Holder],
+        snapshot: QueueSnapshot,
+    ) {
         self.round = round;
-        self.turns = turns;
+        self.turns = snapshot;
         self.arrived = free;
         let held = |holder: &Holder| (holder.session, holder.outstanding);
         self.unanswered = holders.iter().map(held).collect();
@@ -281,7 +287,7 @@ impl Central {
 
 /// When a round that was called for begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Call {
+pub(crate) enum RoundStart {
     BeginNow,
     AfterThis,
 }

@@ -1,65 +1,66 @@
 //! The line of a window: requests of all nodes that wait for what comes back, first come first served.
 
-use crate::Place;
+use crate::QueueEntry;
 use quorate_domain::{PlaceId, SessionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A request in line, and whose it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Waiting {
+pub(crate) struct QueuedRequest {
     pub(crate) session: SessionId,
-    pub(crate) place: Place,
+    pub(crate) place: QueueEntry,
     /// Who came earlier has a lower number.
     arrival: u64,
 }
 
 /// The line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Line {
+pub(crate) struct RequestQueue {
     arrivals: u64,
-    waiting: VecDeque<Waiting>,
+    waiting: VecDeque<QueuedRequest>,
 }
 
-impl Line {
+impl RequestQueue {
     pub(crate) fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    pub(crate) fn all(&self) -> impl Iterator<Item = &Waiting> {
+    pub(crate) fn all(&self) -> impl Iterator<Item = &QueuedRequest> {
         self.waiting.iter()
     }
 
-    pub(crate) fn served(&mut self, served: &Waiting) {
-        self.waiting.retain(|waiting| waiting != served);
+    pub(crate) fn remove(&mut self, served: &QueuedRequest) {
+        self.waiting.retain(|queued| queued != served);
     }
 
     /// The session's requests in line are these and no others. Who stands in line already keeps the place.
-    pub(crate) fn update(&mut self, session: SessionId, places: &[Place]) {
-        let mut mentioned: BTreeMap<PlaceId, Place> = places.iter().map(|place| (place.id, *place)).collect();
-        self.waiting.retain_mut(|waiting| {
-            if waiting.session != session {
+    pub(crate) fn update(&mut self, session: SessionId, entries: &[QueueEntry]) {
+        let mut listed: BTreeMap<PlaceId, QueueEntry> =
+            entries.iter().map(|entry| (entry.id, *entry)).collect();
+        self.waiting.retain_mut(|queued| {
+            if queued.session != session {
                 return true;
             }
-            let known = mentioned.remove(&waiting.place.id);
-            known.map(|place| waiting.place = place).is_some()
+            let known = listed.remove(&queued.place.id);
+            known.map(|entry| queued.place = entry).is_some()
         });
-        for place in places.iter().filter(|place| mentioned.contains_key(&place.id)) {
+        for entry in entries.iter().filter(|entry| listed.contains_key(&entry.id)) {
             self.arrivals += 1;
-            self.waiting.push_back(Waiting { session, place: *place, arrival: self.arrivals });
+            self.waiting.push_back(QueuedRequest { session, place: *entry, arrival: self.arrivals });
         }
-        let order = |waiting: &Waiting| (!waiting.place.is_last_call, waiting.arrival);
+        let order = |queued: &QueuedRequest| (!queued.place.is_last_call, queued.arrival);
         self.waiting.make_contiguous().sort_by_key(order);
     }
 
     /// Of the session's requests in line only these are there still.
-    pub(crate) fn keep(&mut self, session: SessionId, places: &[Place]) {
-        let is_there = |waiting: &Waiting| places.iter().any(|place| place.id == waiting.place.id);
-        self.waiting.retain(|waiting| waiting.session != session || is_there(waiting));
+    pub(crate) fn retain(&mut self, session: SessionId, entries: &[QueueEntry]) {
+        let is_present = |queued: &QueuedRequest| entries.iter().any(|entry| entry.id == queued.place.id);
+        self.waiting.retain(|queued| queued.session != session || is_present(queued));
     }
 
-    pub(crate) fn lose(&mut self, session: SessionId) {
-        self.waiting.retain(|waiting| waiting.session != session);
+    pub(crate) fn drop_session(&mut self, session: SessionId) {
+        self.waiting.retain(|queued| queued.session != session);
     }
 }
 
@@ -68,33 +69,33 @@ mod tests {
     use super::*;
     use quorate_domain::Amount;
 
-    fn place(id: u64, is_last_call: bool) -> Place {
-        Place { id: PlaceId::new(id), need: Amount::new(1), most: Amount::new(1), is_last_call }
+    fn entry(id: u64, is_last_call: bool) -> QueueEntry {
+        QueueEntry { id: PlaceId::new(id), need: Amount::new(1), most: Amount::new(1), is_last_call }
     }
 
-    fn order(line: &Line) -> Vec<(u64, u64)> {
-        line.waiting.iter().map(|waiting| (waiting.session.get(), waiting.place.id.get())).collect()
-    }
-
-    #[test]
-    fn who_stands_in_line_keeps_the_place_and_who_is_not_mentioned_has_left() {
-        let (a, b) = (SessionId::new(1), SessionId::new(2));
-        let mut line = Line::default();
-        line.update(a, &[place(1, false), place(2, false)]);
-        line.update(b, &[place(1, false)]);
-        line.update(a, &[place(2, false), place(3, false)]);
-        assert_eq!(order(&line), [(1, 2), (2, 1), (1, 3)]);
-        line.lose(a);
-        assert_eq!(order(&line), [(2, 1)]);
+    fn order(queue: &RequestQueue) -> Vec<(u64, u64)> {
+        queue.waiting.iter().map(|queued| (queued.session.get(), queued.place.id.get())).collect()
     }
 
     #[test]
-    fn a_last_call_goes_ahead_of_those_who_may_wait() {
+    fn a_listed_request_keeps_its_position_and_an_unlisted_one_is_removed() {
         let (a, b) = (SessionId::new(1), SessionId::new(2));
-        let mut line = Line::default();
-        line.update(a, &[place(1, false), place(2, false)]);
-        line.update(b, &[place(1, true)]);
-        line.update(a, &[place(1, false), place(2, true)]);
-        assert_eq!(order(&line), [(1, 2), (2, 1), (1, 1)]);
+        let mut queue = RequestQueue::default();
+        queue.update(a, &[entry(1, false), entry(2, false)]);
+        queue.update(b, &[entry(1, false)]);
+        queue.update(a, &[entry(2, false), entry(3, false)]);
+        assert_eq!(order(&queue), [(1, 2), (2, 1), (1, 3)]);
+        queue.drop_session(a);
+        assert_eq!(order(&queue), [(2, 1)]);
+    }
+
+    #[test]
+    fn a_last_call_goes_ahead_of_requests_that_can_wait() {
+        let (a, b) = (SessionId::new(1), SessionId::new(2));
+        let mut queue = RequestQueue::default();
+        queue.update(a, &[entry(1, false), entry(2, false)]);
+        queue.update(b, &[entry(1, true)]);
+        queue.update(a, &[entry(1, false), entry(2, true)]);
+        assert_eq!(order(&queue), [(1, 2), (2, 1), (1, 1)]);
     }
 }

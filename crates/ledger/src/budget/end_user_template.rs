@@ -9,7 +9,7 @@ use std::ops::Bound;
 pub const END_USERS_MAX_DEFAULT: u32 = 10_000;
 
 /// So many made budgets are looked at in turn, whenever one is made: whether they can be forgotten.
-const LOOKED_AT_ONCE: usize = 64;
+const EVICTION_BATCH: usize = 64;
 
 /// What a template has made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl Template {
 
     /// The budgets made from it.
     #[must_use]
-    pub const fn made(&self) -> &BTreeSet<BudgetId> {
+    pub const fn copies(&self) -> &BTreeSet<BudgetId> {
         &self.made
     }
 
@@ -56,23 +56,23 @@ impl Template {
         usize::try_from(self.end_users_max).unwrap_or(usize::MAX).saturating_sub(self.made.len())
     }
 
-    pub(crate) const fn bound(&mut self, end_users_max: u32) {
+    pub(crate) const fn set_end_users_max(&mut self, end_users_max: u32) {
         self.end_users_max = end_users_max;
     }
 
-    pub(crate) fn made_one(&mut self, budget: BudgetId) {
+    pub(crate) fn add_copy(&mut self, budget: BudgetId) {
         self.made.insert(budget);
     }
 
-    pub(crate) fn lost_one(&mut self, budget: BudgetId) {
+    pub(crate) fn remove_copy(&mut self, budget: BudgetId) {
         self.made.remove(&budget);
     }
 
     /// Those whose turn it is to be looked at.
-    pub(crate) fn next_to_look_at(&mut self) -> Vec<BudgetId> {
+    pub(crate) fn next_eviction_batch(&mut self) -> Vec<BudgetId> {
         let later = self.made.range((Bound::Excluded(self.looked_at), Bound::Unbounded));
         let next: Vec<_> =
-            later.chain(self.made.range(..=self.looked_at)).take(LOOKED_AT_ONCE).copied().collect();
+            later.chain(self.made.range(..=self.looked_at)).take(EVICTION_BATCH).copied().collect();
         self.looked_at = next.last().copied().unwrap_or_default();
         next
     }

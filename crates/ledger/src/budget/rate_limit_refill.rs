@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 /// What has leaked out of a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Leak {
+pub(crate) struct RefillState {
     refill: Refill,
     /// In whole units.
     leaked: Amount,
@@ -22,29 +22,29 @@ pub(crate) struct Leak {
 
 /// What a bucket is measured by: how much it holds, and how much was spent of it since it was made.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Measure {
+pub(crate) struct BucketLevel {
     pub(crate) capacity: Amount,
     pub(crate) spent: Amount,
 }
 
-impl Leak {
+impl RefillState {
     pub(crate) const fn new(refill: Refill, at: LogTime) -> Self {
         Self { refill, leaked: Amount::ZERO, parts: 0, as_of: at }
     }
 
     /// Whole units that have leaked.
-    pub(crate) const fn leaked(&self) -> Amount {
+    pub(crate) const fn refilled(&self) -> Amount {
         self.leaked
     }
 
     /// The same at a later time: what leaks is what was known as spent until then, and no more.
     #[must_use]
-    pub(crate) fn at(self, at: LogTime, measure: Measure) -> Self {
+    pub(crate) fn at(self, at: LogTime, level: BucketLevel) -> Self {
         let whole = u128::from(self.refill.span().millis());
         let passed = u128::from(at.since(self.as_of).millis());
         let before = u128::from(self.leaked.get()) * whole + u128::from(self.parts);
-        let most = u128::from(measure.spent.get()) * whole;
-        let gained = passed * u128::from(measure.capacity.get());
+        let most = u128::from(level.spent.get()) * whole;
+        let gained = passed * u128::from(level.capacity.get());
         let after = before.saturating_add(gained).min(most).max(before);
         Self {
             leaked: Amount::new(u64::try_from(after / whole).unwrap_or(u64::MAX)),
@@ -56,22 +56,22 @@ impl Leak {
 
     /// The same, if ever more is spent until then: the most that can have leaked.
     #[must_use]
-    pub(crate) fn at_most(self, at: LogTime, measure: Measure) -> Self {
-        self.at(at, Measure { spent: Amount::new(u64::MAX), ..measure })
+    pub(crate) fn at_most(self, at: LogTime, level: BucketLevel) -> Self {
+        self.at(at, BucketLevel { spent: Amount::new(u64::MAX), ..level })
     }
 
     /// How long it takes until `more` has leaked, if so much is known as spent; `None` if never.
-    pub(crate) fn time_for(self, more: Amount, measure: Measure) -> Option<Span> {
+    pub(crate) fn time_for(self, more: Amount, level: BucketLevel) -> Option<Span> {
         if more.is_zero() {
             return Some(Span::default());
         }
-        let is_there = self.leaked.checked_add(more).is_some_and(|all| all <= measure.spent);
-        if !is_there || measure.capacity.is_zero() {
+        let is_present = self.leaked.checked_add(more).is_some_and(|all| all <= level.spent);
+        if !is_present || level.capacity.is_zero() {
             return None;
         }
         let missing =
             u128::from(more.get()) * u128::from(self.refill.span().millis()) - u128::from(self.parts);
-        let millis = missing.div_ceil(u128::from(measure.capacity.get()));
+        let millis = missing.div_ceil(u128::from(level.capacity.get()));
         Some(Span::from_millis(u64::try_from(millis).unwrap_or(u64::MAX)))
     }
 }
@@ -81,8 +81,8 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn measure(capacity: u64, spent: u64) -> Measure {
-        Measure { capacity: Amount::new(capacity), spent: Amount::new(spent) }
+    fn level(capacity: u64, spent: u64) -> BucketLevel {
+        BucketLevel { capacity: Amount::new(capacity), spent: Amount::new(spent) }
     }
 
     fn at(millis: u64) -> LogTime {
@@ -91,59 +91,59 @@ mod tests {
 
     #[test]
     fn an_empty_bucket_is_full_again_after_its_refill() {
-        let leak = Leak::new(Refill::Minute, at(0));
-        let full = measure(30, 30);
-        let leaked = |millis| leak.at(at(millis), full).leaked().get();
+        let state = RefillState::new(Refill::Minute, at(0));
+        let full = level(30, 30);
+        let leaked = |millis| state.at(at(millis), full).refilled().get();
         assert_eq!([0, 1_999, 2_000, 59_999, 60_000, 90_000].map(leaked), [0, 0, 1, 29, 30, 30]);
     }
 
     #[test]
-    fn what_was_not_spent_does_not_leak_and_time_is_not_saved_up() {
-        let leak = Leak::new(Refill::Minute, at(0)).at(at(59_000), measure(60, 0));
-        assert_eq!(leak.leaked(), Amount::ZERO);
-        assert_eq!(leak.at(at(59_999), measure(60, 5)).leaked(), Amount::ZERO);
-        assert_eq!(leak.at(at(60_000), measure(60, 5)).leaked(), Amount::new(1));
+    fn only_spending_refills_and_idle_time_is_not_saved_up() {
+        let state = RefillState::new(Refill::Minute, at(0)).at(at(59_000), level(60, 0));
+        assert_eq!(state.refilled(), Amount::ZERO);
+        assert_eq!(state.at(at(59_999), level(60, 5)).refilled(), Amount::ZERO);
+        assert_eq!(state.at(at(60_000), level(60, 5)).refilled(), Amount::new(1));
     }
 
     #[test]
     fn it_is_known_how_long_a_shortage_lasts() {
-        let leak = Leak::new(Refill::Minute, at(0));
-        let for_more = |more, spent| leak.time_for(Amount::new(more), measure(60, spent));
+        let state = RefillState::new(Refill::Minute, at(0));
+        let for_more = |more, spent| state.time_for(Amount::new(more), level(60, spent));
         assert_eq!(for_more(0, 0), Some(Span::default()));
         assert_eq!(for_more(3, 60), Some(Span::from_millis(3_000)));
-        assert_eq!(for_more(3, 2), None, "no more leaks than was spent");
-        assert_eq!(leak.time_for(Amount::new(1), measure(0, 1)), None);
+        assert_eq!(for_more(3, 2), None, "no more refills than was spent");
+        assert_eq!(state.time_for(Amount::new(1), level(0, 1)), None);
     }
 
     #[test]
     fn the_largest_bucket_does_not_overflow() {
-        let leak = Leak::new(Refill::Day, at(0)).at(at(u64::MAX), measure(u64::MAX, u64::MAX));
-        assert_eq!(leak.leaked(), Amount::new(u64::MAX));
+        let state = RefillState::new(Refill::Day, at(0)).at(at(u64::MAX), level(u64::MAX, u64::MAX));
+        assert_eq!(state.refilled(), Amount::new(u64::MAX));
     }
 
     proptest! {
         #[test]
-        fn how_often_it_is_looked_at_changes_nothing(
+        fn the_refill_does_not_depend_on_how_often_it_is_applied(
             capacity in 1_u64..10_000, spent in 0_u64..10_000, steps in prop::collection::vec(0_u64..5_000, 1..40)
         ) {
-            let mut often = Leak::new(Refill::Minute, at(0));
+            let mut often = RefillState::new(Refill::Minute, at(0));
             let mut now = 0;
             for step in steps {
                 now += step;
-                often = often.at(at(now), measure(capacity, spent));
+                often = often.at(at(now), level(capacity, spent));
             }
-            let once = Leak::new(Refill::Minute, at(0)).at(at(now), measure(capacity, spent));
+            let once = RefillState::new(Refill::Minute, at(0)).at(at(now), level(capacity, spent));
             prop_assert_eq!(often, once);
         }
 
         #[test]
-        fn after_the_time_that_was_told_so_much_has_leaked_and_not_before(
+        fn the_amount_has_refilled_at_the_predicted_time_and_not_before(
             capacity in 1_u64..10_000, more in 1_u64..500, begun in 0_u64..60_000
         ) {
-            let full = measure(capacity, 20_000);
-            let leak = Leak::new(Refill::Minute, at(0)).at(at(begun), full);
-            let span = leak.time_for(Amount::new(more), full).unwrap().millis();
-            let gained = |millis| leak.at(at(begun + millis), full).leaked().get() - leak.leaked().get();
+            let full = level(capacity, 20_000);
+            let state = RefillState::new(Refill::Minute, at(0)).at(at(begun), full);
+            let span = state.time_for(Amount::new(more), full).unwrap().millis();
+            let gained = |millis| state.at(at(begun + millis), full).refilled().get() - state.refilled().get();
             prop_assert!(gained(span) >= more);
             prop_assert!(gained(span - 1) < more);
         }

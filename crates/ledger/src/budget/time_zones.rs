@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 /// All zones that some budget follows or followed. None is ever removed: there are a few hundred in the world.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Zones(BTreeMap<ZoneName, TimeZone>);
+pub(crate) struct TimeZones(BTreeMap<ZoneName, TimeZone>);
 
-impl Zones {
+impl TimeZones {
     /// Takes a table, unless one that is as new is there: nodes with an older database change nothing.
     pub(crate) fn put(&mut self, zone: TimeZone) {
         if self.0.get(&zone.name).is_none_or(|known| zone.is_newer_than(known)) {

@@ -2,15 +2,15 @@
 
 use super::Ledger;
 use crate::account::Proof;
-use crate::session::Told;
-use crate::{Doubt, Evidence, Mark, NodeRecord, OpenSession, Outcome, SessionState, TellMarks};
+use crate::session::Uploaded;
+use crate::{Doubt, Evidence, NodeRecord, OpenSession, Outcome, SessionState, UploadWatermarks, Watermark};
 use quorate_domain::{Amount, BootId, BudgetId, NodeId, SessionId, Unit, WindowId};
 use std::collections::BTreeMap;
 
 /// What a journal proves, by what it is about.
-type Marks<'a> = BTreeMap<(SessionId, BudgetId, WindowId), &'a Mark>;
+type Watermarks<'a> = BTreeMap<(SessionId, BudgetId, WindowId), &'a Watermark>;
 
-const fn about(mark: &Mark) -> (SessionId, BudgetId, WindowId) {
+const fn key_of(mark: &Watermark) -> (SessionId, BudgetId, WindowId) {
     (mark.session, mark.budget, mark.window)
 }
 
@@ -18,9 +18,9 @@ impl Ledger {
     /// Whether a line of a node's journal may say anything new: its session holds what the line is about, or did when it died, and
     /// was settled without it.
     #[must_use]
-    pub fn may_learn_from(&self, node: NodeId, mark: &Mark) -> bool {
-        let (session, budget, window) = about(mark);
-        self.session(session).is_some_and(|life| life.holds.contains(&(budget, window)))
+    pub fn may_learn_from(&self, node: NodeId, mark: &Watermark) -> bool {
+        let (session, budget, window) = key_of(mark);
+        self.session(session).is_some_and(|info| info.holds.contains(&(budget, window)))
             || self
                 .nodes
                 .get(&node)
@@ -34,7 +34,7 @@ impl Ledger {
     }
 
     /// Doubt is about to end without the word of the journal.
-    pub(super) fn ends_unproven(&mut self, doubt: &Doubt) {
+    pub(super) fn remember_unproven(&mut self, doubt: &Doubt) {
         let Doubt { node, session, budget, window, .. } = *doubt;
         let account = self.budget(budget).and_then(|budget| budget.account(window));
         let known = account.and_then(|account| account.holding(session)).map(|held| held.overrun);
@@ -51,9 +51,9 @@ impl Ledger {
     }
 
     /// Keeps part of a journal until its node opens a session with the rest.
-    pub(super) fn hear_marks(&mut self, tell: TellMarks) -> Outcome {
-        let told = self.nodes.entry(tell.node).or_default().told.entry(tell.boot).or_default();
-        told.extend(tell.marks.into_iter().map(|mark| (about(&mark), mark)));
+    pub(super) fn store_watermarks(&mut self, upload: UploadWatermarks) -> Outcome {
+        let uploaded = self.nodes.entry(upload.node).or_default().told.entry(upload.boot).or_default();
+        uploaded.extend(upload.marks.into_iter().map(|mark| (key_of(&mark), mark)));
         Outcome::Done
     }
 
@@ -62,7 +62,7 @@ impl Ledger {
     pub(super) fn settle_earlier_sessions(
         &mut self,
         open: &OpenSession,
-        told: &Told,
+        uploaded: &Uploaded,
         record: &NodeRecord,
     ) -> u64 {
         let known = record.generation;
@@ -74,14 +74,14 @@ impl Ledger {
             }
             Evidence::Old(marks) => (None, marks),
         };
-        let marks = told.values().chain(marks).map(|mark| (about(mark), mark)).collect();
+        let marks = uploaded.values().chain(marks).map(|mark| (key_of(mark), mark)).collect();
         for session in earlier {
             self.release_unspent(session, open.boot);
             if seen.is_some() {
                 self.settle_by_journal((session, open.boot), &marks);
             } else {
-                self.hear_of_overrun(session, &marks);
-                self.doubt(session);
+                self.charge_overrun(session, &marks);
+                self.put_in_doubt(session);
             }
             self.forget_if_empty(session);
         }
@@ -91,13 +91,13 @@ impl Ledger {
 
     /// The journal knows of more that went beyond grants than was known when doubt ended: whatever became of the grants, a client may
     /// have been told of it (G1).
-    fn charge_unproven(&mut self, record: &NodeRecord, marks: &Marks<'_>) {
+    fn charge_unproven(&mut self, record: &NodeRecord, marks: &Watermarks<'_>) {
         for ((budget, window, session), known) in &record.unproven {
             let Some(mark) = marks.get(&(*session, *budget, *window)) else { continue };
             let more = mark.overrun.saturating_sub(*known);
             if more > Amount::ZERO {
-                self.leak(*budget);
-                self.with_account(*budget, *window, |account, terms| account.had_overrun(more, terms));
+                self.apply_refill(*budget);
+                self.with_account(*budget, *window, |account, terms| account.add_overrun(more, terms));
             }
         }
     }
@@ -105,11 +105,11 @@ impl Ledger {
     /// Whatever its disk says, nothing was spent of windows that have not begun. An earlier process that held permits is dead;
     /// the same process, which lost its session and opens another, may still run what it began.
     fn release_unspent(&mut self, session: SessionId, boot: BootId) {
-        let Some(life) = self.sessions.get(&session) else { return };
+        let Some(info) = self.sessions.get(&session) else { return };
         let is_unspent = |(budget, window): &&(BudgetId, WindowId)| {
-            window.start() > self.time || (life.boot != boot && self.is_of_permits(*budget))
+            window.start() > self.time || (info.boot != boot && self.is_of_permits(*budget))
         };
-        let unspent: Vec<_> = life.holds.iter().filter(is_unspent).copied().collect();
+        let unspent: Vec<_> = info.holds.iter().filter(is_unspent).copied().collect();
         for (budget, window) in unspent {
             self.close_holding(session, budget, window, &Proof::default());
             self.release(session, budget, window);
@@ -121,41 +121,43 @@ impl Ledger {
     }
 
     /// What went beyond grants is in no doubt.
-    fn hear_of_overrun(&mut self, session: SessionId, marks: &Marks<'_>) {
-        let holds = self.sessions.get(&session).map(|life| life.holds.clone()).unwrap_or_default();
+    fn charge_overrun(&mut self, session: SessionId, marks: &Watermarks<'_>) {
+        let holds = self.sessions.get(&session).map(|info| info.holds.clone()).unwrap_or_default();
         for (budget, window) in holds {
             let Some(mark) = marks.get(&(session, budget, window)) else { continue };
-            self.leak(budget);
-            self.with_account(budget, window, |account, terms| account.overran(session, mark.overrun, terms));
+            self.apply_refill(budget);
+            self.with_account(budget, window, |account, terms| {
+                account.raise_overrun(session, mark.overrun, terms);
+            });
         }
     }
 
     /// `boot` is the process that tells the journal.
-    fn settle_by_journal(&mut self, (session, boot): (SessionId, BootId), marks: &Marks<'_>) {
-        let Some(life) = self.sessions.get(&session) else { return };
-        if life.state != SessionState::Live {
+    fn settle_by_journal(&mut self, (session, boot): (SessionId, BootId), marks: &Watermarks<'_>) {
+        let Some(info) = self.sessions.get(&session) else { return };
+        if info.state != SessionState::Live {
             // Doubt was declared already, for a reason the journal does not know of.
-            self.hear_of_overrun(session, marks);
+            self.charge_overrun(session, marks);
             return;
         }
-        let may_work_on = life.boot == boot;
-        for (budget, window) in life.holds.clone() {
+        let is_same_process = info.boot == boot;
+        for (budget, window) in info.holds.clone() {
             let proof =
                 marks.get(&(session, budget, window)).map_or_else(Proof::default, |mark| (*mark).into());
-            if may_work_on && self.is_of_permits(budget) {
+            if is_same_process && self.is_of_permits(budget) {
                 self.return_above(session, (budget, window), proof.spent_bound);
             } else {
                 self.close_holding(session, budget, window, &proof);
                 self.release(session, budget, window);
             }
         }
-        self.doubt(session);
+        self.put_in_doubt(session);
     }
 
     /// Permits below the bound may be those of requests that still run: they stay in doubt until the process has ended (I11).
     fn return_above(&mut self, session: SessionId, (budget, window): (BudgetId, WindowId), bound: Amount) {
         self.with_account(budget, window, |account, terms| {
-            account.leaves_line(session);
+            account.dequeue_session(session);
             account.return_above(session, bound, terms);
         });
     }

@@ -1,96 +1,105 @@
 //! Applies a session's sync message: records its reports and recall acknowledgements, then makes grants.
 
 use super::Ledger;
-use crate::{Account, Answer, Ask, Budget, Outcome, Rejection, SessionState, SpendingReport, Sync, View};
+use crate::{
+    Account, Budget, GrantRequest, GrantResponse, Outcome, Rejection, SessionState, SpendingReport, Sync,
+    View,
+};
 use quorate_domain::{BudgetId, Refill, SessionId, Span, Window, WindowId};
 
 impl Ledger {
     pub(super) fn sync(&mut self, sync: &Sync) -> Result<Outcome, Rejection> {
-        let Some(life) = self.sessions.get_mut(&sync.session) else { return Ok(Outcome::Fenced) };
-        if life.state != SessionState::Live {
+        let Some(info) = self.sessions.get_mut(&sync.session) else { return Ok(Outcome::Fenced) };
+        if info.state != SessionState::Live {
             return Ok(Outcome::Fenced);
         }
-        let is_new = sync.sequence > life.sequence;
-        life.sequence = life.sequence.max(sync.sequence);
-        let node = life.node;
+        let is_new = sync.sequence > info.sequence;
+        info.sequence = info.sequence.max(sync.sequence);
+        let node = info.node;
         if let Some(record) = self.nodes.get_mut(&node) {
             record.generation = record.generation.max(sync.generation);
         }
-        sync.overspent.iter().for_each(|told| self.overspend(node, *told));
+        sync.overspent.iter().for_each(|total| self.overspend(node, *total));
         if is_new {
             // First: what it reports may end a round, and whoever has left keeps nobody from being served.
-            sync.asks.iter().for_each(|ask| self.who_left(sync.session, ask));
+            sync.asks.iter().for_each(|request| self.dequeue_departed(sync.session, request));
         }
         for report in &sync.reports {
             // An old answer to a round is no answer: something may have been granted since.
-            let heard = report.heard.filter(|_| is_new);
-            self.record(sync.session, &SpendingReport { heard, ..*report })?;
+            let ack = report.heard.filter(|_| is_new);
+            self.record_report(sync.session, &SpendingReport { heard: ack, ..*report })?;
         }
-        let answers = sync.asks.iter().map(|ask| self.answer(sync.session, ask, is_new)).collect();
+        let answers = sync.asks.iter().map(|request| self.respond(sync.session, request, is_new)).collect();
         Ok(Outcome::Synced { answers })
     }
 
-    fn record(&mut self, session: SessionId, report: &SpendingReport) -> Result<(), Rejection> {
+    fn record_report(&mut self, session: SessionId, report: &SpendingReport) -> Result<(), Rejection> {
         let (budget, window) = (report.budget, report.window);
         if self.budget(budget).and_then(Budget::next).is_some_and(|next| next.window().id == window) {
             // Who was granted of a window ahead does not ask when it begins.
-            self.turn(budget);
+            self.roll_window(budget);
         }
-        self.leak(budget);
+        self.apply_refill(budget);
         let recorded =
-            self.with_account(budget, window, |account, terms| account.record(session, report, terms));
+            self.with_account(budget, window, |account, terms| account.record_report(session, report, terms));
         if recorded == Some(false) {
-            self.end_life(session, SessionState::Frozen);
+            self.end_session(session, SessionState::Frozen);
             return Err(Rejection::Inconsistent { session, budget });
         }
         Ok(())
     }
 
     /// Takes those out of the line whom an ask does not mention any more.
-    fn who_left(&mut self, session: SessionId, ask: &Ask) {
-        let open = self.budget(ask.budget).map(|budget| budget.current().window().id);
-        if let Some(window) = ask.window.or(open) {
-            self.with_account(ask.budget, window, |account, _| account.keeps_in_line(session, &ask.places));
+    fn dequeue_departed(&mut self, session: SessionId, request: &GrantRequest) {
+        let open = self.budget(request.budget).map(|budget| budget.current().window().id);
+        if let Some(window) = request.window.or(open) {
+            self.with_account(request.budget, window, |account, _| {
+                account.retain_queued(session, &request.places);
+            });
         }
     }
 
-    fn answer(&mut self, session: SessionId, ask: &Ask, is_new: bool) -> Answer {
-        let id = ask.budget;
-        self.turn(id);
-        let Some(budget) = self.budgets.get_mut(&id) else { return Answer::UnknownBudget { budget: id } };
-        let current = budget.current().window();
-        let Some(window) = budget.asked_for(ask.window, self.time, &self.zones) else {
-            return Answer::WindowOver { budget: id, current };
+    fn respond(&mut self, session: SessionId, request: &GrantRequest, is_new: bool) -> GrantResponse {
+        let id = request.budget;
+        self.roll_window(id);
+        let Some(budget) = self.budgets.get_mut(&id) else {
+            return GrantResponse::UnknownBudget { budget: id };
         };
-        let proves_from = self.asked(id, window).next_round();
+        let current = budget.current().window();
+        let Some(window) = budget.requested_window(request.window, self.time, &self.zones) else {
+            return GrantResponse::WindowOver { budget: id, current };
+        };
+        let proves_from = self.requested_account(id, window).next_round();
         if is_new {
-            self.hear(session, ask, window.id);
+            self.apply_request(session, request, window.id);
         }
-        let valid_for = self.good_for(id, window);
-        let view = View::of(self.asked(id, window), session);
-        Answer::Holds { budget: id, view, valid_for, proves_from }
+        let valid_for = self.grant_validity(id, window);
+        let view = View::of(self.requested_account(id, window), session);
+        GrantResponse::Holds { budget: id, view, valid_for, proves_from }
     }
 
     /// How long a grant is good without another word. That of a bucket for half a refill: what a session that is dead for a whole
     /// one ever spends it has spent, whatever the drift of its clock, so that it may leak.
-    fn good_for(&self, asked: BudgetId, window: Window) -> Span {
-        let refill = self.budgets.get(&asked).and_then(|budget| budget.spec().kind.refill());
+    fn grant_validity(&self, id: BudgetId, window: Window) -> Span {
+        let refill = self.budgets.get(&id).and_then(|budget| budget.spec().kind.refill());
         let until_end = window.end.map(|end| end.since(self.time));
         until_end.or_else(|| refill.map(Refill::half)).unwrap_or(Span::FOREVER)
     }
 
     /// The account of a window that was asked for.
-    fn asked(&self, budget: BudgetId, window: Window) -> &Account {
+    fn requested_account(&self, budget: BudgetId, window: Window) -> &Account {
         let account = self.budgets.get(&budget).and_then(|budget| budget.account(window.id));
-        account.expect("it was found, and an ask removes neither budgets nor windows")
+        account.expect("the account was just found, and a grant request removes no budget or window")
     }
 
-    fn hear(&mut self, session: SessionId, ask: &Ask, window: WindowId) {
+    fn apply_request(&mut self, session: SessionId, request: &GrantRequest, window: WindowId) {
         // Whoever asks may be served at any time from now on.
-        if let Some(life) = self.sessions.get_mut(&session) {
-            life.holds.insert((ask.budget, window));
+        if let Some(info) = self.sessions.get_mut(&session) {
+            info.holds.insert((request.budget, window));
         }
-        self.leak(ask.budget);
-        self.with_account(ask.budget, window, |account, terms| account.ask(session, ask, terms));
+        self.apply_refill(request.budget);
+        self.with_account(request.budget, window, |account, terms| {
+            account.request_grant(session, request, terms);
+        });
     }
 }

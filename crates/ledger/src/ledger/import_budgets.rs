@@ -15,9 +15,9 @@ impl Ledger {
                 && keeps_total
                 && !spent.is_zero()
             {
-                self.turn(budget);
+                self.roll_window(budget);
                 let window = self.budgets.get(&budget).expect("it was just stored").current().window().id;
-                self.with_account(budget, window, |account, terms| account.use_at_least(spent, terms));
+                self.with_account(budget, window, |account, terms| account.raise_used_to(spent, terms));
             }
         }
         Ok(Outcome::Done)

@@ -2,11 +2,11 @@
 
 use super::{Ledger, is_live};
 use crate::budget::end_user_template::{END_USERS_MAX_DEFAULT, Origin};
-use crate::{BudgetSpec, EndUserShares, MeetEndUser, Outcome, Rejection, Template};
+use crate::{BudgetSpec, EndUserShares, Outcome, ProvisionEndUser, Rejection, Template};
 use quorate_domain::{BudgetId, EndUserId, Name, Revision, Span, Subject};
 
 /// Whoever was met finds his budget for at least so long, though he has not spent of it yet.
-const KEPT_FOR: Span = Span::from_millis(60_000);
+const COPY_AGE_MIN: Span = Span::from_millis(60_000);
 
 impl Ledger {
     /// Returns the shares of the templates' slots.
@@ -45,7 +45,7 @@ impl Ledger {
     }
 
     /// Templates by which an end user has no budget yet, neither made nor written.
-    pub fn unmet<'a>(
+    pub fn missing_templates<'a>(
         &'a self,
         organisation: &Name,
         end_user: &EndUserId,
@@ -63,83 +63,87 @@ impl Ledger {
     }
 
     /// Makes what an end user has not yet. What can be forgotten is forgotten first, also if he is refused.
-    pub(super) fn meet(&mut self, meet: MeetEndUser, tenant: Option<&Subject>) -> Result<Outcome, Rejection> {
-        let MeetEndUser { organisation, end_user } = meet;
-        let unmet: Vec<BudgetId> = self.unmet(&organisation, &end_user).collect();
-        unmet.iter().for_each(|template| self.forget_some(*template));
+    pub(super) fn provision(
+        &mut self,
+        user: ProvisionEndUser,
+        tenant: Option<&Subject>,
+    ) -> Result<Outcome, Rejection> {
+        let ProvisionEndUser { organisation, end_user } = user;
+        let missing: Vec<BudgetId> = self.missing_templates(&organisation, &end_user).collect();
+        missing.iter().for_each(|template| self.evict_unused_copies(*template));
         let is_full = |id: &&BudgetId| {
             self.template(**id).is_some_and(|template| {
                 template.is_full()
                     || tenant.is_some_and(|it| !self.end_user_shares.has_room(**id, template, it))
             })
         };
-        if let Some(full) = unmet.iter().find(is_full) {
+        if let Some(full) = missing.iter().find(is_full) {
             let most = self.template(*full).map_or(0, Template::end_users_max);
             return Err(Rejection::TooManyEndUsers { budget: *full, most });
         }
         let subject = Subject::EndUser(organisation, end_user);
-        unmet.into_iter().for_each(|template| self.make(template, &subject, tenant));
+        missing.into_iter().for_each(|template| self.copy_template(template, &subject, tenant));
         Ok(Outcome::Done)
     }
 
-    fn make(&mut self, template: BudgetId, subject: &Subject, tenant: Option<&Subject>) {
+    fn copy_template(&mut self, template: BudgetId, subject: &Subject, tenant: Option<&Subject>) {
         let Some(written) = self.budgets.get(&template) else { return };
         let spec = BudgetSpec { subject: subject.clone(), ..written.spec().clone() };
-        let made = self.create_budget(spec);
+        let copy = self.create_budget(spec);
         let origin = Origin { template, since: self.time };
-        self.budgets.get_mut(&made).into_iter().for_each(|budget| budget.set_origin(Some(origin)));
-        self.templates.entry(template).and_modify(|it| it.made_one(made));
-        tenant.into_iter().for_each(|tenant| self.end_user_shares.add(made, (template, tenant.clone())));
+        self.budgets.get_mut(&copy).into_iter().for_each(|budget| budget.set_origin(Some(origin)));
+        self.templates.entry(template).and_modify(|it| it.add_copy(copy));
+        tenant.into_iter().for_each(|tenant| self.end_user_shares.add(copy, (template, tenant.clone())));
     }
 
     /// Forgets made budgets that would be the same if they were made anew, of those whose turn it is.
-    fn forget_some(&mut self, template: BudgetId) {
-        let next = self.templates.get_mut(&template).map(Template::next_to_look_at).unwrap_or_default();
-        let idle: Vec<_> = next.into_iter().filter(|made| self.is_as_new(*made)).collect();
-        idle.iter().for_each(|made| self.drop_budget(*made));
+    fn evict_unused_copies(&mut self, template: BudgetId) {
+        let next = self.templates.get_mut(&template).map(Template::next_eviction_batch).unwrap_or_default();
+        let idle: Vec<_> = next.into_iter().filter(|copy| self.is_evictable(*copy)).collect();
+        idle.iter().for_each(|copy| self.drop_budget(*copy));
         if !idle.is_empty() {
-            self.forget_the_empty();
+            self.remove_empty_sessions();
         }
     }
 
-    fn is_as_new(&self, made: BudgetId) -> bool {
-        self.budgets.get(&made).is_some_and(|budget| {
-            let is_old = budget.origin().is_some_and(|origin| self.time >= origin.since.plus(KEPT_FOR));
-            is_old && budget.is_as_new_at(self.time, &|session| is_live(&self.sessions, session))
+    fn is_evictable(&self, copy: BudgetId) -> bool {
+        self.budgets.get(&copy).is_some_and(|budget| {
+            let is_old = budget.origin().is_some_and(|origin| self.time >= origin.since.plus(COPY_AGE_MIN));
+            is_old && budget.is_unused_at(self.time, &|session| is_live(&self.sessions, session))
         })
     }
 
     /// A budget was written: what was made from it follows, and what was made and is written now stands for itself.
-    pub(super) fn written(&mut self, id: BudgetId, spec: &BudgetSpec, revision: Revision) {
-        let made = self.templates.get(&id).map(|template| template.made().clone()).unwrap_or_default();
-        made.into_iter().for_each(|made| self.write(made, spec, revision));
-        self.stands_for_itself(id);
+    pub(super) fn propagate_write(&mut self, id: BudgetId, spec: &BudgetSpec, revision: Revision) {
+        let copies = self.templates.get(&id).map(|template| template.copies().clone()).unwrap_or_default();
+        copies.into_iter().for_each(|copy| self.apply_spec(copy, spec, revision));
+        self.detach_from_template(id);
     }
 
     /// What was made from a template is there without it no more; it is one no longer if it was one.
-    pub(super) fn unmake(&mut self, id: BudgetId) {
+    pub(super) fn remove_copies(&mut self, id: BudgetId) {
         let template = self.templates.remove(&id);
-        let made = template.map(|template| template.made().clone()).unwrap_or_default();
-        made.into_iter().for_each(|made| self.drop_budget(made));
+        let copies = template.map(|template| template.copies().clone()).unwrap_or_default();
+        copies.into_iter().for_each(|copy| self.drop_budget(copy));
     }
 
     /// A budget belongs to its template no more.
-    pub(super) fn stands_for_itself(&mut self, id: BudgetId) {
+    pub(super) fn detach_from_template(&mut self, id: BudgetId) {
         let Some(budget) = self.budgets.get_mut(&id) else { return };
         if let Some(origin) = budget.origin() {
             budget.set_origin(None);
             self.end_user_shares.remove(id);
-            self.templates.entry(origin.template).and_modify(|template| template.lost_one(id));
+            self.templates.entry(origin.template).and_modify(|template| template.remove_copy(id));
         }
     }
 
     /// A budget of all end users is a template, for as many as it says, or as it said before.
-    pub(super) fn bound_template(&mut self, id: BudgetId, end_users_max: Option<u32>) {
+    pub(super) fn register_template(&mut self, id: BudgetId, end_users_max: Option<u32>) {
         let is_default = |it: &crate::Budget| matches!(it.spec().subject, Subject::EndUserDefault(_));
         if !self.budgets.get(&id).is_some_and(is_default) {
             return;
         }
         let template = self.templates.entry(id).or_insert(Template::new(END_USERS_MAX_DEFAULT));
-        end_users_max.into_iter().for_each(|most| template.bound(most));
+        end_users_max.into_iter().for_each(|most| template.set_end_users_max(most));
     }
 }

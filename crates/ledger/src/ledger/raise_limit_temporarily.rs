@@ -24,7 +24,7 @@ impl Ledger {
         let limit = if new.until > self.time { base.saturating_add(new.amount) } else { base };
         self.increases.remove(budget);
         self.revision = self.revision.next();
-        self.write(budget, &BudgetSpec { limit, ..spec }, self.revision);
+        self.apply_spec(budget, &BudgetSpec { limit, ..spec }, self.revision);
         if limit > base {
             self.increases.insert(Increase { amount: limit.saturating_sub(base), ..new });
         }

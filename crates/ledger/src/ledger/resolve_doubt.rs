@@ -11,11 +11,11 @@ const RULE: &str = "rule";
 impl Ledger {
     /// All doubt there is. What dead sessions held of windows that are over is none: it counts for nothing any more.
     pub fn doubts(&self) -> impl Iterator<Item = Doubt> {
-        let dead = self.sessions.iter().filter(|(_, life)| life.state != SessionState::Live);
-        dead.flat_map(|(session, life)| {
+        let dead = self.sessions.iter().filter(|(_, info)| info.state != SessionState::Live);
+        dead.flat_map(|(session, info)| {
             let doubt =
-                |(budget, window): &(BudgetId, WindowId)| self.doubt_of(*session, life, *budget, *window);
-            life.holds.iter().filter_map(doubt)
+                |(budget, window): &(BudgetId, WindowId)| self.doubt_of(*session, info, *budget, *window);
+            info.holds.iter().filter_map(doubt)
         })
     }
 
@@ -39,14 +39,14 @@ impl Ledger {
     fn doubt_of(
         &self,
         session: SessionId,
-        life: &Session,
+        info: &Session,
         budget: BudgetId,
         window: WindowId,
     ) -> Option<Doubt> {
         let account = self.budget(budget)?.account(window)?;
         let held = account.holding(session).filter(|held| !held.outstanding().is_zero())?;
-        let is_in_doubt = life.state != SessionState::Live && !account.window().has_ended_at(self.time);
-        let (node, state, since) = (life.node, life.state, life.since);
+        let is_in_doubt = info.state != SessionState::Live && !account.window().has_ended_at(self.time);
+        let (node, state, since) = (info.node, info.state, info.since);
         is_in_doubt.then(|| {
             let (least, most) = (held.used, held.kept());
             Doubt { budget, window, session, node, state, since, least, most }
@@ -60,11 +60,11 @@ impl Ledger {
         {
             return Ok(Outcome::Done);
         }
-        let life = self.sessions.get(&session).ok_or(Rejection::UnknownSession(session))?;
-        if life.state == SessionState::Live {
+        let info = self.sessions.get(&session).ok_or(Rejection::UnknownSession(session))?;
+        if info.state == SessionState::Live {
             return Err(Rejection::SessionAlive(session));
         }
-        let doubt = self.doubt_of(session, life, budget, window).ok_or(Rejection::NothingHeld(session))?;
+        let doubt = self.doubt_of(session, info, budget, window).ok_or(Rejection::NothingHeld(session))?;
         if let Some(refill) = found.spec().kind.refill()
             && let left_ms @ 1.. = doubt.since.plus(refill.span()).since(self.time).millis()
         {
@@ -77,7 +77,7 @@ impl Ledger {
         let is_permits = found.spec().unit == Unit::Permits;
         let taken = if is_permits { Amount::ZERO } else { spent };
         if !is_permits {
-            self.ends_unproven(&doubt);
+            self.remember_unproven(&doubt);
         }
         self.close_holding(
             session,
@@ -87,13 +87,13 @@ impl Ledger {
         );
         self.release(session, budget, window);
         self.forget_if_empty(session);
-        self.note(resolve, &doubt, taken, self.time);
+        self.record_resolution(resolve, &doubt, taken, self.time);
         Ok(Outcome::Done)
     }
 
-    fn note(&mut self, resolve: &Resolve, doubt: &Doubt, taken: Amount, at: LogTime) {
+    fn record_resolution(&mut self, resolve: &Resolve, doubt: &Doubt, taken: Amount, at: LogTime) {
         let Some(budget) = self.budgets.get_mut(&resolve.budget) else { return };
-        budget.note(Resolution {
+        budget.record_resolution(Resolution {
             at,
             session: doubt.session,
             node: doubt.node,
@@ -106,22 +106,22 @@ impl Ledger {
     }
 
     /// A dead session whose every unit of a window is accounted for leaves no doubt there.
-    pub(super) fn release_what_is_sure(&mut self, session: SessionId) {
-        let Some(life) = self.sessions.get(&session) else { return };
-        let is_sure = |(budget, window): &&(BudgetId, WindowId)| {
+    pub(super) fn release_settled_holdings(&mut self, session: SessionId) {
+        let Some(info) = self.sessions.get(&session) else { return };
+        let is_settled = |(budget, window): &&(BudgetId, WindowId)| {
             let account = self.budget(*budget).and_then(|budget| budget.account(*window));
             let held = account.and_then(|account| account.holding(session));
             held.is_none_or(|held| held.outstanding().is_zero())
         };
-        let sure: Vec<_> = life.holds.iter().filter(is_sure).copied().collect();
-        for (budget, window) in sure {
+        let settled: Vec<_> = info.holds.iter().filter(is_settled).copied().collect();
+        for (budget, window) in settled {
             self.with_account(budget, window, |account, _| account.fold(session));
             self.release(session, budget, window);
         }
     }
 
     /// Dead sessions are kept for their doubt, which may have died with a window.
-    pub(super) fn forget_the_empty(&mut self) {
-        self.sessions.retain(|_, life| life.state == SessionState::Live || !life.holds.is_empty());
+    pub(super) fn remove_empty_sessions(&mut self) {
+        self.sessions.retain(|_, info| info.state == SessionState::Live || !info.holds.is_empty());
     }
 }

@@ -11,16 +11,16 @@ pub enum Evidence {
         /// Raised with every write. One that is below what the ledger has heard of means that the disk was rolled back.
         generation: u64,
         /// Upper bounds of spending. What is neither mentioned here nor was told before was never spent from.
-        marks: Vec<Mark>,
+        marks: Vec<Watermark>,
     },
     /// The journal may end before those sessions did, as that of a copy, or is lost: everything outstanding stays in doubt. What is said here
     /// to have gone beyond grants did so all the same.
-    Old(Vec<Mark>),
+    Old(Vec<Watermark>),
 }
 
 /// One line of the watermark journal: session, budget and window have spent no more than `spent_bound` and `overrun`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Mark {
+pub struct Watermark {
     /// The session that spent.
     pub session: SessionId,
     /// The budget.
@@ -37,17 +37,17 @@ pub struct Mark {
 
 /// A line of the watermark journal beside the marks: what one session knew of log time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Begun {
+pub struct TimeMark {
     /// The session.
     pub session: SessionId,
     /// It spends nothing of windows that begin after this.
     pub upto: LogTime,
 }
 
-impl Begun {
+impl TimeMark {
     /// Whether anything may have been spent below a mark. Of other sessions it says nothing.
     #[must_use]
-    pub fn allows(&self, mark: &Mark) -> bool {
+    pub fn allows(&self, mark: &Watermark) -> bool {
         mark.session != self.session || mark.window.start() <= self.upto
     }
 }

@@ -1,9 +1,9 @@
 //! All lives of a few honest nodes within small bounds: the checker takes every step from every state, so that within the
 //! bounds nothing is left to chance. Ledger, nodes and checks are those of the random lives.
 
-use crate::model_cluster::{Fate, Holds, Step, World};
-use crate::model_node::Mistake;
-use quorate_ledger::{Kind, Prospect};
+use crate::model_cluster::{Cluster, Delivery, Step, Verdict};
+use crate::model_node::Bug;
+use quorate_ledger::{Availability, Kind};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
@@ -28,28 +28,28 @@ struct Bounds {
 
 /// A small cluster and what is to happen to it.
 #[derive(Clone, Copy, Debug)]
-struct Lives {
+struct Scenario {
     n_nodes: usize,
     limit: u64,
     /// What requests may need.
     needs: &'static [u64],
     bounds: Bounds,
-    mistake: Option<Mistake>,
+    bug: Option<Bug>,
 }
 
 /// What nodes want beyond what their requests need.
-const GREED: u64 = 1;
+const EXTRA: u64 = 1;
 
 /// A state, and what may still happen.
 #[derive(Clone, Debug, PartialEq)]
-struct Moment {
-    world: World,
+struct ModelState {
+    cluster: Cluster,
     left: Bounds,
     broken: Option<String>,
 }
 
 /// States are told apart by all that is in them.
-impl Hash for Moment {
+impl Hash for ModelState {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         write!(Text(hasher), "{self:?}").expect("a hasher takes everything");
     }
@@ -73,24 +73,24 @@ fn pay(left: &mut u8) -> Option<()> {
 impl Bounds {
     fn pay(&mut self, step: &Step) -> Option<()> {
         match step {
-            Step::Come { .. } | Step::Reserve { .. } => pay(&mut self.requests),
-            Step::Ask { fate, .. } | Step::Report { fate, .. } => {
+            Step::Arrive { .. } | Step::Reserve { .. } => pay(&mut self.requests),
+            Step::RequestGrant { delivery, .. } | Step::Report { delivery, .. } => {
                 pay(&mut self.messages)?;
-                if *fate == Fate::Answered { Some(()) } else { pay(&mut self.faults) }
+                if *delivery == Delivery::Answered { Some(()) } else { pay(&mut self.faults) }
             }
             Step::Redeliver { .. } => pay(&mut self.faults),
             Step::Restart { .. } => pay(&mut self.crashes),
             Step::LoseDisk { .. } => pay(&mut self.lost_disks),
             Step::Expire { .. } => pay(&mut self.expiries),
-            Step::Hurry { .. }
+            Step::ToggleOverdue { .. }
             | Step::LastCall { .. }
             | Step::Leave { .. }
-            | Step::Look { .. }
+            | Step::ReadReplica { .. }
             | Step::Serve { .. }
             | Step::Settle { .. }
             | Step::Overrun { .. }
             | Step::Overspend { .. }
-            | Step::Hear { .. }
+            | Step::DeliverResponse { .. }
             | Step::Reopen { .. }
             | Step::Return { .. }
             | Step::Pass { .. }
@@ -99,91 +99,91 @@ impl Bounds {
     }
 }
 
-impl Lives {
+impl Scenario {
     fn steps_of(&self, node: usize, steps: &mut Vec<Step>) {
-        steps.extend(self.needs.iter().map(|need| Step::Come { node, need: *need }));
-        let fates = [Fate::Answered, Fate::AnswerLost, Fate::AnswerLate, Fate::Late];
-        steps.extend(fates.map(|fate| Step::Ask { node, greed: GREED, fate }));
+        steps.extend(self.needs.iter().map(|need| Step::Arrive { node, need: *need }));
+        let fates = [Delivery::Answered, Delivery::AnswerLost, Delivery::AnswerLate, Delivery::Late];
+        steps.extend(fates.map(|delivery| Step::RequestGrant { node, extra: EXTRA, delivery }));
         steps.extend([0, u64::MAX].map(|spent| Step::Settle { node, spent }));
-        steps.extend([Step::Look { node }, Step::Serve { node }, Step::Return { node }]);
+        steps.extend([Step::ReadReplica { node }, Step::Serve { node }, Step::Return { node }]);
         steps.push(Step::Reserve { node, size: 1, headroom: 1 });
         steps.extend([Step::Restart { node }, Step::LoseDisk { node }, Step::Expire { node }]);
     }
 }
 
-impl Model for Lives {
-    type State = Moment;
+impl Model for Scenario {
+    type State = ModelState;
     type Action = Step;
 
-    fn init_states(&self) -> Vec<Moment> {
-        let mut world = World::new(Kind::Lifetime, self.limit, self.n_nodes);
-        for node in &mut world.nodes {
-            (node.mistake, node.hurries) = (self.mistake, true);
+    fn init_states(&self) -> Vec<ModelState> {
+        let mut cluster = Cluster::new(Kind::Lifetime, self.limit, self.n_nodes);
+        for node in &mut cluster.nodes {
+            (node.bug, node.flags_overdue) = (self.bug, true);
         }
-        vec![Moment { world, left: self.bounds, broken: None }]
+        vec![ModelState { cluster, left: self.bounds, broken: None }]
     }
 
-    fn actions(&self, moment: &Moment, steps: &mut Vec<Step>) {
-        if moment.broken.is_some() {
+    fn actions(&self, state: &ModelState, steps: &mut Vec<Step>) {
+        if state.broken.is_some() {
             return;
         }
         (0..self.n_nodes).for_each(|node| self.steps_of(node, steps));
-        let (copies, late) = moment.world.on_their_way();
+        let (copies, late) = state.cluster.in_transit();
         steps.extend((0..copies).map(|which| Step::Redeliver { which }));
-        steps.extend((0..late).map(|which| Step::Hear { which }));
+        steps.extend((0..late).map(|which| Step::DeliverResponse { which }));
     }
 
-    fn next_state(&self, moment: &Moment, step: Step) -> Option<Moment> {
-        let mut next = moment.clone();
+    fn next_state(&self, state: &ModelState, step: Step) -> Option<ModelState> {
+        let mut next = state.clone();
         next.left.pay(&step)?;
-        next.world.take(&step);
-        if let Step::Come { node, .. } = step {
+        next.cluster.take(&step);
+        if let Step::Arrive { node, .. } = step {
             // Nobody has patience: a denial is sought at once.
-            next.world.take(&Step::LastCall { node });
+            next.cluster.take(&Step::LastCall { node });
         }
-        if next.world == moment.world {
+        if next.cluster == state.cluster {
             return None;
         }
-        next.broken = next.world.check().and_then(|()| next.check_the_end()).err();
+        next.broken = next.cluster.check().and_then(|()| next.check_the_end()).err();
         Some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("G1", |_, moment: &Moment| !moment.breaks("G1")),
-            Property::always("G2", |_, moment: &Moment| !moment.breaks("G2")),
-            Property::always("I1", |_, moment: &Moment| !moment.breaks("I1")),
-            Property::always("I3", |_, moment: &Moment| !moment.breaks("I3")),
-            Property::always("I4", |_, moment: &Moment| !moment.breaks("I4")),
-            Property::always("I5", |_, moment: &Moment| !moment.breaks("I5")),
-            Property::always("I6", |_, moment: &Moment| !moment.breaks("I6")),
-            Property::sometimes("all is billed", |_, moment: &Moment| moment.world.is_all_billed()),
-            Property::sometimes("a request is denied", |_, moment: &Moment| moment.denies(|_| true)),
-            Property::sometimes("a round denies a request", |_, moment: &Moment| {
-                moment.denies(|prospect| matches!(prospect, Prospect::Held { .. }))
+            Property::always("G1", |_, state: &ModelState| !state.breaks("G1")),
+            Property::always("G2", |_, state: &ModelState| !state.breaks("G2")),
+            Property::always("I1", |_, state: &ModelState| !state.breaks("I1")),
+            Property::always("I3", |_, state: &ModelState| !state.breaks("I3")),
+            Property::always("I4", |_, state: &ModelState| !state.breaks("I4")),
+            Property::always("I5", |_, state: &ModelState| !state.breaks("I5")),
+            Property::always("I6", |_, state: &ModelState| !state.breaks("I6")),
+            Property::sometimes("all is billed", |_, state: &ModelState| state.cluster.is_all_billed()),
+            Property::sometimes("a request is denied", |_, state: &ModelState| state.denies(|_| true)),
+            Property::sometimes("a round denies a request", |_, state: &ModelState| {
+                state.denies(|outcome| matches!(outcome, Availability::Held { .. }))
             }),
-            Property::sometimes("something is in doubt", |_, moment: &Moment| {
-                !moment.world.in_doubt().is_zero()
+            Property::sometimes("something is in doubt", |_, state: &ModelState| {
+                !state.cluster.in_doubt().is_zero()
             }),
-            Property::sometimes("a crash is charged", |_, moment: &Moment| {
-                !moment.world.crash_charged().is_zero()
+            Property::sometimes("a crash is charged", |_, state: &ModelState| {
+                !state.cluster.crash_charged().is_zero()
             }),
         ]
     }
 }
 
-impl Moment {
+impl ModelState {
     /// Once nobody says anything any more, all that nobody needs comes back.
-    fn check_the_end(&self) -> Holds {
-        if self.left.messages > 0 { Ok(()) } else { self.world.clone().check_quiescence() }
+    fn check_the_end(&self) -> Verdict {
+        if self.left.messages > 0 { Ok(()) } else { self.cluster.clone().check_quiescence() }
     }
 
-    fn denies(&self, how: impl Fn(Prospect) -> bool) -> bool {
-        self.world.denials().any(how)
+    fn denies(&self, how: impl Fn(Availability) -> bool) -> bool {
+        self.cluster.denials().any(how)
     }
 
     fn breaks(&self, id: &str) -> bool {
-        self.broken.as_ref().is_some_and(|what| what.starts_with(id))
+        self.broken.as_ref().is_some_and(|text| text.starts_with(id))
     }
 }
 
@@ -196,86 +196,85 @@ impl Bounds {
 }
 
 /// Two nodes, of whose requests one can be served and one cannot.
-const TWO: Lives = Lives { n_nodes: 2, limit: 3, needs: &[2], bounds: Bounds::of(2, 3), mistake: None };
+const TWO: Scenario = Scenario { n_nodes: 2, limit: 3, needs: &[2], bounds: Bounds::of(2, 3), bug: None };
 
 /// Takes every step from every state, and finds that all promises hold, and that what should come about does.
-fn explore(what: &str, lives: Lives, comes_about: &[&'static str]) {
-    let checker = lives.checker().spawn_bfs().join();
+fn explore(text: &str, scenario: Scenario, reachable: &[&'static str]) {
+    let checker = scenario.checker().spawn_bfs().join();
     let (states, depth) = (checker.unique_state_count(), checker.max_depth());
-    say(format_args!("{what}: {states} states, at most {depth} steps"));
+    log(format_args!("{text}: {states} states, at most {depth} steps"));
     for path in checker.discoveries().into_values() {
         let broken = path.last_state().broken.clone();
-        assert_eq!(broken, None, "{what}: after {:?}", path.into_actions());
+        assert_eq!(broken, None, "{text}: after {:?}", path.into_actions());
     }
-    for name in comes_about {
-        assert!(checker.discovery(name).is_some(), "{what}: never is it that {name}");
+    for name in reachable {
+        assert!(checker.discovery(name).is_some(), "{text}: unreachable: {name}");
     }
 }
 
 #[expect(clippy::print_stdout, reason = "with --nocapture, how much was explored")]
-fn say(what: fmt::Arguments<'_>) {
-    println!("{what}");
+fn log(text: fmt::Arguments<'_>) {
+    println!("{text}");
 }
 
 #[test]
 fn all_lives_of_two_nodes() {
-    let lives = Lives { bounds: Bounds::of(2, 4), ..TWO };
-    explore("two nodes", lives, &["all is billed", "a request is denied"]);
+    let scenario = Scenario { bounds: Bounds::of(2, 4), ..TWO };
+    explore("two nodes", scenario, &["all is billed", "a request is denied"]);
 }
 
 #[test]
 fn all_lives_of_three_nodes() {
-    explore("three nodes", Lives { n_nodes: 3, ..TWO }, &["a request is denied"]);
+    explore("three nodes", Scenario { n_nodes: 3, ..TWO }, &["a request is denied"]);
 }
 
 #[test]
 fn all_lives_of_a_request_that_needs_what_another_one_has() {
-    let lives = Lives { limit: 2, bounds: Bounds::of(2, 5), ..TWO };
-    explore("rounds", lives, &["a round denies a request"]);
+    let scenario = Scenario { limit: 2, bounds: Bounds::of(2, 5), ..TWO };
+    explore("rounds", scenario, &["a round denies a request"]);
 }
 
 #[test]
 fn all_lives_with_a_message_that_is_lost_late_or_repeated() {
     let bounds = Bounds { faults: 1, ..TWO.bounds };
-    explore("a fault of the network", Lives { bounds, ..TWO }, &["a request is denied"]);
+    explore("a fault of the network", Scenario { bounds, ..TWO }, &["a request is denied"]);
 }
 
 #[test]
 fn all_lives_with_a_crash() {
     let bounds = Bounds { crashes: 1, ..TWO.bounds };
-    explore("a crash", Lives { bounds, ..TWO }, &["a crash is charged"]);
+    explore("a crash", Scenario { bounds, ..TWO }, &["a crash is charged"]);
 }
 
 #[test]
 fn all_lives_with_a_lost_disk() {
     let bounds = Bounds { lost_disks: 1, ..TWO.bounds };
-    explore("a lost disk", Lives { bounds, ..TWO }, &["something is in doubt"]);
+    explore("a lost disk", Scenario { bounds, ..TWO }, &["something is in doubt"]);
 }
 
 #[test]
 fn all_lives_with_a_session_that_is_declared_dead() {
     let bounds = Bounds { expiries: 1, ..TWO.bounds };
-    explore("an expiry", Lives { bounds, ..TWO }, &["something is in doubt"]);
+    explore("an expiry", Scenario { bounds, ..TWO }, &["something is in doubt"]);
 }
 
 /// The checker finds what breaks the promise.
-fn find(id: &'static str, mistake: Mistake, lives: Lives) {
+fn find(id: &'static str, bug: Bug, scenario: Scenario) {
     let first = HasDiscoveries::AnyOf(BTreeSet::from([id]));
-    let lives = Lives { mistake: Some(mistake), ..lives };
-    let checker = lives.checker().finish_when(first).spawn_bfs().join();
-    let path =
-        checker.discovery(id).unwrap_or_else(|| panic!("{mistake:?} breaks {id}, and it is not found"));
+    let scenario = Scenario { bug: Some(bug), ..scenario };
+    let checker = scenario.checker().finish_when(first).spawn_bfs().join();
+    let path = checker.discovery(id).unwrap_or_else(|| panic!("{bug:?} breaks {id}, and it is not found"));
     let broken = path.last_state().broken.clone();
-    say(format_args!("{mistake:?}, {broken:?}: {:?}", path.into_actions()));
+    log(format_args!("{bug:?}, {broken:?}: {:?}", path.into_actions()));
 }
 
 #[test]
-fn each_mistake_of_a_node_is_found() {
-    let two_words = Bounds { messages: 2, ..TWO.bounds };
-    let crash = Lives { bounds: Bounds { crashes: 1, ..two_words }, ..TWO };
-    find("I3", Mistake::JournalsTooLate, crash);
-    find("I3", Mistake::KeepsItsGrants, crash);
-    find("I5", Mistake::ReportsDifferences, Lives { limit: 8, bounds: two_words, ..TWO });
-    let two_rounds = Bounds { requests: 1, messages: 5, ..two_words };
-    find("G2", Mistake::KeepsWhatIsRecalled, Lives { needs: &[3], bounds: two_rounds, ..TWO });
+fn each_planted_node_bug_is_found() {
+    let two_messages = Bounds { messages: 2, ..TWO.bounds };
+    let crash = Scenario { bounds: Bounds { crashes: 1, ..two_messages }, ..TWO };
+    find("I3", Bug::JournalsTooLate, crash);
+    find("I3", Bug::KeepsItsGrants, crash);
+    find("I5", Bug::ReportsDifferences, Scenario { limit: 8, bounds: two_messages, ..TWO });
+    let two_rounds = Bounds { requests: 1, messages: 5, ..two_messages };
+    find("G2", Bug::KeepsWhatIsRecalled, Scenario { needs: &[3], bounds: two_rounds, ..TWO });
 }

@@ -9,35 +9,35 @@ mod exhaustive_model_check;
 mod model_cluster;
 mod model_node;
 
-use model_cluster::{Fate, Step, World};
+use model_cluster::{Cluster, Delivery, Step};
 use proptest::prelude::*;
 use quorate_domain::Period;
 use quorate_ledger::Kind;
 
 const NODES: usize = 3;
 
-fn fate() -> impl Strategy<Value = Fate> {
-    prop_oneof![4 => Just(Fate::Answered), 1 => Just(Fate::AnswerLost), 1 => Just(Fate::AnswerLate), 1 => Just(Fate::Late)]
+fn delivery() -> impl Strategy<Value = Delivery> {
+    prop_oneof![4 => Just(Delivery::Answered), 1 => Just(Delivery::AnswerLost), 1 => Just(Delivery::AnswerLate), 1 => Just(Delivery::Late)]
 }
 
 fn step() -> impl Strategy<Value = Step> {
     let node = 0..NODES;
     prop_oneof![
-        6 => (node.clone(), 1..40_u64).prop_map(|(node, need)| Step::Come { node, need }),
-        8 => (node.clone(), 0..80_u64, fate()).prop_map(|(node, greed, fate)| Step::Ask { node, greed, fate }),
-        1 => node.clone().prop_map(|node| Step::Hurry { node }),
+        6 => (node.clone(), 1..40_u64).prop_map(|(node, need)| Step::Arrive { node, need }),
+        8 => (node.clone(), 0..80_u64, delivery()).prop_map(|(node, extra, delivery)| Step::RequestGrant { node, extra, delivery }),
+        1 => node.clone().prop_map(|node| Step::ToggleOverdue { node }),
         3 => node.clone().prop_map(|node| Step::LastCall { node }),
         1 => node.clone().prop_map(|node| Step::Leave { node }),
-        6 => node.clone().prop_map(|node| Step::Look { node }),
+        6 => node.clone().prop_map(|node| Step::ReadReplica { node }),
         6 => node.clone().prop_map(|node| Step::Serve { node }),
         4 => (node.clone(), 1..40_u64, 0..9_u64)
             .prop_map(|(node, size, headroom)| Step::Reserve { node, size, headroom }),
         8 => (node.clone(), 0..40_u64).prop_map(|(node, spent)| Step::Settle { node, spent }),
         1 => (node.clone(), 1..30_u64).prop_map(|(node, size)| Step::Overrun { node, size }),
         1 => (node.clone(), 1..30_u64).prop_map(|(node, size)| Step::Overspend { node, size }),
-        5 => (node.clone(), fate()).prop_map(|(node, fate)| Step::Report { node, fate }),
+        5 => (node.clone(), delivery()).prop_map(|(node, delivery)| Step::Report { node, delivery }),
         3 => (0..64_usize).prop_map(|which| Step::Redeliver { which }),
-        3 => (0..16_usize).prop_map(|which| Step::Hear { which }),
+        3 => (0..16_usize).prop_map(|which| Step::DeliverResponse { which }),
         1 => (0..16_usize).prop_map(|which| Step::Reopen { which }),
         2 => node.clone().prop_map(|node| Step::Return { node }),
         1 => node.clone().prop_map(|node| Step::Restart { node }),
@@ -52,17 +52,17 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_life_of_honest_nodes_overspends_or_leaks_or_denies_what_was_there(
+    fn random_runs_never_overspend_lose_budget_or_deny_falsely(
         steps in prop::collection::vec(step(), 1..200),
         limit in 1..400_u64,
         lifetime in any::<bool>(),
     ) {
         let kind = if lifetime { Kind::Lifetime } else { Kind::Fixed(Period::Minute) };
-        let mut world = World::new(kind, limit, NODES);
+        let mut cluster = Cluster::new(kind, limit, NODES);
         for step in &steps {
-            world.take(step);
-            prop_assert_eq!(world.check(), Ok(()));
+            cluster.take(step);
+            prop_assert_eq!(cluster.check(), Ok(()));
         }
-        prop_assert_eq!(world.check_quiescence(), Ok(()));
+        prop_assert_eq!(cluster.check_quiescence(), Ok(()));
     }
 }

@@ -1,15 +1,15 @@
 //! A ledger, its nodes, the messages on their way, and the truth that nobody in the cluster knows.
 
-use crate::model_node::{BUDGET, Node, Own, Request};
+use crate::model_node::{BUDGET, LocalAccount, Node, Request};
 use quorate_domain::{Amount, BootId, LogTime, NodeId, PlaceId, SessionId, Subject, Unit, WindowId};
 use quorate_ledger::*;
 use std::collections::BTreeMap;
 
-const LINE_MAX: usize = 6;
+const QUEUE_MAX: usize = 6;
 
 /// What becomes of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Delivery {
     Answered,
     /// It is heard, and its answer is lost. A copy may come later.
     AnswerLost,
@@ -22,17 +22,17 @@ pub(crate) enum Fate {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// A request comes that has to wait.
-    Come { node: usize, need: u64 },
+    Arrive { node: usize, need: u64 },
     /// A node asks for all that wait, and for this much beyond.
-    Ask { node: usize, greed: u64, fate: Fate },
+    RequestGrant { node: usize, extra: u64, delivery: Delivery },
     /// A node waits no longer for silent holders, or does again.
-    Hurry { node: usize },
+    ToggleOverdue { node: usize },
     /// The patience of a node's first request that had any is over.
     LastCall { node: usize },
     /// A node's first request gives up.
     Leave { node: usize },
     /// A node looks at its replica.
-    Look { node: usize },
+    ReadReplica { node: usize },
     /// A node serves one that waits.
     Serve { node: usize },
     /// A node reserves from its grant, after raising its watermark by `headroom` beyond.
@@ -44,11 +44,11 @@ pub(crate) enum Step {
     /// A node without a quorum spends what nobody granted; its journal holds it before.
     Overspend { node: usize, size: u64 },
     /// A node reports, and answers a round.
-    Report { node: usize, fate: Fate },
+    Report { node: usize, delivery: Delivery },
     /// An old message arrives again.
     Redeliver { which: usize },
     /// An answer arrives that was on its way for a while.
-    Hear { which: usize },
+    DeliverResponse { which: usize },
     /// The opening of a session arrives again, perhaps of an earlier life.
     Reopen { which: usize },
     /// A node gives back what is idle.
@@ -69,12 +69,12 @@ pub(crate) enum Step {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Late {
     session: SessionId,
-    asks: Vec<Ask>,
-    answers: Vec<Answer>,
+    asks: Vec<GrantRequest>,
+    answers: Vec<GrantResponse>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct World {
+pub(crate) struct Cluster {
     pub(crate) ledger: Ledger,
     at: u64,
     kind: Kind,
@@ -90,21 +90,21 @@ pub(crate) struct World {
     /// The part of it for requests whose end no journal knows of.
     cut_off: BTreeMap<WindowId, u64>,
     /// Whether a disk was lost or a session ended by decree, and with it perhaps the only word of an overrun.
-    lost_a_word: bool,
+    lost_evidence: bool,
     /// The first promise that was found broken.
     broken: Option<String>,
 }
 
 /// What holds, or which promise is broken.
-pub(crate) type Holds = Result<(), String>;
+pub(crate) type Verdict = Result<(), String>;
 
-fn ensure(holds: bool, what: impl FnOnce() -> String) -> Holds {
-    if holds { Ok(()) } else { Err(what()) }
+fn ensure(holds: bool, text: impl FnOnce() -> String) -> Verdict {
+    if holds { Ok(()) } else { Err(text()) }
 }
 
-impl World {
+impl Cluster {
     pub(crate) fn new(kind: Kind, limit: u64, n_nodes: usize) -> Self {
-        let mut world = Self {
+        let mut cluster = Self {
             ledger: Ledger::default(),
             at: 1,
             kind,
@@ -116,38 +116,38 @@ impl World {
             billed: BTreeMap::new(),
             overran: BTreeMap::new(),
             cut_off: BTreeMap::new(),
-            lost_a_word: false,
+            lost_evidence: false,
             broken: None,
         };
-        world.raise(0);
-        (0..n_nodes).for_each(|node| world.open(node, Evidence::Intact { generation: 1, marks: vec![] }));
-        world
+        cluster.raise(0);
+        (0..n_nodes).for_each(|node| cluster.open(node, Evidence::Intact { generation: 1, marks: vec![] }));
+        cluster
     }
 
     pub(crate) fn take(&mut self, step: &Step) {
         match *step {
-            Step::Come { node, need } => self.come(node, need),
-            Step::Ask { node, greed, fate } => self.ask(node, greed, fate),
-            Step::Hurry { node } => self.nodes[node].hurries ^= true,
+            Step::Arrive { node, need } => self.arrive(node, need),
+            Step::RequestGrant { node, extra, delivery } => self.ask(node, extra, delivery),
+            Step::ToggleOverdue { node } => self.nodes[node].flags_overdue ^= true,
             Step::LastCall { node } => {
-                let mut waiting = self.nodes[node].line.iter_mut();
+                let mut waiting = self.nodes[node].queue.iter_mut();
                 waiting
                     .find(|request| !request.is_last_call)
                     .into_iter()
                     .for_each(|it| it.is_last_call = true);
             }
             Step::Leave { node } => self.nodes[node].leave(),
-            Step::Look { node } => self.nodes[node].look(&self.ledger),
+            Step::ReadReplica { node } => self.nodes[node].read_replica(&self.ledger),
             Step::Serve { node } => self.nodes[node].serve(),
             Step::Reserve { node, size, headroom } => self.nodes[node].reserve(size, headroom),
             Step::Settle { node, spent } => self.settle(node, spent),
             Step::Overrun { node, size } => self.overrun(node, size),
             Step::Overspend { node, size } => self.nodes[node].overspent += size,
-            Step::Report { node, fate } => self.report(node, fate),
+            Step::Report { node, delivery } => self.report(node, delivery),
             Step::Redeliver { which } => self.redeliver(which),
-            Step::Hear { which } => self.hear(which),
+            Step::DeliverResponse { which } => self.deliver_response(which),
             Step::Reopen { which } => self.reopen(which),
-            Step::Return { node } => self.nodes[node].accounts.values_mut().for_each(|own| own.give_back()),
+            Step::Return { node } => self.nodes[node].accounts.values_mut().for_each(LocalAccount::give_back),
             Step::Restart { node } => self.restart(node),
             Step::LoseDisk { node } => self.lose_disk(node),
             Step::Expire { node } => self.expire(node),
@@ -186,79 +186,79 @@ impl World {
         let open = OpenSession { node: id, boot, previous: self.ledger.latest_session(id), evidence };
         self.openings.push(open.clone());
         let Outcome::SessionOpened { session } = self.apply(Command::OpenSession(open)) else { panic!() };
-        self.nodes[node] = self.nodes[node].reborn(session);
+        self.nodes[node] = self.nodes[node].restarted(session);
     }
 
-    fn come(&mut self, node: usize, need: u64) {
+    fn arrive(&mut self, node: usize, need: u64) {
         let unreserved = self.unreserved();
-        if self.nodes[node].line.len() < LINE_MAX {
-            self.nodes[node].come(need, unreserved);
+        if self.nodes[node].queue.len() < QUEUE_MAX {
+            self.nodes[node].arrive(need, unreserved);
         }
     }
 
-    fn ask(&mut self, node: usize, greed: u64, fate: Fate) {
-        let ask = self.nodes[node].ask(greed);
+    fn ask(&mut self, node: usize, extra: u64, delivery: Delivery) {
+        let ask = self.nodes[node].ask(extra);
         let sync = self.nodes[node].sync(vec![ask.clone()]);
-        let Some(answers) = self.send(node, sync, fate) else { return };
-        self.nodes[node].heard(&ask, &answers[0]);
+        let Some(answers) = self.send(node, sync, delivery) else { return };
+        self.nodes[node].apply_response(&ask, &answers[0]);
     }
 
-    fn report(&mut self, node: usize, fate: Fate) {
+    fn report(&mut self, node: usize, delivery: Delivery) {
         let sync = self.nodes[node].sync(vec![]);
-        self.send(node, sync, fate);
+        self.send(node, sync, delivery);
     }
 
-    fn send(&mut self, node: usize, sync: Sync, fate: Fate) -> Option<Vec<Answer>> {
+    fn send(&mut self, node: usize, sync: Sync, delivery: Delivery) -> Option<Vec<GrantResponse>> {
         self.copies.push(sync.clone());
-        if fate == Fate::Late {
+        if delivery == Delivery::Late {
             return None;
         }
         let (session, asks) = (sync.session, sync.asks.clone());
         match self.apply(Command::Sync(sync)) {
-            Outcome::Synced { answers } => match fate {
-                Fate::Answered => return Some(answers),
-                Fate::AnswerLate => self.late.push(Late { session, asks, answers }),
-                Fate::AnswerLost | Fate::Late => {}
+            Outcome::Synced { answers } => match delivery {
+                Delivery::Answered => return Some(answers),
+                Delivery::AnswerLate => self.late.push(Late { session, asks, answers }),
+                Delivery::AnswerLost | Delivery::Late => {}
             },
             Outcome::Fenced if self.was_expired(session) => {
-                if fate == Fate::Answered {
+                if delivery == Delivery::Answered {
                     self.restart(node);
                 }
             }
-            told @ (Outcome::Done
+            reported @ (Outcome::Done
             | Outcome::BudgetStored { .. }
             | Outcome::SessionOpened { .. }
             | Outcome::Fenced
             | Outcome::Rejected(_)) => {
-                self.break_promise(format!("I4: an honest node is told {told:?}"));
+                self.record_violation(format!("I4: an honest node got {reported:?}"));
             }
         }
         None
     }
 
     /// How many messages and answers may still arrive.
-    pub(crate) fn on_their_way(&self) -> (usize, usize) {
+    pub(crate) fn in_transit(&self) -> (usize, usize) {
         (self.copies.len(), self.late.len())
     }
 
-    fn break_promise(&mut self, what: String) {
-        self.broken.get_or_insert(what);
+    fn record_violation(&mut self, text: String) {
+        self.broken.get_or_insert(text);
     }
 
-    fn hear(&mut self, which: usize) {
+    fn deliver_response(&mut self, which: usize) {
         if self.late.is_empty() {
             return;
         }
         let Late { session, asks, answers } = self.late.remove(which % self.late.len());
         let Some(node) = self.nodes.iter_mut().find(|node| node.session == session) else { return };
         for (ask, answer) in asks.iter().zip(&answers) {
-            node.heard(ask, answer);
+            node.apply_response(ask, answer);
         }
     }
 
     /// It goes on, until it hears of it. What it holds is in doubt.
     fn expire(&mut self, node: usize) {
-        self.lost_a_word = true;
+        self.lost_evidence = true;
         let session = self.nodes[node].session;
         if self.is_live(session) {
             self.apply(Command::ExpireSession { session });
@@ -266,11 +266,11 @@ impl World {
     }
 
     pub(crate) fn is_live(&self, session: SessionId) -> bool {
-        self.ledger.session(session).is_some_and(|life| life.state == SessionState::Live)
+        self.ledger.session(session).is_some_and(|info| info.state == SessionState::Live)
     }
 
     fn was_expired(&self, session: SessionId) -> bool {
-        self.lost_a_word && !self.is_live(session)
+        self.lost_evidence && !self.is_live(session)
     }
 
     fn redeliver(&mut self, which: usize) {
@@ -283,7 +283,7 @@ impl World {
     fn reopen(&mut self, which: usize) {
         let open = self.openings[which % self.openings.len()].clone();
         let latest = self.ledger.latest_session(open.node);
-        let is_of_boot = self.ledger.session(latest).is_some_and(|life| life.boot == open.boot);
+        let is_of_boot = self.ledger.session(latest).is_some_and(|info| info.boot == open.boot);
         let is_retry = is_of_boot && self.is_live(latest);
         let expected = if is_retry {
             Outcome::SessionOpened { session: latest }
@@ -294,7 +294,7 @@ impl World {
         let answer = self.apply(Command::OpenSession(open));
         unchanged.apply(LogTime::from_millis(self.at), Command::Tick);
         if answer != expected || unchanged != self.ledger {
-            self.break_promise("G1: what comes from an earlier life says nothing about this one".to_owned());
+            self.record_violation("G1: a stale OpenSession must change nothing".to_owned());
         }
     }
 
@@ -305,13 +305,13 @@ impl World {
     }
 
     fn overrun(&mut self, node: usize, size: u64) {
-        let life = &mut self.nodes[node];
-        let (Some(window), Some(own)) = (life.window, life.own()) else { return };
-        if own.granted == 0 {
+        let info = &mut self.nodes[node];
+        let (Some(window), Some(local)) = (info.window, info.local()) else { return };
+        if local.granted == 0 {
             // Nothing was reserved, so nobody was sent to a provider.
             return;
         }
-        own.overrun += size;
+        local.overrun += size;
         *self.billed.entry(window).or_default() += size;
         *self.overran.entry(window).or_default() += size;
     }
@@ -328,23 +328,23 @@ impl World {
         };
         let (id, boot) = (NodeId::new(node as u64), BootId::new(generation));
         for _ in 0..2 {
-            self.apply(Command::TellMarks(TellMarks { node: id, boot, marks: marks.clone() }));
+            self.apply(Command::TellMarks(UploadWatermarks { node: id, boot, marks: marks.clone() }));
         }
         self.open(node, Evidence::Intact { generation, marks: rest });
     }
 
     fn lose_disk(&mut self, node: usize) {
         self.die(node);
-        self.lost_a_word = true;
+        self.lost_evidence = true;
         // What it had not told is lost with the disk; it goes on from there.
-        self.nodes[node].overspent = self.told_as_overspent(node);
+        self.nodes[node].overspent = self.reported_overspend(node);
         self.open(node, Evidence::Old(vec![]));
     }
 
     fn die(&mut self, node: usize) {
-        for (window, own) in &self.nodes[node].accounts {
-            *self.billed.entry(*window).or_default() += own.in_flight();
-            *self.cut_off.entry(*window).or_default() += own.in_flight();
+        for (window, local) in &self.nodes[node].accounts {
+            *self.billed.entry(*window).or_default() += local.in_flight();
+            *self.cut_off.entry(*window).or_default() += local.in_flight();
         }
     }
 
@@ -376,9 +376,9 @@ impl World {
         let Some(holding) = account.holding(node.session).filter(|_| self.is_live(node.session)) else {
             return 0;
         };
-        let gone = node.accounts.get(&account.window().id).map_or(0, Own::gone);
+        let gone = node.accounts.get(&account.window().id).map_or(0, LocalAccount::gone);
         let named =
-            node.line.iter().filter(|request| self.is_named(node, request)).map(|request| request.need);
+            node.queue.iter().filter(|request| self.is_named(node, request)).map(|request| request.need);
         (holding.granted.get() - holding.returned.get()).saturating_sub(gone + named.sum::<u64>())
     }
 
@@ -387,14 +387,15 @@ impl World {
         let account = self.ledger.budget(BUDGET).unwrap().current();
         let is_silent = |session| account.central().is_some_and(|central| central.is_silent(session));
         let calls: Vec<_> =
-            account.line().filter(|(session, it)| it.is_last_call && !is_silent(*session)).collect();
-        let itself = calls.iter().position(|(it, place)| (*it, place.id) == (session, id));
-        let own = |(it, place): &(SessionId, Place)| *it == session && place.id < id;
+            account.queue().filter(|(session, it)| it.is_last_call && !is_silent(*session)).collect();
+        let itself = calls.iter().position(|(it, entry)| (*it, entry.id) == (session, id));
+        let local = |(it, entry): &(SessionId, QueueEntry)| *it == session && entry.id < id;
         // One that was not mentioned stands behind those of its node that were.
-        let behind = || Some(calls.iter().rposition(own)? + 1);
+        let behind = || Some(calls.iter().rposition(local)? + 1);
         let count = itself.or_else(behind).unwrap_or(0);
-        let take =
-            |left: u64, (_, place): &(SessionId, Place)| left.checked_sub(place.need.get()).unwrap_or(left);
+        let take = |left: u64, (_, entry): &(SessionId, QueueEntry)| {
+            left.checked_sub(entry.need.get()).unwrap_or(left)
+        };
         calls[..count].iter().fold(unreserved, take)
     }
 
@@ -407,13 +408,13 @@ impl World {
             || is_current && node.is_designated(request.id)
     }
 
-    pub(crate) fn check(&mut self) -> Holds {
+    pub(crate) fn check(&mut self) -> Verdict {
         self.broken.clone().map_or(Ok(()), Err)?;
         self.check_bill()?;
         let unreserved = self.unreserved();
         let mut nodes = std::mem::take(&mut self.nodes);
         for node in &mut nodes {
-            for request in &mut node.line {
+            for request in &mut node.queue {
                 request.least = request.least.min(self.left_for(node.session, request.id, unreserved));
             }
         }
@@ -423,7 +424,7 @@ impl World {
 
     /// I3: what was billed in a window never exceeds the limit but by overrun, and what was billed within reservations
     /// never exceeds what the ledger counts as gone. I1: nor is more granted than there is.
-    fn check_bill(&self) -> Holds {
+    fn check_bill(&self) -> Verdict {
         let budget = self.ledger.budget(BUDGET).unwrap();
         for account in budget.accounts() {
             let excess = account.excess(Amount::new(self.limit));
@@ -442,11 +443,11 @@ impl World {
     }
 
     /// G2: whoever is denied without a doubt needed more than was unreserved at an instant while it waited.
-    fn check_denials(&self) -> Holds {
+    fn check_denials(&self) -> Verdict {
         for (node, request) in self.waiting() {
-            let (prospect, least, need) = (self.prospect(node, request), request.least, request.need);
-            ensure(!is_denial(prospect) || least < need, || {
-                format!("G2: {prospect:?} of {need}, but always {least}")
+            let (outcome, least, need) = (self.availability(node, request), request.least, request.need);
+            ensure(!is_denial(outcome) || least < need, || {
+                format!("G2: {outcome:?} of {need}, but always {least}")
             })?;
         }
         Ok(())
@@ -455,28 +456,28 @@ impl World {
     /// Requests that wait at nodes which may spend, but for those that were granted what they need by name.
     fn waiting(&self) -> impl Iterator<Item = (&Node, &Request)> {
         let nodes = self.nodes.iter().filter(|node| self.is_live(node.session));
-        let line = nodes.flat_map(|node| node.line.iter().map(move |request| (node, request)));
-        line.filter(|(node, request)| !self.is_named(node, request))
+        let queue = nodes.flat_map(|node| node.queue.iter().map(move |request| (node, request)));
+        queue.filter(|(node, request)| !self.is_named(node, request))
     }
 
-    fn prospect(&self, node: &Node, request: &Request) -> Prospect {
+    fn availability(&self, node: &Node, request: &Request) -> Availability {
         let (session, id, need) = (node.session, request.id, Amount::new(request.need));
-        let standing = |(window, proves_from)| Standing { window, proves_from, session, id };
-        let standing = request.proves_from.map(standing);
-        self.ledger.prospect(BUDGET, need, Patience::default(), standing).unwrap().0
+        let position = |(window, proves_from)| QueuePosition { window, proves_from, session, id };
+        let position = request.proves_from.map(position);
+        self.ledger.availability(BUDGET, need, WaitLimit::default(), position).unwrap().0
     }
 
     /// Why requests would be turned away now.
-    pub(crate) fn denials(&self) -> impl Iterator<Item = Prospect> {
-        let prospects = self.waiting().map(|(node, request)| self.prospect(node, request));
-        prospects.filter(|prospect| is_denial(*prospect))
+    pub(crate) fn denials(&self) -> impl Iterator<Item = Availability> {
+        let outcomes = self.waiting().map(|(node, request)| self.availability(node, request));
+        outcomes.filter(|outcome| is_denial(*outcome))
     }
 
     /// I5: when everyone has reported and returned, what is not free is what was billed, or charged for the dead.
-    pub(crate) fn check_quiescence(&mut self) -> Holds {
+    pub(crate) fn check_quiescence(&mut self) -> Verdict {
         let n_nodes = self.nodes.len();
         for node in 0..n_nodes {
-            while !self.nodes[node].line.is_empty() {
+            while !self.nodes[node].queue.is_empty() {
                 self.nodes[node].leave();
             }
             while let Some((window, billed)) = self.nodes[node].settle(0) {
@@ -485,26 +486,26 @@ impl World {
         }
         // The first word empties the line, the second returns what the first was answered with.
         for node in (0..n_nodes).chain(0..n_nodes) {
-            self.ask(node, 0, Fate::Answered);
-            self.nodes[node].accounts.values_mut().for_each(|own| own.give_back());
-            self.report(node, Fate::Answered);
+            self.ask(node, 0, Delivery::Answered);
+            self.nodes[node].accounts.values_mut().for_each(LocalAccount::give_back);
+            self.report(node, Delivery::Answered);
         }
         self.check()?;
         self.check_that_all_is_accounted_for()
     }
 
-    fn check_that_all_is_accounted_for(&self) -> Holds {
+    fn check_that_all_is_accounted_for(&self) -> Verdict {
         let report = self.ledger.report(BUDGET).unwrap();
         let of = |sums: &BTreeMap<WindowId, u64>| sums.get(&report.window.id).copied().unwrap_or(0);
         let (overran, cut_off) = (of(&self.overran), of(&self.cut_off));
         let billed = of(&self.billed) - overran;
         let is_all_returned = report.outstanding == report.in_doubt;
-        ensure(is_all_returned, || "I5: somebody who lives holds something".to_owned())?;
+        ensure(is_all_returned, || "I5: a live session still holds a grant".to_owned())?;
         let charged = report.used.get() + report.in_doubt.get();
         ensure(charged >= billed, || format!("I5: {charged} charged, {billed} billed"))?;
         if report.in_doubt.is_zero() {
-            let is_counted = self.lost_a_word || report.overrun.get() == overran;
-            ensure(is_counted, || "G1: overrun is counted, whoever died".to_owned())?;
+            let is_counted = self.lost_evidence || report.overrun.get() == overran;
+            ensure(is_counted, || "G1: overrun must survive a crash".to_owned())?;
             let is_explained = report.used.get() + cut_off == billed + report.crash_charged.get();
             ensure(is_explained, || "I6: more is charged than was billed or crashed".to_owned())?;
         }
@@ -514,34 +515,34 @@ impl World {
     }
 }
 
-impl World {
-    fn told_as_overspent(&self, node: usize) -> u64 {
-        self.ledger.overspent_by(NodeId::new(node as u64)).map(|told| told.total.get()).sum()
+impl Cluster {
+    fn reported_overspend(&self, node: usize) -> u64 {
+        self.ledger.overspent_by(NodeId::new(node as u64)).map(|reported| reported.total.get()).sum()
     }
 
     /// G1 and I6: all that was overspent is counted, once.
-    fn check_overspending(&self, in_the_open_window: Amount) -> Holds {
-        let told: u64 = (0..self.nodes.len()).map(|node| self.told_as_overspent(node)).sum();
+    fn check_overspending(&self, in_the_open_window: Amount) -> Verdict {
+        let reported: u64 = (0..self.nodes.len()).map(|node| self.reported_overspend(node)).sum();
         let overspent: u64 = self.nodes.iter().map(|node| node.overspent).sum();
-        ensure(told == overspent, || format!("G1: {overspent} overspent, {told} told"))?;
+        ensure(reported == overspent, || format!("G1: {overspent} overspent, {reported} reported"))?;
         let counted = in_the_open_window.get();
         let is_whole = self.kind == Kind::Lifetime;
-        ensure(counted <= told && (counted == told || !is_whole), || {
-            format!("I6: {told} told, {counted} counted")
+        ensure(counted <= reported && (counted == reported || !is_whole), || {
+            format!("I6: {reported} reported, {counted} counted")
         })
     }
 }
 
-fn is_denial(prospect: Prospect) -> bool {
-    match prospect {
-        Prospect::TooBig | Prospect::Spent => true,
-        Prospect::InDoubt | Prospect::Open => false,
-        Prospect::Held { doubtful, lost } => doubtful.saturating_add(lost).is_zero(),
+fn is_denial(outcome: Availability) -> bool {
+    match outcome {
+        Availability::TooBig | Availability::Spent => true,
+        Availability::InDoubt | Availability::Open => false,
+        Availability::Held { doubtful, lost } => doubtful.saturating_add(lost).is_zero(),
     }
 }
 
 /// I4.
-fn check_that_nothing_decreases(before: &Ledger, after: &Ledger) -> Holds {
+fn check_that_nothing_decreases(before: &Ledger, after: &Ledger) -> Verdict {
     let is_less = |old: &Holding, new: &Holding| {
         new.granted < old.granted
             || new.used < old.used

@@ -8,7 +8,7 @@ pub(crate) const BUDGET: BudgetId = BudgetId::new(1);
 
 /// What a node can get wrong. A test that finds none of these would find nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mistake {
+pub(crate) enum Bug {
     /// Its journal holds what was settled, and not what may be spent.
     JournalsTooLate,
     /// It goes on with the grants of its earlier life after the ledger has settled that.
@@ -21,7 +21,7 @@ pub(crate) enum Mistake {
 
 /// What a node knows of one window.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Own {
+pub(crate) struct LocalAccount {
     version: u64,
     pub(crate) granted: u64,
     pub(crate) used: u64,
@@ -33,22 +33,22 @@ pub(crate) struct Own {
     /// The last report told so much.
     reported: u64,
     /// Reservations under way.
-    flights: Vec<u64>,
-    closed: Option<Closed>,
+    reservations: Vec<u64>,
+    recall: Option<Recall>,
     /// Nobody waits for it any more, whatever answers still come.
     is_over: bool,
 }
 
 /// Central mode, as a node knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Closed {
-    spell: Spell,
+struct Recall {
+    round_view: RecallView,
     designated: BTreeMap<PlaceId, u64>,
 }
 
-impl Own {
+impl LocalAccount {
     pub(crate) fn in_flight(&self) -> u64 {
-        self.flights.iter().sum()
+        self.reservations.iter().sum()
     }
 
     pub(crate) fn gone(&self) -> u64 {
@@ -56,7 +56,7 @@ impl Own {
     }
 
     fn designated(&self) -> u64 {
-        self.closed.iter().flat_map(|closed| closed.designated.values()).sum()
+        self.recall.iter().flat_map(|recall| recall.designated.values()).sum()
     }
 
     fn free(&self) -> u64 {
@@ -69,58 +69,60 @@ impl Own {
     }
 
     /// Takes in what the ledger shows.
-    fn follow(&mut self, view: &View, line: &[Request], mistake: Option<Mistake>) {
+    fn follow(&mut self, view: &View, queue: &[Request], bug: Option<Bug>) {
         if view.version < self.version {
             return;
         }
         self.version = view.version;
         self.granted = self.granted.max(self.kept + view.granted.get());
-        let Some(spell) = view.central else {
-            self.closed = None;
+        let Some(round_view) = view.central else {
+            self.recall = None;
             return;
         };
         // What was granted by name in another spell of central mode became part of a grant in between.
-        let of_this_spell = self.closed.take().filter(|closed| closed.spell.since == spell.since);
-        let mut designated = of_this_spell.map(|closed| closed.designated).unwrap_or_default();
-        let is_meant =
+        let same_recall = self.recall.take().filter(|recall| recall.round_view.since == round_view.since);
+        let mut designated = same_recall.map(|recall| recall.designated).unwrap_or_default();
+        let is_served =
             |request: &&Request| !self.is_over && view.served.iter().any(|(id, _)| *id == request.id);
-        let meant = line.iter().filter(is_meant);
-        designated.extend(meant.map(|request| (request.id, request.need)));
-        self.closed = Some(Closed { spell, designated });
-        if mistake != Some(Mistake::KeepsWhatIsRecalled) {
+        let served_requests = queue.iter().filter(is_served);
+        designated.extend(served_requests.map(|request| (request.id, request.need)));
+        self.recall = Some(Recall { round_view, designated });
+        if bug != Some(Bug::KeepsWhatIsRecalled) {
             self.give_back();
         }
     }
 
     /// The journal holds a watermark above it before it is reserved.
     fn reserve(&mut self, amount: u64, headroom: u64) {
-        self.flights.push(amount);
+        self.reservations.push(amount);
         let bound = (self.gone() + headroom).min(self.granted - self.returned);
         self.watermark = self.watermark.max(bound);
     }
 
     fn settle(&mut self, spent: u64) -> u64 {
-        let Some(reserved) = self.flights.pop() else { return 0 };
+        let Some(reserved) = self.reservations.pop() else { return 0 };
         let spent = spent.min(reserved);
         self.used += spent;
-        if self.closed.is_some() {
+        if self.recall.is_some() {
             self.give_back();
         }
         spent
     }
 
-    fn report(&mut self, window: WindowId, mistake: Option<Mistake>) -> SpendingReport {
-        let told = if mistake == Some(Mistake::ReportsDifferences) { self.reported } else { 0 };
+    fn report(&mut self, window: WindowId, bug: Option<Bug>) -> SpendingReport {
+        let reported = if bug == Some(Bug::ReportsDifferences) { self.reported } else { 0 };
         self.reported = self.used;
-        let answer =
-            |closed: &Closed| Heard { round: closed.spell.round, granted: Amount::new(self.granted) };
+        let answer = |recall: &Recall| RecallAck {
+            round: recall.round_view.round,
+            granted: Amount::new(self.granted),
+        };
         SpendingReport {
             budget: BUDGET,
             window,
-            used: Amount::new(self.used - told),
+            used: Amount::new(self.used - reported),
             returned: Amount::new(self.returned),
             overrun: Amount::new(self.overrun),
-            heard: self.closed.as_ref().filter(|closed| closed.spell.is_asked).map(answer),
+            heard: self.recall.as_ref().filter(|recall| recall.round_view.is_asked).map(answer),
         }
     }
 }
@@ -144,109 +146,109 @@ pub(crate) struct Node {
     sequence: u64,
     last_id: u64,
     pub(crate) window: Option<WindowId>,
-    pub(crate) accounts: BTreeMap<WindowId, Own>,
-    pub(crate) line: Vec<Request>,
+    pub(crate) accounts: BTreeMap<WindowId, LocalAccount>,
+    pub(crate) queue: Vec<Request>,
     /// What it spent without grants in all its lives, as its journal says.
     pub(crate) overspent: u64,
     /// It has no patience with silent holders.
-    pub(crate) hurries: bool,
-    pub(crate) mistake: Option<Mistake>,
+    pub(crate) flags_overdue: bool,
+    pub(crate) bug: Option<Bug>,
 }
 
 impl Node {
     /// A new life: nothing of the earlier one is known.
-    pub(crate) fn reborn(&self, session: SessionId) -> Self {
-        let &Self { boot, overspent, hurries, mistake, .. } = self;
-        let reborn = Self { session, boot, overspent, hurries, mistake, ..Self::default() };
-        if mistake != Some(Mistake::KeepsItsGrants) {
-            return reborn;
+    pub(crate) fn restarted(&self, session: SessionId) -> Self {
+        let &Self { boot, overspent, flags_overdue, bug, .. } = self;
+        let restarted = Self { session, boot, overspent, flags_overdue, bug, ..Self::default() };
+        if bug != Some(Bug::KeepsItsGrants) {
+            return restarted;
         }
-        let left = |own: &Own| {
-            let kept = own.granted - own.returned - own.used;
-            Own { granted: kept, kept, ..Own::default() }
+        let left = |local: &LocalAccount| {
+            let kept = local.granted - local.returned - local.used;
+            LocalAccount { granted: kept, kept, ..LocalAccount::default() }
         };
-        let accounts = self.accounts.iter().map(|(window, own)| (*window, left(own))).collect();
-        Self { window: self.window, accounts, ..reborn }
+        let accounts = self.accounts.iter().map(|(window, local)| (*window, left(local))).collect();
+        Self { window: self.window, accounts, ..restarted }
     }
 
-    pub(crate) fn own(&mut self) -> Option<&mut Own> {
+    pub(crate) fn local(&mut self) -> Option<&mut LocalAccount> {
         self.accounts.get_mut(&self.window?)
     }
 
-    pub(crate) fn come(&mut self, need: u64, unreserved: u64) {
+    pub(crate) fn arrive(&mut self, need: u64, unreserved: u64) {
         self.last_id += 1;
         let (id, is_last_call) = (PlaceId::new(self.last_id), false);
-        self.line.push(Request { id, need, is_last_call, proves_from: None, least: unreserved });
+        self.queue.push(Request { id, need, is_last_call, proves_from: None, least: unreserved });
     }
 
     pub(crate) fn leave(&mut self) {
-        if self.line.is_empty() {
+        if self.queue.is_empty() {
             return;
         }
-        let id = self.line.remove(0).id;
-        if let Some(own) = self.own()
-            && let Some(closed) = &mut own.closed
-            && closed.designated.remove(&id).is_some()
+        let id = self.queue.remove(0).id;
+        if let Some(local) = self.local()
+            && let Some(recall) = &mut local.recall
+            && recall.designated.remove(&id).is_some()
         {
-            own.give_back();
+            local.give_back();
         }
     }
 
     pub(crate) fn is_designated(&self, id: PlaceId) -> bool {
-        let closed = self.window.and_then(|window| self.accounts.get(&window)?.closed.as_ref());
-        closed.is_some_and(|closed| closed.designated.contains_key(&id))
+        let recall = self.window.and_then(|window| self.accounts.get(&window)?.recall.as_ref());
+        recall.is_some_and(|recall| recall.designated.contains_key(&id))
     }
 
     /// Reserves for the first request that may: in central mode for one that was served by name.
     pub(crate) fn serve(&mut self) {
         let Some(window) = self.window else { return };
-        let Some(own) = self.accounts.get_mut(&window) else { return };
-        let free = own.free();
-        let turn = match &own.closed {
-            None => self.line.first().is_some_and(|request| request.need <= free).then_some(0),
-            Some(closed) => self.line.iter().position(|request| closed.designated.contains_key(&request.id)),
+        let Some(local) = self.accounts.get_mut(&window) else { return };
+        let free = local.free();
+        let turn = match &local.recall {
+            None => self.queue.first().is_some_and(|request| request.need <= free).then_some(0),
+            Some(recall) => self.queue.iter().position(|request| recall.designated.contains_key(&request.id)),
         };
         let Some(turn) = turn else { return };
-        let request = self.line.remove(turn);
-        if let Some(closed) = &mut own.closed {
-            closed.designated.remove(&request.id);
+        let request = self.queue.remove(turn);
+        if let Some(recall) = &mut local.recall {
+            recall.designated.remove(&request.id);
         }
-        own.reserve(request.need, 0);
+        local.reserve(request.need, 0);
     }
 
     /// Reserves from the grant, as requests do that need not wait.
     pub(crate) fn reserve(&mut self, size: u64, headroom: u64) {
-        if let Some(own) = self.own().filter(|own| own.closed.is_none()) {
-            let size = size.min(own.free());
+        if let Some(local) = self.local().filter(|local| local.recall.is_none()) {
+            let size = size.min(local.free());
             if size > 0 {
-                own.reserve(size, headroom);
+                local.reserve(size, headroom);
             }
         }
     }
 
     /// Settles the latest reservation of any window. What was billed, and in which window.
     pub(crate) fn settle(&mut self, spent: u64) -> Option<(WindowId, u64)> {
-        let (window, own) = self.accounts.iter_mut().find(|(_, own)| !own.flights.is_empty())?;
-        Some((*window, own.settle(spent)))
+        let (window, local) = self.accounts.iter_mut().find(|(_, local)| !local.reservations.is_empty())?;
+        Some((*window, local.settle(spent)))
     }
 
     pub(crate) fn follow(&mut self, view: &View) {
         // An answer that was late may be of an earlier window.
         self.window = self.window.max(Some(view.window.id));
-        self.accounts.entry(view.window.id).or_default().follow(view, &self.line, self.mistake);
+        self.accounts.entry(view.window.id).or_default().follow(view, &self.queue, self.bug);
     }
 
     /// Only what it has an account of.
-    pub(crate) fn look(&mut self, ledger: &Ledger) {
+    pub(crate) fn read_replica(&mut self, ledger: &Ledger) {
         let account = self.window.and_then(|window| ledger.budget(BUDGET)?.account(window));
         if let Some(account) = account {
             self.follow(&View::of(account, self.session));
         }
     }
 
-    pub(crate) fn sync(&mut self, asks: Vec<Ask>) -> Sync {
+    pub(crate) fn sync(&mut self, asks: Vec<GrantRequest>) -> Sync {
         self.sequence += 1;
-        let report = |(window, own): (&WindowId, &mut Own)| own.report(*window, self.mistake);
+        let report = |(window, local): (&WindowId, &mut LocalAccount)| local.report(*window, self.bug);
         let reports = self.accounts.iter_mut().map(report).collect();
         let overspent = || Overspent { budget: BUDGET, total: Amount::new(self.overspent) };
         Sync {
@@ -259,64 +261,70 @@ impl Node {
         }
     }
 
-    pub(crate) fn ask(&self, greed: u64) -> Ask {
-        let own = self.window.and_then(|window| self.accounts.get(&window)).cloned().unwrap_or_default();
-        let waiting = self.line.iter().filter(|request| !self.is_designated(request.id));
-        let place = |request: &Request| Place {
+    pub(crate) fn ask(&self, extra: u64) -> GrantRequest {
+        let local = self.window.and_then(|window| self.accounts.get(&window)).cloned().unwrap_or_default();
+        let waiting = self.queue.iter().filter(|request| !self.is_designated(request.id));
+        let entry = |request: &Request| QueueEntry {
             id: request.id,
             need: Amount::new(request.need),
             most: Amount::new(request.need),
             is_last_call: request.is_last_call,
         };
-        let round = own.closed.as_ref().map(|closed| closed.spell.round);
-        let is_urgent = self.line.iter().any(|request| request.is_last_call);
+        let round = local.recall.as_ref().map(|recall| recall.round_view.round);
+        let is_urgent = self.queue.iter().any(|request| request.is_last_call);
         let urgency = match round {
-            Some(round) if is_urgent && self.hurries => Urgency::Overdue(round),
+            Some(round) if is_urgent && self.flags_overdue => Urgency::Overdue(round),
             Some(_) | None if is_urgent => Urgency::Proof,
             Some(_) | None => Urgency::CanWait,
         };
-        let want = Amount::new(own.granted + greed);
-        Ask { budget: BUDGET, window: self.window, places: waiting.map(place).collect(), want, urgency }
+        let want = Amount::new(local.granted + extra);
+        GrantRequest {
+            budget: BUDGET,
+            window: self.window,
+            places: waiting.map(entry).collect(),
+            want,
+            urgency,
+        }
     }
 
-    pub(crate) fn heard(&mut self, ask: &Ask, answer: &Answer) {
+    pub(crate) fn apply_response(&mut self, ask: &GrantRequest, answer: &GrantResponse) {
         match answer {
-            Answer::Holds { view, proves_from, .. } => {
+            GrantResponse::Holds { view, proves_from, .. } => {
                 self.follow(view);
                 let from = (view.window.id, *proves_from);
-                for request in &mut self.line {
-                    let is_told = ask.places.iter().any(|place| place.id == request.id);
+                for request in &mut self.queue {
+                    let was_sent = ask.places.iter().any(|entry| entry.id == request.id);
                     let is_known = request.proves_from.is_some_and(|(window, _)| window == from.0);
-                    if is_told && !is_known {
+                    if was_sent && !is_known {
                         request.proves_from = Some(from);
                     }
                 }
             }
-            Answer::WindowOver { .. } => self.end_window(),
-            Answer::UnknownBudget { .. } => panic!("it exists"),
+            GrantResponse::WindowOver { .. } => self.end_window(),
+            GrantResponse::UnknownBudget { .. } => panic!("it exists"),
         }
     }
 
     fn end_window(&mut self) {
-        if let Some(own) = self.own() {
-            if let Some(closed) = &mut own.closed {
-                closed.designated.clear();
+        if let Some(local) = self.local() {
+            if let Some(recall) = &mut local.recall {
+                recall.designated.clear();
             }
-            own.is_over = true;
-            own.give_back();
+            local.is_over = true;
+            local.give_back();
         }
         self.window = None;
     }
 
-    pub(crate) fn marks(&self) -> Vec<Mark> {
-        let (session, is_late) = (self.session, self.mistake == Some(Mistake::JournalsTooLate));
-        let mark = |(window, own): (&WindowId, &Own)| Mark {
+    pub(crate) fn marks(&self) -> Vec<Watermark> {
+        let (session, is_late) = (self.session, self.bug == Some(Bug::JournalsTooLate));
+        let mark = |(window, local): (&WindowId, &LocalAccount)| Watermark {
             session,
             budget: BUDGET,
             window: *window,
-            spent_bound: Amount::new(if is_late { own.used } else { own.watermark }),
-            settled: Amount::new(own.used),
-            overrun: Amount::new(own.overrun),
+            spent_bound: Amount::new(if is_late { local.used } else { local.watermark }),
+            settled: Amount::new(local.used),
+            overrun: Amount::new(local.overrun),
         };
         self.accounts.iter().map(mark).collect()
     }

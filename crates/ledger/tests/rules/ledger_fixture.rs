@@ -8,38 +8,38 @@ use std::collections::BTreeMap;
 
 pub(crate) const BUDGET: BudgetId = BudgetId::new(1);
 
-pub(crate) struct Script {
+pub(crate) struct Fixture {
     pub(crate) ledger: Ledger,
     pub(crate) at: u64,
     unit: Unit,
     /// The number of each session's latest message.
     sequences: BTreeMap<SessionId, u64>,
-    last_place: u64,
+    last_entry: u64,
     /// How far the journals of all nodes have come.
     pub(crate) journal: u64,
 }
 
-impl Script {
+impl Fixture {
     pub(crate) fn with_budget(limit: u64, kind: Kind) -> Self {
         Self::with_unit(limit, Unit::Tokens, kind)
     }
 
     pub(crate) fn with_unit(limit: u64, unit: Unit, kind: Kind) -> Self {
-        let mut script = Self::empty(1_000, unit);
-        script.put(limit, kind, Expected::Absent);
-        script
+        let mut fixture = Self::empty(1_000, unit);
+        fixture.put(limit, kind, Expected::Absent);
+        fixture
     }
 
     pub(crate) fn empty(at: u64, unit: Unit) -> Self {
         let (ledger, sequences) = (Ledger::default(), BTreeMap::new());
-        Self { ledger, at, unit, sequences, last_place: 1_000, journal: 0 }
+        Self { ledger, at, unit, sequences, last_entry: 1_000, journal: 0 }
     }
 
     /// A budget for ever, and sessions of so many nodes.
     pub(crate) fn with_sessions<const N: usize>(limit: u64) -> (Self, [SessionId; N]) {
-        let mut script = Self::with_budget(limit, Kind::Lifetime);
-        let sessions = std::array::from_fn(|node| script.open(node as u64 + 1, 1, fresh()));
-        (script, sessions)
+        let mut fixture = Self::with_budget(limit, Kind::Lifetime);
+        let sessions = std::array::from_fn(|node| fixture.open(node as u64 + 1, 1, fresh()));
+        (fixture, sessions)
     }
 
     pub(crate) fn apply(&mut self, command: Command) -> Outcome {
@@ -92,7 +92,7 @@ impl Script {
         &mut self,
         session: SessionId,
         reports: Vec<SpendingReport>,
-        asks: Vec<Ask>,
+        asks: Vec<GrantRequest>,
     ) -> Outcome {
         let sequence = self.next_sequence(session);
         self.apply(Command::Sync(Sync {
@@ -105,15 +105,15 @@ impl Script {
         }))
     }
 
-    pub(crate) fn say(&mut self, session: SessionId, ask: Ask) -> Answer {
+    pub(crate) fn send(&mut self, session: SessionId, ask: GrantRequest) -> GrantResponse {
         answer(self.sync(session, vec![], vec![ask]))
     }
 
     /// One new request that needs `need`; earlier ones of the session are not mentioned any more.
-    pub(crate) fn ask(&mut self, session: SessionId, need: u64, want: u64) -> Answer {
-        self.last_place += 1;
-        let place = place(self.last_place, need);
-        self.say(session, Ask { want: Amount::new(want), ..waits(&[place]) })
+    pub(crate) fn ask(&mut self, session: SessionId, need: u64, want: u64) -> GrantResponse {
+        self.last_entry += 1;
+        let entry = entry(self.last_entry, need);
+        self.send(session, GrantRequest { want: Amount::new(want), ..queued(&[entry]) })
     }
 
     pub(crate) fn report(&mut self, session: SessionId, used: u64, returned: u64) -> Outcome {
@@ -122,9 +122,9 @@ impl Script {
     }
 
     /// Reports and answers the round under way.
-    pub(crate) fn answer(&mut self, session: SessionId, used: u64, returned: u64) {
-        let heard = Heard { round: self.round(), granted: Amount::new(self.granted(session)) };
-        let report = SpendingReport { heard: Some(heard), ..self.spent(used, returned) };
+    pub(crate) fn acknowledge(&mut self, session: SessionId, used: u64, returned: u64) {
+        let ack = RecallAck { round: self.round(), granted: Amount::new(self.granted(session)) };
+        let report = SpendingReport { heard: Some(ack), ..self.spent(used, returned) };
         self.sync(session, vec![report], vec![]);
     }
 
@@ -160,25 +160,25 @@ impl Script {
     }
 
     /// The amounts used, outstanding and free.
-    pub(crate) fn shape(&self) -> (u64, u64, u64) {
+    pub(crate) fn balances(&self) -> (u64, u64, u64) {
         let report = self.ledger.report(BUDGET).unwrap();
         (report.used.get(), report.outstanding.get(), report.free.get())
     }
 
     /// What is known of an instant after the beginning of a round: at most so much was unreserved, and who is doubtful.
-    pub(crate) fn tally(&self, from: Round) -> Option<(u64, Vec<SessionId>)> {
-        let shown = self.account().shown_from(from).next()?;
+    pub(crate) fn evidence(&self, from: Round) -> Option<(u64, Vec<SessionId>)> {
+        let shown = self.account().evidence_from(from).next()?;
         let mut doubtful: Vec<_> = shown.doubtful().map(|(session, _)| session).collect();
         doubtful.sort();
         Some((shown.at_most.get(), doubtful))
     }
 
-    pub(crate) fn prospect(&self, need: u64, from: Option<Round>) -> Prospect {
+    pub(crate) fn availability(&self, need: u64, from: Option<Round>) -> Availability {
         // Nobody stands before a request that no session has mentioned.
         let (session, id) = (SessionId::new(u64::MAX), PlaceId::new(1));
         let window = self.account().window().id;
-        let from = from.map(|proves_from| Standing { window, proves_from, session, id });
-        self.ledger.prospect(BUDGET, Amount::new(need), Patience::default(), from).unwrap().0
+        let from = from.map(|proves_from| QueuePosition { window, proves_from, session, id });
+        self.ledger.availability(BUDGET, Amount::new(need), WaitLimit::default(), from).unwrap().0
     }
 }
 
@@ -186,28 +186,28 @@ pub(crate) fn fresh() -> Evidence {
     Evidence::Intact { generation: 1, marks: vec![] }
 }
 
-pub(crate) fn place(id: u64, need: u64) -> Place {
-    Place { id: PlaceId::new(id), need: Amount::new(need), most: Amount::new(need), is_last_call: false }
+pub(crate) fn entry(id: u64, need: u64) -> QueueEntry {
+    QueueEntry { id: PlaceId::new(id), need: Amount::new(need), most: Amount::new(need), is_last_call: false }
 }
 
-pub(crate) fn last_call(id: u64, need: u64) -> Place {
-    Place { is_last_call: true, ..place(id, need) }
+pub(crate) fn last_call(id: u64, need: u64) -> QueueEntry {
+    QueueEntry { is_last_call: true, ..entry(id, need) }
 }
 
 /// An ask for these requests and nothing beyond.
-pub(crate) fn waits(places: &[Place]) -> Ask {
-    Ask {
+pub(crate) fn queued(entries: &[QueueEntry]) -> GrantRequest {
+    GrantRequest {
         budget: BUDGET,
         window: None,
-        places: places.to_vec(),
+        places: entries.to_vec(),
         want: Amount::ZERO,
         urgency: Urgency::CanWait,
     }
 }
 
 /// The same, and proof is needed that nothing is left.
-pub(crate) fn demands(places: &[Place]) -> Ask {
-    Ask { urgency: Urgency::Proof, ..waits(places) }
+pub(crate) fn urgent(entries: &[QueueEntry]) -> GrantRequest {
+    GrantRequest { urgency: Urgency::Proof, ..queued(entries) }
 }
 
 pub(crate) fn spent(window: WindowId, used: u64, returned: u64) -> SpendingReport {
@@ -221,23 +221,23 @@ pub(crate) fn spent(window: WindowId, used: u64, returned: u64) -> SpendingRepor
     }
 }
 
-pub(crate) fn answer(outcome: Outcome) -> Answer {
+pub(crate) fn answer(outcome: Outcome) -> GrantResponse {
     match outcome {
         Outcome::Synced { mut answers } => answers.remove(0),
         other => panic!("{other:?}"),
     }
 }
 
-pub(crate) fn granted(answer: &Answer) -> u64 {
+pub(crate) fn granted(answer: &GrantResponse) -> u64 {
     match answer {
-        Answer::Holds { view, .. } => view.granted.get(),
+        GrantResponse::Holds { view, .. } => view.granted.get(),
         other => panic!("{other:?}"),
     }
 }
 
-pub(crate) fn proves_from(answer: &Answer) -> Round {
+pub(crate) fn proves_from(answer: &GrantResponse) -> Round {
     match answer {
-        Answer::Holds { proves_from, .. } => *proves_from,
+        GrantResponse::Holds { proves_from, .. } => *proves_from,
         other => panic!("{other:?}"),
     }
 }

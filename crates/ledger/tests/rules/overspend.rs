@@ -4,14 +4,14 @@ use crate::ledger_fixture::*;
 use quorate_domain::{Amount, Period, Refill, SessionId};
 use quorate_ledger::*;
 
-fn told(total: u64) -> Overspent {
+fn reported(total: u64) -> Overspent {
     Overspent { budget: BUDGET, total: Amount::new(total) }
 }
 
-fn tell(script: &mut Script, session: SessionId, total: u64) -> Outcome {
-    let sequence = script.next_sequence(session);
-    let overspent = vec![told(total)];
-    script.apply(Command::Sync(Sync {
+fn report_overspend(fixture: &mut Fixture, session: SessionId, total: u64) -> Outcome {
+    let sequence = fixture.next_sequence(session);
+    let overspent = vec![reported(total)];
+    fixture.apply(Command::Sync(Sync {
         session,
         sequence,
         generation: 0,
@@ -21,85 +21,86 @@ fn tell(script: &mut Script, session: SessionId, total: u64) -> Outcome {
     }))
 }
 
-fn overspend(script: &Script) -> u64 {
-    script.account().overspend().get()
+fn overspend(fixture: &Fixture) -> u64 {
+    fixture.account().overspend().get()
 }
 
 #[test]
-fn it_counts_once_however_often_and_late_it_is_told() {
-    let mut script = Script::with_budget(100, Kind::Lifetime);
-    let [a, b] = [1, 2].map(|node| script.open(node, 1, fresh()));
-    tell(&mut script, a, 10);
-    tell(&mut script, a, 25);
-    tell(&mut script, a, 10);
-    tell(&mut script, b, 5);
-    assert_eq!((overspend(&script), script.shape()), (30, (0, 0, 70)));
-    let report = script.ledger.report(BUDGET).unwrap();
+fn repeated_and_late_overspend_reports_count_once() {
+    let mut fixture = Fixture::with_budget(100, Kind::Lifetime);
+    let [a, b] = [1, 2].map(|node| fixture.open(node, 1, fresh()));
+    report_overspend(&mut fixture, a, 10);
+    report_overspend(&mut fixture, a, 25);
+    report_overspend(&mut fixture, a, 10);
+    report_overspend(&mut fixture, b, 5);
+    assert_eq!((overspend(&fixture), fixture.balances()), (30, (0, 0, 70)));
+    let report = fixture.ledger.report(BUDGET).unwrap();
     assert_eq!((report.overspend, report.spent_at_most), (Amount::new(30), Amount::new(30)));
 }
 
 #[test]
 fn it_is_counted_by_node_so_that_a_new_session_adds_only_what_is_new() {
-    let mut script = Script::with_budget(100, Kind::Lifetime);
-    let first = script.open(1, 1, fresh());
-    tell(&mut script, first, 10);
-    let second = script.open(1, 2, fresh());
-    assert_eq!(tell(&mut script, first, 90), Outcome::Fenced, "the new session tells it");
-    tell(&mut script, second, 12);
-    assert_eq!(overspend(&script), 12);
-    let known: Vec<_> = script.ledger.overspent_by(quorate_domain::NodeId::new(1)).collect();
-    assert_eq!(known, [told(12)]);
+    let mut fixture = Fixture::with_budget(100, Kind::Lifetime);
+    let first = fixture.open(1, 1, fresh());
+    report_overspend(&mut fixture, first, 10);
+    let second = fixture.open(1, 2, fresh());
+    assert_eq!(report_overspend(&mut fixture, first, 90), Outcome::Fenced, "the new session tells it");
+    report_overspend(&mut fixture, second, 12);
+    assert_eq!(overspend(&fixture), 12);
+    let known: Vec<_> = fixture.ledger.overspent_by(quorate_domain::NodeId::new(1)).collect();
+    assert_eq!(known, [reported(12)]);
 }
 
 #[test]
-fn what_is_held_beyond_what_is_left_is_called_back() {
-    let mut script = Script::with_budget(100, Kind::Lifetime);
-    let [a, b] = [1, 2].map(|node| script.open(node, 1, fresh()));
-    script.ask(a, 10, 50);
-    assert!(!script.is_central());
-    tell(&mut script, b, 90);
-    assert!(script.is_central(), "a holds fifty of ten that are left");
-    assert!(script.account().asks(a));
-    script.answer(a, 10, 40);
-    assert_eq!((overspend(&script), script.shape()), (90, (10, 0, 0)));
-    assert_eq!(script.account().excess(Amount::new(100)), Amount::ZERO);
+fn grants_above_the_remainder_are_recalled() {
+    let mut fixture = Fixture::with_budget(100, Kind::Lifetime);
+    let [a, b] = [1, 2].map(|node| fixture.open(node, 1, fresh()));
+    fixture.ask(a, 10, 50);
+    assert!(!fixture.is_central());
+    report_overspend(&mut fixture, b, 90);
+    assert!(fixture.is_central(), "a holds fifty of ten that are left");
+    assert!(fixture.account().awaits_ack(a));
+    fixture.acknowledge(a, 10, 40);
+    assert_eq!((overspend(&fixture), fixture.balances()), (90, (10, 0, 0)));
+    assert_eq!(fixture.account().excess(Amount::new(100)), Amount::ZERO);
 }
 
 #[test]
-fn it_counts_in_the_window_that_is_open_when_it_is_told() {
-    let mut script = Script::with_budget(100, Kind::Fixed(Period::Minute));
-    let a = script.open(1, 1, fresh());
-    script.ask(a, 10, 10);
-    script.at = 200_000;
-    tell(&mut script, a, 30);
-    assert_eq!((overspend(&script), script.shape().2), (30, 70));
-    script.at = 250_000;
-    tell(&mut script, a, 30);
-    script.ask(a, 1, 0);
-    assert_eq!(overspend(&script), 0, "the next window owes nothing");
+fn overspend_counts_in_the_window_that_is_open_when_it_is_reported() {
+    let mut fixture = Fixture::with_budget(100, Kind::Fixed(Period::Minute));
+    let a = fixture.open(1, 1, fresh());
+    fixture.ask(a, 10, 10);
+    fixture.at = 200_000;
+    report_overspend(&mut fixture, a, 30);
+    assert_eq!((overspend(&fixture), fixture.balances().2), (30, 70));
+    fixture.at = 250_000;
+    report_overspend(&mut fixture, a, 30);
+    fixture.ask(a, 1, 0);
+    assert_eq!(overspend(&fixture), 0, "the next window owes nothing");
 }
 
 #[test]
-fn of_a_bucket_it_leaks_as_what_is_spent_does() {
-    let mut script = Script::with_budget(60, Kind::Bucket(Refill::Minute));
-    let a = script.open(1, 1, fresh());
-    tell(&mut script, a, 90);
-    let free = |script: &Script| script.ledger.budget(BUDGET).unwrap().free_at(script.ledger.time()).get();
-    assert_eq!(free(&script), 0);
-    script.at = 31_000;
-    script.apply(Command::Tick);
-    assert_eq!(free(&script), 0, "thirty too many have leaked");
-    script.at = 41_000;
-    script.apply(Command::Tick);
-    assert_eq!(free(&script), 10);
+fn overspend_of_a_rate_limit_refills_like_other_spending() {
+    let mut fixture = Fixture::with_budget(60, Kind::Bucket(Refill::Minute));
+    let a = fixture.open(1, 1, fresh());
+    report_overspend(&mut fixture, a, 90);
+    let free =
+        |fixture: &Fixture| fixture.ledger.budget(BUDGET).unwrap().free_at(fixture.ledger.time()).get();
+    assert_eq!(free(&fixture), 0);
+    fixture.at = 31_000;
+    fixture.apply(Command::Tick);
+    assert_eq!(free(&fixture), 0, "only the excess of thirty has refilled");
+    fixture.at = 41_000;
+    fixture.apply(Command::Tick);
+    assert_eq!(free(&fixture), 10);
 }
 
 #[test]
-fn of_a_budget_that_is_gone_nothing_counts_and_nothing_is_remembered() {
-    let mut script = Script::with_budget(100, Kind::Lifetime);
-    let a = script.open(1, 1, fresh());
-    tell(&mut script, a, 10);
-    script.apply(Command::RemoveBudget { budget: BUDGET, expected: Expected::Any });
-    tell(&mut script, a, 20);
-    assert_eq!(script.ledger.overspent_by(quorate_domain::NodeId::new(1)).count(), 0);
+fn overspend_of_a_deleted_budget_is_dropped() {
+    let mut fixture = Fixture::with_budget(100, Kind::Lifetime);
+    let a = fixture.open(1, 1, fresh());
+    report_overspend(&mut fixture, a, 10);
+    fixture.apply(Command::RemoveBudget { budget: BUDGET, expected: Expected::Any });
+    report_overspend(&mut fixture, a, 20);
+    assert_eq!(fixture.ledger.overspent_by(quorate_domain::NodeId::new(1)).count(), 0);
 }

@@ -36,14 +36,14 @@ fn with_summer_time() -> Offsets {
 }
 
 /// A daily budget in Berlin, an hour before the midnight that begins the short day.
-fn script() -> Script {
-    let mut script = Script::empty(MIDNIGHT - HOUR, Unit::Tokens);
-    assert_eq!(script.apply(zone("2026a", with_summer_time())), Outcome::Done);
+fn fixture() -> Fixture {
+    let mut fixture = Fixture::empty(MIDNIGHT - HOUR, Unit::Tokens);
+    assert_eq!(fixture.apply(zone("2026a", with_summer_time())), Outcome::Done);
     assert!(matches!(
-        script.put(100, daily(), Expected::Absent),
+        fixture.put(100, daily(), Expected::Absent),
         Outcome::BudgetStored { budget: BUDGET, .. }
     ));
-    script
+    fixture
 }
 
 fn window(start: u64, end: u64) -> Window {
@@ -52,85 +52,88 @@ fn window(start: u64, end: u64) -> Window {
 
 #[test]
 fn a_day_of_23_hours_starts_the_budget_anew_after_them_and_late_spending_goes_to_its_own_day() {
-    let mut script = script();
-    let a = script.open(1, 1, fresh());
-    script.at = MIDNIGHT;
-    let Answer::Holds { view, valid_for, .. } = script.ask(a, 80, 80) else { panic!() };
+    let mut fixture = fixture();
+    let a = fixture.open(1, 1, fresh());
+    fixture.at = MIDNIGHT;
+    let GrantResponse::Holds { view, valid_for, .. } = fixture.ask(a, 80, 80) else { panic!() };
     assert_eq!((view.window, valid_for.millis()), (window(MIDNIGHT, NEXT_MIDNIGHT), 23 * HOUR));
-    script.at = NEXT_MIDNIGHT - 1;
-    assert_eq!(granted(&script.ask(a, 20, 100)), 100);
-    script.at = NEXT_MIDNIGHT;
-    let over = script.say(a, Ask { window: Some(view.window.id), ..waits(&[place(1, 90)]) });
+    fixture.at = NEXT_MIDNIGHT - 1;
+    assert_eq!(granted(&fixture.ask(a, 20, 100)), 100);
+    fixture.at = NEXT_MIDNIGHT;
+    let over = fixture.send(a, GrantRequest { window: Some(view.window.id), ..queued(&[entry(1, 90)]) });
     assert_eq!(
         over,
-        Answer::WindowOver { budget: BUDGET, current: window(NEXT_MIDNIGHT, NEXT_MIDNIGHT + 24 * HOUR) }
+        GrantResponse::WindowOver {
+            budget: BUDGET,
+            current: window(NEXT_MIDNIGHT, NEXT_MIDNIGHT + 24 * HOUR)
+        }
     );
-    assert_eq!(granted(&script.ask(a, 90, 90)), 90);
-    script.sync(a, vec![spent(view.window.id, 70, 10)], vec![]);
-    assert_eq!(script.shape(), (0, 90, 10));
-    assert_eq!(script.ledger.budget(BUDGET).unwrap().account(view.window.id).unwrap().used().get(), 70);
+    assert_eq!(granted(&fixture.ask(a, 90, 90)), 90);
+    fixture.sync(a, vec![spent(view.window.id, 70, 10)], vec![]);
+    assert_eq!(fixture.balances(), (0, 90, 10));
+    assert_eq!(fixture.ledger.budget(BUDGET).unwrap().account(view.window.id).unwrap().used().get(), 70);
 }
 
 #[test]
 fn other_rules_begin_where_the_open_window_ends_without_gap_or_overlap() {
-    let mut script = script();
-    let a = script.open(1, 1, fresh());
-    script.at = MIDNIGHT;
-    script.ask(a, 10, 10);
+    let mut fixture = fixture();
+    let a = fixture.open(1, 1, fresh());
+    fixture.at = MIDNIGHT;
+    fixture.ask(a, 10, 10);
     // Summer time is given up: midnight is an hour later than was told.
-    script.apply(zone("2026b", Offsets::new(hours(1), [])));
-    assert_eq!(script.account().window(), window(MIDNIGHT, NEXT_MIDNIGHT));
-    script.at = NEXT_MIDNIGHT;
-    script.ask(a, 10, 10);
-    assert_eq!(script.account().window(), window(NEXT_MIDNIGHT, NEXT_MIDNIGHT + HOUR));
+    fixture.apply(zone("2026b", Offsets::new(hours(1), [])));
+    assert_eq!(fixture.account().window(), window(MIDNIGHT, NEXT_MIDNIGHT));
+    fixture.at = NEXT_MIDNIGHT;
+    fixture.ask(a, 10, 10);
+    assert_eq!(fixture.account().window(), window(NEXT_MIDNIGHT, NEXT_MIDNIGHT + HOUR));
     // And comes back: the day of now has begun an hour ago.
-    script.apply(zone("2026c", with_summer_time()));
-    script.at = NEXT_MIDNIGHT + HOUR;
-    script.ask(a, 10, 10);
-    assert_eq!(script.account().window(), window(NEXT_MIDNIGHT + HOUR, NEXT_MIDNIGHT + 24 * HOUR));
-    script.at = NEXT_MIDNIGHT + 24 * HOUR;
+    fixture.apply(zone("2026c", with_summer_time()));
+    fixture.at = NEXT_MIDNIGHT + HOUR;
+    fixture.ask(a, 10, 10);
+    assert_eq!(fixture.account().window(), window(NEXT_MIDNIGHT + HOUR, NEXT_MIDNIGHT + 24 * HOUR));
+    fixture.at = NEXT_MIDNIGHT + 24 * HOUR;
     assert_eq!(
-        script.ledger.report(BUDGET).unwrap().window,
+        fixture.ledger.report(BUDGET).unwrap().window,
         window(NEXT_MIDNIGHT + HOUR, NEXT_MIDNIGHT + 24 * HOUR)
     );
-    script.apply(Command::Tick);
-    let report = script.ledger.report(BUDGET).unwrap();
+    fixture.apply(Command::Tick);
+    let report = fixture.ledger.report(BUDGET).unwrap();
     assert_eq!(report.window, window(NEXT_MIDNIGHT + 24 * HOUR, NEXT_MIDNIGHT + 48 * HOUR));
     assert_eq!(report.offset_at_end, hours(2));
 }
 
 #[test]
 fn an_older_database_overrules_no_newer_one() {
-    let mut script = script();
-    script.apply(zone("2025z", Offsets::UTC));
-    assert_eq!(script.ledger.time_zone(&berlin()).unwrap().edition, "2026a");
-    assert_eq!(script.ledger.time_zones().count(), 1);
+    let mut fixture = fixture();
+    fixture.apply(zone("2025z", Offsets::UTC));
+    assert_eq!(fixture.ledger.time_zone(&berlin()).unwrap().edition, "2026a");
+    assert_eq!(fixture.ledger.time_zones().count(), 1);
 }
 
 #[test]
-fn a_budget_in_a_zone_that_nobody_told_of_is_refused_and_changes_nothing() {
-    let mut script = Script::with_budget(100, Kind::Lifetime);
-    let before = script.ledger.clone();
-    let refused = script.put(5, daily(), Expected::Absent);
+fn a_budget_in_an_unknown_zone_is_rejected_and_changes_nothing() {
+    let mut fixture = Fixture::with_budget(100, Kind::Lifetime);
+    let before = fixture.ledger.clone();
+    let refused = fixture.put(5, daily(), Expected::Absent);
     assert_eq!(refused, Outcome::Rejected(Rejection::UnknownTimeZone(berlin())));
-    assert_eq!(script.ledger, before);
+    assert_eq!(fixture.ledger, before);
 }
 
 #[test]
 fn the_same_windows_are_the_same_budget() {
     let utc = Kind::windowed(Calendar::new(Period::Day, ZoneName::utc(), Weekday::Sunday));
     assert_eq!(utc, Kind::Fixed(Period::Day));
-    let mut script = Script::with_budget(100, utc);
-    let again = script.put(5, Kind::Fixed(Period::Day), Expected::Absent);
+    let mut fixture = Fixture::with_budget(100, utc);
+    let again = fixture.put(5, Kind::Fixed(Period::Day), Expected::Absent);
     assert_eq!(again, Outcome::Rejected(Rejection::BudgetExists(BUDGET)));
     let sundays = Kind::windowed(Calendar::new(Period::Week, ZoneName::utc(), Weekday::Sunday));
     assert_ne!(sundays, Kind::Fixed(Period::Week));
 }
 
 #[test]
-fn midnight_over_a_hundred_thousand_budgets_changes_none_of_them_until_somebody_asks() {
-    let mut script = script();
-    let a = script.open(1, 1, fresh());
+fn midnight_changes_none_of_a_hundred_thousand_budgets_until_a_grant_is_requested() {
+    let mut fixture = fixture();
+    let a = fixture.open(1, 1, fresh());
     for user in 0..100_000_u64 {
         let subject = Subject::User(format!("user-{user}").parse().unwrap());
         let (limit, auto_resolve) = (Amount::new(100), AutoResolve::Never);
@@ -143,19 +146,19 @@ fn midnight_over_a_hundred_thousand_budgets_changes_none_of_them_until_somebody_
             reserve: Reserve::Bound,
         };
         let put = Command::PutBudget(PutBudget { spec, expected: Expected::Absent });
-        script.ledger.apply(LogTime::from_millis(script.at), put);
+        fixture.ledger.apply(LogTime::from_millis(fixture.at), put);
     }
-    let at_first: Vec<_> = script.ledger.budgets().map(|(id, budget)| (id, budget.clone())).collect();
+    let at_first: Vec<_> = fixture.ledger.budgets().map(|(id, budget)| (id, budget.clone())).collect();
     assert_eq!(at_first.len(), 100_001);
-    script.at = MIDNIGHT;
-    script.ledger.apply(LogTime::from_millis(script.at), Command::Tick);
-    let after_midnight = script.ledger.budgets().map(|(id, budget)| (id, budget.clone()));
+    fixture.at = MIDNIGHT;
+    fixture.ledger.apply(LogTime::from_millis(fixture.at), Command::Tick);
+    let after_midnight = fixture.ledger.budgets().map(|(id, budget)| (id, budget.clone()));
     assert!(after_midnight.eq(at_first.iter().cloned()), "a tick rolls no window");
 
     // One entry may ask for many budgets: each is rolled then, and no other.
-    let asks = (2..1_002).map(|id| Ask { budget: BudgetId::new(id), ..waits(&[]) }).collect();
-    let Outcome::Synced { answers } = script.sync(a, vec![], asks) else { panic!() };
+    let asks = (2..1_002).map(|id| GrantRequest { budget: BudgetId::new(id), ..queued(&[]) }).collect();
+    let Outcome::Synced { answers } = fixture.sync(a, vec![], asks) else { panic!() };
     assert_eq!(answers.len(), 1_000);
-    let rolled = script.ledger.budgets().filter(|(_, budget)| budget.accounts().count() == 2);
+    let rolled = fixture.ledger.budgets().filter(|(_, budget)| budget.accounts().count() == 2);
     assert_eq!(rolled.map(|(id, _)| id.get()).collect::<Vec<_>>(), (2..1_002).collect::<Vec<_>>());
 }
