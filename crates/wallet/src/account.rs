@@ -11,9 +11,9 @@ mod adaptive_slice_size;
 mod overrun;
 pub(crate) mod watermark;
 
-use crate::account::adaptive_slice_size::Pace;
+use crate::account::adaptive_slice_size::SliceSizer;
 use crate::crash_tally::Totals;
-use crate::session_state::Life;
+use crate::session_state::SessionState;
 use crossbeam::utils::CachePadded;
 use parking_lot::Mutex;
 use quorate_domain::{Amount, BudgetId, MonoTime, PlaceId, Span, Window, WindowId};
@@ -43,15 +43,15 @@ const IDLE: Duration = Duration::from_secs(60);
 
 /// Set in the headroom of a closed account: part of the number that requests compete for, so that none can take from
 /// an account that is closed in the same instant.
-const CLOSED: u64 = 1 << 63;
+const RECALLED: u64 = 1 << 63;
 
 /// A node's account of one window of one budget.
 #[derive(Debug)]
 pub struct Account {
     budget: BudgetId,
     window: Window,
-    pub(crate) life: Arc<Life>,
-    /// W − (U + I): what the hot path may take; or [`CLOSED`]. The only number that requests compete for.
+    pub(crate) session_state: Arc<SessionState>,
+    /// W − (U + I): what the hot path may take; or [`RECALLED`]. The only number that requests compete for.
     headroom: CachePadded<AtomicU64>,
     in_flight: CachePadded<AtomicU64>,
     used: AtomicU64,
@@ -59,21 +59,21 @@ pub struct Account {
     /// Requests that wait for this account. While there are any, nobody may overtake them.
     waiting: AtomicU32,
     /// When the grant ends on this node's own clock, in microseconds; `MonoTime::NEVER` for lifetime budgets.
-    good_until: AtomicU64,
+    valid_until: AtomicU64,
     /// Size of the latest reservation: what "a request" means here.
     request: AtomicU64,
     touched: AtomicU64,
     /// Headroom below which the flusher should look at the account, and whether it was told already.
     low_mark: AtomicU64,
-    is_called_for: AtomicBool,
+    is_flush_claimed: AtomicBool,
     /// Whether the syncer looks at the account.
     is_active: AtomicBool,
-    book: Mutex<Book>,
+    balances: Mutex<Balances>,
 }
 
 /// What only the slow path touches.
 #[derive(Debug)]
-struct Book {
+struct Balances {
     /// Of the view that was taken in last.
     version: u64,
     granted: Amount,
@@ -86,25 +86,25 @@ struct Book {
     /// The overrun that it holds, or will when what is being written is.
     marked_overrun: Amount,
     /// In central mode.
-    closed: Option<Closed>,
+    recall: Option<Recall>,
     reported: Statement,
     /// The latest answer to a round that the ledger has.
-    answered: Option<Heard>,
-    watermark_pace: Pace,
-    grant_pace: Pace,
+    acknowledged: Option<Heard>,
+    watermark_sizer: SliceSizer,
+    grant_sizer: SliceSizer,
 }
 
 /// What a closed account has instead of headroom.
 #[derive(Debug)]
-struct Closed {
-    spell: Spell,
+struct Recall {
+    round_view: Spell,
     /// W − (U + I).
     room: Amount,
     /// Granted to requests that wait here, by name.
     designated: BTreeMap<PlaceId, Amount>,
 }
 
-impl Closed {
+impl Recall {
     fn designated(&self) -> Amount {
         self.designated.values().fold(Amount::ZERO, |sum, need| sum.saturating_add(*need))
     }
@@ -125,31 +125,31 @@ pub struct Statement {
 
 /// What following a view has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Followed {
+pub(crate) enum ViewChange {
     /// Perhaps amounts; not how the account is spent from.
-    AsBefore,
+    SameMode,
     /// The account was closed or opened: what the ledger was told of places means nothing any more.
     ModeChanged,
 }
 
 impl Account {
-    pub(crate) fn new(budget: BudgetId, window: Window, life: &Arc<Life>) -> Self {
+    pub(crate) fn new(budget: BudgetId, window: Window, session_state: &Arc<SessionState>) -> Self {
         Self {
             budget,
             window,
-            life: Arc::clone(life),
+            session_state: Arc::clone(session_state),
             headroom: CachePadded::default(),
             in_flight: CachePadded::default(),
             used: AtomicU64::default(),
             overrun: AtomicU64::default(),
             waiting: AtomicU32::default(),
-            good_until: AtomicU64::default(),
+            valid_until: AtomicU64::default(),
             request: AtomicU64::default(),
             touched: AtomicU64::default(),
             low_mark: AtomicU64::default(),
-            is_called_for: AtomicBool::default(),
+            is_flush_claimed: AtomicBool::default(),
             is_active: AtomicBool::default(),
-            book: Mutex::new(Book {
+            balances: Mutex::new(Balances {
                 version: 0,
                 granted: Amount::ZERO,
                 returned: Amount::ZERO,
@@ -157,28 +157,28 @@ impl Account {
                 durable: Amount::ZERO,
                 durable_overrun: Amount::ZERO,
                 marked_overrun: Amount::ZERO,
-                closed: None,
+                recall: None,
                 reported: Statement::default(),
-                answered: None,
-                watermark_pace: Pace::new(WATERMARK_SHORT, WATERMARK_LONG),
-                grant_pace: Pace::new(GRANT_SHORT, GRANT_LONG),
+                acknowledged: None,
+                watermark_sizer: SliceSizer::new(WATERMARK_SHORT, WATERMARK_LONG),
+                grant_sizer: SliceSizer::new(GRANT_SHORT, GRANT_LONG),
             }),
         }
     }
 
     /// The account of the window after that of `earlier`, with what is known of how the budget is spent.
     pub(crate) fn following(earlier: &Self, window: Window) -> Self {
-        let account = Self::new(earlier.budget, window, &earlier.life);
-        account.is_touched_as(earlier);
+        let account = Self::new(earlier.budget, window, &earlier.session_state);
+        account.inherit_activity(earlier);
         {
-            let (mut book, known) = (account.book.lock(), earlier.book.lock());
-            (book.watermark_pace, book.grant_pace) = (known.watermark_pace, known.grant_pace);
+            let (mut balances, known) = (account.balances.lock(), earlier.balances.lock());
+            (balances.watermark_sizer, balances.grant_sizer) = (known.watermark_sizer, known.grant_sizer);
         }
         account
     }
 
     /// The budget was in use as long as `earlier` was.
-    pub(crate) fn is_touched_as(&self, earlier: &Self) {
+    pub(crate) fn inherit_activity(&self, earlier: &Self) {
         self.request.store(earlier.request.load(Ordering::Relaxed), Ordering::Relaxed);
         self.touched.fetch_max(earlier.touched.load(Ordering::Relaxed), Ordering::Relaxed);
     }
@@ -198,13 +198,13 @@ impl Account {
     /// Granted, and neither spent, reserved, given back, nor meant for a request that waits.
     #[must_use]
     pub fn free(&self) -> Amount {
-        self.free_in(&self.book.lock())
+        self.free_in(&self.balances.lock())
     }
 
     /// Everything granted so far.
     #[must_use]
     pub fn granted(&self) -> Amount {
-        self.book.lock().granted
+        self.balances.lock().granted
     }
 
     /// Reserved by requests that are under way.
@@ -222,27 +222,27 @@ impl Account {
 
     /// Whether the budget is handed out request by request, so that what is free goes back at once.
     #[must_use]
-    pub fn is_closed(&self) -> bool {
-        self.headroom.load(Ordering::Acquire) & CLOSED != 0
+    pub fn is_recalled(&self) -> bool {
+        self.headroom.load(Ordering::Acquire) & RECALLED != 0
     }
 
     /// Where it stands now.
     #[must_use]
     pub fn statement(&self) -> Statement {
-        let book = self.book.lock();
+        let balances = self.balances.lock();
         Statement {
             used: Amount::new(self.used.load(Ordering::Acquire)),
-            returned: book.returned,
+            returned: balances.returned,
             overrun: self.overrun(),
-            heard: book.answer().filter(|answer| book.answered != Some(*answer)),
+            heard: balances.recall_ack().filter(|ack| balances.acknowledged != Some(*ack)),
         }
     }
 
     /// The larger of: what the journal holds as a bound of its spending, and what memory would allow to be spent.
     #[must_use]
     pub fn spent_bound(&self) -> Amount {
-        let book = self.book.lock();
-        book.durable.max(book.watermark)
+        let balances = self.balances.lock();
+        balances.durable.max(balances.watermark)
     }
 
     // The hot path.
@@ -258,7 +258,7 @@ impl Account {
     /// any, says how much the account has of it by now.
     pub(crate) fn settle(&self, reserved: Amount, spent: Amount) -> Option<Amount> {
         let (within, beyond) = (spent.min(reserved), spent.saturating_sub(reserved));
-        let overrun = (!beyond.is_zero()).then(|| self.overran(beyond));
+        let overrun = (!beyond.is_zero()).then(|| self.add_overrun(beyond));
         self.used.fetch_add(within.get(), Ordering::AcqRel);
         self.in_flight.fetch_sub(reserved.get(), Ordering::AcqRel);
         self.refund(reserved.saturating_sub(within));
@@ -272,14 +272,14 @@ impl Account {
     }
 
     fn refund(&self, refund: Amount) {
-        let open = |headroom: u64| (headroom & CLOSED == 0).then(|| headroom.saturating_add(refund.get()));
+        let open = |headroom: u64| (headroom & RECALLED == 0).then(|| headroom.saturating_add(refund.get()));
         if refund.is_zero() || self.headroom.fetch_update(Ordering::AcqRel, Ordering::Acquire, open).is_ok() {
             return;
         }
-        let mut book = self.book.lock();
-        if book.closed.is_some() {
-            book.returned = book.returned.saturating_add(refund);
-            book.watermark = book.watermark.saturating_sub(refund);
+        let mut balances = self.balances.lock();
+        if balances.recall.is_some() {
+            balances.returned = balances.returned.saturating_add(refund);
+            balances.watermark = balances.watermark.saturating_sub(refund);
         } else {
             // It was opened in between, and cannot be closed while the book is held.
             self.headroom.fetch_add(refund.get(), Ordering::AcqRel);
@@ -293,7 +293,7 @@ impl Account {
 
     fn take(&self, amount: Amount, now: MonoTime) -> bool {
         let taken =
-            |headroom: u64| if headroom & CLOSED == 0 { headroom.checked_sub(amount.get()) } else { None };
+            |headroom: u64| if headroom & RECALLED == 0 { headroom.checked_sub(amount.get()) } else { None };
         let is_taken = !self.has_ended_at(now)
             && self.headroom.fetch_update(Ordering::AcqRel, Ordering::Acquire, taken).is_ok();
         if is_taken {
@@ -303,25 +303,25 @@ impl Account {
     }
 
     /// Whether the flusher should be called: the headroom is low, and nobody has called it yet.
-    pub(crate) fn calls_flusher(&self) -> bool {
+    pub(crate) fn claim_flush(&self) -> bool {
         let is_low = self.headroom.load(Ordering::Relaxed) <= self.low_mark.load(Ordering::Relaxed);
         is_low
-            && !self.is_called_for.load(Ordering::Relaxed)
-            && !self.is_called_for.swap(true, Ordering::AcqRel)
+            && !self.is_flush_claimed.load(Ordering::Relaxed)
+            && !self.is_flush_claimed.swap(true, Ordering::AcqRel)
     }
 
     /// The flusher has come: the next low headroom calls it anew.
-    pub(crate) fn flusher_came(&self) {
-        self.is_called_for.store(false, Ordering::Release);
+    pub(crate) fn clear_flush_claim(&self) {
+        self.is_flush_claimed.store(false, Ordering::Release);
     }
 
     /// Whether the syncer should be called: the account was quiet until now.
-    pub(crate) fn wakes(&self) -> bool {
+    pub(crate) fn activate(&self) -> bool {
         !self.is_active.load(Ordering::Relaxed) && !self.is_active.swap(true, Ordering::AcqRel)
     }
 
     /// The syncer looks away. A reservation from now on wakes the account again.
-    pub(crate) fn rests(&self) {
+    pub(crate) fn deactivate(&self) {
         self.is_active.store(false, Ordering::Release);
     }
 
@@ -333,60 +333,60 @@ impl Account {
 
     /// Takes note of what the ledger shows, unless something newer was seen. `waits` tells whether a request
     /// waits here.
-    pub(crate) fn follow(&self, view: &View, waits: &dyn Fn(PlaceId) -> bool, now: MonoTime) -> Followed {
-        let mut book = self.book.lock();
-        if view.version < book.version {
-            return Followed::AsBefore;
+    pub(crate) fn follow(&self, view: &View, waits: &dyn Fn(PlaceId) -> bool, now: MonoTime) -> ViewChange {
+        let mut balances = self.balances.lock();
+        if view.version < balances.version {
+            return ViewChange::SameMode;
         }
-        book.version = view.version;
-        let gained = view.granted.saturating_sub(book.granted);
+        balances.version = view.version;
+        let gained = view.granted.saturating_sub(balances.granted);
         if !gained.is_zero() {
-            book.granted = view.granted;
-            book.grant_pace.took(now, gained);
+            balances.granted = view.granted;
+            balances.grant_sizer.took(now, gained);
         }
-        let before = book.closed.as_ref().map(|closed| closed.spell.since);
+        let before = balances.recall.as_ref().map(|recall| recall.round_view.since);
         match view.central {
-            None => self.reopen(&mut book),
-            Some(spell) => {
-                let mut closed = book.closed.take().unwrap_or_else(|| self.close(spell));
-                if closed.spell.since != spell.since {
+            None => self.end_recall(&mut balances),
+            Some(round_view) => {
+                let mut recall = balances.recall.take().unwrap_or_else(|| self.begin_recall(round_view));
+                if recall.round_view.since != round_view.since {
                     // What was granted by name in another spell became part of a grant in between.
-                    closed.designated.clear();
+                    recall.designated.clear();
                 }
-                closed.spell = spell;
-                closed.designated.extend(view.served.iter().copied().filter(|(id, _)| waits(*id)));
-                book.closed = Some(closed);
-                book.return_free();
+                recall.round_view = round_view;
+                recall.designated.extend(view.served.iter().copied().filter(|(id, _)| waits(*id)));
+                balances.recall = Some(recall);
+                balances.return_unused();
             }
         }
-        let after = view.central.map(|spell| spell.since);
-        if before == after { Followed::AsBefore } else { Followed::ModeChanged }
+        let after = view.central.map(|round_view| round_view.since);
+        if before == after { ViewChange::SameMode } else { ViewChange::ModeChanged }
     }
 
     /// From now on nothing is reserved from headroom. What there was of it is free.
-    fn close(&self, spell: Spell) -> Closed {
-        let room = self.headroom.swap(CLOSED, Ordering::AcqRel);
-        Closed { spell, room: Amount::new(room), designated: BTreeMap::new() }
+    fn begin_recall(&self, round_view: Spell) -> Recall {
+        let room = self.headroom.swap(RECALLED, Ordering::AcqRel);
+        Recall { round_view, room: Amount::new(room), designated: BTreeMap::new() }
     }
 
-    fn reopen(&self, book: &mut Book) {
-        if let Some(closed) = book.closed.take() {
-            self.headroom.store(closed.room.get(), Ordering::Release);
+    fn end_recall(&self, balances: &mut Balances) {
+        if let Some(recall) = balances.recall.take() {
+            self.headroom.store(recall.room.get(), Ordering::Release);
         }
     }
 
     /// Until when the grant is good on this node's own clock.
-    pub(crate) fn is_good_until(&self, until: MonoTime) {
-        self.good_until.store(until.micros(), Ordering::Release);
+    pub(crate) fn set_valid_until(&self, until: MonoTime) {
+        self.valid_until.store(until.micros(), Ordering::Release);
     }
 
     pub(crate) fn has_ended_at(&self, now: MonoTime) -> bool {
-        now.micros() >= self.good_until.load(Ordering::Acquire)
+        now.micros() >= self.valid_until.load(Ordering::Acquire)
     }
 
     /// Whether the grant ends so soon. One that is good for ever does not.
     pub(crate) fn ends_within(&self, span: Duration, now: MonoTime) -> bool {
-        let until = MonoTime::from_micros(self.good_until.load(Ordering::Acquire));
+        let until = MonoTime::from_micros(self.valid_until.load(Ordering::Acquire));
         until.since(now) <= span
     }
 
@@ -398,33 +398,33 @@ impl Account {
 
     /// Reserves for a request whose turn it is: the most it takes from the headroom, or what was granted to it by name.
     /// Says how much.
-    pub(crate) fn take_in_turn(&self, id: PlaceId, most: Amount, now: MonoTime) -> Option<Amount> {
+    pub(crate) fn reserve_queued(&self, id: PlaceId, most: Amount, now: MonoTime) -> Option<Amount> {
         self.touch(most, now);
-        let mut book = self.book.lock();
-        let Some(closed) = &mut book.closed else { return self.take(most, now).then_some(most) };
+        let mut balances = self.balances.lock();
+        let Some(recall) = &mut balances.recall else { return self.take(most, now).then_some(most) };
         if self.has_ended_at(now) {
             return None;
         }
-        let amount = *closed.designated.get(&id)?;
-        closed.room = closed.room.checked_sub(amount)?;
-        closed.designated.remove(&id);
+        let amount = *recall.designated.get(&id)?;
+        recall.room = recall.room.checked_sub(amount)?;
+        recall.designated.remove(&id);
         self.in_flight.fetch_add(amount.get(), Ordering::AcqRel);
         Some(amount)
     }
 
     /// The window is over: nobody waits here any more, and what is free goes back.
     pub(crate) fn end(&self) {
-        if let Some(closed) = &mut self.book.lock().closed {
-            closed.designated.clear();
+        if let Some(recall) = &mut self.balances.lock().recall {
+            recall.designated.clear();
         }
         self.give_back();
     }
 
     /// A request waits no longer. What was granted to it goes back.
-    pub(crate) fn gave_up(&self, id: PlaceId) {
-        let mut book = self.book.lock();
-        if book.closed.as_mut().and_then(|closed| closed.designated.remove(&id)).is_some() {
-            book.return_free();
+    pub(crate) fn release_designated(&self, id: PlaceId) {
+        let mut balances = self.balances.lock();
+        if balances.recall.as_mut().and_then(|recall| recall.designated.remove(&id)).is_some() {
+            balances.return_unused();
         }
     }
 
@@ -435,39 +435,40 @@ impl Account {
 
     /// What the ledger has granted a request here by name.
     pub(crate) fn designated(&self, id: PlaceId) -> Option<Amount> {
-        self.book.lock().closed.as_ref()?.designated.get(&id).copied()
+        self.balances.lock().recall.as_ref()?.designated.get(&id).copied()
     }
 
     /// Gives back everything that is free, and says how much. It can be spent here no more.
     pub(crate) fn give_back(&self) -> Amount {
-        let mut book = self.book.lock();
-        if book.closed.is_some() {
-            return book.return_free();
+        let mut balances = self.balances.lock();
+        if balances.recall.is_some() {
+            return balances.return_unused();
         }
-        let above = book.kept().saturating_sub(book.watermark);
+        let above = balances.kept().saturating_sub(balances.watermark);
         let below = Amount::new(self.headroom.swap(0, Ordering::AcqRel));
-        book.watermark = book.watermark.saturating_sub(below);
-        book.returned = book.returned.saturating_add(above).saturating_add(below);
+        balances.watermark = balances.watermark.saturating_sub(below);
+        balances.returned = balances.returned.saturating_add(above).saturating_add(below);
         above.saturating_add(below)
     }
 
     /// What would be welcome beyond a need, for the time that is to come, as a target for everything granted so far.
-    pub(crate) fn welcome(&self, waiting: Amount, now: MonoTime) -> Amount {
-        let book = self.book.lock();
-        let gone = book.granted.saturating_sub(self.free_in(&book));
-        let welcome = book.grant_pace.next(now, self.requests(GRANT_REQUESTS_MIN));
-        gone.saturating_add(waiting).saturating_add(welcome)
+    pub(crate) fn grant_target(&self, waiting: Amount, now: MonoTime) -> Amount {
+        let balances = self.balances.lock();
+        let gone = balances.granted.saturating_sub(self.free_in(&balances));
+        let extra = balances.grant_sizer.next(now, self.requests(GRANT_REQUESTS_MIN));
+        gone.saturating_add(waiting).saturating_add(extra)
     }
 
     /// What would be welcome of the next window: as much as the latest grant of this one.
-    pub(crate) fn welcome_next(&self) -> Amount {
-        self.book.lock().grant_pace.size().max(self.requests(GRANT_REQUESTS_MIN))
+    pub(crate) fn next_window_target(&self) -> Amount {
+        self.balances.lock().grant_sizer.size().max(self.requests(GRANT_REQUESTS_MIN))
     }
 
     /// Whether so little is left of the grant that more should be asked for ahead of need.
     pub(crate) fn is_low(&self) -> bool {
-        let book = self.book.lock();
-        book.closed.is_none() && self.free_in(&book) < book.grant_pace.size().split(LOW_WATER_PARTS)
+        let balances = self.balances.lock();
+        balances.recall.is_none()
+            && self.free_in(&balances) < balances.grant_sizer.size().split(LOW_WATER_PARTS)
     }
 
     /// Whether all that was granted is spent or given back, so that nothing can change any more. A reservation that
@@ -479,14 +480,14 @@ impl Account {
 
     pub(crate) fn is_reported(&self) -> bool {
         let now = self.statement();
-        let reported = self.book.lock().reported;
+        let reported = self.balances.lock().reported;
         now.heard.is_none() && Statement { heard: None, ..reported } == now
     }
 
     pub(crate) fn reported(&self, statement: Statement) {
-        let mut book = self.book.lock();
-        book.reported = statement;
-        book.answered = statement.heard.or(book.answered);
+        let mut balances = self.balances.lock();
+        balances.reported = statement;
+        balances.acknowledged = statement.heard.or(balances.acknowledged);
     }
 
     /// Until when a grant of this span is good, if the request for it was sent at `sent`.
@@ -498,36 +499,37 @@ impl Account {
         Amount::new(self.request.load(Ordering::Relaxed)).saturating_mul(count).max(Amount::new(1))
     }
 
-    fn free_in(&self, book: &Book) -> Amount {
-        let above = book.kept().saturating_sub(book.watermark);
-        match &book.closed {
-            Some(closed) => above.saturating_add(closed.room).saturating_sub(closed.designated()),
+    fn free_in(&self, balances: &Balances) -> Amount {
+        let above = balances.kept().saturating_sub(balances.watermark);
+        match &balances.recall {
+            Some(recall) => above.saturating_add(recall.room).saturating_sub(recall.designated()),
             None => above.saturating_add(Amount::new(self.headroom.load(Ordering::Acquire))),
         }
     }
 }
 
-impl Book {
+impl Balances {
     /// Granted and not given back.
     fn kept(&self) -> Amount {
         self.granted.saturating_sub(self.returned)
     }
 
     /// The answer to the round that waits for one. True at every instant: in a closed account nothing is ever free.
-    fn answer(&self) -> Option<Heard> {
-        let spell = self.closed.as_ref().map(|closed| closed.spell).filter(|spell| spell.is_asked)?;
-        Some(Heard { round: spell.round, granted: self.granted })
+    fn recall_ack(&self) -> Option<Heard> {
+        let round_view =
+            self.recall.as_ref().map(|recall| recall.round_view).filter(|round_view| round_view.is_asked)?;
+        Some(Heard { round: round_view.round, granted: self.granted })
     }
 
     /// In a closed account: gives back what is not meant for a request, and says how much. What lies below the watermark
     /// already is kept first.
-    fn return_free(&mut self) -> Amount {
+    fn return_unused(&mut self) -> Amount {
         let above = self.kept().saturating_sub(self.watermark);
-        let Some(closed) = &mut self.closed else { return Amount::ZERO };
-        let meant = closed.designated();
-        let free = above.saturating_add(closed.room).saturating_sub(meant);
-        let below = closed.room.saturating_sub(meant).min(free);
-        closed.room = closed.room.saturating_sub(below);
+        let Some(recall) = &mut self.recall else { return Amount::ZERO };
+        let designated_sum = recall.designated();
+        let free = above.saturating_add(recall.room).saturating_sub(designated_sum);
+        let below = recall.room.saturating_sub(designated_sum).min(free);
+        recall.room = recall.room.saturating_sub(below);
         self.watermark = self.watermark.saturating_sub(below);
         self.returned = self.returned.saturating_add(free);
         free

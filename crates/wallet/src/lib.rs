@@ -9,6 +9,7 @@
 
 mod account;
 mod crash_tally;
+mod deprecated_rust_aliases;
 mod ledger_sync_state;
 mod overspend;
 mod receipt;
@@ -19,12 +20,14 @@ mod reserve_errors;
 mod session_state;
 mod wallet;
 
-pub use account::watermark::Marked;
+pub use account::watermark::WatermarkWrite;
 pub use account::{Account, Statement};
 pub use crash_tally::{FinalTally, TallyStore};
+#[doc(hidden)]
+pub use deprecated_rust_aliases::{Marked, Marks, Speech, Withheld};
 pub use overspend::{Overdrafts, OverspendMark};
 pub use receipt::{Receipt, ReceiptLine};
 pub use request_cost::{Charge, Cost, Need};
 pub use reservation::{Overrun, Reservation};
-pub use reserve_errors::{Cause, Refusal, Withheld};
-pub use wallet::{Marks, Speech, Wallet};
+pub use reserve_errors::{Cause, Refusal, ReserveError};
+pub use wallet::{JournalBatch, SyncMessage, Wallet};

@@ -11,22 +11,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// So many are told in a message at most: it has to fit into an entry of the log.
-const TOLD_AT_ONCE: usize = 2_000;
+const REPORT_BATCH: usize = 2_000;
 
 /// What a node has overspent, by budget.
 #[derive(Debug, Default)]
 pub struct Overdrafts {
-    drafts: Mutex<BTreeMap<BudgetId, Draft>>,
+    drafts: Mutex<BTreeMap<BudgetId, Totals>>,
 }
 
 #[derive(Debug, Default)]
-struct Draft {
+struct Totals {
     /// Spent for good.
     settled: Amount,
     /// The most that requests under way may spend beyond it.
     in_flight: Amount,
     /// Part of `settled` that the ledger knows of.
-    told: Amount,
+    reported: Amount,
     /// What the journal holds.
     durable: Amount,
     /// How often something was added, and how much of that the journal has seen.
@@ -34,7 +34,7 @@ struct Draft {
     durable_entries: u64,
 }
 
-impl Draft {
+impl Totals {
     fn bound(&self) -> Amount {
         self.settled.saturating_add(self.in_flight)
     }
@@ -76,18 +76,19 @@ pub(crate) struct Overdrawn {
 impl Overdrafts {
     /// What the journal held when the process began: all of it may have been spent.
     pub fn restored(journalled: impl IntoIterator<Item = (BudgetId, Amount)>) -> Self {
-        let draft = |(budget, bound)| (budget, Draft { settled: bound, durable: bound, ..Draft::default() });
+        let draft =
+            |(budget, bound)| (budget, Totals { settled: bound, durable: bound, ..Totals::default() });
         Self { drafts: Mutex::new(journalled.into_iter().map(draft).collect()) }
     }
 
     /// The ledger has heard of so much. It is more than the journal holds after a disk was lost or put back: counting goes on
     /// from there.
-    pub fn known(&self, heard: impl IntoIterator<Item = Overspent>) {
+    pub fn known(&self, totals: impl IntoIterator<Item = Overspent>) {
         let mut drafts = self.drafts.lock();
-        for Overspent { budget, total } in heard {
+        for Overspent { budget, total } in totals {
             let draft = drafts.entry(budget).or_default();
             draft.settled = draft.settled.max(total);
-            draft.told = draft.told.max(total);
+            draft.reported = draft.reported.max(total);
         }
     }
 
@@ -110,7 +111,7 @@ impl Overdrafts {
         Entry { drafts: Arc::clone(self), budget, number }
     }
 
-    fn enter(&self, budget: BudgetId, add: impl FnOnce(&mut Draft)) -> u64 {
+    fn enter(&self, budget: BudgetId, add: impl FnOnce(&mut Totals)) -> u64 {
         let mut drafts = self.drafts.lock();
         let draft = drafts.entry(budget).or_default();
         add(draft);
@@ -122,7 +123,7 @@ impl Overdrafts {
     #[must_use]
     pub fn marks(&self) -> Vec<OverspendMark> {
         let drafts = self.drafts.lock();
-        let is_due = |draft: &Draft| draft.entries > draft.durable_entries || draft.durable != draft.bound();
+        let is_due = |draft: &Totals| draft.entries > draft.durable_entries || draft.durable != draft.bound();
         let due = drafts.iter().filter(|(_, draft)| is_due(draft));
         due.map(|(budget, draft)| OverspendMark {
             budget: *budget,
@@ -142,18 +143,14 @@ impl Overdrafts {
     }
 
     /// What the ledger has not heard of.
-    pub(crate) fn untold(&self) -> Vec<Overspent> {
+    pub(crate) fn unreported(&self) -> Vec<Overspent> {
         let drafts = self.drafts.lock();
-        let untold = drafts.iter().filter(|(_, draft)| draft.settled > draft.told).take(TOLD_AT_ONCE);
-        untold.map(|(budget, draft)| Overspent { budget: *budget, total: draft.settled }).collect()
+        let unreported = drafts.iter().filter(|(_, draft)| draft.settled > draft.reported).take(REPORT_BATCH);
+        unreported.map(|(budget, draft)| Overspent { budget: *budget, total: draft.settled }).collect()
     }
 
-    pub(crate) fn has_untold(&self) -> bool {
-        self.drafts.lock().values().any(|draft| draft.settled > draft.told)
-    }
-
-    pub(crate) fn told(&self, heard: &[Overspent]) {
-        self.known(heard.iter().copied());
+    pub(crate) fn has_unreported(&self) -> bool {
+        self.drafts.lock().values().any(|draft| draft.settled > draft.reported)
     }
 
     /// Overspent for good by this node, of one budget.
@@ -180,7 +177,7 @@ impl Overdrawn {
     /// What was really spent. More than was foreseen has to be in the journal before anybody hears of it.
     pub(crate) fn settle(self, spent: Amount) -> Option<Entry> {
         let Self { entry, amount, .. } = self;
-        let settle = |draft: &mut Draft| {
+        let settle = |draft: &mut Totals| {
             draft.in_flight = draft.in_flight.saturating_sub(amount);
             draft.settled = draft.settled.saturating_add(spent);
         };
@@ -192,7 +189,7 @@ impl Overdrawn {
     pub(crate) fn shrink(&mut self, bound: Amount) {
         let beyond = self.amount.saturating_sub(bound);
         self.amount = self.amount.saturating_sub(beyond);
-        let less = |draft: &mut Draft| draft.in_flight = draft.in_flight.saturating_sub(beyond);
+        let less = |draft: &mut Totals| draft.in_flight = draft.in_flight.saturating_sub(beyond);
         self.entry.drafts.drafts.lock().get_mut(&self.entry.budget).into_iter().for_each(less);
     }
 }

@@ -13,10 +13,10 @@ use std::sync::Arc;
 
 /// A request that stands in line.
 #[derive(Debug)]
-pub(crate) struct Ticket {
+pub(crate) struct QueuedRequest {
     pub(crate) id: PlaceId,
-    path: Arc<[Charge]>,
-    asks: Need,
+    budgets: Arc<[Charge]>,
+    need: Need,
     /// Of the budgets of the path, the one it waits at.
     at: usize,
     taken: Reservation,
@@ -29,35 +29,35 @@ pub(crate) struct Ticket {
     /// The first round at its budget that shows something about it.
     pub(crate) proves_from: Option<(WindowId, Round)>,
     /// When it was known that the ledger had heard of somebody at that budget after this request came.
-    pub(crate) heard_at: Option<MonoTime>,
+    pub(crate) synced_at: Option<MonoTime>,
 }
 
-impl Ticket {
+impl QueuedRequest {
     pub(crate) fn new(
         id: PlaceId,
-        path: Arc<[Charge]>,
-        asks: Need,
+        budgets: Arc<[Charge]>,
+        need: Need,
         since: MonoTime,
         deadline: MonoTime,
     ) -> Self {
-        let taken = Reservation::new(Vec::with_capacity(path.len()));
+        let taken = Reservation::new(Vec::with_capacity(budgets.len()));
         Self {
             id,
-            path,
-            asks,
+            budgets,
+            need,
             at: 0,
             taken,
             at_since: since,
             since,
             deadline,
             proves_from: None,
-            heard_at: None,
+            synced_at: None,
         }
     }
 
     /// The budget it waits at; `None` if it has all it needs.
     pub(crate) fn waits_at(&self) -> Option<Charge> {
-        self.path.get(self.at).copied()
+        self.budgets.get(self.at).copied()
     }
 
     pub(crate) fn is_at(&self, budget: BudgetId) -> bool {
@@ -66,12 +66,12 @@ impl Ticket {
 
     /// What it takes of the budget it waits at, if there is so much.
     pub(crate) fn most(&self) -> Amount {
-        self.waits_at().map_or(Amount::ZERO, |charge| self.asks.most_of(charge))
+        self.waits_at().map_or(Amount::ZERO, |charge| self.need.most_of(charge))
     }
 
     /// What it cannot do without there.
     pub(crate) fn least(&self) -> Amount {
-        self.waits_at().map_or(Amount::ZERO, |charge| self.asks.least_of(charge))
+        self.waits_at().map_or(Amount::ZERO, |charge| self.need.least_of(charge))
     }
 
     /// Its patience is over: it is to be served or refused now.
@@ -80,15 +80,15 @@ impl Ticket {
     }
 
     /// How long it may still hope for what leaks, seen from any instant after it came: all its time, while it has any.
-    pub(crate) fn patience(&self, ahead: Amount, now: MonoTime) -> Patience {
+    pub(crate) fn wait_limit(&self, ahead: Amount, now: MonoTime) -> Patience {
         let all = || Span::of(self.deadline.since(self.since));
         Patience { within: if self.is_last_call(now) { Span::default() } else { all() }, ahead }
     }
 
     /// Whether this replica shows that so much may still be had for it behind those who stand before it.
-    pub(crate) fn may_hope_for(&self, amount: Amount, ahead: Amount, ledger: &Ledger, now: MonoTime) -> bool {
+    pub(crate) fn may_obtain(&self, amount: Amount, ahead: Amount, ledger: &Ledger, now: MonoTime) -> bool {
         let Some(charge) = self.waits_at() else { return true };
-        match ledger.prospect(charge.budget, amount, self.patience(ahead, now), None) {
+        match ledger.prospect(charge.budget, amount, self.wait_limit(ahead, now), None) {
             Some((Prospect::TooBig | Prospect::Spent | Prospect::InDoubt, _)) => false,
             Some((Prospect::Held { .. } | Prospect::Open, _)) | None => true,
         }
@@ -96,13 +96,13 @@ impl Ticket {
 
     /// When its last call at the budget it waits at begins. One whose patience was over when it came there waits for
     /// proof there as long as anybody.
-    pub(crate) fn last_called(&self) -> MonoTime {
+    pub(crate) fn last_call_start(&self) -> MonoTime {
         self.deadline.max(self.at_since)
     }
 
     /// It has so much of a budget now, and goes on to the next.
     pub(crate) fn took(&mut self, account: Arc<Account>, charge: Charge, amount: Amount, now: MonoTime) {
-        self.taken.push(Part::new(account, charge, amount, &self.asks));
+        self.taken.push(Part::new(account, charge, amount, &self.need));
         self.pass(now);
     }
 
@@ -111,7 +111,7 @@ impl Ticket {
         self.at += 1;
         self.at_since = now;
         self.proves_from = None;
-        self.heard_at = None;
+        self.synced_at = None;
     }
 
     /// What it has already, while it waits for more.
@@ -126,42 +126,42 @@ impl Ticket {
 
 /// The tickets, oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct Line {
+pub(crate) struct RequestQueue {
     last: u64,
-    pub(crate) tickets: Vec<Ticket>,
+    pub(crate) requests: Vec<QueuedRequest>,
 }
 
-impl Line {
+impl RequestQueue {
     pub(crate) fn next_id(&mut self) -> PlaceId {
         self.last += 1;
         PlaceId::new(self.last)
     }
 
-    pub(crate) fn at(&self, budget: BudgetId) -> impl Iterator<Item = &Ticket> {
-        self.tickets.iter().filter(move |ticket| ticket.is_at(budget))
+    pub(crate) fn at(&self, budget: BudgetId) -> impl Iterator<Item = &QueuedRequest> {
+        self.requests.iter().filter(move |request| request.is_at(budget))
     }
 
-    /// All of them, each with what those cannot do without who stand before it at its budget. `has_hope` says whether a ticket
+    /// All of them, each with what those cannot do without who stand before it at its budget. `is_servable` says whether a ticket
     /// may still be served behind so much: one that may not is about to be refused, and takes nothing.
-    pub(crate) fn in_turn(
+    pub(crate) fn in_order(
         &self,
-        has_hope: impl Fn(&Ticket, Amount) -> bool,
-    ) -> impl Iterator<Item = (&Ticket, Amount)> {
-        behind_each_other(self.tickets.iter(), has_hope)
+        is_servable: impl Fn(&QueuedRequest, Amount) -> bool,
+    ) -> impl Iterator<Item = (&QueuedRequest, Amount)> {
+        with_amount_ahead(self.requests.iter(), is_servable)
     }
 
     /// The same of one budget.
-    pub(crate) fn in_turn_at(
+    pub(crate) fn in_order_at(
         &self,
         budget: BudgetId,
-        has_hope: impl Fn(&Ticket, Amount) -> bool,
-    ) -> impl Iterator<Item = (&Ticket, Amount)> {
-        behind_each_other(self.at(budget), has_hope)
+        is_servable: impl Fn(&QueuedRequest, Amount) -> bool,
+    ) -> impl Iterator<Item = (&QueuedRequest, Amount)> {
+        with_amount_ahead(self.at(budget), is_servable)
     }
 
     /// What everyone at a budget takes together, if there is so much.
     pub(crate) fn sum_at(&self, budget: BudgetId) -> Amount {
-        self.at(budget).fold(Amount::ZERO, |sum, ticket| sum.saturating_add(ticket.most()))
+        self.at(budget).fold(Amount::ZERO, |sum, request| sum.saturating_add(request.most()))
     }
 
     pub(crate) fn count_at(&self, budget: BudgetId) -> u32 {
@@ -170,36 +170,36 @@ impl Line {
 
     /// The budgets somebody waits at.
     pub(crate) fn budgets(&self) -> BTreeSet<BudgetId> {
-        self.tickets.iter().filter_map(|ticket| ticket.waits_at().map(|charge| charge.budget)).collect()
+        self.requests.iter().filter_map(|request| request.waits_at().map(|charge| charge.budget)).collect()
     }
 
-    pub(crate) fn remove(&mut self, id: PlaceId) -> Option<Ticket> {
-        let place = self.tickets.binary_search_by_key(&id, |ticket| ticket.id).ok()?;
-        Some(self.tickets.remove(place))
+    pub(crate) fn remove(&mut self, id: PlaceId) -> Option<QueuedRequest> {
+        let index = self.requests.binary_search_by_key(&id, |request| request.id).ok()?;
+        Some(self.requests.remove(index))
     }
 
-    pub(crate) fn get(&self, id: PlaceId) -> Option<&Ticket> {
-        let place = self.tickets.binary_search_by_key(&id, |ticket| ticket.id).ok()?;
-        self.tickets.get(place)
+    pub(crate) fn get(&self, id: PlaceId) -> Option<&QueuedRequest> {
+        let index = self.requests.binary_search_by_key(&id, |request| request.id).ok()?;
+        self.requests.get(index)
     }
 
     pub(crate) fn waits_at(&self, id: PlaceId, budget: BudgetId) -> bool {
-        self.get(id).is_some_and(|ticket| ticket.is_at(budget))
+        self.get(id).is_some_and(|request| request.is_at(budget))
     }
 }
 
-fn behind_each_other<'a>(
-    tickets: impl Iterator<Item = &'a Ticket>,
-    has_hope: impl Fn(&Ticket, Amount) -> bool,
-) -> impl Iterator<Item = (&'a Ticket, Amount)> {
+fn with_amount_ahead<'a>(
+    requests: impl Iterator<Item = &'a QueuedRequest>,
+    is_servable: impl Fn(&QueuedRequest, Amount) -> bool,
+) -> impl Iterator<Item = (&'a QueuedRequest, Amount)> {
     let mut sums: BTreeMap<BudgetId, Amount> = BTreeMap::new();
-    tickets.map(move |ticket| {
-        let Some(charge) = ticket.waits_at() else { return (ticket, Amount::ZERO) };
+    requests.map(move |request| {
+        let Some(charge) = request.waits_at() else { return (request, Amount::ZERO) };
         let sum = sums.entry(charge.budget).or_default();
         let ahead = *sum;
-        if has_hope(ticket, ahead) {
-            *sum = ahead.saturating_add(ticket.least());
+        if is_servable(request, ahead) {
+            *sum = ahead.saturating_add(request.least());
         }
-        (ticket, ahead)
+        (request, ahead)
     })
 }

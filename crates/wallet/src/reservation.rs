@@ -19,27 +19,31 @@ pub(crate) struct Part {
 
 impl Part {
     /// What a request that asks for so much took.
-    pub(crate) fn new(account: Arc<Account>, charge: Charge, amount: Amount, asks: &Need) -> Self {
+    pub(crate) fn new(account: Arc<Account>, charge: Charge, amount: Amount, need: &Need) -> Self {
         let Charge { unit, reserve, .. } = charge;
         let full = match (unit, reserve) {
             // A permit is held while the request runs, and the request is over.
             (Unit::Permits, _) => Amount::ZERO,
             (_, Reserve::Bound) => amount,
-            (_, Reserve::Estimate) => asks.most.to_reserve(unit),
+            (_, Reserve::Estimate) => need.most.to_reserve(unit),
         };
         Self { account, unit, reserve, amount, full }
     }
 
     /// Ends it with this charge. What was more than was reserved.
-    fn settle(&self, spent: Amount) -> Option<Beyond> {
+    fn settle(&self, spent: Amount) -> Option<AccountOverrun> {
         let upto = self.account.settle(self.amount, spent)?;
-        Some(Beyond { account: Arc::clone(&self.account), by: spent.saturating_sub(self.amount), upto })
+        Some(AccountOverrun {
+            account: Arc::clone(&self.account),
+            by: spent.saturating_sub(self.amount),
+            upto,
+        })
     }
 }
 
 /// What was charged to an account beyond a reservation.
 #[derive(Debug)]
-pub(crate) struct Beyond {
+pub(crate) struct AccountOverrun {
     pub(crate) account: Arc<Account>,
     pub(crate) by: Amount,
     /// What the account had of it with that. Others may add to it before the journal is written, which is theirs to wait for.
@@ -52,7 +56,7 @@ pub(crate) struct Beyond {
 #[derive(Debug)]
 #[must_use = "overrun that is not made durable is lost with the node"]
 pub struct Overrun {
-    pub(crate) accounts: Vec<Beyond>,
+    pub(crate) accounts: Vec<AccountOverrun>,
     pub(crate) overspent: Vec<Entry>,
 }
 
@@ -96,9 +100,12 @@ impl Reservation {
     /// Writes its accounts to the tally. Permits are left out, because those of a dead process all return.
     pub(crate) fn update_tally(&self) {
         // Joined reservations can belong to two sessions.
-        for parts in self.parts.chunk_by(|one, other| Arc::ptr_eq(&one.account.life, &other.account.life)) {
+        for parts in self
+            .parts
+            .chunk_by(|one, other| Arc::ptr_eq(&one.account.session_state, &other.account.session_state))
+        {
             let counted = parts.iter().filter(|part| part.unit != Unit::Permits);
-            parts[0].account.life.tally.update(counted.map(|part| part.account.tally_line()));
+            parts[0].account.session_state.tally.update(counted.map(|part| part.account.tally_line()));
         }
     }
 
@@ -118,7 +125,11 @@ impl Reservation {
     }
 
     /// Ends it with these charges.
-    fn end(&mut self, of_grant: impl Fn(&Part) -> Amount, of_none: impl Fn(&Overdrawn) -> Amount) -> Overrun {
+    fn end(
+        &mut self,
+        of_grant: impl Fn(&Part) -> Amount,
+        of_overspend: impl Fn(&Overdrawn) -> Amount,
+    ) -> Overrun {
         let granted = self.parts.iter().filter_map(|part| {
             let spent = of_grant(part);
             if let Some(receipt) = self.receipt.as_ref().filter(|_| !spent.is_zero()) {
@@ -131,7 +142,7 @@ impl Reservation {
         self.update_tally();
         self.parts.clear();
         let overdrawn = self.overdrawn.drain(..).filter_map(|part| {
-            let spent = of_none(&part);
+            let spent = of_overspend(&part);
             part.settle(spent)
         });
         Overrun { accounts, overspent: overdrawn.collect() }
@@ -145,7 +156,7 @@ impl Reservation {
     /// Whether what will be left of it is wanted elsewhere: it should be reported as soon as it is settled.
     #[must_use]
     pub fn is_recalled(&self) -> bool {
-        self.parts.iter().any(|part| part.account.is_closed())
+        self.parts.iter().any(|part| part.account.is_recalled())
     }
 
     /// Whether the journal covers all that no grant does, so that the request may be sent.

@@ -5,7 +5,7 @@ use quorate_ledger::Shortage;
 
 /// Why a reservation could not be made here and now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Withheld {
+pub enum ReserveError {
     /// This budget has too little room on this node, or others wait for it already. Nothing was taken.
     Short(BudgetId),
     /// The session is over: nothing can be spent in its name.

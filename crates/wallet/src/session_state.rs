@@ -17,18 +17,18 @@ enum Stage {
 
 /// The life of one session.
 #[derive(Debug, Default)]
-pub(crate) struct Life {
+pub(crate) struct SessionState {
     stage: AtomicU8,
     pub(crate) tally: Tally,
 }
 
-impl Life {
+impl SessionState {
     pub(crate) fn drain(&self) {
-        self.comes_to(Stage::Draining);
+        self.advance_to(Stage::Draining);
     }
 
     pub(crate) fn fence(&self) {
-        self.comes_to(Stage::Fenced);
+        self.advance_to(Stage::Fenced);
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -39,7 +39,7 @@ impl Life {
         self.stage.load(Ordering::Acquire) == Stage::Fenced as u8
     }
 
-    fn comes_to(&self, stage: Stage) {
+    fn advance_to(&self, stage: Stage) {
         self.stage.fetch_max(stage as u8, Ordering::AcqRel);
     }
 }

@@ -7,12 +7,12 @@ mod next_window;
 mod reserve;
 mod serve_queue;
 
-pub use journal_batch::Marks;
-pub use ledger_sync::Speech;
+pub use journal_batch::JournalBatch;
+pub use ledger_sync::SyncMessage;
 
-use crate::ledger_sync_state::{Talk, Upto};
-use crate::request_queue::Line;
-use crate::session_state::Life;
+use crate::ledger_sync_state::{ReportCursor, SyncState};
+use crate::request_queue::RequestQueue;
+use crate::session_state::SessionState;
 use crate::{Account, Overdrafts};
 use crossbeam::queue::SegQueue;
 use parking_lot::{Mutex, RwLock};
@@ -29,26 +29,26 @@ const SHARDS: usize = 16;
 #[derive(Debug)]
 pub struct Wallet {
     session: SessionId,
-    life: Arc<Life>,
+    session_state: Arc<SessionState>,
     shards: Vec<RwLock<HashMap<BudgetId, Slot>>>,
-    line: Mutex<Line>,
-    talk: Mutex<Talk>,
+    queue: Mutex<RequestQueue>,
+    sync_state: Mutex<SyncState>,
     /// Accounts of windows that are over, until everything about them is settled and reported.
     retired: Mutex<BTreeMap<(BudgetId, WindowId), Arc<Account>>>,
     /// How far the latest report has come.
-    reported_upto: Mutex<Upto>,
+    report_cursor: Mutex<ReportCursor>,
     /// Retired accounts of which the ledger knows all: the journal need not hold them any longer.
-    over: SegQueue<(BudgetId, WindowId)>,
+    forgettable: SegQueue<(BudgetId, WindowId)>,
     /// The same accounts, as long as a replica shows them: an answer that never came may have granted more.
     finished: Mutex<BTreeMap<(BudgetId, WindowId), Arc<Account>>>,
-    /// Accounts the syncer looks at; `waking` brings new ones.
+    /// Accounts the syncer looks at; `activated` brings new ones.
     active: Mutex<BTreeMap<BudgetId, Arc<Account>>>,
-    waking: SegQueue<Arc<Account>>,
+    activated: SegQueue<Arc<Account>>,
     /// Budgets whose accounts are closed here, until a view opens them.
-    closed: Mutex<BTreeSet<BudgetId>>,
+    recalled: Mutex<BTreeSet<BudgetId>>,
     /// Accounts whose watermark should be raised.
     low: SegQueue<Arc<Account>>,
-    ahead: Ahead,
+    next_windows: NextWindows,
     overdrafts: Arc<Overdrafts>,
     /// A queued request has passed a budget. The watermark of its next one may have to be raised.
     has_advanced: AtomicBool,
@@ -63,7 +63,7 @@ struct Slot {
 
 /// What is known of windows to come.
 #[derive(Debug, Default)]
-struct Ahead {
+struct NextWindows {
     /// Log time has come so far, in milliseconds.
     log_time: AtomicU64,
     /// The journal says that it has come so far: a crash is charged nothing of windows that begin later.
@@ -73,7 +73,7 @@ struct Ahead {
     /// Next windows of which something was granted, by their beginning.
     upcoming: Mutex<BTreeSet<(LogTime, BudgetId)>>,
     /// Budgets whose next window is the open one now: what the ledger was told of places is of the one before.
-    turned: SegQueue<BudgetId>,
+    rolled: SegQueue<BudgetId>,
 }
 
 impl Wallet {
@@ -88,19 +88,19 @@ impl Wallet {
     pub fn overdrawing(session: SessionId, overdrafts: Arc<Overdrafts>) -> Self {
         Self {
             session,
-            life: Arc::default(),
+            session_state: Arc::default(),
             shards: (0..SHARDS).map(|_| RwLock::default()).collect(),
-            line: Mutex::default(),
-            talk: Mutex::default(),
+            queue: Mutex::default(),
+            sync_state: Mutex::default(),
             retired: Mutex::default(),
-            reported_upto: Mutex::default(),
-            over: SegQueue::new(),
+            report_cursor: Mutex::default(),
+            forgettable: SegQueue::new(),
             finished: Mutex::default(),
             active: Mutex::default(),
-            waking: SegQueue::new(),
-            closed: Mutex::default(),
+            activated: SegQueue::new(),
+            recalled: Mutex::default(),
             low: SegQueue::new(),
-            ahead: Ahead::default(),
+            next_windows: NextWindows::default(),
             overdrafts,
             has_advanced: AtomicBool::new(false),
         }
@@ -121,24 +121,24 @@ impl Wallet {
     /// The session is over for the ledger: nothing more is reserved, reported or journalled in its name. Reservations under way
     /// still settle.
     pub fn fence(&self) {
-        self.life.fence();
+        self.session_state.fence();
     }
 
     /// Whether the session is over for the ledger.
     #[must_use]
     pub fn is_fenced(&self) -> bool {
-        self.life.is_fenced()
+        self.session_state.is_fenced()
     }
 
     /// The node leaves: nothing more is reserved. What is under way settles, and is journalled and reported.
     pub fn drain(&self) {
-        self.life.drain();
+        self.session_state.drain();
     }
 
     /// Whether anything can be reserved in the session's name.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.life.is_open()
+        self.session_state.is_open()
     }
 
     /// The budget is gone: nothing more can be reserved of it, and what the journal holds of it proves nothing more.
@@ -147,22 +147,22 @@ impl Wallet {
         let over: Vec<_> = self.retired.lock().extract_if(.., |(of, _), _| *of == budget).collect();
         let over = over.into_iter().map(|(_, account)| account);
         for account in slot.open.into_iter().chain(slot.next).chain(over) {
-            self.over.push((budget, account.window().id));
+            self.forgettable.push((budget, account.window().id));
         }
         self.active.lock().remove(&budget);
-        self.closed.lock().remove(&budget);
+        self.recalled.lock().remove(&budget);
     }
 
     /// Forgets accounts of budgets that are gone, a part of them each time: nobody may ever ask for them again.
-    pub(crate) fn forget_some_of_the_gone(&self, part: usize, ledger: &Ledger) {
+    pub(crate) fn forget_deleted_budgets(&self, part: usize, ledger: &Ledger) {
         let shard = &self.shards[part % SHARDS];
         let gone: Vec<_> = shard.read().keys().copied().filter(|it| ledger.budget(*it).is_none()).collect();
         gone.into_iter().for_each(|budget| self.forget(budget));
     }
 
     /// This window of a budget is open. An account of another one is over.
-    pub(crate) fn window_is(&self, budget: BudgetId, window: WindowId) {
-        self.turn(budget);
+    pub(crate) fn set_open_window(&self, budget: BudgetId, window: WindowId) {
+        self.roll_window(budget);
         self.skip_next(budget, window);
         if self.account(budget).is_some_and(|account| account.window().id != window) {
             self.retire(budget);
@@ -172,15 +172,15 @@ impl Wallet {
     /// Gives back everything that is free, everywhere: the node is about to leave.
     pub fn give_back_all(&self) {
         self.give_back_next();
-        self.wake();
+        self.collect_activated();
         for account in self.open_accounts() {
             account.end();
             if account.wants_mark() {
                 // The journal is to hold no more than what is spent or runs: if this is not reported, it goes by that.
                 self.low.push(Arc::clone(&account));
             }
-            if account.wakes() {
-                self.waking.push(account);
+            if account.activate() {
+                self.activated.push(account);
             }
         }
     }
@@ -200,16 +200,16 @@ impl Wallet {
         accounts
     }
 
-    fn each_slot(&self, mut look: impl FnMut(&Slot)) {
-        self.shards.iter().for_each(|shard| shard.read().values().for_each(&mut look));
+    fn each_slot(&self, mut visit: impl FnMut(&Slot)) {
+        self.shards.iter().for_each(|shard| shard.read().values().for_each(&mut visit));
     }
 
     /// A new account for the open window of a budget, in place of one that is over.
     pub(crate) fn open(&self, budget: BudgetId, window: Window) -> Arc<Account> {
         self.retire(budget);
         self.skip_next(budget, window.id);
-        let account = Arc::new(Account::new(budget, window, &self.life));
-        account.set_waiting(self.line.lock().count_at(budget));
+        let account = Arc::new(Account::new(budget, window, &self.session_state));
+        account.set_waiting(self.queue.lock().count_at(budget));
         self.shard(budget).write().entry(budget).or_default().open = Some(Arc::clone(&account));
         account
     }
@@ -223,17 +223,18 @@ impl Wallet {
     /// The account of one window of a budget, open or over. There is never a second one: it would spend what the first
     /// has spent.
     pub(crate) fn account_of(&self, budget: BudgetId, window: WindowId) -> Option<Arc<Account>> {
-        let is_it = |account: &Arc<Account>| account.budget() == budget && account.window().id == window;
-        let at_hand = self.account(budget).filter(is_it).or_else(|| self.next(budget).filter(is_it));
-        at_hand.or_else(|| self.retired.lock().get(&(budget, window)).cloned())
+        let is_match = |account: &Arc<Account>| account.budget() == budget && account.window().id == window;
+        let in_slot = self.account(budget).filter(is_match).or_else(|| self.next(budget).filter(is_match));
+        in_slot.or_else(|| self.retired.lock().get(&(budget, window)).cloned())
     }
 
     /// The account of a window that is over.
     pub(crate) fn retired_account(&self, budget: BudgetId, window: Window) -> Arc<Account> {
         self.account_of(budget, window.id).unwrap_or_else(|| {
             let finished = self.finished.lock().remove(&(budget, window.id));
-            let account = finished.unwrap_or_else(|| Arc::new(Account::new(budget, window, &self.life)));
-            self.retires(&account);
+            let account =
+                finished.unwrap_or_else(|| Arc::new(Account::new(budget, window, &self.session_state)));
+            self.add_retired(&account);
             account
         })
     }
@@ -242,23 +243,23 @@ impl Wallet {
         let mut shard = self.shard(budget).write();
         let Some(account) = shard.get_mut(&budget).and_then(|slot| slot.open.take()) else { return };
         // At every instant it is found here or there.
-        self.retires(&account);
+        self.add_retired(&account);
         drop(shard);
-        self.ends(&account);
+        self.end_account(&account);
     }
 
     /// Its window is over. It is found there until everything about it is settled and reported.
-    pub(crate) fn retires(&self, account: &Arc<Account>) {
+    pub(crate) fn add_retired(&self, account: &Arc<Account>) {
         self.retired.lock().insert((account.budget(), account.window().id), Arc::clone(account));
     }
 
     /// Nothing of this account is spent any more; it is reported until the ledger knows all of it.
-    pub(crate) fn is_over(&self, account: &Arc<Account>) {
-        self.retires(account);
-        self.ends(account);
+    pub(crate) fn retire_and_end(&self, account: &Arc<Account>) {
+        self.add_retired(account);
+        self.end_account(account);
     }
 
-    fn ends(&self, account: &Arc<Account>) {
+    fn end_account(&self, account: &Arc<Account>) {
         account.end();
         let mut active = self.active.lock();
         if active.get(&account.budget()).is_some_and(|known| Arc::ptr_eq(known, account)) {
@@ -266,13 +267,13 @@ impl Wallet {
         }
     }
 
-    pub(crate) fn wake(&self) {
-        while let Some(account) = self.waking.pop() {
+    pub(crate) fn collect_activated(&self) {
+        while let Some(account) = self.activated.pop() {
             if self.is_current(&account) {
                 self.active.lock().insert(account.budget(), account);
             } else {
                 // It may become current later, and wakes the syncer anew then.
-                account.rests();
+                account.deactivate();
             }
         }
     }
@@ -282,7 +283,7 @@ impl Wallet {
     }
 
     fn shard(&self, budget: BudgetId) -> &RwLock<HashMap<BudgetId, Slot>> {
-        let place = usize::try_from(budget.get() % SHARDS as u64).unwrap_or_default();
-        &self.shards[place]
+        let index = usize::try_from(budget.get() % SHARDS as u64).unwrap_or_default();
+        &self.shards[index]
     }
 }

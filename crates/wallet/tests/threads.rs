@@ -27,7 +27,7 @@ const LIMIT: u64 = 10_000_000;
 
 /// Where spenders and the slow path meet.
 #[derive(Default)]
-struct Tally {
+struct Counters {
     spent: AtomicU64,
     admitted: AtomicU64,
     finished: AtomicU64,
@@ -38,7 +38,7 @@ fn tokens(tokens: u64) -> Cost {
 }
 
 /// Reserves and settles for half, holding a few reservations at a time, so that some settle after a close.
-fn spend(wallet: &Wallet, tally: &Tally, spender: u64, rounds: u64) {
+fn spend(wallet: &Wallet, counters: &Counters, spender: u64, rounds: u64) {
     let mut under_way = Vec::new();
     for round in 0..rounds {
         let bound = 1 + (round + spender) % 7;
@@ -48,33 +48,33 @@ fn spend(wallet: &Wallet, tally: &Tally, spender: u64, rounds: u64) {
         }
         if under_way.len() > (round % 5) as usize {
             let (reservation, real) = under_way.swap_remove(0);
-            tally.spent.fetch_add(real, Ordering::Relaxed);
-            tally.admitted.fetch_add(1, Ordering::Relaxed);
+            counters.spent.fetch_add(real, Ordering::Relaxed);
+            counters.admitted.fetch_add(1, Ordering::Relaxed);
             let _within = reservation.settle(&tokens(real));
         }
     }
     for (reservation, real) in under_way {
-        tally.spent.fetch_add(real, Ordering::Relaxed);
+        counters.spent.fetch_add(real, Ordering::Relaxed);
         let _within = reservation.settle(&tokens(real));
     }
 }
 
 /// The ledger of one budget, and the session of the wallet.
-struct Desk {
+struct Fixture {
     ledger: Ledger,
     session: SessionId,
 }
 
-impl Desk {
+impl Fixture {
     fn new() -> Self {
-        let mut desk = Self { ledger: Ledger::default(), session: SessionId::new(1) };
-        desk.limit(LIMIT);
+        let mut fixture = Self { ledger: Ledger::default(), session: SessionId::new(1) };
+        fixture.limit(LIMIT);
         let evidence = Evidence::Intact { generation: 1, marks: vec![] };
         let (node, boot, previous) = (NodeId::new(1), BootId::new(1), SessionId::default());
         let open = OpenSession { node, boot, previous, evidence };
-        let opened = desk.apply(Command::OpenSession(open));
-        assert_eq!(opened, Outcome::SessionOpened { session: desk.session });
-        desk
+        let opened = fixture.apply(Command::OpenSession(open));
+        assert_eq!(opened, Outcome::SessionOpened { session: fixture.session });
+        fixture
     }
 
     fn apply(&mut self, command: Command) -> Outcome {
@@ -97,10 +97,10 @@ impl Desk {
         self.apply(Command::PutBudget(PutBudget { spec, expected: Expected::Any }));
     }
 
-    fn talk(&mut self, wallet: &Wallet) {
-        let Some(speech) = wallet.speech(&self.ledger, true, NOW) else { return };
-        match self.apply(Command::Sync(speech.sync.clone())) {
-            Outcome::Synced { answers } => wallet.heard(&speech, &answers, NOW, NOW),
+    fn sync(&mut self, wallet: &Wallet) {
+        let Some(message) = wallet.next_sync(&self.ledger, true, NOW) else { return };
+        match self.apply(Command::Sync(message.sync.clone())) {
+            Outcome::Synced { answers } => wallet.apply_sync_response(&message, &answers, NOW, NOW),
             other => panic!("honest nodes are never fenced: {other:?}"),
         }
     }
@@ -120,9 +120,9 @@ impl Desk {
 }
 
 /// One request in line brings an account to begin with, and later an ask that opens it again.
-fn ask(desk: &mut Desk, wallet: &Wallet) {
+fn ask(fixture: &mut Fixture, wallet: &Wallet) {
     let id = wallet.queue([CHARGE].into(), tokens(1), NOW, MonoTime::NEVER);
-    desk.talk(wallet);
+    fixture.sync(wallet);
     flush(wallet);
     let served = wallet.serve(NOW);
     let is_served = !served.is_empty();
@@ -144,24 +144,24 @@ fn check(wallet: &Wallet) {
 }
 
 /// Grants and flushes, and every few turns closes the account or opens it, until every spender is done.
-fn slow_path(desk: &mut Desk, wallet: &Wallet, tally: &Tally) -> u64 {
+fn slow_path(fixture: &mut Fixture, wallet: &Wallet, counters: &Counters) -> u64 {
     let mut closings = 0;
     let mut turn = 0_u64;
-    while tally.finished.load(Ordering::Acquire) < SPENDERS {
+    while counters.finished.load(Ordering::Acquire) < SPENDERS {
         turn += 1;
         match turn % 6 {
-            0 => desk.limit(1),
+            0 => fixture.limit(1),
             3 => {
-                desk.limit(LIMIT);
-                ask(desk, wallet);
+                fixture.limit(LIMIT);
+                ask(fixture, wallet);
             }
-            _ => desk.talk(wallet),
+            _ => fixture.sync(wallet),
         }
-        let was_closed = wallet.account(CHARGE.budget).unwrap().is_closed();
-        wallet.follow(&desk.ledger, NOW);
-        let is_closed = wallet.account(CHARGE.budget).unwrap().is_closed();
-        assert_eq!(is_closed, desk.round().is_some());
-        closings += u64::from(is_closed && !was_closed);
+        let was_closed = wallet.account(CHARGE.budget).unwrap().is_recalled();
+        wallet.follow(&fixture.ledger, NOW);
+        let is_recalled = wallet.account(CHARGE.budget).unwrap().is_recalled();
+        assert_eq!(is_recalled, fixture.round().is_some());
+        closings += u64::from(is_recalled && !was_closed);
         flush(wallet);
         check(wallet);
         thread::yield_now();
@@ -170,40 +170,41 @@ fn slow_path(desk: &mut Desk, wallet: &Wallet, tally: &Tally) -> u64 {
 }
 
 #[test]
-fn threads_never_spend_above_the_watermark_and_lose_nothing_while_the_account_closes_and_opens() {
-    let (mut desk, wallet, tally) = (Desk::new(), Wallet::new(SessionId::new(1)), Tally::default());
-    ask(&mut desk, &wallet);
+fn threads_stay_below_the_watermark_and_lose_nothing_while_recalls_begin_and_end() {
+    let (mut fixture, wallet, counters) =
+        (Fixture::new(), Wallet::new(SessionId::new(1)), Counters::default());
+    ask(&mut fixture, &wallet);
     let closings = thread::scope(|scope| {
         for spender in 0..SPENDERS {
-            let (wallet, tally) = (&wallet, &tally);
+            let (wallet, counters) = (&wallet, &counters);
             scope.spawn(move || {
-                spend(wallet, tally, spender, ROUNDS);
-                tally.finished.fetch_add(1, Ordering::Release);
+                spend(wallet, counters, spender, ROUNDS);
+                counters.finished.fetch_add(1, Ordering::Release);
             });
         }
-        slow_path(&mut desk, &wallet, &tally)
+        slow_path(&mut fixture, &wallet, &counters)
     });
-    check_that_no_unit_is_lost(&wallet, &tally);
+    check_that_no_unit_is_lost(&wallet, &counters);
     assert!(closings > 1, "the account was never closed twice, so nothing was tested");
-    assert!(tally.admitted.load(Ordering::Relaxed) > ROUNDS / 100, "hardly anybody got anything");
-    give_back_everything(&mut desk, &wallet);
+    assert!(counters.admitted.load(Ordering::Relaxed) > ROUNDS / 100, "too few requests were admitted");
+    give_back_everything(&mut fixture, &wallet);
 }
 
 /// I5: after the last word, the ledger counts as gone what was spent, and not a unit more.
-fn give_back_everything(desk: &mut Desk, wallet: &Wallet) {
+fn give_back_everything(fixture: &mut Fixture, wallet: &Wallet) {
     wallet.give_back_all();
-    desk.limit(1);
-    wallet.follow(&desk.ledger, NOW);
-    desk.talk(wallet);
-    let holding = desk.holding();
+    fixture.limit(1);
+    wallet.follow(&fixture.ledger, NOW);
+    fixture.sync(wallet);
+    let holding = fixture.holding();
     assert_eq!(holding.outstanding(), Amount::ZERO);
     assert_eq!(holding.used, wallet.account(CHARGE.budget).unwrap().statement().used);
 }
 
-fn check_that_no_unit_is_lost(wallet: &Wallet, tally: &Tally) {
+fn check_that_no_unit_is_lost(wallet: &Wallet, counters: &Counters) {
     let account = wallet.account(CHARGE.budget).unwrap();
     let statement = account.statement();
-    assert_eq!(statement.used.get(), tally.spent.load(Ordering::Relaxed));
+    assert_eq!(statement.used.get(), counters.spent.load(Ordering::Relaxed));
     assert_eq!(account.in_flight(), Amount::ZERO);
     let sum = statement.used.saturating_add(statement.returned).saturating_add(account.free());
     assert_eq!(sum, account.granted(), "a unit was lost or found");
@@ -211,13 +212,13 @@ fn check_that_no_unit_is_lost(wallet: &Wallet, tally: &Tally) {
 
 /// What a replica shows one after the other: the budget is handed out request by request, then in grants, and each time
 /// the session has been granted some more.
-fn openings_and_closings(desk: &mut Desk) -> Vec<Ledger> {
-    let mut shown = Vec::new();
+fn openings_and_closings(fixture: &mut Fixture) -> Vec<Ledger> {
+    let mut snapshots = Vec::new();
     for sequence in 1_000..1_000 + OPENINGS {
-        desk.limit(1);
-        shown.push(desk.ledger.clone());
-        desk.limit(LIMIT);
-        let want = desk.holding().granted.saturating_add(Amount::new(200));
+        fixture.limit(1);
+        snapshots.push(fixture.ledger.clone());
+        fixture.limit(LIMIT);
+        let want = fixture.holding().granted.saturating_add(Amount::new(200));
         let place = Place {
             id: PlaceId::new(u64::MAX),
             need: Amount::new(1),
@@ -226,37 +227,38 @@ fn openings_and_closings(desk: &mut Desk) -> Vec<Ledger> {
         };
         let (budget, window, places, urgency) = (CHARGE.budget, None, vec![place], Urgency::CanWait);
         let asks = vec![Ask { budget, window, places, want, urgency }];
-        desk.apply(Command::Sync(Sync {
-            session: desk.session,
+        fixture.apply(Command::Sync(Sync {
+            session: fixture.session,
             sequence,
             generation: 0,
             reports: vec![],
             asks,
             overspent: vec![],
         }));
-        assert!(desk.round().is_none());
-        shown.push(desk.ledger.clone());
+        assert!(fixture.round().is_none());
+        snapshots.push(fixture.ledger.clone());
     }
-    shown
+    snapshots
 }
 
 /// As fast as it can be done, so that a settlement that found the account closed finds it open a moment later.
 #[test]
-fn a_refund_that_meets_a_closing_or_an_opening_is_lost_to_nobody() {
-    let (mut desk, wallet, tally) = (Desk::new(), Wallet::new(SessionId::new(1)), Tally::default());
-    ask(&mut desk, &wallet);
-    let shown = openings_and_closings(&mut desk);
+fn a_refund_that_races_with_a_recall_is_not_lost() {
+    let (mut fixture, wallet, counters) =
+        (Fixture::new(), Wallet::new(SessionId::new(1)), Counters::default());
+    ask(&mut fixture, &wallet);
+    let snapshots = openings_and_closings(&mut fixture);
     let is_over = AtomicBool::new(false);
     thread::scope(|scope| {
         for spender in 0..SPENDERS {
-            let (wallet, tally, is_over) = (&wallet, &tally, &is_over);
+            let (wallet, counters, is_over) = (&wallet, &counters, &is_over);
             scope.spawn(move || {
                 while !is_over.load(Ordering::Acquire) {
-                    spend(wallet, tally, spender, 10);
+                    spend(wallet, counters, spender, 10);
                 }
             });
         }
-        for ledger in &shown {
+        for ledger in &snapshots {
             // One that waits has the watermark raised, and gives up.
             let id = wallet.queue([CHARGE].into(), tokens(1), NOW, MonoTime::NEVER);
             wallet.follow(ledger, NOW);
@@ -267,8 +269,8 @@ fn a_refund_that_meets_a_closing_or_an_opening_is_lost_to_nobody() {
         }
         is_over.store(true, Ordering::Release);
     });
-    check_that_no_unit_is_lost(&wallet, &tally);
-    assert!(tally.admitted.load(Ordering::Relaxed) > OPENINGS, "hardly anybody got anything");
+    check_that_no_unit_is_lost(&wallet, &counters);
+    assert!(counters.admitted.load(Ordering::Relaxed) > OPENINGS, "too few requests were admitted");
 }
 
 /// Requests of one spender that end while the session does, each with two more than it reserved. What is not in the journal is recorded
@@ -291,24 +293,24 @@ fn overrun(wallet: &Wallet, under_way: Vec<Reservation>) {
 }
 
 /// Writes the journal until the session is over, and once more. The overrun that it says in the end.
-fn keep_journal(wallet: &Wallet, mut said: Amount) -> Amount {
+fn keep_journal(wallet: &Wallet, mut sent: Amount) -> Amount {
     loop {
         let was_fenced = wallet.is_fenced();
         let marks = wallet.marks(NOW);
-        said = marks.lines.last().map_or(said, |line| line.overrun);
+        sent = marks.lines.last().map_or(sent, |line| line.overrun);
         wallet.journalled(&marks, NOW);
         if was_fenced {
-            return said;
+            return sent;
         }
         thread::yield_now();
     }
 }
 
 #[test]
-fn what_goes_beyond_reservations_while_the_session_ends_is_told_once_by_its_journal_or_as_overspent() {
+fn overrun_that_races_with_the_session_end_is_counted_exactly_once() {
     for round in 0..200_u32 {
-        let (mut desk, wallet) = (Desk::new(), Wallet::new(SessionId::new(1)));
-        ask(&mut desk, &wallet);
+        let (mut fixture, wallet) = (Fixture::new(), Wallet::new(SessionId::new(1)));
+        ask(&mut fixture, &wallet);
         let reserve = || {
             flush(&wallet);
             wallet.reserve(&[CHARGE], tokens(1), NOW).unwrap()
@@ -319,7 +321,7 @@ fn what_goes_beyond_reservations_while_the_session_ends_is_told_once_by_its_jour
         let _owed = wallet.record_or_owe(&mut first.settle(&tokens(3)));
         flush(&wallet);
         let count = 42;
-        let said = thread::scope(|scope| {
+        let sent = thread::scope(|scope| {
             let journal = scope.spawn(|| keep_journal(&wallet, Amount::new(2)));
             scope.spawn(|| overrun(&wallet, one));
             scope.spawn(|| overrun(&wallet, other));
@@ -329,7 +331,7 @@ fn what_goes_beyond_reservations_while_the_session_ends_is_told_once_by_its_jour
         });
         overrun(&wallet, vec![last]);
         let owed = wallet.overdrafts().settled(CHARGE.budget);
-        assert_eq!(said.get() + owed.get(), 2 * count, "G1: {said} in the journal, {owed} owed");
-        assert!(!said.is_zero() && !owed.is_zero());
+        assert_eq!(sent.get() + owed.get(), 2 * count, "G1: {sent} in the journal, {owed} owed");
+        assert!(!sent.is_zero() && !owed.is_zero());
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// The size of the slices of one account.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
+pub(crate) struct SliceSizer {
     size: Amount,
     last: Option<MonoTime>,
     /// A slice that lasts less than this was too small.
@@ -17,7 +17,7 @@ pub(crate) struct Pace {
     long: Duration,
 }
 
-impl Pace {
+impl SliceSizer {
     pub(crate) const fn new(short: Duration, long: Duration) -> Self {
         Self { size: Amount::ZERO, last: None, short, long }
     }
@@ -51,13 +51,13 @@ mod tests {
 
     #[test]
     fn slices_grow_while_they_go_fast_and_shrink_when_they_last() {
-        let mut pace = Pace::new(Duration::from_millis(100), Duration::from_millis(1_000));
+        let mut sizer = SliceSizer::new(Duration::from_millis(100), Duration::from_millis(1_000));
         let floor = Amount::new(10);
         let mut sizes = vec![];
         for at_ms in [0, 50, 90, 500, 2_000, 9_000, 20_000, 40_000] {
             let now = MonoTime::from_micros(at_ms * 1_000);
-            let size = pace.next(now, floor);
-            pace.took(now, size);
+            let size = sizer.next(now, floor);
+            sizer.took(now, size);
             sizes.push(size.get());
         }
         assert_eq!(sizes, [10, 20, 40, 40, 20, 10, 10, 10]);

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 
 /// A line of the journal about one account: to be written, or written.
 #[derive(Clone, Debug)]
-pub struct Marked {
+pub struct WatermarkWrite {
     /// The account.
     pub account: Arc<Account>,
     /// No more than this will be spent before the next line.
@@ -19,7 +19,7 @@ pub struct Marked {
     pub overrun: Amount,
 }
 
-impl Marked {
+impl WatermarkWrite {
     pub(crate) fn written(&self, session: SessionId) -> Mark {
         let &Self { ref account, spent_bound, settled, overrun } = self;
         let (budget, window) = (account.budget(), account.window().id);
@@ -31,68 +31,69 @@ impl Account {
     /// The watermark to write to the journal before more can be spent, if more is wanted: for `waiting` requests' sum
     /// and a slice beyond. `None` if there is headroom enough, or nothing left to raise it by.
     pub(crate) fn wanted_watermark(&self, waiting: Amount, now: MonoTime) -> Option<Amount> {
-        let book = self.book.lock();
-        if let Some(closed) = &book.closed {
-            let missing = closed.designated().saturating_sub(closed.room);
-            return (!missing.is_zero()).then(|| book.watermark.saturating_add(missing).min(book.kept()));
+        let balances = self.balances.lock();
+        if let Some(recall) = &balances.recall {
+            let missing = recall.designated().saturating_sub(recall.room);
+            return (!missing.is_zero())
+                .then(|| balances.watermark.saturating_add(missing).min(balances.kept()));
         }
-        let slice = book.watermark_pace.next(now, self.requests(WATERMARK_REQUESTS_MIN));
+        let slice = balances.watermark_sizer.next(now, self.requests(WATERMARK_REQUESTS_MIN));
         let headroom = Amount::new(self.headroom.load(Ordering::Acquire));
         if waiting.is_zero() && headroom >= slice.split(2) {
             return None;
         }
         let wanted = waiting.saturating_add(slice).saturating_sub(headroom);
-        let target = book.watermark.saturating_add(wanted).min(book.kept());
-        (target > book.watermark).then_some(target)
+        let target = balances.watermark.saturating_add(wanted).min(balances.kept());
+        (target > balances.watermark).then_some(target)
     }
 
     /// Whether a request waits for the journal alone.
-    pub(crate) fn is_short_of_room(&self) -> bool {
-        let book = self.book.lock();
-        book.closed.as_ref().is_some_and(|closed| closed.designated() > closed.room)
+    pub(crate) fn awaits_watermark(&self) -> bool {
+        let balances = self.balances.lock();
+        balances.recall.as_ref().is_some_and(|recall| recall.designated() > recall.room)
     }
 
     /// Whether the journal should be written although no more can be spent: it holds a bound that a return has made
     /// much too high, or less overrun than there is.
     pub(crate) fn wants_mark(&self) -> bool {
-        let book = self.book.lock();
-        book.durable > book.watermark || book.durable_overrun < self.overrun()
+        let balances = self.balances.lock();
+        balances.durable > balances.watermark || balances.durable_overrun < self.overrun()
     }
 
     /// The watermark as it is, to be written when there is none to raise it to.
     pub(crate) fn watermark(&self) -> Amount {
-        self.book.lock().watermark
+        self.balances.lock().watermark
     }
 
     /// A line for the journal. None once the session is over: what the journal holds of it then is told when the next one is opened,
     /// and what it does not hold is told in another way.
-    pub(crate) fn mark(self: &Arc<Self>, spent_bound: Amount) -> Option<Marked> {
-        let mut book = self.book.lock();
-        if self.life.is_fenced() {
+    pub(crate) fn mark(self: &Arc<Self>, spent_bound: Amount) -> Option<WatermarkWrite> {
+        let mut balances = self.balances.lock();
+        if self.session_state.is_fenced() {
             return None;
         }
         let settled = Amount::new(self.used.load(Ordering::Acquire));
         let overrun = self.overrun();
-        book.marked_overrun = overrun;
-        Some(Marked { account: Arc::clone(self), spent_bound, settled, overrun })
+        balances.marked_overrun = overrun;
+        Some(WatermarkWrite { account: Arc::clone(self), spent_bound, settled, overrun })
     }
 
     /// The journal holds `written` now: the headroom grows up to it, as far as the grant still reaches.
-    pub(crate) fn journalled(&self, written: &Marked, now: MonoTime) {
-        let mut book = self.book.lock();
-        book.durable = written.spent_bound;
-        book.durable_overrun = written.overrun;
-        let watermark = written.spent_bound.min(book.kept());
-        let raised = watermark.saturating_sub(book.watermark);
+    pub(crate) fn journalled(&self, written: &WatermarkWrite, now: MonoTime) {
+        let mut balances = self.balances.lock();
+        balances.durable = written.spent_bound;
+        balances.durable_overrun = written.overrun;
+        let watermark = written.spent_bound.min(balances.kept());
+        let raised = watermark.saturating_sub(balances.watermark);
         if raised.is_zero() {
             return;
         }
-        book.watermark = watermark;
-        if let Some(closed) = &mut book.closed {
-            closed.room = closed.room.saturating_add(raised);
-            book.return_free();
+        balances.watermark = watermark;
+        if let Some(recall) = &mut balances.recall {
+            recall.room = recall.room.saturating_add(raised);
+            balances.return_unused();
         } else {
-            book.watermark_pace.took(now, raised);
+            balances.watermark_sizer.took(now, raised);
             self.low_mark.store(raised.split(2).get(), Ordering::Relaxed);
             self.headroom.fetch_add(raised.get(), Ordering::AcqRel);
         }

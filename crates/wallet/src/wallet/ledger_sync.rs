@@ -7,11 +7,11 @@ mod grant_requests;
 mod prefetch_grants;
 mod spending_reports;
 
-use crate::account::Followed;
-use crate::ledger_sync_state::Talk;
+use crate::account::ViewChange;
+use crate::ledger_sync_state::SyncState;
 use crate::{Account, Statement, Wallet};
-use grant_requests::Asker;
-use prefetch_grants::Forward;
+use grant_requests::QueueRequester;
+use prefetch_grants::Prefetcher;
 use quorate_domain::{BudgetId, MonoTime, Round, Span, WindowId};
 use quorate_ledger::{Answer, Ask, Ledger, Session, SpendingReport, Sync, View};
 use std::collections::BTreeSet;
@@ -20,15 +20,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How often grants are searched for that no answer told of.
-const SEARCH_EVERY: Duration = Duration::from_secs(5);
+const SCAN_INTERVAL: Duration = Duration::from_secs(5);
 /// So many are looked at in a search. Where a session holds more, there are so many more searches in that time.
-const SEARCHED_AT_ONCE: usize = 1_000;
+const SCAN_BATCH: usize = 1_000;
 
-type Spot = (BudgetId, WindowId);
+type Key = (BudgetId, WindowId);
 
 /// One message, and what it was made of.
 #[derive(Debug)]
-pub struct Speech {
+pub struct SyncMessage {
     /// The message.
     pub sync: Sync,
     reports: Vec<(Arc<Account>, Statement)>,
@@ -40,66 +40,67 @@ impl Wallet {
     /// Takes note of what a replica shows of budgets that are handed out request by request. `true` if something is to
     /// be said at once.
     pub fn follow(&self, ledger: &Ledger, now: MonoTime) -> bool {
-        self.turn_due(ledger);
-        self.look_for_strays(ledger, now);
-        let waited_at = self.line.lock().budgets();
-        waited_at.iter().for_each(|budget| self.turn(*budget));
+        self.roll_due_windows(ledger);
+        self.scan_for_lost_grants(ledger, now);
+        let awaited = self.queue.lock().budgets();
+        awaited.iter().for_each(|budget| self.roll_window(*budget));
         // A budget that was there when the request came, and is not, was removed.
-        waited_at.into_iter().filter(|budget| ledger.budget(*budget).is_none()).for_each(|budget| {
+        awaited.into_iter().filter(|budget| ledger.budget(*budget).is_none()).for_each(|budget| {
             self.forget(budget);
-            self.let_pass(budget, now);
+            self.skip_budget(budget, now);
         });
-        self.wake();
-        let accounts = self.central_accounts(ledger);
+        self.collect_activated();
+        let accounts = self.recall_candidates(ledger);
         for account in &accounts {
-            let shown =
+            let stored =
                 ledger.budget(account.budget()).and_then(|budget| budget.account(account.window().id));
-            if let Some(shown) = shown
-                && self.follow_view(account, &View::of(shown, self.session()), now) == Followed::ModeChanged
+            if let Some(stored) = stored
+                && self.follow_view(account, &View::of(stored, self.session()), now)
+                    == ViewChange::ModeChanged
             {
-                self.talk.lock().is_unsure_of(account.budget());
+                self.sync_state.lock().resend_queue(account.budget());
             }
         }
-        accounts.iter().any(|account| account.is_closed() && !account.is_reported())
+        accounts.iter().any(|account| account.is_recalled() && !account.is_reported())
     }
 
-    fn follow_view(&self, account: &Arc<Account>, view: &View, now: MonoTime) -> Followed {
-        let followed = {
-            let line = self.line.lock();
-            account.follow(view, &|id| line.waits_at(id, account.budget()), now)
+    fn follow_view(&self, account: &Arc<Account>, view: &View, now: MonoTime) -> ViewChange {
+        let change = {
+            let queue = self.queue.lock();
+            account.follow(view, &|id| queue.waits_at(id, account.budget()), now)
         };
-        if account.is_closed() {
-            self.closed.lock().insert(account.budget());
+        if account.is_recalled() {
+            self.recalled.lock().insert(account.budget());
         } else {
-            self.closed.lock().remove(&account.budget());
+            self.recalled.lock().remove(&account.budget());
         }
-        if account.is_short_of_room() || account.wants_mark() {
+        if account.awaits_watermark() || account.wants_mark() {
             self.low.push(Arc::clone(account));
         }
-        followed
+        change
     }
 
     /// Now and then: finds what was granted in answers that never came, so that nothing is held by nobody (I5).
-    fn look_for_strays(&self, ledger: &Ledger, now: MonoTime) {
-        let Some(life) = ledger.session(self.session()) else { return };
-        let Some(part) = self.part_to_search(life, now) else { return };
+    fn scan_for_lost_grants(&self, ledger: &Ledger, now: MonoTime) {
+        let Some(session) = ledger.session(self.session()) else { return };
+        let Some(part) = self.next_scan_range(session, now) else { return };
         if part.0 == Bound::Unbounded {
-            let rounds = self.talk.lock().search.rounds;
-            self.forget_some_of_the_gone(rounds, ledger);
+            let passes = self.sync_state.lock().scan.passes;
+            self.forget_deleted_budgets(passes, ledger);
         }
-        self.finished.lock().extract_if(part, |spot, _| !life.holds.contains(spot)).for_each(drop);
-        for (budget, window) in life.holds.range(part) {
+        self.finished.lock().extract_if(part, |key, _| !session.holds.contains(key)).for_each(drop);
+        for (budget, window) in session.holds.range(part) {
             let Some(found) = ledger.budget(*budget) else { continue };
-            let Some(shown) = found.account(*window) else { continue };
-            let view = View::of(shown, self.session());
+            let Some(stored) = found.account(*window) else { continue };
+            let view = View::of(stored, self.session());
             let known = self.account_of(*budget, *window).or_else(|| self.finished_account(*budget, *window));
             let known = known.map(|account| account.granted());
             if view.granted > known.unwrap_or_default() {
                 if found.next().is_some_and(|next| next.window().id == *window) {
-                    self.learn_ahead(*budget, &view, now);
+                    self.apply_advance_grant(*budget, &view, now);
                 } else {
-                    let shown = found.current().window();
-                    let is_open = shown.id == *window && !self.has_turned_since(*budget, shown);
+                    let stored = found.current().window();
+                    let is_open = stored.id == *window && !self.has_rolled_past(*budget, stored);
                     self.adopt(*budget, &view, is_open, now);
                 }
             }
@@ -107,24 +108,24 @@ impl Wallet {
     }
 
     /// Has [`Wallet::follow`] search at its next call, as far as one search goes.
-    pub fn search_at_once(&self) {
-        self.talk.lock().search.is_due = true;
+    pub fn scan_at_once(&self) {
+        self.sync_state.lock().scan.is_due = true;
     }
 
     /// What is to be searched now, if it is time.
-    fn part_to_search(&self, life: &Session, now: MonoTime) -> Option<(Bound<Spot>, Bound<Spot>)> {
-        let search = &mut self.talk.lock().search;
-        let parts = u32::try_from(life.holds.len() / SEARCHED_AT_ONCE).unwrap_or(u32::MAX).saturating_add(1);
-        if !std::mem::take(&mut search.is_due) && now.since(search.last) < SEARCH_EVERY / parts {
+    fn next_scan_range(&self, session: &Session, now: MonoTime) -> Option<(Bound<Key>, Bound<Key>)> {
+        let scan = &mut self.sync_state.lock().scan;
+        let parts = u32::try_from(session.holds.len() / SCAN_BATCH).unwrap_or(u32::MAX).saturating_add(1);
+        if !std::mem::take(&mut scan.is_due) && now.since(scan.last) < SCAN_INTERVAL / parts {
             return None;
         }
-        search.last = now;
-        let from = search.after.map_or(Bound::Unbounded, Bound::Excluded);
+        scan.last = now;
+        let from = scan.after.map_or(Bound::Unbounded, Bound::Excluded);
         if from == Bound::Unbounded {
-            search.rounds = search.rounds.wrapping_add(1);
+            scan.passes = scan.passes.wrapping_add(1);
         }
-        search.after = life.holds.range((from, Bound::Unbounded)).nth(SEARCHED_AT_ONCE - 1).copied();
-        Some((from, search.after.map_or(Bound::Unbounded, Bound::Included)))
+        scan.after = session.holds.range((from, Bound::Unbounded)).nth(SCAN_BATCH - 1).copied();
+        Some((from, scan.after.map_or(Bound::Unbounded, Bound::Included)))
     }
 
     fn finished_account(&self, budget: BudgetId, window: WindowId) -> Option<Arc<Account>> {
@@ -133,8 +134,8 @@ impl Wallet {
 
     fn adopt(&self, budget: BudgetId, view: &View, is_open: bool, now: MonoTime) {
         if is_open {
-            self.learn(budget, view, now);
-            self.talk.lock().is_unsure_of(budget);
+            self.apply_grant(budget, view, now);
+            self.sync_state.lock().resend_queue(budget);
         } else {
             let account = self.retired_account(budget, view.window);
             let _over = account.follow(view, &|_| false, now);
@@ -144,86 +145,92 @@ impl Wallet {
 
     /// Accounts that are closed here, or should be. Called for each entry of the log: it walks over the smaller of what is
     /// active here and what is in central mode anywhere.
-    fn central_accounts(&self, ledger: &Ledger) -> Vec<Arc<Account>> {
+    fn recall_candidates(&self, ledger: &Ledger) -> Vec<Arc<Account>> {
         let active = self.active.lock();
         let central = ledger.central();
-        let closed = self.closed.lock();
+        let recalled = self.recalled.lock();
         let concerned: BTreeSet<BudgetId> = if active.len() < central.len() {
             active.keys().filter(|budget| central.contains(budget)).copied().collect()
         } else {
             central.iter().filter(|budget| active.contains_key(budget)).copied().collect()
         };
-        concerned.union(&closed).filter_map(|budget| active.get(budget)).cloned().collect()
+        concerned.union(&recalled).filter_map(|budget| active.get(budget)).cloned().collect()
     }
 
     /// What is to be said now, if anything: what was spent and given back if `is_due` or something is asked for.
     #[must_use]
-    pub fn speech(&self, ledger: &Ledger, is_due: bool, now: MonoTime) -> Option<Speech> {
-        self.wake();
-        let mut talk = self.talk.lock();
-        self.just_turned().for_each(|budget| talk.turned(budget));
+    pub fn next_sync(&self, ledger: &Ledger, is_due: bool, now: MonoTime) -> Option<SyncMessage> {
+        self.collect_activated();
+        let mut state = self.sync_state.lock();
+        self.take_rolled().for_each(|budget| state.window_rolled(budget));
         // In the name of a session that is over, nothing is asked for any more; what is left is reported.
-        let asks = if self.is_open() { self.asks(&mut talk, ledger, now) } else { Vec::new() };
-        let is_report = is_due || (!asks.is_empty() && self.has_few());
+        let asks = if self.is_open() { self.asks(&mut state, ledger, now) } else { Vec::new() };
+        let is_report = is_due || (!asks.is_empty() && self.has_few_accounts());
         let reports =
             if is_report { self.reports(now) } else { self.reports_of(asks.iter().map(|ask| ask.budget)) };
-        let overspent = if is_report { self.overdrafts().untold() } else { Vec::new() };
+        let overspent = if is_report { self.overdrafts().unreported() } else { Vec::new() };
         if reports.is_empty() && asks.is_empty() && overspent.is_empty() {
             return None;
         }
         for ask in &asks {
             // Noted before it is heard: a replica may show that the mode has changed since, before the answer comes.
-            talk.told.insert(ask.budget, Some(ask.places.clone()));
+            state.sent_entries.insert(ask.budget, Some(ask.places.clone()));
         }
-        talk.sequence += 1;
+        state.sequence += 1;
         let sync = Sync {
             session: self.session(),
-            sequence: talk.sequence,
+            sequence: state.sequence,
             // Known to whoever sends it.
             generation: 0,
             reports: reports.iter().map(report).collect(),
             asks,
             overspent,
         };
-        Some(Speech { sync, reports, is_report })
+        Some(SyncMessage { sync, reports, is_report })
     }
 
     /// Whether it is time to report again: `every` after the last report.
     #[must_use]
     pub fn is_report_due(&self, now: MonoTime, every: Duration) -> bool {
-        now.since(self.talk.lock().last_report) >= every
+        now.since(self.sync_state.lock().last_report) >= every
     }
 
     /// The ledger has heard a speech that was sent at `sent`, and gave these answers.
-    pub fn heard(&self, speech: &Speech, answers: &[Answer], sent: MonoTime, now: MonoTime) {
+    pub fn apply_sync_response(
+        &self,
+        message: &SyncMessage,
+        answers: &[Answer],
+        sent: MonoTime,
+        now: MonoTime,
+    ) {
         {
-            let mut talk = self.talk.lock();
-            if speech.is_report {
-                talk.last_report = sent;
+            let mut state = self.sync_state.lock();
+            if message.is_report {
+                state.last_report = sent;
             }
-            talk.told.retain(|_, places| places.as_ref().is_none_or(|places| !places.is_empty()));
+            state.sent_entries.retain(|_, list| list.as_ref().is_none_or(|list| !list.is_empty()));
         }
-        self.reported(&speech.reports, sent);
-        self.overdrafts().told(&speech.sync.overspent);
+        self.reported(&message.reports, sent);
+        self.overdrafts().known(message.sync.overspent.iter().copied());
         for answer in answers {
             match answer {
                 Answer::Holds { budget, view, valid_for, .. } if is_ahead(view, *valid_for) => {
-                    let account = self.learn_ahead(*budget, view, now);
-                    account.is_good_until(Account::end_of(*valid_for, sent));
+                    let account = self.apply_advance_grant(*budget, view, now);
+                    account.set_valid_until(Account::end_of(*valid_for, sent));
                 }
-                Answer::Holds { budget, view, .. } if self.has_turned_since(*budget, view.window) => {
+                Answer::Holds { budget, view, .. } if self.has_rolled_past(*budget, view.window) => {
                     self.adopt(*budget, view, false, now);
-                    self.talk.lock().is_unsure_of(*budget);
+                    self.sync_state.lock().resend_queue(*budget);
                 }
                 Answer::Holds { budget, view, valid_for, proves_from } => {
-                    let account = self.learn(*budget, view, now);
-                    account.is_good_until(Account::end_of(*valid_for, sent));
-                    self.prove_from(*budget, (sent, now), (view.window.id, *proves_from));
+                    let account = self.apply_grant(*budget, view, now);
+                    account.set_valid_until(Account::end_of(*valid_for, sent));
+                    self.set_proof_round(*budget, (sent, now), (view.window.id, *proves_from));
                 }
                 Answer::WindowOver { budget, current } => {
-                    self.log_time_is(current.id.start());
-                    self.window_is(*budget, current.id);
-                    self.talk.lock().is_unsure_of(*budget);
+                    self.observe_log_time(current.id.start());
+                    self.set_open_window(*budget, current.id);
+                    self.sync_state.lock().resend_queue(*budget);
                 }
                 // Who waits for it goes on once this node's replica lacks it too: until then it would be let in as before.
                 Answer::UnknownBudget { budget } => self.forget(*budget),
@@ -232,17 +239,17 @@ impl Wallet {
     }
 
     /// Nobody knows whether a speech was heard: the next one says it again.
-    pub fn unheard(&self, speech: &Speech) {
-        let mut talk = self.talk.lock();
-        speech.sync.asks.iter().for_each(|ask| talk.is_unsure_of(ask.budget));
+    pub fn sync_failed(&self, message: &SyncMessage) {
+        let mut state = self.sync_state.lock();
+        message.sync.asks.iter().for_each(|ask| state.resend_queue(ask.budget));
     }
 
-    fn learn(&self, budget: BudgetId, view: &View, now: MonoTime) -> Arc<Account> {
+    fn apply_grant(&self, budget: BudgetId, view: &View, now: MonoTime) -> Arc<Account> {
         let account = self.account_of(budget, view.window.id);
         let account = account.unwrap_or_else(|| self.open(budget, view.window));
-        let _told_by_an_answer = self.follow_view(&account, view, now);
-        if account.wakes() {
-            self.waking.push(Arc::clone(&account));
+        let _change = self.follow_view(&account, view, now);
+        if account.activate() {
+            self.activated.push(Arc::clone(&account));
         }
         self.low.push(Arc::clone(&account));
         account
@@ -250,23 +257,23 @@ impl Wallet {
 
     /// What was sent at an instant has been heard, as is known now: a round from `from` on shows something about everyone
     /// who had come by then, whether the speech mentioned them or not.
-    fn prove_from(&self, budget: BudgetId, (sent, now): (MonoTime, MonoTime), from: (WindowId, Round)) {
-        let mut line = self.line.lock();
-        for ticket in line.tickets.iter_mut().filter(|ticket| ticket.is_at(budget)) {
-            let is_known = ticket.proves_from.is_some_and(|(window, _)| window == from.0);
-            if ticket.since <= sent && !is_known {
-                ticket.proves_from = Some(from);
-                ticket.heard_at = Some(now);
+    fn set_proof_round(&self, budget: BudgetId, (sent, now): (MonoTime, MonoTime), from: (WindowId, Round)) {
+        let mut queue = self.queue.lock();
+        for request in queue.requests.iter_mut().filter(|request| request.is_at(budget)) {
+            let is_known = request.proves_from.is_some_and(|(window, _)| window == from.0);
+            if request.since <= sent && !is_known {
+                request.proves_from = Some(from);
+                request.synced_at = Some(now);
             }
         }
     }
 
-    fn asks(&self, talk: &mut Talk, ledger: &Ledger, now: MonoTime) -> Vec<Ask> {
-        let (mut asks, waited_at) = {
-            let line = self.line.lock();
-            (Asker { wallet: self, ledger, line: &line, now }.asks(talk), line.budgets())
+    fn asks(&self, state: &mut SyncState, ledger: &Ledger, now: MonoTime) -> Vec<Ask> {
+        let (mut asks, awaited) = {
+            let queue = self.queue.lock();
+            (QueueRequester { wallet: self, ledger, queue: &queue, now }.asks(state), queue.budgets())
         };
-        asks.extend(Forward { wallet: self, ledger, waited_at: &waited_at, now }.asks(&mut talk.looked));
+        asks.extend(Prefetcher { wallet: self, ledger, awaited: &awaited, now }.asks(&mut state.prefetch));
         asks
     }
 }

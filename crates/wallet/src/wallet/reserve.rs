@@ -1,7 +1,7 @@
 //! The request path: reserves from this node's grants without waiting.
 
 use crate::reservation::Part;
-use crate::{Account, Charge, Need, Overdrafts, Reservation, Wallet, Withheld};
+use crate::{Account, Charge, Need, Overdrafts, Reservation, ReserveError, Wallet};
 use quorate_domain::{Amount, BudgetId, MonoTime, Unit};
 use std::sync::Arc;
 
@@ -9,23 +9,23 @@ impl Wallet {
     /// Takes the most of a need from every budget of the path, or nothing from any. Never waits.
     ///
     /// # Errors
-    /// [`Withheld`] says at which budget it failed; nothing is taken then.
+    /// [`ReserveError`] says at which budget it failed; nothing is taken then.
     pub fn reserve(
         &self,
-        path: &[Charge],
-        asks: impl Into<Need>,
+        budgets: &[Charge],
+        need: impl Into<Need>,
         now: MonoTime,
-    ) -> Result<Reservation, Withheld> {
+    ) -> Result<Reservation, ReserveError> {
         if !self.is_open() {
-            return Err(Withheld::Fenced);
+            return Err(ReserveError::Fenced);
         }
-        let asks = asks.into();
-        let mut reservation = Reservation::new(Vec::with_capacity(path.len()));
-        for charge in path {
-            let Some(part) = self.part(*charge, &asks, now) else {
+        let need = need.into();
+        let mut reservation = Reservation::new(Vec::with_capacity(budgets.len()));
+        for charge in budgets {
+            let Some(part) = self.part(*charge, &need, now) else {
                 // A rollback can send somebody else the slow way, never to a denial.
                 reservation.cancel();
-                return Err(Withheld::Short(charge.budget));
+                return Err(ReserveError::Short(charge.budget));
             };
             reservation.push(part);
         }
@@ -38,23 +38,23 @@ impl Wallet {
     /// hand are done without.
     ///
     /// # Errors
-    /// [`Withheld::Fenced`].
+    /// [`ReserveError::Fenced`].
     pub fn overdraw(
         &self,
-        path: &[Charge],
-        asks: impl Into<Need>,
+        budgets: &[Charge],
+        need: impl Into<Need>,
         now: MonoTime,
-    ) -> Result<Reservation, Withheld> {
+    ) -> Result<Reservation, ReserveError> {
         if !self.is_open() {
-            return Err(Withheld::Fenced);
+            return Err(ReserveError::Fenced);
         }
-        let asks = asks.into();
-        let mut reservation = Reservation::new(Vec::with_capacity(path.len()));
-        for charge in path {
-            if let Some(part) = self.part(*charge, &asks, now) {
+        let need = need.into();
+        let mut reservation = Reservation::new(Vec::with_capacity(budgets.len()));
+        for charge in budgets {
+            if let Some(part) = self.part(*charge, &need, now) {
                 reservation.push(part);
             } else if charge.unit != Unit::Permits {
-                let bound = asks.most.to_reserve(charge.unit);
+                let bound = need.most.to_reserve(charge.unit);
                 reservation.overdraw(self.overdrafts.overdraw(charge.budget, charge.unit, bound));
             }
         }
@@ -69,11 +69,11 @@ impl Wallet {
     }
 
     /// Takes the most of a need from one budget.
-    fn part(&self, charge: Charge, asks: &Need, now: MonoTime) -> Option<Part> {
-        let amount = asks.most_of(charge);
+    fn part(&self, charge: Charge, need: &Need, now: MonoTime) -> Option<Part> {
+        let amount = need.most_of(charge);
         let account = self.take(charge.budget, amount, now)?;
-        self.call_for_attention(&account);
-        Some(Part::new(account, charge, amount, asks))
+        self.notify_workers(&account);
+        Some(Part::new(account, charge, amount, need))
     }
 
     fn take(&self, budget: BudgetId, amount: Amount, now: MonoTime) -> Option<Arc<Account>> {
@@ -83,16 +83,16 @@ impl Wallet {
         {
             return open;
         }
-        let next = self.turned(budget, open.as_ref())?;
+        let next = self.roll_and_get(budget, open.as_ref())?;
         next.try_reserve(amount, now).then_some(next)
     }
 
-    pub(super) fn call_for_attention(&self, account: &Arc<Account>) {
-        if account.calls_flusher() {
+    pub(super) fn notify_workers(&self, account: &Arc<Account>) {
+        if account.claim_flush() {
             self.low.push(Arc::clone(account));
         }
-        if account.wakes() {
-            self.waking.push(Arc::clone(account));
+        if account.activate() {
+            self.activated.push(Arc::clone(account));
         }
     }
 }

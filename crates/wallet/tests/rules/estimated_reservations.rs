@@ -35,7 +35,7 @@ fn funded(tokens: u64, key: u64) -> Cluster {
 }
 
 #[test]
-fn what_is_expected_is_reserved_of_such_a_budget_and_the_bound_of_all_others() {
+fn only_budgets_in_estimate_mode_reserve_the_estimate() {
     let cluster = funded(100_000, 1_000_000);
     let reservation = cluster.wallet.reserve(&[EXPECTED, KEY], need(), at(1)).unwrap();
     assert_eq!((in_flight(&cluster, TEAM), in_flight(&cluster, KEY)), (10, 1_000));
@@ -55,7 +55,7 @@ fn no_more_than_the_bound_is_reserved_whatever_is_expected() {
 }
 
 #[test]
-fn what_goes_beyond_an_estimate_is_told_to_nobody_before_the_journal_holds_it() {
+fn usage_above_an_estimate_is_not_durable_until_it_is_journalled() {
     let cluster = funded(100_000, 1_000_000);
     let mut debt = cluster.wallet.reserve(&[EXPECTED, KEY], need(), at(1)).unwrap().settle(&cost(100));
     assert_eq!((charged(&cluster, TEAM), charged(&cluster, KEY)), ((10, 90), (1_000, 0)));
@@ -66,7 +66,7 @@ fn what_goes_beyond_an_estimate_is_told_to_nobody_before_the_journal_holds_it() 
 }
 
 #[test]
-fn the_bound_is_charged_where_nobody_can_tell_what_it_cost() {
+fn the_bound_is_charged_if_the_cost_is_unknown() {
     let cluster = funded(100_000, 1_000_000);
     let take = || {
         flush(&cluster.wallet, at(1));
@@ -85,7 +85,7 @@ fn the_bound_is_charged_where_nobody_can_tell_what_it_cost() {
 }
 
 #[test]
-fn an_answer_is_not_cut_for_what_was_taken_by_estimate() {
+fn an_estimate_does_not_lower_the_output_limit() {
     let cluster = funded(100_000, 1_000_000);
     let mut reservation = cluster.wallet.reserve(&[EXPECTED, KEY], need(), at(1)).unwrap();
     assert_eq!(reservation.least(Unit::Tokens), None);
@@ -98,13 +98,13 @@ fn an_answer_is_not_cut_for_what_was_taken_by_estimate() {
 }
 
 #[test]
-fn who_waits_takes_what_is_expected_and_no_less() {
+fn a_queued_request_reserves_its_full_estimate() {
     let mut cluster = bucket(60, 1_000_000);
     let need = Need { least: cost(1), ..need() };
     let ids: Vec<_> = (0..6).map(|_| cluster.wallet.queue([EXPECTED].into(), need, at(0), LATER)).collect();
     let mut served = vec![];
     while served.len() < ids.len() {
-        cluster.talk(at(1)).expect("requests wait");
+        cluster.sync(at(1)).expect("requests wait");
         cluster.follow(at(1));
         served.append(&mut serve(&cluster.wallet, at(1)));
     }
@@ -119,8 +119,8 @@ fn a_request_is_too_large_by_what_is_expected_and_not_by_its_bound() {
     let within = cluster.wallet.queue([EXPECTED].into(), need(), at(0), at(0));
     let need = Need { expected: Tokens::new(61), ..need() };
     let beyond = cluster.wallet.queue([EXPECTED].into(), need, at(0), at(0));
-    cluster.talk(at(1));
-    let refused = cluster.wallet.turn_away(&cluster.ledger, Some(at(2)), at(2));
+    cluster.sync(at(1));
+    let refused = cluster.wallet.reject_queued(&cluster.ledger, Some(at(2)), at(2));
     assert!(matches!(
         refused[..],
         [(id, Refusal::Denied { need, cause: Cause::TooBig, .. })] if id == beyond && need.get() == 61
@@ -129,10 +129,10 @@ fn a_request_is_too_large_by_what_is_expected_and_not_by_its_bound() {
 }
 
 #[test]
-fn nothing_is_reserved_of_a_bucket_in_debt_before_that_has_leaked() {
+fn a_rate_limit_in_debt_serves_nothing_until_the_debt_has_refilled() {
     let mut cluster = bucket(30, 1_000_000);
     let id = cluster.wallet.queue([EXPECTED].into(), need(), at(0), LATER);
-    cluster.talk(at(0));
+    cluster.sync(at(0));
     cluster.follow(at(0));
     let mut served = serve(&cluster.wallet, at(0));
     assert_eq!(ids(&served), [id]);
@@ -144,7 +144,7 @@ fn nothing_is_reserved_of_a_bucket_in_debt_before_that_has_leaked() {
     let mut served_after = None;
     for second in 0..=170 {
         let now = at(second * 1_000);
-        cluster.talk(now);
+        cluster.sync(now);
         cluster.follow(now);
         let served = serve(&cluster.wallet, now);
         if !served.is_empty() {

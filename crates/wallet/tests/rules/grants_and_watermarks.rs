@@ -14,19 +14,30 @@ fn view(window: Window, granted: u64) -> View {
 }
 
 /// What a ledger answers, whatever was asked.
-fn hear(wallet: &Wallet, charge: Charge, view: &View, valid_for: Span, (sent, now): (MonoTime, MonoTime)) {
+fn apply_view(
+    wallet: &Wallet,
+    charge: Charge,
+    view: &View,
+    valid_for: Span,
+    (sent, now): (MonoTime, MonoTime),
+) {
     let asks_for_it = wallet.queue([charge].into(), cost(1), sent, LATER);
-    let speech = wallet.speech(&Ledger::default(), false, sent).unwrap();
+    let message = wallet.next_sync(&Ledger::default(), false, sent).unwrap();
     let (budget, view, proves_from) = (charge.budget, view.clone(), Round::new(1));
-    wallet.heard(&speech, &[Answer::Holds { budget, view, valid_for, proves_from }], sent, now);
+    wallet.apply_sync_response(
+        &message,
+        &[Answer::Holds { budget, view, valid_for, proves_from }],
+        sent,
+        now,
+    );
     wallet.leave(asks_for_it);
-    if let Some(speech) = wallet.speech(&Ledger::default(), false, now) {
-        wallet.heard(&speech, &[], now, now);
+    if let Some(message) = wallet.next_sync(&Ledger::default(), false, now) {
+        wallet.apply_sync_response(&message, &[], now, now);
     }
 }
 
 fn grant(wallet: &Wallet, charge: Charge, granted: u64) {
-    hear(wallet, charge, &view(Window::LIFETIME, granted), Span::FOREVER, (at(0), at(0)));
+    apply_view(wallet, charge, &view(Window::LIFETIME, granted), Span::FOREVER, (at(0), at(0)));
 }
 
 /// A wallet that holds a grant of a hundred, and a watermark for requests of ten.
@@ -47,9 +58,9 @@ fn statement(wallet: &Wallet, charge: Charge) -> Statement {
 }
 
 /// What is asked for at a budget: the needs of those in line, and what is welcome in all.
-fn wishes(wallet: &Wallet, now: MonoTime) -> (Vec<u64>, u64) {
-    let speech = wallet.speech(&Ledger::default(), false, now).unwrap();
-    let ask = &speech.sync.asks[0];
+fn requested(wallet: &Wallet, now: MonoTime) -> (Vec<u64>, u64) {
+    let message = wallet.next_sync(&Ledger::default(), false, now).unwrap();
+    let ask = &message.sync.asks[0];
     (ask.places.iter().map(|place: &Place| place.need.get()).collect(), ask.want.get())
 }
 
@@ -57,20 +68,20 @@ fn wishes(wallet: &Wallet, now: MonoTime) -> (Vec<u64>, u64) {
 fn nothing_is_spent_before_the_journal_holds_a_watermark_above_it() {
     let wallet = wallet();
     grant(&wallet, TEAM, 100);
-    assert_eq!(wallet.reserve(&[TEAM], cost(10), at(1)).unwrap_err(), Withheld::Short(TEAM.budget));
+    assert_eq!(wallet.reserve(&[TEAM], cost(10), at(1)).unwrap_err(), ReserveError::Short(TEAM.budget));
     assert_eq!(flush(&wallet, at(1)), 1);
     let _none = wallet.reserve(&[TEAM], cost(10), at(2)).unwrap().settle(&cost(4));
     assert_eq!(free(&wallet, TEAM), 96);
 }
 
 #[test]
-fn a_path_is_reserved_in_full_or_not_at_all() {
+fn all_budgets_are_reserved_or_none() {
     let wallet = wallet();
     grant(&wallet, TEAM, 100);
     grant(&wallet, KEY, 50);
     wallet.reserve(&[TEAM, KEY], cost(9), at(1)).unwrap_err();
     flush(&wallet, at(1));
-    assert_eq!(wallet.reserve(&[TEAM, KEY], cost(9), at(1)).unwrap_err(), Withheld::Short(KEY.budget));
+    assert_eq!(wallet.reserve(&[TEAM, KEY], cost(9), at(1)).unwrap_err(), ReserveError::Short(KEY.budget));
     assert_eq!((free(&wallet, TEAM), free(&wallet, KEY)), (100, 50));
     assert_eq!(wallet.account(TEAM.budget).unwrap().in_flight(), Amount::ZERO);
 }
@@ -116,8 +127,8 @@ fn overrun_is_durable_once_the_journal_holds_it_and_the_watermark_stays() {
     wallet.record_or_owe(&mut overrun);
     let bound = wallet.account(TEAM.budget).unwrap().spent_bound();
     let marks = wallet.marks(at(1));
-    let told: Vec<_> = marks.lines.iter().map(|mark| (mark.settled.get(), mark.overrun.get())).collect();
-    assert_eq!(told, [(20, 7)]);
+    let listed: Vec<_> = marks.lines.iter().map(|mark| (mark.settled.get(), mark.overrun.get())).collect();
+    assert_eq!(listed, [(20, 7)]);
     assert!(marks.lines[0].spent_bound >= bound);
     wallet.journalled(&marks, at(1));
     assert!(overrun.is_durable());
@@ -125,7 +136,7 @@ fn overrun_is_durable_once_the_journal_holds_it_and_the_watermark_stays() {
 
 /// One more with every write of the journal: nobody waits for those who came later.
 #[test]
-fn nobody_waits_for_overrun_that_came_while_the_journal_was_written() {
+fn a_request_does_not_wait_for_overrun_added_during_its_journal_write() {
     let wallet = wallet_with_hundred();
     let overrun = || {
         let mut overrun = wallet.reserve(&[TEAM], cost(10), at(1)).unwrap().settle(&cost(17));
@@ -142,13 +153,13 @@ fn nobody_waits_for_overrun_that_came_while_the_journal_was_written() {
 }
 
 #[test]
-fn who_came_first_is_served_first_and_nobody_overtakes_the_line() {
+fn requests_are_served_in_order_and_none_overtakes_the_queue() {
     let wallet = wallet();
     let large = wallet.queue([TEAM].into(), cost(80), at(0), LATER);
     let small = wallet.queue([TEAM].into(), cost(10), at(0), LATER);
     grant(&wallet, TEAM, 50);
     assert!(serve(&wallet, at(1)).is_empty());
-    assert_eq!(wallet.reserve(&[TEAM], cost(1), at(1)).unwrap_err(), Withheld::Short(TEAM.budget));
+    assert_eq!(wallet.reserve(&[TEAM], cost(1), at(1)).unwrap_err(), ReserveError::Short(TEAM.budget));
     grant(&wallet, TEAM, 100);
     let served = serve(&wallet, at(2));
     assert_eq!(ids(&served), [large, small]);
@@ -157,7 +168,7 @@ fn who_came_first_is_served_first_and_nobody_overtakes_the_line() {
 }
 
 #[test]
-fn waiting_at_one_budget_holds_up_nobody_at_another() {
+fn a_queue_at_one_budget_does_not_block_another_budget() {
     let wallet = wallet();
     grant(&wallet, TEAM, 1_000);
     wallet.reserve(&[TEAM], cost(10), at(1)).unwrap_err();
@@ -168,31 +179,31 @@ fn waiting_at_one_budget_holds_up_nobody_at_another() {
 }
 
 #[test]
-fn everyone_in_line_for_whom_the_grant_is_not_enough_is_asked_for_with_a_reserve_for_later() {
+fn uncovered_requests_are_listed_in_a_grant_request_with_extra_for_later() {
     let wallet = wallet();
     grant(&wallet, TEAM, 10);
     for tokens in [4, 20, 30] {
         wallet.queue([TEAM].into(), cost(tokens), at(1), LATER);
     }
-    let (needs, want) = wishes(&wallet, at(1));
+    let (needs, want) = requested(&wallet, at(1));
     assert_eq!(needs, [20, 30], "the first waits for the journal alone");
     assert!(want > 54);
 }
 
 #[test]
-fn what_nobody_touches_for_long_is_returned() {
+fn an_idle_grant_is_returned() {
     let wallet = wallet();
     grant(&wallet, TEAM, 100);
-    assert!(wallet.speech(&Ledger::default(), true, at(59_000)).is_none());
-    let speech = wallet.speech(&Ledger::default(), true, at(60_000)).unwrap();
-    assert_eq!(speech.sync.reports[0].returned, Amount::new(100));
+    assert!(wallet.next_sync(&Ledger::default(), true, at(59_000)).is_none());
+    let message = wallet.next_sync(&Ledger::default(), true, at(60_000)).unwrap();
+    assert_eq!(message.sync.reports[0].returned, Amount::new(100));
 }
 
 #[test]
 fn a_fenced_wallet_reserves_nothing() {
     let wallet = wallet_with_hundred();
     wallet.fence();
-    assert_eq!(wallet.reserve(&[TEAM], cost(1), at(1)).unwrap_err(), Withheld::Fenced);
+    assert_eq!(wallet.reserve(&[TEAM], cost(1), at(1)).unwrap_err(), ReserveError::Fenced);
 }
 
 #[test]
@@ -207,19 +218,19 @@ fn a_grant_ends_with_its_window_and_late_settlements_are_reported_to_it() {
     let waits = cluster.queue(&[TEAM], 10, at(60_499));
     cluster.pass(60_000);
     assert_eq!(
-        cluster.talk(at(60_500)).unwrap().asks[0].window,
+        cluster.sync(at(60_500)).unwrap().asks[0].window,
         Some(first.id),
-        "nobody told it of another one yet"
+        "the wallet does not know the next window yet"
     );
-    assert_eq!(cluster.talk(at(60_505)).unwrap().asks[0].window, None);
+    assert_eq!(cluster.sync(at(60_505)).unwrap().asks[0].window, None);
     let served = serve(&cluster.wallet, at(60_510));
     assert_eq!(ids(&served), [waits]);
     let second = cluster.account(TEAM).window();
     assert!(second.id > first.id);
     let _within = late.settle(&cost(7));
     assert!(cluster.wallet.settled_windows().is_empty());
-    let said = cluster.talk(at(60_600)).unwrap();
-    let report = said.reports.iter().find(|report| report.window == first.id).unwrap();
+    let sent = cluster.sync(at(60_600)).unwrap();
+    let report = sent.reports.iter().find(|report| report.window == first.id).unwrap();
     let granted = cluster.ledger.budget(TEAM.budget).unwrap().account(first.id).unwrap();
     assert_eq!((report.used.get(), granted.outstanding()), (7, Amount::ZERO));
     assert_eq!(cluster.wallet.accounts().len(), 1);
@@ -235,7 +246,7 @@ fn first_minute() -> Window {
 fn a_window_that_is_over_here_but_not_for_the_ledger_is_not_spent_twice() {
     let wallet = wallet();
     let view = view(first_minute(), 100);
-    hear(&wallet, TEAM, &view, Span::from_millis(1_000), (at(0), at(0)));
+    apply_view(&wallet, TEAM, &view, Span::from_millis(1_000), (at(0), at(0)));
     wallet.queue([TEAM].into(), cost(40), at(1), LATER);
     for (_, reservation) in serve(&wallet, at(1)) {
         let _within = reservation.settle(&cost(40));
@@ -243,9 +254,9 @@ fn a_window_that_is_over_here_but_not_for_the_ledger_is_not_spent_twice() {
     // This node's clock is ahead of the log.
     let waits = wallet.queue([TEAM].into(), cost(90), at(1_000), LATER);
     assert!(wallet.serve(at(1_000)).is_empty());
-    let speech = wallet.speech(&Ledger::default(), true, at(1_000)).unwrap();
-    assert!(!speech.sync.asks.is_empty(), "the ledger is not asked whether the window is over");
-    hear(&wallet, TEAM, &view, Span::from_millis(500), (at(1_000), at(1_001)));
+    let message = wallet.next_sync(&Ledger::default(), true, at(1_000)).unwrap();
+    assert!(!message.sync.asks.is_empty(), "the ledger is not asked whether the window is over");
+    apply_view(&wallet, TEAM, &view, Span::from_millis(500), (at(1_000), at(1_001)));
     let served = serve(&wallet, at(1_002));
     assert!(!ids(&served).contains(&waits), "90 of 100 were reserved, although 40 are spent");
     assert_eq!(statement(&wallet, TEAM).used, Amount::new(40));
@@ -255,10 +266,10 @@ fn a_window_that_is_over_here_but_not_for_the_ledger_is_not_spent_twice() {
 fn a_window_that_goes_on_for_the_ledger_goes_on_here() {
     let wallet = wallet();
     let view = view(first_minute(), 100);
-    hear(&wallet, TEAM, &view, Span::from_millis(1_000), (at(0), at(0)));
+    apply_view(&wallet, TEAM, &view, Span::from_millis(1_000), (at(0), at(0)));
     let waits = wallet.queue([TEAM].into(), cost(40), at(1), LATER);
     assert!(serve(&wallet, at(1_000)).is_empty());
-    assert_eq!(wishes(&wallet, at(1_000)).0, [40]);
-    hear(&wallet, TEAM, &view, Span::from_millis(500), (at(1_000), at(1_001)));
+    assert_eq!(requested(&wallet, at(1_000)).0, [40]);
+    apply_view(&wallet, TEAM, &view, Span::from_millis(500), (at(1_000), at(1_001)));
     assert_eq!(ids(&serve(&wallet, at(1_002))), [waits]);
 }

@@ -24,13 +24,13 @@ fn messages(cluster: &mut Cluster, budgets: &[Charge], millis: u64) -> usize {
     for budget in budgets {
         cluster.queue(&[*budget], 10, at(millis));
     }
-    let (mut said, mut served) = (0, 0);
+    let (mut sent, mut served) = (0, 0);
     while served < budgets.len() {
-        cluster.talk(at(millis)).expect("somebody waits");
-        said += 1;
+        cluster.sync(at(millis)).expect("a request is queued");
+        sent += 1;
         served += serve(&cluster.wallet, at(millis)).len();
     }
-    said
+    sent
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn the_windows_of_a_thousand_keys_in_use_begin_with_one_entry_and_one_write_that
     // Used as late as that, so that all of them are asked for.
     messages(&mut cluster, &budgets, SOON);
     let is_ahead = |ask: &&Ask| ask.window == Some(WindowId::beginning(LogTime::from_millis(60_000)));
-    let asked = cluster.talk(at(SOON + 200)).unwrap().asks.iter().filter(is_ahead).count();
+    let asked = cluster.sync(at(SOON + 200)).unwrap().asks.iter().filter(is_ahead).count();
     flush(&cluster.wallet, at(SOON + 200));
     cluster.pass(60_000 - SOON);
     cluster.apply(Command::Tick);
@@ -67,13 +67,13 @@ fn the_windows_of_a_thousand_keys_in_use_begin_with_one_entry_and_one_write_that
 }
 
 #[test]
-fn asking_again_and_again_keeps_nobody_from_reporting_however_many_budgets_are_in_use() {
+fn grant_requests_do_not_postpone_reports_when_many_budgets_are_active() {
     let mut cluster = Cluster::new(100, 100, Kind::Fixed(Period::Minute));
     let budgets: Vec<_> = (1..=KEYS + 1).map(|key| budget_of(&mut cluster, key)).collect();
     messages(&mut cluster, &budgets, 1);
     cluster.queue(&[budgets[0]], 900, at(200));
-    let speech = cluster.wallet.speech(&cluster.ledger, false, at(200)).expect("somebody waits");
-    let answers = cluster.deliver(&speech);
-    cluster.wallet.heard(&speech, &answers, at(200), at(200));
+    let message = cluster.wallet.next_sync(&cluster.ledger, false, at(200)).expect("a request is queued");
+    let answers = cluster.deliver(&message);
+    cluster.wallet.apply_sync_response(&message, &answers, at(200), at(200));
     assert!(cluster.wallet.is_report_due(at(260), Duration::from_millis(250)), "the others had no turn");
 }

@@ -4,7 +4,7 @@
 use crate::wallet_fixture::*;
 use quorate_domain::{Amount, BootId, MonoTime, NodeId, Period, WindowId};
 use quorate_ledger::*;
-use quorate_wallet::{Marks, Withheld};
+use quorate_wallet::{JournalBatch, ReserveError};
 
 const MINUTE: u64 = 60_000;
 /// Budgets are asked for at the earliest twenty-five and at the latest five seconds before their windows end.
@@ -15,7 +15,7 @@ const NEXT: WindowId = WindowId::beginning(quorate_domain::LogTime::from_millis(
 fn in_use() -> Cluster {
     let mut cluster = Cluster::new(1_000, 1_000, Kind::Fixed(Period::Minute));
     let _overrun = cluster.run(&[TEAM], 10, at(1)).settle(&cost(10));
-    cluster.talk(at(1));
+    cluster.sync(at(1));
     cluster
 }
 
@@ -29,14 +29,14 @@ fn pass_to(cluster: &mut Cluster, from: u64, to: u64) -> MonoTime {
 fn granted_ahead() -> Cluster {
     let mut cluster = in_use();
     let now = pass_to(&mut cluster, 1, SOON);
-    let asks = cluster.talk(now).unwrap().asks;
+    let asks = cluster.sync(now).unwrap().asks;
     assert_eq!(asks.iter().map(|ask| ask.window).collect::<Vec<_>>(), [Some(NEXT)]);
     flush(&cluster.wallet, now);
     cluster
 }
 
 /// The log says that the next minute has begun.
-fn log_says(cluster: &mut Cluster) -> MonoTime {
+fn log_reaches_next(cluster: &mut Cluster) -> MonoTime {
     let now = pass_to(cluster, SOON, MINUTE);
     cluster.follow(now);
     now
@@ -44,17 +44,17 @@ fn log_says(cluster: &mut Cluster) -> MonoTime {
 
 /// And the journal knows.
 fn begins(cluster: &mut Cluster) -> MonoTime {
-    let now = log_says(cluster);
+    let now = log_reaches_next(cluster);
     flush(&cluster.wallet, now);
     now
 }
 
 /// The wallet's node dies, and opens its next session by these writes to its journal. What of the next minute is free for others.
-fn free_after_a_crash(mut cluster: Cluster, journal: &[Marks]) -> u64 {
+fn free_after_a_crash(mut cluster: Cluster, journal: &[JournalBatch]) -> u64 {
     cluster.apply(Command::Tick);
     let session = cluster.wallet.session();
     let begun = journal.last().unwrap().begun;
-    let marks = journal.iter().flat_map(Marks::written);
+    let marks = journal.iter().flat_map(JournalBatch::written);
     let evidence =
         Evidence::Intact { generation: 9, marks: marks.filter(|mark| begun.allows(mark)).collect() };
     let (node, boot, previous) = (NodeId::new(2), BootId::new(9), session);
@@ -63,7 +63,7 @@ fn free_after_a_crash(mut cluster: Cluster, journal: &[Marks]) -> u64 {
 }
 
 #[test]
-fn a_window_that_was_granted_of_ahead_is_spent_from_the_moment_it_begins_without_a_word() {
+fn an_advance_grant_is_spendable_without_a_sync_once_its_window_begins() {
     let mut cluster = granted_ahead();
     let now = begins(&mut cluster);
     let reservation = cluster.wallet.reserve(&[TEAM], cost(10), now).unwrap();
@@ -71,20 +71,23 @@ fn a_window_that_was_granted_of_ahead_is_spent_from_the_moment_it_begins_without
 }
 
 #[test]
-fn nothing_of_it_is_spent_before_the_log_says_that_it_has_begun() {
+fn an_advance_grant_is_not_spent_before_log_time_reaches_its_window() {
     let cluster = granted_ahead();
     // The grant of the open window is over by this node's own clock, and no entry has come since.
     let refused = cluster.wallet.reserve(&[TEAM], cost(10), at(MINUTE)).map(|_| ());
-    assert_eq!(refused, Err(Withheld::Short(TEAM.budget)));
+    assert_eq!(refused, Err(ReserveError::Short(TEAM.budget)));
     assert_eq!(cluster.account(TEAM).window().id, WindowId::LIFETIME, "the first window begins at zero");
 }
 
 #[test]
-fn nor_before_the_journal_knows_which_takes_one_write_for_all_budgets() {
+fn an_advance_grant_is_not_spent_before_one_journal_write_records_the_window_start() {
     let mut cluster = granted_ahead();
     assert!(!cluster.wallet.needs_flush());
-    let now = log_says(&mut cluster);
-    assert_eq!(cluster.wallet.reserve(&[TEAM], cost(10), now).map(|_| ()), Err(Withheld::Short(TEAM.budget)));
+    let now = log_reaches_next(&mut cluster);
+    assert_eq!(
+        cluster.wallet.reserve(&[TEAM], cost(10), now).map(|_| ()),
+        Err(ReserveError::Short(TEAM.budget))
+    );
     assert!(cluster.wallet.needs_flush());
     let marks = cluster.wallet.marks(now);
     assert_eq!((marks.lines.len(), marks.is_empty(), marks.begun.upto), (0, false, NEXT.start()));
@@ -97,7 +100,7 @@ fn nor_before_the_journal_knows_which_takes_one_write_for_all_budgets() {
 fn a_node_that_dies_before_a_window_begins_is_charged_nothing_of_it_however_late_it_returns() {
     let mut cluster = in_use();
     let now = pass_to(&mut cluster, 1, SOON);
-    cluster.talk(now);
+    cluster.sync(now);
     let ahead = cluster.wallet.marks(now);
     assert!(ahead.lines.iter().any(|line| line.account.window().id == NEXT && !line.spent_bound.is_zero()));
     cluster.wallet.journalled(&ahead, now);
@@ -106,13 +109,13 @@ fn a_node_that_dies_before_a_window_begins_is_charged_nothing_of_it_however_late
 }
 
 #[test]
-fn one_that_dies_when_its_journal_knows_that_it_has_begun_is_charged_its_watermark() {
+fn a_crash_after_the_window_start_is_journalled_is_charged_its_watermark() {
     let mut cluster = in_use();
     let now = pass_to(&mut cluster, 1, SOON);
-    cluster.talk(now);
+    cluster.sync(now);
     let ahead = cluster.wallet.marks(now);
     cluster.wallet.journalled(&ahead, now);
-    let now = log_says(&mut cluster);
+    let now = log_reaches_next(&mut cluster);
     let begun = cluster.wallet.marks(now);
     cluster.wallet.journalled(&begun, now);
     let bound =
@@ -124,7 +127,7 @@ fn one_that_dies_when_its_journal_knows_that_it_has_begun_is_charged_its_waterma
 }
 
 #[test]
-fn a_next_window_that_was_never_turned_to_does_not_come_after_a_later_one() {
+fn a_skipped_next_window_does_not_replace_a_later_one() {
     let mut cluster = granted_ahead();
     // The node stands still for two minutes, and hears first of the window that is open then.
     let now = pass_to(&mut cluster, SOON, 2 * MINUTE + 1);
@@ -148,13 +151,13 @@ fn a_request_that_waits_over_the_edge_is_served_from_what_was_granted_ahead() {
 }
 
 #[test]
-fn what_is_not_used_of_it_is_given_back_like_any_grant() {
+fn an_unused_advance_grant_is_returned() {
     let mut cluster = granted_ahead();
     begins(&mut cluster);
     let idle = at(2 * MINUTE - 1);
-    cluster.talk(idle);
+    cluster.sync(idle);
     let granted = cluster.account(TEAM).granted();
-    cluster.talk(idle);
+    cluster.sync(idle);
     assert!(!granted.is_zero());
     assert_eq!(cluster.ledger.budget(TEAM.budget).unwrap().current().outstanding(), Amount::ZERO);
 }
@@ -164,52 +167,52 @@ fn a_node_that_leaves_gives_back_what_it_was_granted_ahead() {
     let mut cluster = granted_ahead();
     cluster.wallet.fence();
     cluster.wallet.give_back_all();
-    cluster.talk(at(SOON));
+    cluster.sync(at(SOON));
     let next = cluster.ledger.budget(TEAM.budget).unwrap().next().unwrap();
     assert_eq!((next.outstanding(), cluster.wallet.is_at_rest()), (Amount::ZERO, true));
 }
 
 #[test]
-fn a_budget_that_nobody_has_used_for_long_is_not_asked_for_ahead() {
+fn an_idle_budget_gets_no_advance_grant() {
     const HOUR: u64 = 60 * MINUTE;
     for (last_used, asked) in [(HOUR - 50_000, 1), (HOUR - 70_000, 0)] {
         let mut cluster = Cluster::new(1_000, 1_000, Kind::Fixed(Period::Hour));
         cluster.pass(last_used - 1);
         let _overrun = cluster.run(&[TEAM], 10, at(last_used)).settle(&cost(10));
-        cluster.talk(at(last_used));
+        cluster.sync(at(last_used));
         let now = pass_to(&mut cluster, last_used, HOUR - 4_900);
-        let asks = cluster.talk(now).map(|sync| sync.asks).unwrap_or_default();
+        let asks = cluster.sync(now).map(|sync| sync.asks).unwrap_or_default();
         assert_eq!(asks.len(), asked, "{asks:?}");
     }
 }
 
 #[test]
-fn an_answer_about_a_window_that_is_over_here_revives_nothing() {
+fn a_late_response_does_not_reopen_an_ended_window() {
     let mut cluster = granted_ahead();
     let now = at(MINUTE);
     cluster.queue(&[TEAM], 10, now);
-    let speech = cluster.wallet.speech(&cluster.ledger, true, now).unwrap();
+    let message = cluster.wallet.next_sync(&cluster.ledger, true, now).unwrap();
     cluster.pass(MINUTE - SOON - 1);
     // The ledger hears it in the last millisecond of the first minute.
-    let answers = cluster.deliver(&speech);
+    let answers = cluster.deliver(&message);
     cluster.pass(1);
     let now = at(MINUTE + 1);
     cluster.apply(Command::Tick);
     cluster.follow(now);
     assert_eq!(serve(&cluster.wallet, now).len(), 1);
-    cluster.wallet.heard(&speech, &answers, at(MINUTE), now);
+    cluster.wallet.apply_sync_response(&message, &answers, at(MINUTE), now);
     assert_eq!(cluster.account(TEAM).window().id, NEXT);
-    while cluster.talk(now).is_some() {}
+    while cluster.sync(now).is_some() {}
     let budget = cluster.ledger.budget(TEAM.budget).unwrap();
     assert_eq!(budget.account(WindowId::LIFETIME).unwrap().outstanding(), Amount::ZERO);
 }
 
 #[test]
-fn of_a_window_that_an_answer_opened_the_journal_knows_with_its_first_mark() {
+fn the_first_watermark_of_a_window_is_journalled_with_its_start() {
     let mut cluster = Cluster::new(1_000, 10_000, Kind::Fixed(Period::Minute));
     cluster.pass(60_000);
     cluster.queue(&[TEAM], 10, at(1));
-    cluster.talk(at(1)).unwrap();
+    cluster.sync(at(1)).unwrap();
     let marks = cluster.wallet.marks(at(1));
     let [mark] = &marks.lines[..] else { panic!("one account is to be spent from: {marks:?}") };
     assert!(mark.account.window().id.start().millis() >= 60_000);
@@ -218,16 +221,16 @@ fn of_a_window_that_an_answer_opened_the_journal_knows_with_its_first_mark() {
 
 /// Its own replica is behind: it hears of the window by the answer that grants of it.
 #[test]
-fn a_window_that_an_answer_opens_has_begun_for_the_journal() {
+fn a_response_opens_a_window_for_the_journal_even_if_the_replica_is_behind() {
     let mut cluster = Cluster::new(1_000, 1_000, Kind::Fixed(Period::Minute));
     let (behind, now) = (cluster.ledger.clone(), at(MINUTE));
     cluster.pass(MINUTE);
     cluster.queue(&[TEAM], 10, now);
     while serve(&cluster.wallet, now).is_empty() {
-        let speech = cluster.wallet.speech(&behind, false, now).expect("somebody waits");
-        let answers = cluster.deliver(&speech);
+        let message = cluster.wallet.next_sync(&behind, false, now).expect("a request is queued");
+        let answers = cluster.deliver(&message);
         assert!(!answers.iter().any(|answer| matches!(answer, Answer::WindowOver { .. })));
-        cluster.wallet.heard(&speech, &answers, now, now);
+        cluster.wallet.apply_sync_response(&message, &answers, now, now);
     }
     assert_eq!(cluster.wallet.marks(now).begun.upto, NEXT.start());
 }

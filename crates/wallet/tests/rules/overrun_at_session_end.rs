@@ -30,7 +30,7 @@ fn write_overspent(wallet: &Wallet) {
 }
 
 #[test]
-fn what_was_not_written_when_the_session_ended_is_owed_and_never_written() {
+fn overrun_not_journalled_before_the_session_ends_becomes_overspend() {
     let cluster = spending();
     let wallet = &cluster.wallet;
     let (mut earlier, mut later) = (overrun(&cluster, 3), overrun(&cluster, 7));
@@ -49,7 +49,7 @@ fn what_was_not_written_when_the_session_ended_is_owed_and_never_written() {
 }
 
 #[test]
-fn what_was_on_its_way_to_the_journal_is_told_by_it() {
+fn overrun_in_a_pending_journal_write_is_not_owed() {
     let cluster = spending();
     let wallet = &cluster.wallet;
     let under_way = wallet.reserve(&[TEAM], cost(10), at(1)).unwrap();
@@ -67,24 +67,24 @@ fn what_was_on_its_way_to_the_journal_is_told_by_it() {
 }
 
 #[test]
-fn what_the_ledger_has_heard_of_is_not_owed() {
+fn reported_overrun_is_not_owed() {
     let mut cluster = spending();
-    let mut heard = overrun(&cluster, 3);
-    cluster.talk(at(2)).unwrap();
-    assert_eq!(cluster.shown(TEAM).overrun(), Amount::new(3));
+    let mut reported = overrun(&cluster, 3);
+    cluster.sync(at(2)).unwrap();
+    assert_eq!(cluster.ledger_account(TEAM).overrun(), Amount::new(3));
     cluster.wallet.fence();
-    assert_eq!(cluster.wallet.record_or_owe(&mut heard), []);
-    assert!(heard.is_durable(), "no crash loses what is agreed on");
+    assert_eq!(cluster.wallet.record_or_owe(&mut reported), []);
+    assert!(reported.is_durable(), "no crash loses what is agreed on");
 }
 
 #[test]
-fn a_later_session_owes_what_an_earlier_one_did_not_tell_and_writes_nothing_of_it() {
+fn a_later_session_owes_the_unreported_overrun_of_an_earlier_one() {
     let cluster = spending();
-    let (mut told, mut untold) = (overrun(&cluster, 3), overrun(&cluster, 7));
-    cluster.wallet.record_or_owe(&mut told);
+    let (mut recorded, mut unreported) = (overrun(&cluster, 3), overrun(&cluster, 7));
+    cluster.wallet.record_or_owe(&mut recorded);
     let next = Wallet::overdrawing(SessionId::new(9), Arc::clone(cluster.wallet.overdrafts()));
     cluster.wallet.fence();
-    assert_eq!(next.record_or_owe(&mut untold), [(TEAM.budget, Amount::new(7))]);
+    assert_eq!(next.record_or_owe(&mut unreported), [(TEAM.budget, Amount::new(7))]);
     assert!(next.marks(at(2)).is_empty());
 }
 
@@ -99,6 +99,9 @@ fn a_wallet_that_is_drained_owes_nothing() {
     flush(&cluster.wallet, at(2));
     assert!(beyond.is_durable());
     cluster.wallet.give_back_all();
-    cluster.talk(at(3)).unwrap();
-    assert_eq!((cluster.shown(TEAM).overrun(), owed(cluster.wallet.overdrafts())), (Amount::new(3), 0));
+    cluster.sync(at(3)).unwrap();
+    assert_eq!(
+        (cluster.ledger_account(TEAM).overrun(), owed(cluster.wallet.overdrafts())),
+        (Amount::new(3), 0)
+    );
 }

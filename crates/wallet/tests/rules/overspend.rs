@@ -14,7 +14,7 @@ fn flush_overspent(wallet: &Wallet) -> Vec<(BudgetId, u64)> {
 }
 
 fn overspent(cluster: &Cluster, charge: Charge) -> u64 {
-    cluster.shown(charge).overspend().get()
+    cluster.ledger_account(charge).overspend().get()
 }
 
 #[test]
@@ -28,13 +28,13 @@ fn what_grants_cover_is_taken_of_them_and_only_the_rest_is_overspent() {
     assert_eq!(flush_overspent(&cluster.wallet), [(KEY.budget, 100)]);
     assert!(reservation.is_covered());
     assert!(reservation.settle(&cost(4)).is_durable());
-    cluster.talk(at(2)).unwrap();
+    cluster.sync(at(2)).unwrap();
     assert_eq!((overspent(&cluster, KEY), overspent(&cluster, TEAM)), (40, 0));
     assert_eq!(cluster.ledger.report(TEAM.budget).unwrap().used, Amount::new(4));
 }
 
 #[test]
-fn what_is_told_again_adds_nothing_and_what_was_not_heard_is_told_again() {
+fn overspend_is_resent_until_confirmed_and_counts_once() {
     let mut cluster = Cluster::new(1_000, 10_000, Kind::Lifetime);
     let spend = |cluster: &Cluster, tokens| {
         let reservation = cluster.wallet.overdraw(&[TEAM], cost(tokens), at(1)).unwrap();
@@ -42,19 +42,19 @@ fn what_is_told_again_adds_nothing_and_what_was_not_heard_is_told_again() {
         assert!(reservation.settle(&cost(tokens)).is_durable());
     };
     spend(&cluster, 7);
-    let lost = cluster.wallet.speech(&cluster.ledger, true, at(2)).unwrap();
+    let lost = cluster.wallet.next_sync(&cluster.ledger, true, at(2)).unwrap();
     cluster.deliver(&lost);
-    cluster.wallet.unheard(&lost);
+    cluster.wallet.sync_failed(&lost);
     assert!(!cluster.wallet.is_at_rest());
     spend(&cluster, 5);
-    cluster.talk(at(3)).unwrap();
+    cluster.sync(at(3)).unwrap();
     assert_eq!(overspent(&cluster, TEAM), 12);
-    assert!(cluster.talk(at(4)).is_none_or(|said| said.overspent.is_empty()));
+    assert!(cluster.sync(at(4)).is_none_or(|sent| sent.overspent.is_empty()));
     assert!(cluster.wallet.is_at_rest());
 }
 
 #[test]
-fn what_nobody_saw_the_end_of_counts_in_full_and_a_request_that_cost_nothing_does_not() {
+fn a_dropped_reservation_overspends_in_full_and_a_free_request_not_at_all() {
     let cluster = Cluster::new(1_000, 10_000, Kind::Lifetime);
     let settled = || cluster.wallet.overdrafts().settled(TEAM.budget).get();
     let overdraw = || cluster.wallet.overdraw(&[TEAM], cost(10), at(1)).unwrap();
@@ -67,7 +67,7 @@ fn what_nobody_saw_the_end_of_counts_in_full_and_a_request_that_cost_nothing_doe
 }
 
 #[test]
-fn one_that_costs_more_than_it_could_is_heard_of_once_the_journal_has_it() {
+fn overspend_above_the_bound_is_durable_only_once_it_is_journalled() {
     let cluster = Cluster::new(1_000, 10_000, Kind::Lifetime);
     let reservation = cluster.wallet.overdraw(&[TEAM], cost(10), at(1)).unwrap();
     flush_overspent(&cluster.wallet);
@@ -95,18 +95,18 @@ fn after_a_restart_the_bound_counts_and_after_a_lost_disk_what_the_ledger_knows(
     let session = cluster.wallet.session();
     let bound = |amount| [(TEAM.budget, Amount::new(amount))];
     cluster.wallet = Wallet::overdrawing(session, Arc::new(Overdrafts::restored(bound(20))));
-    cluster.talk(at(1)).unwrap();
+    cluster.sync(at(1)).unwrap();
     assert_eq!(overspent(&cluster, TEAM), 20);
     let nothing = Overdrafts::restored([]);
     nothing.known(cluster.ledger.overspent_by(quorate_domain::NodeId::new(2)));
     cluster.wallet = Wallet::overdrawing(session, Arc::new(nothing));
     drop(cluster.wallet.overdraw(&[TEAM], cost(3), at(2)).unwrap());
-    cluster.talk(at(2)).unwrap();
+    cluster.sync(at(2)).unwrap();
     assert_eq!(overspent(&cluster, TEAM), 23);
 }
 
 #[test]
-fn permits_that_are_not_at_hand_are_done_without() {
+fn unavailable_permits_are_skipped() {
     let cluster = Cluster::new(1_000, 10_000, Kind::Lifetime);
     let permit =
         Charge { budget: BudgetId::new(9), unit: quorate_domain::Unit::Permits, reserve: Reserve::Bound };

@@ -9,7 +9,7 @@ use quorate_wallet::*;
 fn cluster_with_grant() -> (Cluster, Reservation) {
     let mut cluster = Cluster::new(1_000, 100_000, Kind::Lifetime);
     let reservation = cluster.run(&[TEAM], 10, at(1));
-    assert!(cluster.free(TEAM) > 100 && !cluster.account(TEAM).is_closed());
+    assert!(cluster.free(TEAM) > 100 && !cluster.account(TEAM).is_recalled());
     (cluster, reservation)
 }
 
@@ -19,7 +19,7 @@ fn closed() -> (Cluster, Reservation) {
     let pool = cluster.pool(TEAM);
     cluster.other_asks(TEAM, pool);
     assert!(cluster.follow(at(2)));
-    cluster.talk(at(2)).unwrap();
+    cluster.sync(at(2)).unwrap();
     (cluster, reservation)
 }
 
@@ -30,7 +30,7 @@ fn drained() -> Cluster {
     cluster.other_asks(TEAM, pool);
     drop(reservation);
     cluster.follow(at(3));
-    cluster.talk(at(3)).unwrap();
+    cluster.sync(at(3)).unwrap();
     assert_eq!((cluster.free(TEAM), cluster.pool(TEAM)), (0, 0));
     cluster
 }
@@ -38,7 +38,7 @@ fn drained() -> Cluster {
 /// A request that waits, as the ledger knows.
 fn one_waits(cluster: &mut Cluster, tokens: u64) -> quorate_domain::PlaceId {
     let id = cluster.queue(&[TEAM], tokens, at(4));
-    cluster.talk(at(4)).unwrap();
+    cluster.sync(at(4)).unwrap();
     id
 }
 
@@ -48,21 +48,24 @@ fn other_returns(cluster: &mut Cluster, returned: u64) {
 }
 
 #[test]
-fn a_closed_account_reserves_nothing_and_returns_at_once_what_is_free() {
+fn a_recalled_account_reserves_nothing_and_returns_its_unused_grant_at_once() {
     let (mut cluster, reservation) = cluster_with_grant();
     cluster.run_again();
     let free = cluster.free(TEAM);
     cluster.wallet.reserve(&[TEAM], cost(10), at(1)).unwrap().cancel();
     let pool = cluster.pool(TEAM);
     cluster.other_asks(TEAM, pool);
-    assert!(cluster.follow(at(2)), "there is something to be said");
-    assert!(cluster.account(TEAM).is_closed() && reservation.is_recalled());
+    assert!(cluster.follow(at(2)), "a sync is due");
+    assert!(cluster.account(TEAM).is_recalled() && reservation.is_recalled());
     assert_eq!((cluster.free(TEAM), cluster.returned(TEAM)), (0, free));
-    assert_eq!(cluster.wallet.reserve(&[TEAM], cost(1), at(2)).unwrap_err(), Withheld::Short(TEAM.budget));
-    let said = cluster.talk(at(2)).unwrap();
-    assert_eq!(said.reports[0].returned, Amount::new(free));
+    assert_eq!(
+        cluster.wallet.reserve(&[TEAM], cost(1), at(2)).unwrap_err(),
+        ReserveError::Short(TEAM.budget)
+    );
+    let sent = cluster.sync(at(2)).unwrap();
+    assert_eq!(sent.reports[0].returned, Amount::new(free));
     assert_eq!(cluster.pool(TEAM), free);
-    assert!(!cluster.follow(at(3)), "it was said");
+    assert!(!cluster.follow(at(3)), "the return was reported");
 }
 
 #[test]
@@ -71,22 +74,22 @@ fn a_recalled_budget_answers_the_round_and_keeps_what_is_reserved() {
     let pool = cluster.pool(TEAM);
     cluster.other_asks(TEAM, pool);
     cluster.follow(at(2));
-    let round = cluster.shown(TEAM).round().unwrap();
-    let heard = cluster.talk(at(2)).unwrap().reports[0].heard.unwrap();
-    assert_eq!((heard.round, heard.granted), (round, cluster.account(TEAM).granted()));
-    assert!(!cluster.shown(TEAM).is_round_under_way());
+    let round = cluster.ledger_account(TEAM).round().unwrap();
+    let ack = cluster.sync(at(2)).unwrap().reports[0].heard.unwrap();
+    assert_eq!((ack.round, ack.granted), (round, cluster.account(TEAM).granted()));
+    assert!(!cluster.ledger_account(TEAM).is_round_under_way());
     assert_eq!(cluster.account(TEAM).in_flight(), Amount::new(10));
     drop(reservation);
 }
 
 #[test]
-fn a_refund_to_a_closed_account_goes_back_in_the_step_that_settles() {
+fn a_refund_to_a_recalled_account_is_returned_on_settlement() {
     let (mut cluster, reservation) = closed();
     let (returned, pool) = (cluster.returned(TEAM), cluster.pool(TEAM));
     let _within = reservation.settle(&cost(4));
     assert_eq!((cluster.returned(TEAM), cluster.free(TEAM)), (returned + 6, 0));
     assert!(cluster.follow(at(5)), "others may wait for it");
-    cluster.talk(at(5)).unwrap();
+    cluster.sync(at(5)).unwrap();
     assert_eq!(cluster.pool(TEAM), pool + 6);
 }
 
@@ -109,13 +112,13 @@ fn a_request_that_was_granted_its_need_by_name_takes_it_once_the_journal_holds_a
 }
 
 #[test]
-fn what_one_was_granted_by_name_nobody_else_takes() {
+fn a_designated_grant_serves_only_its_own_request() {
     let mut cluster = drained();
     let large = cluster.queue(&[TEAM], 30, at(4));
     let small = cluster.queue(&[TEAM], 20, at(4));
     // Of the two, the ledger knows the second alone.
     cluster.wallet.leave(large);
-    cluster.talk(at(4)).unwrap();
+    cluster.sync(at(4)).unwrap();
     let early = cluster.queue(&[TEAM], 20, at(4));
     other_returns(&mut cluster, 20);
     cluster.follow(at(5));
@@ -125,7 +128,7 @@ fn what_one_was_granted_by_name_nobody_else_takes() {
 }
 
 #[test]
-fn what_was_granted_to_a_request_that_left_goes_back() {
+fn a_designated_grant_is_returned_when_its_request_leaves() {
     let mut cluster = drained();
     let id = one_waits(&mut cluster, 30);
     let before = cluster.returned(TEAM);
@@ -133,12 +136,12 @@ fn what_was_granted_to_a_request_that_left_goes_back() {
     cluster.follow(at(5));
     assert!(cluster.wallet.leave(id));
     assert_eq!(cluster.returned(TEAM), before + 30);
-    cluster.talk(at(5)).unwrap();
-    assert_eq!((cluster.pool(TEAM), cluster.shown(TEAM).line_length()), (30, 0));
+    cluster.sync(at(5)).unwrap();
+    assert_eq!((cluster.pool(TEAM), cluster.ledger_account(TEAM).line_length()), (30, 0));
 }
 
 #[test]
-fn what_is_granted_to_a_request_after_it_left_goes_back_too() {
+fn a_grant_for_a_request_that_has_left_is_returned() {
     let mut cluster = drained();
     let id = one_waits(&mut cluster, 30);
     let before = cluster.returned(TEAM);
@@ -157,44 +160,44 @@ fn an_older_view_changes_nothing() {
     cluster.follow(at(2));
     let closed = (cluster.account(TEAM).granted(), cluster.account(TEAM).statement());
     cluster.wallet.follow(&before, at(3));
-    assert!(cluster.account(TEAM).is_closed());
+    assert!(cluster.account(TEAM).is_recalled());
     assert_eq!((cluster.account(TEAM).granted(), cluster.account(TEAM).statement()), closed);
     drop(reservation);
 }
 
 #[test]
-fn an_answer_that_comes_after_a_newer_view_reopens_nothing() {
+fn a_response_older_than_the_current_view_does_not_end_the_recall() {
     let (mut cluster, reservation) = cluster_with_grant();
     let id = cluster.queue(&[TEAM], 600, at(1));
-    let speech = cluster.wallet.speech(&cluster.ledger, true, at(1)).unwrap();
+    let message = cluster.wallet.next_sync(&cluster.ledger, true, at(1)).unwrap();
     cluster.limit(TEAM, 10_000);
-    let answers = cluster.deliver(&speech);
+    let answers = cluster.deliver(&message);
     cluster.limit(TEAM, 100);
     cluster.follow(at(2));
-    assert!(cluster.account(TEAM).is_closed());
-    cluster.wallet.heard(&speech, &answers, at(1), at(3));
-    assert!(cluster.account(TEAM).is_closed());
+    assert!(cluster.account(TEAM).is_recalled());
+    cluster.wallet.apply_sync_response(&message, &answers, at(1), at(3));
+    assert!(cluster.account(TEAM).is_recalled());
     assert_eq!(cluster.free(TEAM), 0);
     cluster.wallet.leave(id);
     drop(reservation);
 }
 
 #[test]
-fn an_account_that_opens_again_has_headroom_again() {
+fn an_account_has_headroom_again_after_the_recall_ends() {
     let mut cluster = drained();
     cluster.limit(TEAM, 100_000);
     // Whoever asks first finds that there is room again.
     cluster.other_asks(TEAM, 10);
-    assert!(!cluster.shown(TEAM).is_central());
+    assert!(!cluster.ledger_account(TEAM).is_central());
     cluster.follow(at(5));
-    assert!(!cluster.account(TEAM).is_closed());
+    assert!(!cluster.account(TEAM).is_recalled());
     cluster.run(&[TEAM], 10, at(6)).cancel();
     assert!(cluster.free(TEAM) > 0, "a refund stays here");
     cluster.wallet.reserve(&[TEAM], cost(1), at(7)).unwrap().cancel();
 }
 
 #[test]
-fn what_was_meant_for_a_request_is_headroom_when_the_account_opens_and_is_lost_to_nobody() {
+fn a_designated_grant_becomes_headroom_when_the_recall_ends() {
     let mut cluster = drained();
     let id = one_waits(&mut cluster, 30);
     other_returns(&mut cluster, 30);
@@ -216,10 +219,10 @@ fn a_request_that_was_granted_room_just_before_central_mode_began_asks_for_it_ag
     let pool = cluster.pool(TEAM);
     cluster.other_asks(TEAM, pool);
     cluster.follow(at(5));
-    assert_eq!(cluster.free(TEAM), 0, "it was part of a grant, and anybody may have spent from that");
-    let said = cluster.talk(at(5)).unwrap();
-    let told: Vec<_> = said.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
-    assert_eq!(told, [id], "rule (d): what was asked for in grant mode is void in central mode");
+    assert_eq!(cluster.free(TEAM), 0, "it was part of a grant, which any request could spend");
+    let sent = cluster.sync(at(5)).unwrap();
+    let listed: Vec<_> = sent.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
+    assert_eq!(listed, [id], "a recall voids the requests made in grant mode");
 }
 
 #[test]
@@ -227,60 +230,72 @@ fn a_request_whose_answer_comes_after_central_mode_was_seen_to_begin_asks_again(
     let (mut cluster, reservation) = cluster_with_grant();
     cluster.limit(TEAM, 100_000);
     let id = cluster.queue(&[TEAM], cluster.free(TEAM) + 1, at(1));
-    let speech = cluster.wallet.speech(&cluster.ledger, true, at(1)).unwrap();
-    let answers = cluster.deliver(&speech);
-    assert!(!cluster.shown(TEAM).is_central() && speech.sync.asks[0].places[0].id == id);
+    let message = cluster.wallet.next_sync(&cluster.ledger, true, at(1)).unwrap();
+    let answers = cluster.deliver(&message);
+    assert!(!cluster.ledger_account(TEAM).is_central() && message.sync.asks[0].places[0].id == id);
     let pool = cluster.pool(TEAM);
     cluster.other_asks(TEAM, pool);
     cluster.follow(at(2));
-    cluster.wallet.heard(&speech, &answers, at(1), at(3));
-    assert!(cluster.account(TEAM).is_closed());
-    let said = cluster.talk(at(4)).unwrap();
-    let told: Vec<_> = said.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
-    assert_eq!(told, [id]);
+    cluster.wallet.apply_sync_response(&message, &answers, at(1), at(3));
+    assert!(cluster.account(TEAM).is_recalled());
+    let sent = cluster.sync(at(4)).unwrap();
+    let listed: Vec<_> = sent.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
+    assert_eq!(listed, [id]);
     drop(reservation);
 }
 
 /// The replica shows the end of one spell of central mode and the beginning of the next at once.
 #[test]
-fn what_was_granted_by_name_in_one_spell_of_central_mode_means_nothing_in_the_next() {
+fn a_designated_grant_does_not_carry_over_to_the_next_recall() {
     let mut cluster = drained();
     let id = one_waits(&mut cluster, 30);
     other_returns(&mut cluster, 30);
     cluster.follow(at(5));
-    assert_eq!(cluster.wallet.lacks(id), None);
-    let since = |cluster: &Cluster| cluster.shown(TEAM).central().unwrap().since();
+    assert_eq!(cluster.wallet.awaited_budget(id), None);
+    let since = |cluster: &Cluster| cluster.ledger_account(TEAM).central().unwrap().since();
     let (first, returned) = (since(&cluster), cluster.returned(TEAM));
     cluster.limit(TEAM, 100_000);
     cluster.other_asks(TEAM, 10);
-    assert!(!cluster.shown(TEAM).is_central());
+    assert!(!cluster.ledger_account(TEAM).is_central());
     cluster.limit(TEAM, 100);
     assert!(since(&cluster) > first);
     cluster.follow(at(6));
-    assert_eq!((cluster.returned(TEAM), cluster.wallet.lacks(id)), (returned + 30, Some(TEAM.budget)));
+    assert_eq!(
+        (cluster.returned(TEAM), cluster.wallet.awaited_budget(id)),
+        (returned + 30, Some(TEAM.budget))
+    );
     assert!(serve(&cluster.wallet, at(6)).is_empty());
-    let said = cluster.talk(at(6)).unwrap();
-    let told: Vec<_> = said.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
-    assert_eq!(told, [id]);
+    let sent = cluster.sync(at(6)).unwrap();
+    let listed: Vec<_> = sent.asks.iter().flat_map(|ask| &ask.places).map(|place| place.id).collect();
+    assert_eq!(listed, [id]);
 }
 
 #[test]
-fn what_requests_in_line_hold_is_what_they_took_and_what_they_were_granted_by_name() {
+fn the_queue_holds_its_partial_reservations_and_designated_grants() {
     let mut cluster = Cluster::new(1_000, 100, Kind::Lifetime);
     cluster.other_asks(KEY, 60);
     let id = cluster.queue(&[TEAM, KEY], 5, at(1));
-    assert_eq!((cluster.wallet.lacks(id), cluster.wallet.held_in_line()), (Some(TEAM.budget), vec![]));
-    cluster.talk(at(1)).unwrap();
+    assert_eq!(
+        (cluster.wallet.awaited_budget(id), cluster.wallet.held_by_queue()),
+        (Some(TEAM.budget), vec![])
+    );
+    cluster.sync(at(1)).unwrap();
     assert!(serve(&cluster.wallet, at(1)).is_empty());
     let taken = (TEAM.budget, cluster.account(TEAM).window().id, Amount::new(5));
-    assert_eq!((cluster.wallet.lacks(id), cluster.wallet.held_in_line()), (Some(KEY.budget), vec![taken]));
-    cluster.talk(at(2)).unwrap();
+    assert_eq!(
+        (cluster.wallet.awaited_budget(id), cluster.wallet.held_by_queue()),
+        (Some(KEY.budget), vec![taken])
+    );
+    cluster.sync(at(2)).unwrap();
     cluster.other_reports(KEY, 0, 60);
     cluster.follow(at(3));
     let granted = (KEY.budget, cluster.account(KEY).window().id, Amount::new(50));
-    assert_eq!((cluster.wallet.lacks(id), cluster.wallet.held_in_line()), (None, vec![taken, granted]));
+    assert_eq!(
+        (cluster.wallet.awaited_budget(id), cluster.wallet.held_by_queue()),
+        (None, vec![taken, granted])
+    );
     assert_eq!(ids(&serve(&cluster.wallet, at(3))), [id]);
-    assert!(cluster.wallet.held_in_line().is_empty());
+    assert!(cluster.wallet.held_by_queue().is_empty());
 }
 
 #[test]
@@ -288,12 +303,12 @@ fn a_request_takes_one_budget_after_the_other_and_holds_what_it_has_while_it_wai
     let mut cluster = Cluster::new(1_000, 100, Kind::Lifetime);
     cluster.other_asks(KEY, 60);
     let id = cluster.queue(&[TEAM, KEY], 5, at(1));
-    let said = cluster.talk(at(1)).unwrap();
-    assert_eq!(said.asks.len(), 1, "it does not ask for the second before it has the first");
+    let sent = cluster.sync(at(1)).unwrap();
+    assert_eq!(sent.asks.len(), 1, "it does not ask for the second before it has the first");
     assert!(serve(&cluster.wallet, at(1)).is_empty());
     assert_eq!(cluster.account(TEAM).in_flight(), Amount::new(5));
-    cluster.talk(at(2)).unwrap();
-    assert_eq!(cluster.shown(KEY).line_length(), 1);
+    cluster.sync(at(2)).unwrap();
+    assert_eq!(cluster.ledger_account(KEY).line_length(), 1);
     cluster.other_reports(KEY, 0, 60);
     cluster.follow(at(3));
     let served = serve(&cluster.wallet, at(3));
@@ -309,7 +324,7 @@ fn a_request_that_leaves_gives_back_all_it_had() {
     let mut cluster = Cluster::new(1_000, 100, Kind::Lifetime);
     cluster.other_asks(KEY, 60);
     let id = cluster.queue(&[TEAM, KEY], 5, at(1));
-    cluster.talk(at(1)).unwrap();
+    cluster.sync(at(1)).unwrap();
     assert!(serve(&cluster.wallet, at(1)).is_empty());
     let free = cluster.free(TEAM);
     assert!(cluster.wallet.leave(id));
@@ -320,22 +335,22 @@ fn a_request_that_leaves_gives_back_all_it_had() {
 }
 
 #[test]
-fn a_request_of_which_the_journal_was_too_late_is_not_forgotten_when_the_window_is_over() {
+fn a_designated_request_without_a_watermark_moves_to_the_next_window() {
     let mut cluster = Cluster::new(100, 0, Kind::Fixed(Period::Minute));
     cluster.other_asks(TEAM, 100);
     let id = one_waits(&mut cluster, 30);
     other_returns(&mut cluster, 30);
-    let view = View::of(cluster.shown(TEAM), cluster.wallet.session());
+    let view = View::of(cluster.ledger_account(TEAM), cluster.wallet.session());
     assert_eq!(view.served, [(id, Amount::new(30))]);
     cluster.follow(at(5));
     // The place is not mentioned any more, since the request has all it needs but a watermark.
-    while cluster.talk(at(6)).is_some() {}
+    while cluster.sync(at(6)).is_some() {}
     cluster.pass(60_000);
     assert!(serve(&cluster.wallet, at(60_010)).is_empty(), "the grant is over");
     let mut served = vec![];
     for millis in 60_011..60_020 {
-        cluster.talk(at(millis));
+        cluster.sync(at(millis));
         served.append(&mut serve(&cluster.wallet, at(millis)));
     }
-    assert_eq!(ids(&served), [id], "nobody asked for another window on its behalf");
+    assert_eq!(ids(&served), [id], "the next window must be requested for it");
 }

@@ -4,7 +4,7 @@ use quorate_domain::{
     Amount, BootId, BudgetId, LogTime, MonoTime, NanoUsd, NodeId, PlaceId, SessionId, Subject, Tokens, Unit,
 };
 use quorate_ledger::*;
-use quorate_wallet::{Charge, Cost, Reservation, Speech, Wallet};
+use quorate_wallet::{Charge, Cost, Reservation, SyncMessage, Wallet};
 use std::sync::Arc;
 
 pub(crate) const TEAM: Charge =
@@ -43,7 +43,7 @@ pub(crate) struct Cluster {
     pub(crate) ledger: Ledger,
     pub(crate) wallet: Wallet,
     pub(crate) other: SessionId,
-    other_said: u64,
+    other_sequence: u64,
     log_time: u64,
     kind: Kind,
 }
@@ -52,7 +52,8 @@ impl Cluster {
     /// A team's budget of tokens and a key's of money, with these limits.
     pub(crate) fn new(team: u64, key: u64, kind: Kind) -> Self {
         let (ledger, wallet) = (Ledger::default(), Wallet::new(SessionId::new(2)));
-        let mut cluster = Self { ledger, wallet, other: SessionId::new(1), other_said: 0, log_time: 1, kind };
+        let mut cluster =
+            Self { ledger, wallet, other: SessionId::new(1), other_sequence: 0, log_time: 1, kind };
         cluster.limit(TEAM, team);
         cluster.limit(KEY, key);
         for node in [1, 2] {
@@ -95,20 +96,20 @@ impl Cluster {
 
     // What the wallet's node does.
 
-    pub(crate) fn queue(&self, path: &[Charge], tokens: u64, now: MonoTime) -> PlaceId {
-        self.wallet.queue(path.into(), cost(tokens), now, LATER)
+    pub(crate) fn queue(&self, budgets: &[Charge], tokens: u64, now: MonoTime) -> PlaceId {
+        self.wallet.queue(budgets.into(), cost(tokens), now, LATER)
     }
 
     /// Says what is to be said, and hears the answer. What was said.
-    pub(crate) fn talk(&mut self, now: MonoTime) -> Option<Sync> {
-        let speech = self.wallet.speech(&self.ledger, true, now)?;
-        let answers = self.deliver(&speech);
-        self.wallet.heard(&speech, &answers, now, now);
-        Some(speech.sync)
+    pub(crate) fn sync(&mut self, now: MonoTime) -> Option<Sync> {
+        let message = self.wallet.next_sync(&self.ledger, true, now)?;
+        let answers = self.deliver(&message);
+        self.wallet.apply_sync_response(&message, &answers, now, now);
+        Some(message.sync)
     }
 
-    pub(crate) fn deliver(&mut self, speech: &Speech) -> Vec<Answer> {
-        match self.apply(Command::Sync(speech.sync.clone())) {
+    pub(crate) fn deliver(&mut self, message: &SyncMessage) -> Vec<Answer> {
+        match self.apply(Command::Sync(message.sync.clone())) {
             Outcome::Synced { answers } => answers,
             other => panic!("{other:?}"),
         }
@@ -119,11 +120,11 @@ impl Cluster {
     }
 
     /// A request comes, is put in line, granted what it needs, and served.
-    pub(crate) fn run(&mut self, path: &[Charge], tokens: u64, now: MonoTime) -> Reservation {
-        let id = self.queue(path, tokens, now);
+    pub(crate) fn run(&mut self, budgets: &[Charge], tokens: u64, now: MonoTime) -> Reservation {
+        let id = self.queue(budgets, tokens, now);
         let mut served = vec![];
         while served.is_empty() {
-            self.talk(now).expect("a request waits");
+            self.sync(now).expect("a request waits");
             served = serve(&self.wallet, now);
         }
         assert_eq!(ids(&served), [id]);
@@ -138,10 +139,10 @@ impl Cluster {
 
     // What the other session does.
 
-    fn other_says(&mut self, reports: Vec<SpendingReport>, asks: Vec<Ask>) {
-        self.other_said += 1;
-        let (session, sequence) = (self.other, self.other_said);
-        let heard = self.apply(Command::Sync(Sync {
+    fn other_syncs(&mut self, reports: Vec<SpendingReport>, asks: Vec<Ask>) {
+        self.other_sequence += 1;
+        let (session, sequence) = (self.other, self.other_sequence);
+        let outcome = self.apply(Command::Sync(Sync {
             session,
             sequence,
             generation: 0,
@@ -149,21 +150,21 @@ impl Cluster {
             asks,
             overspent: vec![],
         }));
-        assert!(matches!(heard, Outcome::Synced { .. }));
+        assert!(matches!(outcome, Outcome::Synced { .. }));
     }
 
     /// The other session has a request that needs so much, and no other.
     pub(crate) fn other_asks(&mut self, charge: Charge, need: u64) {
-        let id = PlaceId::new(self.other_said + 1);
+        let id = PlaceId::new(self.other_sequence + 1);
         let places =
             vec![Place { id, need: Amount::new(need), most: Amount::new(need), is_last_call: false }];
         let (budget, want, urgency) = (charge.budget, Amount::ZERO, Urgency::CanWait);
-        self.other_says(vec![], vec![Ask { budget, window: None, places, want, urgency }]);
+        self.other_syncs(vec![], vec![Ask { budget, window: None, places, want, urgency }]);
     }
 
     /// The other session has used and returned so much in all, and answers the round if one is under way.
     pub(crate) fn other_reports(&mut self, charge: Charge, used: u64, returned: u64) {
-        let account = self.shown(charge);
+        let account = self.ledger_account(charge);
         let granted = View::of(account, self.other).granted;
         let report = SpendingReport {
             budget: charge.budget,
@@ -173,12 +174,12 @@ impl Cluster {
             overrun: Amount::ZERO,
             heard: account.round().map(|round| Heard { round, granted }),
         };
-        self.other_says(vec![report], vec![]);
+        self.other_syncs(vec![report], vec![]);
     }
 
     // What is seen.
 
-    pub(crate) fn shown(&self, charge: Charge) -> &Account {
+    pub(crate) fn ledger_account(&self, charge: Charge) -> &Account {
         self.ledger.budget(charge.budget).unwrap().current()
     }
 

@@ -1,7 +1,7 @@
 //! Selects the accounts to report to the ledger, and returns idle or expired grants.
 
-use super::prefetch_grants::FEW;
-use crate::ledger_sync_state::Upto;
+use super::prefetch_grants::FEW_ACCOUNTS;
+use crate::ledger_sync_state::ReportCursor;
 use crate::{Account, Statement, Wallet};
 use quorate_domain::{BudgetId, MonoTime};
 use std::ops::Bound;
@@ -17,13 +17,13 @@ impl Wallet {
     /// Gives back what should not be kept: of windows that are over, of accounts nobody touched for long. Then says
     /// what is to be reported.
     pub(crate) fn reports(&self, now: MonoTime) -> Vec<(Arc<Account>, Statement)> {
-        let waited_at = self.line.lock().budgets();
-        let mut upto = self.reported_upto.lock();
-        let mut due = self.some_of_the_retired(&mut upto);
+        let awaited = self.queue.lock().budgets();
+        let mut cursor = self.report_cursor.lock();
+        let mut due = self.next_retired_batch(&mut cursor);
         due.iter().for_each(|account| account.end());
         self.finish(&due);
         for account in self.active.lock().values() {
-            let is_kept = waited_at.contains(&account.budget())
+            let is_kept = awaited.contains(&account.budget())
                 || !(account.is_idle_at(now) || account.has_ended_at(now));
             if !is_kept && !account.give_back().is_zero() {
                 self.low.push(Arc::clone(account));
@@ -33,24 +33,26 @@ impl Wallet {
         due.retain(|account| !account.is_reported());
         if due.len() > REPORTED_AT_ONCE {
             // First what a round waits for, then those that had no turn the last time.
-            let turn = |account: &Arc<Account>| (!account.is_closed(), account.budget() <= upto.active);
-            due.sort_by_cached_key(turn);
+            let priority =
+                |account: &Arc<Account>| (!account.is_recalled(), account.budget() <= cursor.active);
+            due.sort_by_cached_key(priority);
             due.truncate(REPORTED_AT_ONCE);
             let last = due.iter().rfind(|account| self.is_current(account));
-            upto.active = last.map(|account| account.budget()).unwrap_or_default();
+            cursor.active = last.map(|account| account.budget()).unwrap_or_default();
         }
-        due.into_iter().map(stated).collect()
+        due.into_iter().map(with_statement).collect()
     }
 
     /// Windows that are over, a part of them each time. Requests that turn to the next ones do not wait for all of them.
-    fn some_of_the_retired(&self, upto: &mut Upto) -> Vec<Arc<Account>> {
-        let after = (Bound::Excluded(upto.retired), Bound::Unbounded);
+    fn next_retired_batch(&self, cursor: &mut ReportCursor) -> Vec<Arc<Account>> {
+        let after = (Bound::Excluded(cursor.retired), Bound::Unbounded);
         let some: Vec<_> = {
             let retired = self.retired.lock();
-            let rest = retired.range(after).chain(retired.range(..=upto.retired));
+            let rest = retired.range(after).chain(retired.range(..=cursor.retired));
             rest.take(RETIRED_AT_ONCE).map(|(_, account)| Arc::clone(account)).collect()
         };
-        upto.retired = some.last().map(|account| (account.budget(), account.window().id)).unwrap_or_default();
+        cursor.retired =
+            some.last().map(|account| (account.budget(), account.window().id)).unwrap_or_default();
         some
     }
 
@@ -60,28 +62,28 @@ impl Wallet {
         budgets: impl Iterator<Item = BudgetId>,
     ) -> Vec<(Arc<Account>, Statement)> {
         let due = budgets.filter_map(|budget| self.account(budget)).filter(|account| !account.is_reported());
-        due.map(stated).collect()
+        due.map(with_statement).collect()
     }
 
     /// Whether so few budgets are in use that all of them can be walked over at any time.
-    pub(crate) fn has_few(&self) -> bool {
-        self.active.lock().len() + self.retired.lock().len() <= FEW
+    pub(crate) fn has_few_accounts(&self) -> bool {
+        self.active.lock().len() + self.retired.lock().len() <= FEW_ACCOUNTS
     }
 
     /// Whether everything is settled and the ledger knows all of it.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
-        !self.overdrafts.has_untold()
+        !self.overdrafts.has_unreported()
             && self.accounts().iter().all(|account| account.is_settled() && account.is_reported())
     }
 
     /// Whether anything was spent, or may be given back, so that the syncer should look.
     #[must_use]
     pub fn is_active(&self) -> bool {
-        !self.waking.is_empty()
+        !self.activated.is_empty()
             || !self.active.lock().is_empty()
             || !self.retired.lock().is_empty()
-            || self.overdrafts.has_untold()
+            || self.overdrafts.has_unreported()
     }
 
     /// The ledger has these reports now. Accounts that are over, or have been quiet for long, rest.
@@ -91,27 +93,27 @@ impl Wallet {
         }
         reports.iter().for_each(|(account, _)| self.finish(std::slice::from_ref(account)));
         self.active.lock().retain(|_, account| {
-            let rests = account.is_idle_at(now) && account.is_settled() && account.is_reported();
-            if rests {
-                account.rests();
+            let is_idle = account.is_idle_at(now) && account.is_settled() && account.is_reported();
+            if is_idle {
+                account.deactivate();
             }
-            !rests
+            !is_idle
         });
     }
 
     /// Puts windows aside that are over and of which the ledger knows all.
     fn finish(&self, accounts: &[Arc<Account>]) {
         for account in accounts.iter().filter(|account| account.is_settled() && account.is_reported()) {
-            let spot = (account.budget(), account.window().id);
-            if let Some(account) = self.retired.lock().remove(&spot) {
-                self.over.push(spot);
-                self.finished.lock().insert(spot, account);
+            let key = (account.budget(), account.window().id);
+            if let Some(account) = self.retired.lock().remove(&key) {
+                self.forgettable.push(key);
+                self.finished.lock().insert(key, account);
             }
         }
     }
 }
 
-fn stated(account: Arc<Account>) -> (Arc<Account>, Statement) {
+fn with_statement(account: Arc<Account>) -> (Arc<Account>, Statement) {
     let statement = account.statement();
     (account, statement)
 }
