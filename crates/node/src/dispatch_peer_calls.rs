@@ -1,6 +1,6 @@
 //! Dispatches calls from other nodes to the cache, the record store or the report of encryption keys.
 
-use crate::security::encryption_at_rest::{Encryption, QUESTION};
+use crate::security::encryption_at_rest::{Encryption, KEYS_REQUEST};
 use quorate_cache::{Cache, is_cache_message};
 use quorate_consensus::Replica;
 use quorate_records::ClusterRecords;
@@ -18,7 +18,7 @@ impl PeerCall {
     /// other kinds belongs to the record store.
     fn decode(message: Vec<u8>) -> Self {
         match message.as_slice() {
-            QUESTION => Self::EncryptionKeys,
+            KEYS_REQUEST => Self::EncryptionKeys,
             bytes if is_cache_message(bytes) => Self::Cache(message),
             _ => Self::Records(message),
         }

@@ -4,7 +4,7 @@
 
 use crate::ExitCode;
 use crate::security::bootstrap_secret::BootstrapFileError;
-use crate::startup_errors::{FileRejected, TokenFileError};
+use crate::startup_errors::{InitialStateRejected, TokenFileError};
 use quorate_catalog::KeyringError;
 use quorate_consensus::{Refusal, RunError, StartError, StoreError};
 use quorate_gateway::JournalFailure;
@@ -12,25 +12,26 @@ use quorate_identity::SsoError;
 use quorate_membership::{Mismatch, Rejection};
 use std::io::{self, ErrorKind};
 
-const JOIN_ANEW: &str =
+const REJOIN: &str =
     "this data directory cannot be used again: move it aside, and start with an empty one and a join token";
 const REPLACE: &str = "move the data directory aside, run `quorate node replace NAME` on another node, and \
      start this one with an empty directory and a join token";
-const AGAIN: &str = "restart the node; if this happens again, report it with the node's log";
-const WRITE: &str = "free space on the disk or repair it, then restart the node";
-const OF_SYSTEM: &[(ErrorKind, &str)] = &[
+const RESTART: &str = "restart the node; if this happens again, report it with the node's log";
+const FIX_DISK: &str = "free space on the disk or repair it, then restart the node";
+const SYSTEM_ADVICE: &[(ErrorKind, &str)] = &[
     (
         ErrorKind::AddrInUse,
         "choose another address in the configuration file, or stop the process that uses it",
     ),
     (ErrorKind::AddrNotAvailable, "choose an address of this machine in the configuration file"),
-    (ErrorKind::StorageFull, WRITE),
+    (ErrorKind::StorageFull, FIX_DISK),
 ];
 
 /// Returns the exit code for an error of [`serve`](crate::serve), as `docs/errors/README.md` lists it.
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> ExitCode {
-    if error.is::<FileRejected>() || error.is::<TokenFileError>() || of_security(error).is_some() {
+    if error.is::<InitialStateRejected>() || error.is::<TokenFileError>() || security_advice(error).is_some()
+    {
         return ExitCode::Configuration;
     }
     if let Some(error) = error.downcast_ref::<StartError>() {
@@ -115,31 +116,31 @@ const fn code_of_rejection(rejection: &Rejection) -> ExitCode {
 /// Returns the operator's next step after an error of [`serve`](crate::serve).
 #[must_use]
 pub fn next_step(error: &anyhow::Error) -> &'static str {
-    if let Some(step) = of_security(error) {
+    if let Some(step) = security_advice(error) {
         return step;
     }
-    if error.is::<FileRejected>() {
+    if error.is::<InitialStateRejected>() {
         return "the file conflicts with a later change in the cluster: correct one of them";
     }
     if error.is::<TokenFileError>() {
         return "put a join token into the file: `quorate token create` prints one";
     }
     if let Some(error) = error.downcast_ref::<StoreError>() {
-        return of_store(error);
+        return store_advice(error);
     }
     if let Some(error) = error.downcast_ref::<StartError>() {
-        return of_start(error);
+        return start_advice(error);
     }
     if let Some(error) = error.downcast_ref::<RunError>() {
-        return of_run(error);
+        return run_advice(error);
     }
     if let Some(error) = error.downcast_ref::<io::Error>() {
-        return of_system(error.kind());
+        return system_advice(error.kind());
     }
-    if error.downcast_ref::<JournalFailure>().is_some() { WRITE } else { AGAIN }
+    if error.downcast_ref::<JournalFailure>().is_some() { FIX_DISK } else { RESTART }
 }
 
-fn of_security(error: &anyhow::Error) -> Option<&'static str> {
+fn security_advice(error: &anyhow::Error) -> Option<&'static str> {
     let steps = [
         (
             error.is::<KeyringError>(),
@@ -154,16 +155,16 @@ fn of_security(error: &anyhow::Error) -> Option<&'static str> {
     steps.into_iter().find_map(|(applies, step)| applies.then_some(step))
 }
 
-fn of_system(kind: ErrorKind) -> &'static str {
-    let known = OF_SYSTEM.iter().find(|(of, _)| *of == kind);
+fn system_advice(kind: ErrorKind) -> &'static str {
+    let known = SYSTEM_ADVICE.iter().find(|(of, _)| *of == kind);
     known.map_or("fix the reported system error, then restart the node", |(_, step)| step)
 }
 
-const fn of_run(error: &RunError) -> &'static str {
+const fn run_advice(error: &RunError) -> &'static str {
     match error {
-        RunError::Storage(error) => of_store(error),
-        RunError::Raft(_) => AGAIN,
-        RunError::Expelled(refusal) => of_refusal(refusal),
+        RunError::Storage(error) => store_advice(error),
+        RunError::Raft(_) => RESTART,
+        RunError::Expelled(refusal) => refusal_advice(refusal),
         RunError::Misnamed(_) => {
             "set cluster.peer_address to the node's previous address, or to an unused one"
         }
@@ -179,32 +180,32 @@ const fn of_run(error: &RunError) -> &'static str {
     }
 }
 
-pub(crate) const fn of_start(error: &StartError) -> &'static str {
+pub(crate) const fn start_advice(error: &StartError) -> &'static str {
     match error {
-        StartError::Store(error) => of_store(error),
+        StartError::Store(error) => store_advice(error),
         StartError::Listen { .. } => "choose another cluster.peer_listen, or stop the process that uses it",
-        StartError::Refused { refusal, .. } => of_refusal(refusal),
+        StartError::Refused { refusal, .. } => refusal_advice(refusal),
         StartError::NotJoined { .. } => {
             "check that the seeds are peer addresses of running nodes that this machine can reach; if all \
              nodes were off until their certificates expired, run `quorate recover certificate` on each"
         }
         StartError::NoIdentity => "run `quorate cluster init`, or start it with a join token",
-        StartError::NotAdmitted { rejection, .. } => of_rejection(rejection),
+        StartError::NotAdmitted { rejection, .. } => rejection_advice(rejection),
         StartError::OtherCluster { .. } => {
             "correct node.data_dir or the join token: one of them belongs to another cluster"
         }
         StartError::ClockOff { .. } => {
             "synchronise this machine's clock, for example with NTP, then restart the node"
         }
-        StartError::Certificate(_) | StartError::Tls(_) | StartError::Raft(_) => AGAIN,
+        StartError::Certificate(_) | StartError::Tls(_) | StartError::Raft(_) => RESTART,
         StartError::Settings(_) => "correct that setting in the configuration file",
         StartError::Random(_) => "repair the operating system's random source",
     }
 }
 
-const fn of_refusal(refusal: &Refusal) -> &'static str {
+const fn refusal_advice(refusal: &Refusal) -> &'static str {
     match refusal {
-        Refusal::Card(mismatch) => of_mismatch(mismatch),
+        Refusal::Card(mismatch) => mismatch_advice(mismatch),
         Refusal::Authority => "create a new join token: `quorate token create`",
         Refusal::Certificate { .. } => {
             "check the clocks of both machines; if they are right, the node's certificate has expired: \
@@ -218,12 +219,12 @@ const fn of_refusal(refusal: &Refusal) -> &'static str {
     }
 }
 
-const fn of_mismatch(mismatch: &Mismatch) -> &'static str {
+const fn mismatch_advice(mismatch: &Mismatch) -> &'static str {
     match mismatch {
         Mismatch::Cluster { .. } => {
             "correct the join token or node.data_dir: one of them belongs to another cluster"
         }
-        Mismatch::Lineage { .. } | Mismatch::Removed(_) => JOIN_ANEW,
+        Mismatch::Lineage { .. } | Mismatch::Removed(_) => REJOIN,
         Mismatch::OtherStorage { .. } | Mismatch::Cloned(_) => {
             "keep one copy of the data directory, and stop the process that uses the other; to add a node, \
              start it with an empty data_dir and a join token"
@@ -233,7 +234,7 @@ const fn of_mismatch(mismatch: &Mismatch) -> &'static str {
     }
 }
 
-const fn of_rejection(rejection: &Rejection) -> &'static str {
+const fn rejection_advice(rejection: &Rejection) -> &'static str {
     match rejection {
         Rejection::TokenUnknown | Rejection::TokenExpired | Rejection::TokenUsedUp => {
             "create a new join token: `quorate token create`"
@@ -242,7 +243,7 @@ const fn of_rejection(rejection: &Rejection) -> &'static str {
             "if this machine replaces that node, run `quorate node replace NODE` and restart it; otherwise \
              give it a unique name and address"
         }
-        Rejection::Removed => JOIN_ANEW,
+        Rejection::Removed => REJOIN,
         Rejection::OtherStorage { .. } | Rejection::Cloned => "keep one copy of the data directory",
         Rejection::RolledBack { .. } | Rejection::OtherKey(_) => REPLACE,
         Rejection::Level { .. } => "install a release of quorate that supports the format level",
@@ -255,14 +256,14 @@ const fn of_rejection(rejection: &Rejection) -> &'static str {
         | Rejection::Conflict { .. }
         | Rejection::OtherLeader(_)
         | Rejection::Voters(..)
-        | Rejection::RotationUnderWay => AGAIN,
+        | Rejection::RotationUnderWay => RESTART,
     }
 }
 
-const fn of_store(error: &StoreError) -> &'static str {
+const fn store_advice(error: &StoreError) -> &'static str {
     match error {
         StoreError::Locked { .. } => "stop that process, or give this node a data directory of its own",
-        StoreError::DiskFull { .. } | StoreError::Io { .. } | StoreError::Stopped { .. } => WRITE,
+        StoreError::DiskFull { .. } | StoreError::Io { .. } | StoreError::Stopped { .. } => FIX_DISK,
         StoreError::Foreign { .. } => "correct node.data_dir: the directory contains other data",
         StoreError::Newer { .. } => "run the version of quorate that wrote it, or a later one",
         StoreError::Corrupt { .. } => REPLACE,
@@ -278,26 +279,29 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_cause_is_found_behind_what_was_being_done() {
+    fn the_cause_is_found_below_an_errors_context() {
         let full = || StoreError::DiskFull { dir: "d".into() };
         let of = |result: anyhow::Result<()>| next_step(&result.expect_err("it is an error"));
-        assert_eq!(of(Err(full()).context("open the journal")), WRITE);
-        assert_eq!(of(Err(StartError::Store(full()).into())), WRITE);
-        assert_eq!(of(Err(RunError::Storage(full())).context("raft failed")), WRITE);
-        assert_eq!(of(Err(JournalFailure("the disk is full".to_owned())).context("treasurer failed")), WRITE);
-        assert_eq!(of(Err(io::Error::from(ErrorKind::StorageFull)).context("write the key")), WRITE);
-        assert_eq!(of(Err(anyhow!("something else"))), AGAIN);
+        assert_eq!(of(Err(full()).context("open the journal")), FIX_DISK);
+        assert_eq!(of(Err(StartError::Store(full()).into())), FIX_DISK);
+        assert_eq!(of(Err(RunError::Storage(full())).context("raft failed")), FIX_DISK);
+        assert_eq!(
+            of(Err(JournalFailure("the disk is full".to_owned())).context("treasurer failed")),
+            FIX_DISK
+        );
+        assert_eq!(of(Err(io::Error::from(ErrorKind::StorageFull)).context("write the key")), FIX_DISK);
+        assert_eq!(of(Err(anyhow!("something else"))), RESTART);
     }
 
     /// Returns the message as the errors page shows it, with its variable parts in capitals.
-    fn shown_of_start(error: &StartError) -> &'static str {
+    fn documented_start(error: &StartError) -> &'static str {
         match error {
-            StartError::Store(error) => shown_of_store(error),
+            StartError::Store(error) => documented_store(error),
             StartError::Listen { .. } => "cannot listen for peers on ADDRESS: Address already in use",
             StartError::NoIdentity => "this node has neither founded nor joined a cluster yet",
-            StartError::Refused { refusal, .. } => shown_of_refusal(refusal),
+            StartError::Refused { refusal, .. } => documented_refusal(refusal),
             StartError::NotJoined { .. } => "no cluster could be joined in 30s; last asked ADDRESS",
-            StartError::NotAdmitted { rejection, .. } => shown_of_rejection(rejection),
+            StartError::NotAdmitted { rejection, .. } => documented_rejection(rejection),
             StartError::OtherCluster { .. } => {
                 "the data directory belongs to cluster A, the join token to cluster B"
             }
@@ -312,7 +316,7 @@ mod tests {
         }
     }
 
-    fn shown_of_refusal(refusal: &Refusal) -> &'static str {
+    fn documented_refusal(refusal: &Refusal) -> &'static str {
         match refusal {
             Refusal::Version { .. } => "node at ADDRESS refuses: it speaks peer protocol N only",
             Refusal::Certificate { .. } => {
@@ -321,12 +325,12 @@ mod tests {
             Refusal::Authority => {
                 "node at ADDRESS refuses: its certificate was signed by a certificate authority of this cluster that is not known here"
             }
-            Refusal::Card(mismatch) => shown_of_mismatch(mismatch),
+            Refusal::Card(mismatch) => documented_mismatch(mismatch),
             Refusal::Node { .. } => "node at ADDRESS refuses: it is node N, not node M",
         }
     }
 
-    fn shown_of_mismatch(mismatch: &Mismatch) -> &'static str {
+    fn documented_mismatch(mismatch: &Mismatch) -> &'static str {
         match mismatch {
             Mismatch::Cluster { .. } => "node at ADDRESS refuses: it belongs to cluster A, not to B",
             Mismatch::Lineage { .. } => {
@@ -350,7 +354,7 @@ mod tests {
     }
 
     /// Covers only the rejections that a joining node can receive.
-    fn shown_of_rejection(rejection: &Rejection) -> &'static str {
+    fn documented_rejection(rejection: &Rejection) -> &'static str {
         match rejection {
             Rejection::TokenUnknown => {
                 "the cluster at ADDRESS rejected this node: the join token is not known"
@@ -384,11 +388,11 @@ mod tests {
             | Rejection::Conflict { .. }
             | Rejection::OtherLeader(_)
             | Rejection::Voters(..)
-            | Rejection::RotationUnderWay => unreachable!("no newcomer is told {rejection}"),
+            | Rejection::RotationUnderWay => unreachable!("no joining node receives {rejection}"),
         }
     }
 
-    fn shown_of_store(error: &StoreError) -> &'static str {
+    fn documented_store(error: &StoreError) -> &'static str {
         match error {
             StoreError::Locked { .. } => "DIR is in use by another process",
             StoreError::DiskFull { .. } => "the disk under DIR is full",
@@ -464,22 +468,28 @@ mod tests {
         errors
     }
 
-    fn fits(shown: &str, said: &str) -> bool {
+    fn matches_pattern(documented: &str, actual: &str) -> bool {
         let bare = |word: &str| word.trim_end_matches([',', ':', ';']).to_owned();
-        let is_open = |word: &str| bare(word).chars().all(|letter| letter.is_ascii_uppercase());
-        let mut said = said.split(' ');
-        shown
+        let is_placeholder = |word: &str| bare(word).chars().all(|letter| letter.is_ascii_uppercase());
+        let mut actual = actual.split(' ');
+        documented
             .split(' ')
-            .all(|word| said.next().is_some_and(|other| is_open(word) || bare(word) == bare(other)))
+            .all(|word| actual.next().is_some_and(|other| is_placeholder(word) || bare(word) == bare(other)))
     }
 
     #[test]
-    fn what_a_node_says_when_it_does_not_start_is_on_the_page_of_errors() {
+    fn every_start_error_is_on_the_errors_page() {
         let page = include_str!("../../../docs/errors/README.md");
         for error in every_start_error() {
-            let shown = shown_of_start(&error);
-            assert!(fits(shown, &error.to_string()), "{shown:?} is not how {error} is shown");
-            assert!(page.contains(&format!("`{shown}`")), "docs/errors/README.md does not have `{shown}`");
+            let documented = documented_start(&error);
+            assert!(
+                matches_pattern(documented, &error.to_string()),
+                "{documented:?} is not how {error} is shown"
+            );
+            assert!(
+                page.contains(&format!("`{documented}`")),
+                "docs/errors/README.md does not have `{documented}`"
+            );
         }
         assert!(page.contains("`the configuration file cannot be applied`"));
     }
@@ -495,8 +505,9 @@ mod tests {
     fn a_node_that_does_not_start_ends_with_the_exit_code_of_its_row() {
         let page = include_str!("../../../docs/errors/README.md");
         for error in every_start_error() {
-            let shown = format!("`{}`", shown_of_start(&error));
-            if let Some(row) = page.lines().find(|line| line.starts_with("| `") && line.contains(&shown)) {
+            let documented = format!("`{}`", documented_start(&error));
+            if let Some(row) = page.lines().find(|line| line.starts_with("| `") && line.contains(&documented))
+            {
                 let code = exit_code(&anyhow::Error::from(error)).number();
                 assert_eq!(code, code_on_the_page(row), "{row}");
             }

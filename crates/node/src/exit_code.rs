@@ -61,7 +61,7 @@ impl ExitCode {
 
     /// Returns a one-line description.
     #[must_use]
-    pub const fn line(self) -> &'static str {
+    pub const fn description(self) -> &'static str {
         match self {
             Self::Internal => "a node stopped because of a fault",
             Self::DiskFull => "the disk of a node is full",
@@ -90,7 +90,7 @@ mod tests {
         let page = include_str!("../../../docs/errors/README.md");
         let section = page.split("## Exit codes of a node").nth(1).unwrap().split("\n## ").next().unwrap();
         let rows: Vec<_> = section.lines().filter(|line| line.starts_with("| 7")).collect();
-        let wanted = ExitCode::ALL.map(|code| format!("| {} | {} |", code.number(), code.line()));
+        let wanted = ExitCode::ALL.map(|code| format!("| {} | {} |", code.number(), code.description()));
         assert_eq!(rows.len(), wanted.len());
         for (row, wanted) in rows.iter().zip(wanted) {
             assert!(row.starts_with(&wanted), "{row} does not begin with {wanted}");

@@ -16,14 +16,14 @@ use std::time::Duration;
 use tokio::sync::{broadcast, watch};
 
 /// An adapter that implements the gateway's [`replica::Replica`] trait for a consensus [`Replica`].
-pub struct BridgedReplica(pub Replica);
+pub struct ReplicaAdapter(pub Replica);
 
 /// An adapter that implements the gateway's [`replica::Journal`] trait for the node's [`Journal`].
-pub struct BridgedJournal(pub Journal);
+pub struct JournalAdapter(pub Journal);
 
-impl BridgedReplica {
-    async fn propose(&self, command: Command, limit: Duration) -> Result<Outcome, Unavailable> {
-        self.0.propose_within(command, limit).await.map_err(|error| match error {
+impl ReplicaAdapter {
+    async fn propose(&self, command: Command, timeout: Duration) -> Result<Outcome, Unavailable> {
+        self.0.propose_within(command, timeout).await.map_err(|error| match error {
             ProposeError::Unavailable => Unavailable::NoQuorum,
             ProposeError::TimedOut => Unavailable::TimedOut,
             ProposeError::Stopped => Unavailable::Stopped,
@@ -51,7 +51,7 @@ fn ledger_outcome(outcome: Outcome) -> Result<quorate_ledger::Outcome, Unavailab
     if let Outcome::Ledger(outcome) = outcome { Ok(outcome) } else { Err(Unavailable::TimedOut) }
 }
 
-impl replica::Replica for BridgedReplica {
+impl replica::Replica for ReplicaAdapter {
     fn node(&self) -> NodeId {
         self.0.node()
     }
@@ -71,17 +71,17 @@ impl replica::Replica for BridgedReplica {
     fn propose_catalog(
         &self,
         command: quorate_catalog::Command,
-        limit: Duration,
+        timeout: Duration,
     ) -> Eventually<'_, Result<quorate_catalog::Outcome, Unavailable>> {
-        Box::pin(async move { catalog_outcome(self.propose(Command::Catalog(command), limit).await?) })
+        Box::pin(async move { catalog_outcome(self.propose(Command::Catalog(command), timeout).await?) })
     }
 
     fn propose_ledger(
         &self,
         command: quorate_ledger::Command,
-        limit: Duration,
+        timeout: Duration,
     ) -> Eventually<'_, Result<quorate_ledger::Outcome, Unavailable>> {
-        Box::pin(async move { ledger_outcome(self.propose(Command::Ledger(command), limit).await?) })
+        Box::pin(async move { ledger_outcome(self.propose(Command::Ledger(command), timeout).await?) })
     }
 
     fn audit_log(&self) -> Option<&parking_lot::RwLock<AuditLog>> {
@@ -92,29 +92,29 @@ impl replica::Replica for BridgedReplica {
         &self,
         command: quorate_catalog::Command,
         note: Note,
-        limit: Duration,
+        timeout: Duration,
     ) -> Eventually<'_, Result<quorate_catalog::Outcome, Unavailable>> {
         if !self.has_audit_log() {
-            return self.propose_catalog(command, limit);
+            return self.propose_catalog(command, timeout);
         }
         let summary = Command::AuditedCatalog(command.clone(), note.summary());
         let command =
             Some(Command::AuditedCatalog(command, note)).filter(Command::fits_an_entry).unwrap_or(summary);
-        Box::pin(async move { catalog_outcome(self.propose(command, limit).await?) })
+        Box::pin(async move { catalog_outcome(self.propose(command, timeout).await?) })
     }
 
     fn propose_audited_ledger(
         &self,
         command: quorate_ledger::Command,
         note: Note,
-        limit: Duration,
+        timeout: Duration,
     ) -> Eventually<'_, Result<quorate_ledger::Outcome, Unavailable>> {
         let command = if self.has_audit_log() {
             Command::AuditedLedger(command, note)
         } else {
             Command::Ledger(command)
         };
-        Box::pin(async move { ledger_outcome(self.propose(command, limit).await?) })
+        Box::pin(async move { ledger_outcome(self.propose(command, timeout).await?) })
     }
 
     fn alerts(&self) -> Option<&parking_lot::RwLock<quorate_alerts::Alerts>> {
@@ -125,9 +125,9 @@ impl replica::Replica for BridgedReplica {
         &self,
         command: quorate_alerts::Command,
         note: Note,
-        limit: Duration,
+        timeout: Duration,
     ) -> Eventually<'_, Result<(), Unavailable>> {
-        Box::pin(async move { self.propose(Command::Alerts(command, note), limit).await.map(drop) })
+        Box::pin(async move { self.propose(Command::Alerts(command, note), timeout).await.map(drop) })
     }
 
     fn idempotency(&self) -> &parking_lot::RwLock<Records> {
@@ -137,10 +137,10 @@ impl replica::Replica for BridgedReplica {
     fn propose_idempotency(
         &self,
         command: quorate_idempotency::Command,
-        limit: Duration,
+        timeout: Duration,
     ) -> Eventually<'_, Result<quorate_idempotency::Outcome, Unavailable>> {
         Box::pin(async move {
-            match self.propose(Command::Idempotency(command), limit).await? {
+            match self.propose(Command::Idempotency(command), timeout).await? {
                 Outcome::Idempotency(outcome) => Ok(outcome),
                 Outcome::Catalog(_)
                 | Outcome::Ledger(_)
@@ -158,10 +158,10 @@ impl replica::Replica for BridgedReplica {
     fn propose_membership(
         &self,
         command: quorate_membership::Command,
-        limit: Duration,
+        timeout: Duration,
     ) -> Eventually<'_, Result<quorate_membership::Outcome, Unavailable>> {
         Box::pin(async move {
-            match self.propose(Command::Membership(command), limit).await? {
+            match self.propose(Command::Membership(command), timeout).await? {
                 Outcome::Membership(outcome) => Ok(outcome),
                 Outcome::Catalog(_)
                 | Outcome::Ledger(_)
@@ -178,15 +178,17 @@ impl replica::Replica for BridgedReplica {
         uses: u32,
         actor: String,
     ) -> Eventually<'_, Result<JoinToken, NotChanged>> {
-        Box::pin(async move { self.0.create_token(ttl, uses, actor).await.map_err(not_changed) })
+        Box::pin(async move { self.0.create_token(ttl, uses, actor).await.map_err(convert_change_error) })
     }
 
     fn rotate_root(&self, brought: Option<BroughtRoot>) -> Eventually<'_, Result<(), NotChanged>> {
-        Box::pin(async move { self.0.rotate_root(brought).await.map_err(not_changed) })
+        Box::pin(async move { self.0.rotate_root(brought).await.map_err(convert_change_error) })
     }
 
-    fn read_barrier(&self, limit: Duration) -> Eventually<'_, Result<(), Unavailable>> {
-        Box::pin(async move { self.0.read_barrier(limit).await.map_err(|error| not_read(&error)) })
+    fn read_barrier(&self, timeout: Duration) -> Eventually<'_, Result<(), Unavailable>> {
+        Box::pin(
+            async move { self.0.read_barrier(timeout).await.map_err(|error| convert_read_error(&error)) },
+        )
     }
 
     fn applied(&self) -> watch::Receiver<u64> {
@@ -206,7 +208,9 @@ impl replica::Replica for BridgedReplica {
     }
 
     fn snapshot(&self) -> Eventually<'_, Result<Vec<Bytes>, Unavailable>> {
-        Box::pin(async move { Ok(self.0.backup().await.map_err(|error| not_read(&error))?.pieces()) })
+        Box::pin(
+            async move { Ok(self.0.backup().await.map_err(|error| convert_read_error(&error))?.pieces()) },
+        )
     }
 
     fn status(&self) -> ClusterStatus {
@@ -244,8 +248,8 @@ impl replica::Replica for BridgedReplica {
         }
     }
 
-    fn sight(&self, limit: Duration) -> Eventually<'_, Result<Sight, Unavailable>> {
-        Box::pin(async move { self.0.sight(limit).await.map_err(|error| not_read(&error)) })
+    fn sight(&self, timeout: Duration) -> Eventually<'_, Result<Sight, Unavailable>> {
+        Box::pin(async move { self.0.sight(timeout).await.map_err(|error| convert_read_error(&error)) })
     }
 
     fn tell(&self, news: Vec<u8>) {
@@ -267,14 +271,14 @@ impl replica::Replica for BridgedReplica {
     }
 }
 
-const fn not_read(error: &ReadError) -> Unavailable {
+const fn convert_read_error(error: &ReadError) -> Unavailable {
     match error {
         ReadError::Unavailable => Unavailable::NoQuorum,
         ReadError::Stopped => Unavailable::Stopped,
     }
 }
 
-fn not_changed(error: ChangeError) -> NotChanged {
+fn convert_change_error(error: ChangeError) -> NotChanged {
     match error {
         ChangeError::Rejected(rejection) => NotChanged::Rejected(rejection),
         ChangeError::Unsuitable(cause) => NotChanged::Unsuitable(cause),
@@ -297,7 +301,7 @@ fn not_changed(error: ChangeError) -> NotChanged {
     }
 }
 
-impl replica::Journal for BridgedJournal {
+impl replica::Journal for JournalAdapter {
     fn generation(&self) -> u64 {
         self.0.generation()
     }

@@ -9,9 +9,9 @@ use quorate_domain::Secret;
 /// # Errors
 /// The operating system supplies no random bytes.
 pub fn mint_key() -> Result<Secret<String>> {
-    let mut drawn = [0; 40];
-    getrandom::fill(&mut drawn).map_err(|cause| anyhow!("cannot generate random numbers: {cause}"))?;
-    let (id, secret) = drawn.split_first_chunk::<8>().ok_or_else(|| anyhow!("too few random bytes"))?;
+    let mut random = [0; 40];
+    getrandom::fill(&mut random).map_err(|cause| anyhow!("cannot generate random numbers: {cause}"))?;
+    let (id, secret) = random.split_first_chunk::<8>().ok_or_else(|| anyhow!("too few random bytes"))?;
     let secret = secret.try_into()?;
     let text = ApiKeyText::mint(ApiKeyText::draw_id(u64::from_le_bytes(*id)), secret);
     Ok(Secret::new(text.expose().to_owned()))
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_minted_key_is_another_one_that_reads_back() {
+    fn generated_keys_differ_and_can_be_parsed() {
         let (one, other) = (mint_key().unwrap(), mint_key().unwrap());
         assert!(ApiKeyText::parse(one.expose()).is_ok());
         assert_ne!(one, other);

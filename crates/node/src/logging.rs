@@ -29,7 +29,7 @@ pub(crate) fn start(level: &str) -> Result<Filter> {
     tracing_subscriber::registry()
         .with(filter)
         .with(throttle_openraft::Throttle::new())
-        .with(lines.with_writer(|| Lines(io::stderr())))
+        .with(lines.with_writer(|| NodeIdWriter(io::stderr())))
         .try_init()
         .context("cannot start logging")?;
     Ok(Filter(handle))
@@ -41,7 +41,7 @@ pub(crate) fn check(level: &str) -> Result<(), String> {
 }
 
 /// Adds the node's id to all later log lines.
-pub(crate) fn name(node: NodeId) {
+pub(crate) fn set_node_id(node: NodeId) {
     NODE.get_or_init(|| node);
 }
 
@@ -61,9 +61,9 @@ impl LogLevel for Filter {
 }
 
 /// A writer that inserts the node's id as the first field. The formatter passes it one whole line at a time.
-struct Lines<W>(W);
+struct NodeIdWriter<W>(W);
 
-impl<W: Write> Write for Lines<W> {
+impl<W: Write> Write for NodeIdWriter<W> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         match (NODE.get(), line.strip_prefix(b"{")) {
             (Some(node), Some(fields)) => {
@@ -86,10 +86,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_line_tells_which_node_wrote_it() {
-        name(NodeId::new(3));
+    fn each_line_has_the_id_of_its_node() {
+        set_node_id(NodeId::new(3));
         let mut written = Vec::new();
-        Lines(&mut written).write_all(b"{\"level\":\"INFO\"}\n").unwrap();
+        NodeIdWriter(&mut written).write_all(b"{\"level\":\"INFO\"}\n").unwrap();
         assert_eq!(written, b"{\"node\":3,\"level\":\"INFO\"}\n");
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Each error carries advice and an exit code for the command line.
 
-use crate::data_dir::copy_detection::Home;
+use crate::data_dir::copy_detection::DirLocation;
 use crate::data_dir::rejection_marker;
 use crate::{ExitCode, SystemClock};
 use quorate_consensus::StoreError;
@@ -30,7 +30,7 @@ pub struct OfflineError {
 /// # Errors
 /// The file cannot be read, or is damaged (exit code 72).
 pub fn inspect_snapshot(file: &Path) -> Result<Contents, OfflineError> {
-    recovery::inspect(file).map_err(|error| of_file(&error))
+    recovery::inspect(file).map_err(|error| snapshot_file_error(&error))
 }
 
 /// Creates the data directory of a new single-node cluster from a snapshot file.
@@ -45,7 +45,7 @@ pub fn restore_snapshot(
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
     let restored = recovery::restore(file, data_dir, Wanted { name, peer_address }, &clock);
     restored.map_err(|error| match error {
-        RecoveryError::Store(error) => of_file(&error),
+        RecoveryError::Store(error) => snapshot_file_error(&error),
         error @ (RecoveryError::NotEmpty { .. }
         | RecoveryError::NoNode { .. }
         | RecoveryError::OtherCluster { .. }
@@ -72,22 +72,22 @@ impl Recovery {
     /// # Errors
     /// A directory cannot be used, or the directories still form a majority.
     pub fn plan(data_dirs: &[PathBuf]) -> Result<Plan, OfflineError> {
-        Ok(recovery::plan(data_dirs, Home::was_copied)?)
+        Ok(recovery::plan(data_dirs, DirLocation::was_copied)?)
     }
 
     /// Writes a plan to a file, replacing any existing file atomically.
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn keep(plan: &Plan, file: &Path) -> Result<(), OfflineError> {
+    pub fn write_plan(plan: &Plan, file: &Path) -> Result<(), OfflineError> {
         let text = serde_json::to_string_pretty(plan).unwrap_or_default() + "\n";
-        let draft = file.with_extension("tmp");
+        let temporary = file.with_extension("tmp");
         let mut options = std::fs::OpenOptions::new();
-        let written = options.write(true).create(true).truncate(true).mode(0o600).open(&draft);
+        let written = options.write(true).create(true).truncate(true).mode(0o600).open(&temporary);
         let written = written.and_then(|mut opened| {
             opened.write_all(text.as_bytes())?;
             opened.sync_all()?;
-            std::fs::rename(&draft, file)
+            std::fs::rename(&temporary, file)
         });
         written.map_err(|error| OfflineError {
             message: format!("{} cannot be written: {error}", file.display()),
@@ -100,7 +100,7 @@ impl Recovery {
     ///
     /// # Errors
     /// The file cannot be read, or is not a plan.
-    pub fn read(file: &Path) -> Result<Plan, OfflineError> {
+    pub fn read_plan(file: &Path) -> Result<Plan, OfflineError> {
         let unusable = |cause: String| OfflineError {
             message: format!("{} is not a recovery plan: {cause}", file.display()),
             next: "create one with `quorate recover plan`",
@@ -116,7 +116,7 @@ impl Recovery {
     /// It is another directory, or it has changed since the plan was made (exit code 8).
     pub fn apply(plan: &Plan, data_dir: &Path) -> Result<Applied, OfflineError> {
         let applied = recovery::apply(plan, data_dir)?;
-        forgive(data_dir)?;
+        clear_rejection(data_dir)?;
         Ok(applied)
     }
 
@@ -127,10 +127,12 @@ impl Recovery {
     ///
     /// # Errors
     /// The directory holds no node, is in use, or cannot be written.
-    pub fn moved(data_dir: &Path) -> Result<(), OfflineError> {
+    pub fn confirm_move(data_dir: &Path) -> Result<(), OfflineError> {
         recovery::moved(data_dir)?;
-        Home::look(data_dir).and_then(|home| home.settle()).map_err(|error| not_written(data_dir, &error))?;
-        forgive(data_dir)
+        DirLocation::read(data_dir)
+            .and_then(|location| location.record())
+            .map_err(|error| write_error(data_dir, &error))?;
+        clear_rejection(data_dir)
     }
 
     /// Issues a new certificate to a stopped node, signed by the authority in its own directory. Returns the
@@ -145,7 +147,7 @@ impl Recovery {
 
     /// Returns the reason for which the cluster rejected a directory, if it did.
     #[must_use]
-    pub fn refusal(data_dir: &Path) -> Option<String> {
+    pub fn rejection_reason(data_dir: &Path) -> Option<String> {
         rejection_marker::check(data_dir).err().map(|refusal| refusal.to_string())
     }
 
@@ -155,7 +157,7 @@ impl Recovery {
     /// The directory is inconsistent, or the cluster rejected it.
     pub fn verify(data_dir: &Path) -> Result<Verified, OfflineError> {
         let verified = recovery::verify(data_dir)?;
-        match Self::refusal(data_dir) {
+        match Self::rejection_reason(data_dir) {
             None => Ok(verified),
             Some(refusal) => Err(OfflineError {
                 message: format!(
@@ -169,11 +171,11 @@ impl Recovery {
     }
 }
 
-fn forgive(data_dir: &Path) -> Result<(), OfflineError> {
-    rejection_marker::forgive(data_dir).map_err(|error| not_written(data_dir, &error.into()))
+fn clear_rejection(data_dir: &Path) -> Result<(), OfflineError> {
+    rejection_marker::remove_marker(data_dir).map_err(|error| write_error(data_dir, &error.into()))
 }
 
-fn not_written(data_dir: &Path, error: &anyhow::Error) -> OfflineError {
+fn write_error(data_dir: &Path, error: &anyhow::Error) -> OfflineError {
     OfflineError {
         message: format!("{} cannot be written: {error:#}", data_dir.display()),
         next: "run this command as the node's user",
@@ -194,7 +196,7 @@ const EX_LEVEL: u8 = ExitCode::Level.number();
 impl From<RecoveryError> for OfflineError {
     fn from(error: RecoveryError) -> Self {
         let (exit, next) = match &error {
-            RecoveryError::Store(error) => of_store(error),
+            RecoveryError::Store(error) => store_exit_and_advice(error),
             RecoveryError::NotEmpty { .. } => {
                 (EX_REFUSED, "use a directory that is empty or does not exist yet")
             }
@@ -230,7 +232,7 @@ impl From<RecoveryError> for OfflineError {
     }
 }
 
-const fn of_store(error: &StoreError) -> (u8, &'static str) {
+const fn store_exit_and_advice(error: &StoreError) -> (u8, &'static str) {
     match error {
         StoreError::Locked { .. } => {
             (EX_REFUSED, "stop the node that uses the directory, or wait for the running restore to finish")
@@ -246,7 +248,7 @@ const fn of_store(error: &StoreError) -> (u8, &'static str) {
 }
 
 /// Converts an error that concerns a snapshot file rather than a data directory.
-fn of_file(error: &StoreError) -> OfflineError {
+fn snapshot_file_error(error: &StoreError) -> OfflineError {
     let (exit, next) = match error {
         StoreError::Foreign { .. } | StoreError::Corrupt { .. } => {
             (EX_DAMAGED, "use another snapshot file; this one cannot be trusted")
@@ -255,7 +257,7 @@ fn of_file(error: &StoreError) -> OfflineError {
         | StoreError::DiskFull { .. }
         | StoreError::Newer { .. }
         | StoreError::Io { .. }
-        | StoreError::Stopped { .. } => of_store(error),
+        | StoreError::Stopped { .. } => store_exit_and_advice(error),
     };
     OfflineError { message: error.to_string(), next, exit }
 }

@@ -19,14 +19,14 @@ pub enum OnEnd {
 /// A group of tasks that are stopped together.
 #[derive(Debug, Default)]
 pub struct Tasks {
-    running: JoinSet<Ended>,
+    running: JoinSet<TaskExit>,
     stop: CancellationToken,
     /// The runtime of its tasks, if that is not the caller's.
     runtime: Option<Handle>,
 }
 
-/// Worker threads for client traffic alone. However long their queues get, the operating system still runs the
-/// threads that send heartbeats, renew the lease and serve the admin API.
+/// Worker threads for client traffic alone. However long their queues get, the operating system still runs
+/// the threads that send heartbeats, renew the lease and serve the admin API.
 #[derive(Debug)]
 pub(crate) struct ClientThreads(Option<Runtime>);
 
@@ -50,7 +50,7 @@ impl Drop for ClientThreads {
 
 /// The result of a finished task.
 #[derive(Debug)]
-pub struct Ended {
+pub struct TaskExit {
     /// The task's name.
     pub name: &'static str,
     /// The effect of its end.
@@ -78,7 +78,7 @@ impl Tasks {
         F: Future<Output = anyhow::Result<()>> + Send + 'static,
     {
         let runtime = self.runtime.clone().unwrap_or_else(Handle::current);
-        self.running.spawn_on(async move { Ended { name, on_end, error: task.await.err() } }, &runtime);
+        self.running.spawn_on(async move { TaskExit { name, on_end, error: task.await.err() } }, &runtime);
     }
 
     /// Starts a task that needs no clean-up, and is dropped when the group stops.
@@ -91,12 +91,12 @@ impl Tasks {
     }
 
     /// Waits until a task fails, or until one with [`OnEnd::StopNode`] ends.
-    pub async fn first_fatal(&mut self) -> Ended {
+    pub async fn first_fatal(&mut self) -> TaskExit {
         loop {
             match self.running.join_next().await {
                 Some(Ok(ended)) if ended.on_end == OnEnd::StopNode || ended.error.is_some() => return ended,
                 Some(Ok(_)) => {}
-                Some(Err(panicked)) => return Ended::of_panic(panicked),
+                Some(Err(panicked)) => return TaskExit::of_panic(panicked),
                 None => std::future::pending().await,
             }
         }
@@ -104,12 +104,12 @@ impl Tasks {
 
     /// Tells all tasks to end, and waits up to `grace`. Returns the tasks that failed, and the number that
     /// were aborted.
-    pub async fn drain(mut self, grace: Duration) -> (Vec<Ended>, usize) {
+    pub async fn drain(mut self, grace: Duration) -> (Vec<TaskExit>, usize) {
         self.stop.cancel();
         let mut failed = Vec::new();
         let finished = async {
             while let Some(joined) = self.running.join_next().await {
-                let ended = joined.unwrap_or_else(Ended::of_panic);
+                let ended = joined.unwrap_or_else(TaskExit::of_panic);
                 if ended.error.is_some() {
                     failed.push(ended);
                 }
@@ -121,7 +121,7 @@ impl Tasks {
     }
 }
 
-impl Ended {
+impl TaskExit {
     fn of_panic(panicked: JoinError) -> Self {
         Self { name: "a task", on_end: OnEnd::StopNode, error: Some(panicked.into()) }
     }

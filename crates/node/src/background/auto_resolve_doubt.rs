@@ -10,16 +10,16 @@ use tokio_util::sync::CancellationToken;
 
 /// The most resolutions in one tick. A dead node may have held grants of hundreds of budgets, and the rest
 /// are still due at the next tick.
-const AT_ONCE: usize = 64;
+const BATCH_MAX: usize = 64;
 /// The timeout of one proposal. A lost resolution is due again at the next tick.
-const LIMIT: Duration = Duration::from_secs(1);
+const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Proposes the resolutions that are due, until `stop` is cancelled.
 ///
 /// An applied resolution is no longer due, so it is harmless if another leader proposes it too.
 pub(crate) async fn resolve_due(replica: &dyn Replica, stop: &CancellationToken) {
-    let due: Vec<_> = replica.ledger().read().due_resolutions().take(AT_ONCE).collect();
-    propose_each(due, stop, |command| replica.propose_ledger(command, LIMIT)).await;
+    let due: Vec<_> = replica.ledger().read().due_resolutions().take(BATCH_MAX).collect();
+    propose_each(due, stop, |command| replica.propose_ledger(command, PROPOSAL_TIMEOUT)).await;
 }
 
 async fn propose_each<F>(due: Vec<Resolve>, stop: &CancellationToken, propose: impl Fn(Command) -> F)
@@ -41,7 +41,7 @@ where
                 | Outcome::SessionOpened { .. }
                 | Outcome::Synced { .. }
                 | Outcome::Fenced,
-            ) => note(&resolve),
+            ) => log_resolution(&resolve),
             Err(unavailable) => {
                 tracing::debug!(%unavailable, "cannot apply an auto-resolve rule");
                 return;
@@ -50,7 +50,7 @@ where
     }
 }
 
-fn note(resolve: &Resolve) {
+fn log_resolution(resolve: &Resolve) {
     tracing::info!(
         budget = resolve.budget.get(),
         session = resolve.session.get(),
@@ -97,13 +97,13 @@ mod tests {
     #[tokio::test]
     async fn a_node_that_stops_waits_for_no_proposal() {
         let stop = CancellationToken::new();
-        let told = async { stop.cancel() };
-        let both = async { tokio::join!(propose_each(due(1), &stop, |_| pending()), told) };
+        let cancel = async { stop.cancel() };
+        let both = async { tokio::join!(propose_each(due(1), &stop, |_| pending()), cancel) };
         assert!(tokio::time::timeout(Duration::from_secs(20), both).await.is_ok(), "waits for ever");
     }
 
     #[tokio::test]
-    async fn after_one_that_nobody_takes_the_others_wait_for_the_next_beat() {
+    async fn after_a_failed_proposal_the_others_wait_for_the_next_tick() {
         let (stop, n_proposed) = (CancellationToken::new(), Cell::new(0));
         propose_each(due(64), &stop, |_| {
             n_proposed.set(n_proposed.get() + 1);

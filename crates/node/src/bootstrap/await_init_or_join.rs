@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 const CALLS_MAX: usize = 1;
 
 /// An operator's setup call, with the channel for its response.
-pub(crate) enum Call {
+pub(crate) enum SetupCall {
     /// Found a cluster.
     Init(oneshot::Sender<Result<Initialised, SetupError>>),
     /// Join a cluster.
@@ -21,40 +21,40 @@ pub(crate) enum Call {
 }
 
 /// The admin API's end of the channel.
-pub(crate) struct Door {
-    calls: mpsc::Sender<Call>,
+pub(crate) struct SetupHandle {
+    calls: mpsc::Sender<SetupCall>,
     secret_file: Option<PathBuf>,
 }
 
 /// The node's end of the channel.
-pub(crate) struct WaitingRoom {
-    calls: mpsc::Receiver<Call>,
+pub(crate) struct SetupCalls {
+    calls: mpsc::Receiver<SetupCall>,
 }
 
-impl WaitingRoom {
-    pub(crate) fn new(secret_file: Option<PathBuf>) -> (Door, Self) {
+impl SetupCalls {
+    pub(crate) fn new(secret_file: Option<PathBuf>) -> (SetupHandle, Self) {
         let (sender, receiver) = mpsc::channel(CALLS_MAX);
-        (Door { calls: sender, secret_file }, Self { calls: receiver })
+        (SetupHandle { calls: sender, secret_file }, Self { calls: receiver })
     }
 
     /// Waits for the next call. Returns `None` if the admin API has ended.
-    pub(crate) async fn call(&mut self) -> Option<Call> {
+    pub(crate) async fn next(&mut self) -> Option<SetupCall> {
         self.calls.recv().await
     }
 }
 
-impl Door {
-    async fn ask<T>(
+impl SetupHandle {
+    async fn send_call<T>(
         &self,
-        call: impl FnOnce(oneshot::Sender<Result<T, SetupError>>) -> Call,
+        call: impl FnOnce(oneshot::Sender<Result<T, SetupError>>) -> SetupCall,
     ) -> Result<T, SetupError> {
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         self.calls.send(call(sender)).await.map_err(|_| SetupError::AlreadyMember)?;
-        answer.await.unwrap_or(Err(SetupError::AlreadyMember))
+        response.await.unwrap_or(Err(SetupError::AlreadyMember))
     }
 }
 
-impl Setup for Door {
+impl Setup for SetupHandle {
     /// Reads the file each time, so that it can be replaced.
     fn bootstrap_secret(&self) -> Result<Option<Secret<String>>, SetupError> {
         self.secret_file
@@ -65,10 +65,10 @@ impl Setup for Door {
     }
 
     fn init(&self) -> Eventually<'_, Result<Initialised, SetupError>> {
-        Box::pin(self.ask(Call::Init))
+        Box::pin(self.send_call(SetupCall::Init))
     }
 
     fn join(&self, token: JoinToken) -> Eventually<'_, Result<NodeId, SetupError>> {
-        Box::pin(self.ask(|sender| Call::Join(token, sender)))
+        Box::pin(self.send_call(|sender| SetupCall::Join(token, sender)))
     }
 }

@@ -1,9 +1,9 @@
 //! Makes a starting node a cluster member: it resumes, creates a cluster, joins one, or waits for an
 //! operator.
 
-use crate::bootstrap::await_init_or_join::{Call, WaitingRoom};
+use crate::bootstrap::await_init_or_join::{SetupCall, SetupCalls};
 use crate::bootstrap::create_cluster::Founder;
-use crate::data_dir::copy_detection::Home;
+use crate::data_dir::copy_detection::DirLocation;
 use crate::data_dir::rejection_marker;
 use crate::security::bootstrap_secret;
 use crate::startup_errors::TokenFileError;
@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The interval at which the join token file is polled.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+const TOKEN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A node that belongs to a cluster.
 pub(crate) struct Member {
@@ -32,43 +32,43 @@ pub(crate) struct Member {
     pub(crate) is_new: bool,
     /// The data directory's new location, if it was copied or moved. It is recorded once the node takes part
     /// in the cluster.
-    pub(crate) new_home: Option<Home>,
+    pub(crate) new_location: Option<DirLocation>,
 }
 
 impl Member {
     const fn new(replica: Replica, runner: Runner, founder: Option<Founder>) -> Self {
-        Self { replica, runner, founder, is_new: true, new_home: None }
+        Self { replica, runner, founder, is_new: true, new_location: None }
     }
 }
 
 /// The inputs for starting the replica and making it a member.
-pub(crate) struct Entrance<'a> {
+pub(crate) struct Bootstrap<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) clock: &'a Arc<dyn Clock>,
     pub(crate) metrics: quorate_consensus::Metrics,
 }
 
-impl Entrance<'_> {
+impl Bootstrap<'_> {
     /// Resumes, creates a cluster, joins one, or waits for an operator's call.
     ///
     /// Returns `None` if the admin API ends while the node waits.
-    pub(crate) async fn become_member(&self, room: WaitingRoom) -> Result<Option<Member>> {
+    pub(crate) async fn become_member(&self, setup_calls: SetupCalls) -> Result<Option<Member>> {
         let first = match &self.settings.cluster.first_start {
             FirstStart::Found => Start::Found,
-            FirstStart::Join(file) => token_in(file)?.map_or(Start::Resume, Start::Join),
+            FirstStart::Join(file) => read_token(file)?.map_or(Start::Resume, Start::Join),
             FirstStart::Wait => Start::Resume,
         };
         let founds = first == Start::Found;
         let place = Identity::load(&self.settings.data_dir)?.and_then(|identity| identity.place);
         let is_new = place.is_none();
-        let new_home = self.find_home(is_new).await?;
-        match self.start_from(first, new_home.is_some()).await {
+        let new_location = self.detect_copy(is_new).await?;
+        match self.start_replica(first, new_location.is_some()).await {
             Ok((replica, runner)) => {
                 let is_founder = place.map_or(founds, |place| place.founder);
-                let founder = is_founder.then_some(Founder::Alone);
-                Ok(Some(Member { replica, runner, founder, is_new, new_home }))
+                let founder = is_founder.then_some(Founder::Unattended);
+                Ok(Some(Member { replica, runner, founder, is_new, new_location }))
             }
-            Err(StartError::NoIdentity) => self.wait_to_be_told(room).await,
+            Err(StartError::NoIdentity) => self.wait_for_setup(setup_calls).await,
             Err(error) => Err(error.into()),
         }
     }
@@ -77,24 +77,24 @@ impl Entrance<'_> {
     /// must check with its peers before it takes part.
     ///
     /// Fails if the cluster has rejected the directory before.
-    async fn find_home(&self, is_new: bool) -> Result<Option<Home>> {
+    async fn detect_copy(&self, is_new: bool) -> Result<Option<DirLocation>> {
         let dir = &self.settings.data_dir;
         rejection_marker::check(dir)?;
-        let home = Home::look(dir)?;
+        let location = DirLocation::read(dir)?;
         if !is_new {
-            home.wait(self.settings.revocation_bound).await;
+            location.wait_out_lease(self.settings.revocation_bound).await;
         }
-        if home.is_elsewhere() {
+        if location.is_copy() {
             if !is_new {
-                return Ok(Some(home));
+                return Ok(Some(location));
             }
             Identity::forget(dir)?;
         }
-        home.settle()?;
+        location.record()?;
         Ok(None)
     }
 
-    async fn wait_to_be_told(&self, mut room: WaitingRoom) -> Result<Option<Member>> {
+    async fn wait_for_setup(&self, mut setup_calls: SetupCalls) -> Result<Option<Member>> {
         tracing::info!(
             "this node belongs to no cluster; run `quorate cluster init`, or give it a join token"
         );
@@ -104,20 +104,20 @@ impl Entrance<'_> {
         );
         loop {
             let call = tokio::select! {
-                call = room.call() => call,
-                token = self.token_comes() => return self.join(token?).await.map(Some),
+                call = setup_calls.next() => call,
+                token = self.wait_for_token() => return self.join(token?).await.map(Some),
             };
             match call {
                 None => return Ok(None),
-                Some(Call::Init(caller)) => return self.init(caller).await.map(Some),
-                Some(Call::Join(token, caller)) => match self.start(Start::Join(token)).await {
+                Some(SetupCall::Init(caller)) => return self.init(caller).await.map(Some),
+                Some(SetupCall::Join(token, caller)) => match self.start(Start::Join(token)).await {
                     Ok((replica, runner)) => {
                         drop(caller.send(Ok::<NodeId, _>(replica.node())));
                         return Ok(Some(Member::new(replica, runner, None)));
                     }
                     // The operator may have sent an outdated token, so keep waiting for another call.
                     Err(error) => {
-                        let next = exit_advice::of_start(&error);
+                        let next = exit_advice::start_advice(&error);
                         drop(caller.send(Err(SetupError::NoAnswer { cause: error.to_string(), next })));
                     }
                 },
@@ -126,13 +126,13 @@ impl Entrance<'_> {
     }
 
     /// Polls the join token file until it holds a token. Never returns if no file is configured.
-    async fn token_comes(&self) -> Result<JoinToken> {
+    async fn wait_for_token(&self) -> Result<JoinToken> {
         let FirstStart::Join(file) = &self.settings.cluster.first_start else {
             return std::future::pending().await;
         };
         loop {
-            tokio::time::sleep(LOOK_AGAIN).await;
-            if let Some(token) = token_in(file)? {
+            tokio::time::sleep(TOKEN_POLL_INTERVAL).await;
+            if let Some(token) = read_token(file)? {
                 return Ok(token);
             }
         }
@@ -157,10 +157,10 @@ impl Entrance<'_> {
     }
 
     async fn start(&self, start: Start) -> std::result::Result<(Replica, Runner), StartError> {
-        self.start_from(start, false).await
+        self.start_replica(start, false).await
     }
 
-    async fn start_from(
+    async fn start_replica(
         &self,
         start: Start,
         from_elsewhere: bool,
@@ -196,7 +196,7 @@ impl Entrance<'_> {
 }
 
 /// Reads the join token from a file. Returns `None` if the file is missing or empty.
-fn token_in(file: &Path) -> Result<Option<JoinToken>, TokenFileError> {
+fn read_token(file: &Path) -> Result<Option<JoinToken>, TokenFileError> {
     let failed = |cause: String| TokenFileError { file: file.to_owned(), cause };
     let text = match quorate_input::text::read(file) {
         Ok(text) => Secret::new(text),

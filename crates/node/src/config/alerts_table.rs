@@ -1,7 +1,7 @@
 //! The `[alerts]` table of the configuration file, and its checked form.
 
 use crate::config::errors::Problems;
-use crate::config::records_and_exporters_tables::{Invalid, http_url, required};
+use crate::config::records_and_exporters_tables::{InvalidField, http_url, required};
 use quorate_alerts::{KINDS, Rules};
 use quorate_domain::{Name, NanoUsd, Secret, Span};
 use quorate_export::{AlertReceiver, Webhook};
@@ -139,7 +139,7 @@ impl AlertSettings {
 }
 
 impl ReceiverTable {
-    fn check(&self) -> Result<Receiver, Invalid> {
+    fn check(&self) -> Result<Receiver, InvalidField> {
         if let Some(unknown) = self.only.iter().flatten().find(|kind| !KINDS.contains(&kind.as_str())) {
             return Err(("only", format!("{unknown:?} is not one of {}", KINDS.join(", "))));
         }

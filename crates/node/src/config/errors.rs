@@ -26,12 +26,12 @@ impl std::error::Error for ConfigError {}
 pub(crate) struct Problems(pub(crate) Vec<String>);
 
 impl Problems {
-    pub(crate) fn add(&mut self, place: &str, problem: impl fmt::Display) {
-        self.0.push(format!("{place}: {problem}"));
+    pub(crate) fn add(&mut self, path: &str, problem: impl fmt::Display) {
+        self.0.push(format!("{path}: {problem}"));
     }
 
     /// Returns the value of `result`, or records its error and returns `None`.
-    pub(crate) fn take<T, E: fmt::Display>(&mut self, place: &str, result: Result<T, E>) -> Option<T> {
-        result.map_err(|problem| self.add(place, problem)).ok()
+    pub(crate) fn take<T, E: fmt::Display>(&mut self, path: &str, result: Result<T, E>) -> Option<T> {
+        result.map_err(|problem| self.add(path, problem)).ok()
     }
 }

@@ -16,7 +16,7 @@ use quorate_gateway::admin::{KeyEntry, ResolvedKey, Wanted};
 
 /// The objects, keys and budgets that the founding node creates from its configuration file.
 #[derive(Clone, Debug, Default)]
-pub struct Beginning {
+pub struct InitialState {
     /// All objects except keys and budgets, each after the objects that it refers to.
     pub changes: Vec<Change>,
     /// The API keys, each with its secret text.
@@ -28,33 +28,33 @@ pub struct Beginning {
 }
 
 /// A change with its path in the file, such as `routes[2]`.
-type Placed = (String, Change);
+type LocatedChange = (String, Change);
 
-impl Beginning {
+impl InitialState {
     /// Extracts the initial state from a configuration, and validates it against a trial catalogue.
     pub(crate) fn read(config: Config, problems: &mut Problems) -> Self {
-        let mut trial = founded();
-        let mut beginning = Self::default();
+        let mut trial = empty_catalog();
+        let mut state = Self::default();
         let (declared_keys, budgets) = (config.keys.clone(), config.budgets.clone());
-        for (place, change) in changes(config) {
+        for (path, change) in changes(config) {
             let prepared = quorate_prices::prepare(&trial, std::slice::from_ref(&change), LEVEL_JSON);
-            for change in problems.take(&place, prepared).unwrap_or_else(|| vec![change]) {
-                problems.take(&place, try_out(&mut trial, change.clone()));
-                beginning.changes.push(change);
+            for change in problems.take(&path, prepared).unwrap_or_else(|| vec![change]) {
+                problems.take(&path, apply_to_trial(&mut trial, change.clone()));
+                state.changes.push(change);
             }
         }
         for (number, declared) in declared_keys.iter().enumerate() {
-            if let Err((separator, problem)) = beginning.add_key(&mut trial, declared.clone()) {
+            if let Err((separator, problem)) = state.add_key(&mut trial, declared.clone()) {
                 problems.0.push(format!("keys[{number}]{separator}{problem}"));
             }
         }
         for (number, declared) in budgets.iter().enumerate() {
-            let place = format!("budgets[{number}]");
-            let checked = declared.validate().and_then(|wanted| beginning.check_budget(&trial, wanted));
-            beginning.budgets.extend(problems.take(&place, checked));
+            let path = format!("budgets[{number}]");
+            let checked = declared.validate().and_then(|wanted| state.check_budget(&trial, wanted));
+            state.budgets.extend(problems.take(&path, checked));
         }
-        beginning.check_size(problems);
-        beginning
+        state.check_size(problems);
+        state
     }
 
     /// Returns whether the file declares no object, key or budget.
@@ -76,7 +76,7 @@ impl Beginning {
             change
         });
         let keys = self.keys.iter().filter_map(|(text, spec)| new_key(catalog, text, spec));
-        let keys = keys.chain(self.imported_in(catalog).filter_map(|key| creation(&key)));
+        let keys = keys.chain(self.imported_in(catalog).filter_map(|key| create_key_change(&key)));
         let keys = keys.filter(
             |it| !matches!(it, Change::CreateKey(key) if key.spec.expires_at.is_some_and(|at| at <= now)),
         );
@@ -130,7 +130,7 @@ impl Beginning {
             "id: names a key of a running cluster, for `quorate apply`; a node's file needs its secret"
                 .to_owned(),
         );
-        try_out(trial, creation(&key).ok_or(only_id)?).map_err(|cause| (": ", cause))?;
+        apply_to_trial(trial, create_key_change(&key).ok_or(only_id)?).map_err(|cause| (": ", cause))?;
         let n_budgets = self.budgets.len();
         for spec in key.budgets {
             self.budgets.push(self.check_budget(trial, spec.into()).map_err(|cause| (": ", cause))?);
@@ -167,33 +167,40 @@ impl Beginning {
     }
 }
 
-fn changes(config: Config) -> impl Iterator<Item = Placed> {
+fn changes(config: Config) -> impl Iterator<Item = LocatedChange> {
     use Expected::Any;
     let mut routes: Vec<_> =
-        placed("routes", config.routes, |spec| Change::PutRoute { expected: Any, spec }).collect();
+        with_paths("routes", config.routes, |spec| Change::PutRoute { expected: Any, spec }).collect();
     // A semantic cache names other routes, which must exist first.
     routes.sort_by_key(|(_, change)| {
         matches!(change, Change::PutRoute { spec, .. } if spec.cache.as_ref().is_some_and(|it| it.semantic.is_some()))
     });
-    placed("providers", config.providers, |spec| Change::PutProvider { expected: Any, spec })
-        .chain(placed("guardrails", config.guardrails, |spec| Change::PutGuardrail { expected: Any, spec }))
-        .chain(placed("models", config.models, |spec| Change::PutModel { expected: Any, spec }))
-        .chain(routes)
-        .chain(placed("organisations", config.organisations, |spec| Change::PutOrganisation {
+    with_paths("providers", config.providers, |spec| Change::PutProvider { expected: Any, spec })
+        .chain(with_paths("guardrails", config.guardrails, |spec| Change::PutGuardrail {
             expected: Any,
             spec,
         }))
-        .chain(placed("teams", config.teams, |spec| Change::PutTeam { expected: Any, spec }))
-        .chain(placed("users", config.users, |spec| Change::PutUser { expected: Any, spec }))
-        .chain(placed("prompts", config.prompts, Change::from))
+        .chain(with_paths("models", config.models, |spec| Change::PutModel { expected: Any, spec }))
+        .chain(routes)
+        .chain(with_paths("organisations", config.organisations, |spec| Change::PutOrganisation {
+            expected: Any,
+            spec,
+        }))
+        .chain(with_paths("teams", config.teams, |spec| Change::PutTeam { expected: Any, spec }))
+        .chain(with_paths("users", config.users, |spec| Change::PutUser { expected: Any, spec }))
+        .chain(with_paths("prompts", config.prompts, Change::from))
 }
 
-fn placed<S>(table: &'static str, specs: Vec<S>, change: fn(S) -> Change) -> impl Iterator<Item = Placed> {
+fn with_paths<S>(
+    table: &'static str,
+    specs: Vec<S>,
+    change: fn(S) -> Change,
+) -> impl Iterator<Item = LocatedChange> {
     let specs = specs.into_iter().enumerate();
     specs.map(move |(number, spec)| (format!("{table}[{number}]"), change(spec)))
 }
 
-fn creation(key: &ResolvedKey) -> Option<Change> {
+fn create_key_change(key: &ResolvedKey) -> Option<Change> {
     Some(Change::CreateKey(NewKey {
         id: key.id,
         role: Role::Client,
@@ -208,7 +215,7 @@ fn new_key(catalog: &Catalog, text: &ApiKeyText, spec: &KeySpec) -> Option<Chang
 }
 
 /// Returns a catalogue that is founded and otherwise empty.
-fn founded() -> Catalog {
+fn empty_catalog() -> Catalog {
     let pepper = Secret::new([0; 32]);
     let admin_digest = Pepper::new(pepper.clone()).digest("");
     let founding = Founding { cluster: ClusterId::new(0), admin: KeyId::new(0), admin_digest, pepper };
@@ -217,7 +224,7 @@ fn founded() -> Catalog {
     catalog
 }
 
-fn try_out(trial: &mut Catalog, change: Change) -> Result<(), String> {
+fn apply_to_trial(trial: &mut Catalog, change: Change) -> Result<(), String> {
     if let Some(object) = existing(trial, &change) {
         return Err(format!("{object} is defined twice"));
     }

@@ -22,13 +22,14 @@ pub const OBJECT_TABLES: [&str; 10] = [
 ];
 const PROBLEMS_MAX: usize = 100;
 
-/// A parsed file. Tables and objects with a wrong shape are set aside, so that the others can still be checked.
+/// A parsed file. Tables and objects with a wrong shape are set aside, so that the others can still be
+/// checked.
 pub struct ConfigFile {
     path: PathBuf,
     document: Document,
     tables: Map<String, Value>,
     /// Maps the path of each object in `tables`, such as `routes[7]`, to its path in the file.
-    places: BTreeMap<String, String>,
+    file_paths: BTreeMap<String, String>,
     /// Whether an object with a name was set aside.
     lacks_objects: bool,
     problems: Vec<Problem>,
@@ -67,8 +68,8 @@ impl ConfigFile {
         }
         let problems = normalize(&mut value, schemars::schema_for!(Config).as_value());
         let Value::Object(written) = value else { return Err(failed("it must be a table of settings")) };
-        let (tables, places, lacks_objects) = Default::default();
-        let mut file = Self { path: path.to_owned(), document, tables, places, lacks_objects, problems };
+        let (tables, file_paths, lacks_objects) = Default::default();
+        let mut file = Self { path: path.to_owned(), document, tables, file_paths, lacks_objects, problems };
         for (name, value) in written.iter().filter(|(name, value)| *name != "$schema" && !value.is_null()) {
             match value.as_array().filter(|_| OBJECT_TABLES.contains(&name.as_str())) {
                 Some(items) if name == "routes" => {
@@ -89,9 +90,9 @@ impl ConfigFile {
     fn add_objects(&mut self, table: &str, items: Vec<(usize, Value)>) {
         let mut kept = Vec::new();
         for (index, item) in items {
-            let place = format!("{table}[{index}]");
-            if self.accepts(json!({ table: [item] }), &format!("{table}[0]"), &place) {
-                self.places.insert(format!("{table}[{}]", kept.len()), place);
+            let path = format!("{table}[{index}]");
+            if self.accepts(json!({ table: [item] }), &format!("{table}[0]"), &path) {
+                self.file_paths.insert(format!("{table}[{}]", kept.len()), path);
                 kept.push(item);
             } else {
                 self.lacks_objects |= !["keys", "budgets"].contains(&table);
@@ -101,11 +102,11 @@ impl ConfigFile {
     }
 
     /// Returns whether `config`, which holds a single table or object at the path `alone`, has the right
-    /// shape. Records its problems under its path in the file.
-    fn accepts(&mut self, config: Value, alone: &str, place: &str) -> bool {
+    /// shape. Records its problems under `file_path`.
+    fn accepts(&mut self, config: Value, alone: &str, file_path: &str) -> bool {
         let found = find_problems::<Config>(config);
         for Problem { path, message } in &found {
-            let path = path.replacen(alone, place, 1);
+            let path = path.replacen(alone, file_path, 1);
             let is_known = |it: &Problem| {
                 it.path == path || (message == "missing field `unit`" && it.path == format!("{path}.limit"))
             };
@@ -165,7 +166,7 @@ impl ConfigFile {
         let in_file = |text: &String| {
             let (path, message) = text.split_once(": ").unwrap_or(("", text));
             let (object, field) = path.split_once('.').unwrap_or((path, ""));
-            Problem::new(self.places.get(object).map_or(object, String::as_str), field, message)
+            Problem::new(self.file_paths.get(object).map_or(object, String::as_str), field, message)
         };
         let all = self.problems.iter().cloned().chain(more.iter().map(in_file));
         let mut all: Vec<_> =

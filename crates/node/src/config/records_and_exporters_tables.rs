@@ -117,7 +117,7 @@ pub struct RecordSettings {
 }
 
 /// The name of an invalid field of an exporter or a receiver, and the error message.
-pub(crate) type Invalid = (&'static str, String);
+pub(crate) type InvalidField = (&'static str, String);
 
 impl RecordSettings {
     /// Checks the tables. Returns `None` if records are turned off.
@@ -171,7 +171,7 @@ impl RecordSettings {
 }
 
 impl ExporterTable {
-    fn target(&self) -> Result<Target, Invalid> {
+    fn target(&self) -> Result<Target, InvalidField> {
         self.check_fields()?;
         let url = http_url(&self.url)?;
         Ok(match self.kind {
@@ -192,7 +192,7 @@ impl ExporterTable {
     }
 
     /// Rejects the fields that the exporter's kind would ignore.
-    fn check_fields(&self) -> Result<(), Invalid> {
+    fn check_fields(&self) -> Result<(), InvalidField> {
         let given = [
             (Kind::ClickHouse, "table", self.table.is_some()),
             (Kind::ClickHouse, "user", self.user.is_some()),
@@ -215,7 +215,7 @@ impl ExporterTable {
         if self.name.as_str().contains('/') { Err(("name", "must have no slash".to_owned())) } else { Ok(()) }
     }
 
-    fn s3(&self, url: Url) -> Result<S3, Invalid> {
+    fn s3(&self, url: Url) -> Result<S3, InvalidField> {
         if url.path().contains('%') || url.query().is_some() {
             return Err(("url", "must have no query, and no spaces or escapes in its prefix".to_owned()));
         }
@@ -226,7 +226,7 @@ impl ExporterTable {
         Ok(S3 { url, signer, linger: Span::from_millis(self.flush_ms.unwrap_or(S3_FLUSH_MS)) })
     }
 
-    fn otlp(&self, url: Url) -> Result<Otlp, Invalid> {
+    fn otlp(&self, url: Url) -> Result<Otlp, InvalidField> {
         if self.sample_percent.is_some_and(|percent| !(0.0..=100.0).contains(&percent)) {
             return Err(("sample_percent", "must be from 0 to 100".to_owned()));
         }
@@ -244,7 +244,7 @@ impl ExporterTable {
 }
 
 /// Returns a text with its one `${env:NAME}` or `${file:PATH}` replaced, as in `Bearer ${env:TOKEN}`.
-fn value(field: &'static str, text: &Secret<String>) -> Result<String, Invalid> {
+fn value(field: &'static str, text: &Secret<String>) -> Result<String, InvalidField> {
     let text = text.expose();
     let Some(start) = text.find("${") else { return Ok(text.clone()) };
     let end = text[start..].find('}').map_or(text.len(), |at| start + at + 1);
@@ -252,16 +252,16 @@ fn value(field: &'static str, text: &Secret<String>) -> Result<String, Invalid> 
     Ok([&text[..start], resolved.expose(), &text[end..]].concat())
 }
 
-pub(crate) fn http_url(text: &Secret<String>) -> Result<Url, Invalid> {
+pub(crate) fn http_url(text: &Secret<String>) -> Result<Url, InvalidField> {
     let url =
         Url::parse(value("url", text)?.trim()).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     url.ok_or(("url", "must be an http:// or https:// URL".to_owned()))
 }
 
-fn optional(field: &'static str, text: Option<&Secret<String>>) -> Result<Option<String>, Invalid> {
+fn optional(field: &'static str, text: Option<&Secret<String>>) -> Result<Option<String>, InvalidField> {
     text.map(|text| value(field, text)).transpose()
 }
 
-pub(crate) fn required(field: &'static str, text: Option<&Secret<String>>) -> Result<String, Invalid> {
+pub(crate) fn required(field: &'static str, text: Option<&Secret<String>>) -> Result<String, InvalidField> {
     optional(field, text)?.ok_or_else(|| (field, "is missing".to_owned()))
 }

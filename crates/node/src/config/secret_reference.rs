@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_read_without_its_line_end_and_what_leads_nowhere_says_why() {
+    fn a_file_is_trimmed_and_an_unresolvable_reference_has_a_specific_error() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("token");
         std::fs::write(&path, "s3cret\n").unwrap();

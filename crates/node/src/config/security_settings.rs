@@ -26,13 +26,13 @@ pub struct SecuritySettings {
 
 impl SecuritySettings {
     pub(crate) fn check(config: &Config, egress: &Egress, problems: &mut Problems) -> Self {
-        let mut tls = |place, files: &Option<TlsFiles>| problems.take(place, Tls::load(files.clone()?));
+        let mut tls = |path, files: &Option<TlsFiles>| problems.take(path, Tls::load(files.clone()?));
         let (client_tls, admin_tls) =
             (tls("tls.client", &config.tls.client), tls("tls.admin", &config.tls.admin));
         let keys = config.secrets.keys.iter().enumerate().filter_map(|(number, written)| {
-            let place = format!("secrets.keys[{number}]");
-            let text = problems.take(&place, secret_reference::resolve(written.expose()))?;
-            problems.take(&place, EncryptionKey::parse(text.expose()))
+            let path = format!("secrets.keys[{number}]");
+            let text = problems.take(&path, secret_reference::resolve(written.expose()))?;
+            problems.take(&path, EncryptionKey::parse(text.expose()))
         });
         Self {
             client_tls,

@@ -84,7 +84,7 @@ impl SsoTable {
             ("sso.client_secret", self.client_secret),
             ("sso.device_client_secret", self.device_client_secret),
         ]
-        .map(|(place, written)| problems.take(place, secret_reference::resolve(written?.expose())));
+        .map(|(path, written)| problems.take(path, secret_reference::resolve(written?.expose())));
         let settings = quorate_identity::Settings {
             issuer: url(&self.issuer, "/.well-known/openid-configuration"),
             authorities: self.ca_file.and_then(|path| {
@@ -155,7 +155,7 @@ impl SsoTable {
         rules
             .into_iter()
             .filter(|(_, holds, _)| !holds)
-            .for_each(|(place, _, problem)| problems.add(place, problem));
+            .for_each(|(path, _, problem)| problems.add(path, problem));
         for (number, mapping) in self.roles.iter().enumerate() {
             let has_tenant = mapping.team.is_some() || mapping.organisation.is_some();
             let checked = if mapping.role == Role::Admin && has_tenant {

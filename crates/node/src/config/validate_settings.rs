@@ -4,7 +4,7 @@ use crate::config::errors::Problems;
 use crate::config::file_format::{self, Config, DEFAULT_ELECTION_MS};
 use crate::config::memory_and_connection_limits::Capacity;
 use crate::wallet_tally_file::require_tmpfs;
-use crate::{AlertSettings, Beginning, RecordSettings, SecuritySettings, environment, logging};
+use crate::{AlertSettings, InitialState, RecordSettings, SecuritySettings, environment, logging};
 use quorate_consensus::{CERTIFICATE_LIFETIME, MachineLimits, SnapshotPolicy};
 use quorate_domain::{Name, Span, Tokens};
 use quorate_gateway::server::{CorsOrigins, Forwarding};
@@ -29,7 +29,7 @@ const ELECTIONS_PER_BOUND_MIN: u64 = 5;
 /// A stored response is replicated through the log, and must fit into an entry together with other commands.
 const RESPONSE_BYTES_MAX: usize = 512 * 1024;
 /// A shorter retention could end before the client repeats its request.
-const KEPT_MIN_MS: u64 = 1_000;
+const RETENTION_MIN_MS: u64 = 1_000;
 
 /// The validated settings of a node.
 #[derive(Clone, Debug)]
@@ -106,7 +106,7 @@ pub struct Settings {
     /// TLS, single sign-on, encryption at rest and the bootstrap secret.
     pub security: SecuritySettings,
     /// The objects, keys and budgets that the configuration file declares.
-    pub beginning: Beginning,
+    pub beginning: InitialState,
 }
 
 /// The settings for finding peers and running Raft.
@@ -150,7 +150,7 @@ impl Settings {
         let mut problems = Problems::default();
         let cluster = match &config.cluster {
             Some(declared) => cluster(declared, &mut problems),
-            None => alone(),
+            None => single_node(),
         };
         check_ports_and_sizes(&config, &mut problems);
         let revocation_bound = problems.take("limits.revocation_bound_ms", revocation_bound(&config));
@@ -200,17 +200,17 @@ impl Settings {
             capacity: Capacity::check(&config.limits, &mut problems),
             budget_wait: Duration::from_millis(config.limits.budget_wait_ms),
             output_tokens_min: Tokens::new(config.limits.output_tokens_min),
-            keep_alive: limit(config.limits.keep_alive_ms),
-            request_time: limit(config.limits.request_ms),
+            keep_alive: nonzero_duration(config.limits.keep_alive_ms),
+            request_time: nonzero_duration(config.limits.request_ms),
             attempts_max: config.limits.attempts_max.get(),
-            retry_within: limit(config.limits.retry_within_ms),
+            retry_within: nonzero_duration(config.limits.retry_within_ms),
             realtime: RealtimeLimits {
                 idle: Duration::from_millis(config.limits.realtime_idle_ms),
                 total: Duration::from_millis(config.limits.realtime_total_ms),
             },
             revocation_bound: revocation_bound.unwrap_or(RevocationBound::DEFAULT),
             idempotency,
-            beginning: Beginning::read(config, &mut problems),
+            beginning: InitialState::read(config, &mut problems),
         };
         if problems.0.is_empty() { Ok(settings) } else { Err(problems.0) }
     }
@@ -243,7 +243,7 @@ fn check_ports_and_sizes(config: &Config, problems: &mut Problems) {
 }
 
 /// Converts milliseconds to a duration, where 0 means none.
-fn limit(millis: u64) -> Option<Duration> {
+fn nonzero_duration(millis: u64) -> Option<Duration> {
     (millis > 0).then_some(Duration::from_millis(millis))
 }
 
@@ -251,7 +251,7 @@ fn limit(millis: u64) -> Option<Duration> {
 const SNAPSHOT_ENTRIES_MIN: u64 = 100;
 
 /// Returns the settings of a single-node cluster. Its peer port is a random one on loopback.
-fn alone() -> ClusterSettings {
+fn single_node() -> ClusterSettings {
     ClusterSettings {
         peer_listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         peer_address: None,
@@ -283,8 +283,8 @@ fn revocation_bound(config: &Config) -> Result<RevocationBound, String> {
 }
 
 fn idempotency(declared: &file_format::Limits, problems: &mut Problems) -> IdempotencyLimits {
-    if declared.idempotency_kept_ms < KEPT_MIN_MS {
-        problems.add("limits.idempotency_kept_ms", format_args!("must be at least {KEPT_MIN_MS}"));
+    if declared.idempotency_kept_ms < RETENTION_MIN_MS {
+        problems.add("limits.idempotency_kept_ms", format_args!("must be at least {RETENTION_MIN_MS}"));
     }
     if declared.idempotent_response_bytes_max > RESPONSE_BYTES_MAX {
         problems.add(
@@ -342,8 +342,8 @@ fn cluster(declared: &file_format::Cluster, problems: &mut Problems) -> ClusterS
     if declared.heartbeat_ms == 0 {
         problems.add("cluster.heartbeat_ms", "must be more than zero");
     }
-    let is_everywhere = declared.peer_listen.ip().is_unspecified();
-    if is_everywhere && declared.peer_address.is_none() {
+    let is_wildcard = declared.peer_listen.ip().is_unspecified();
+    if is_wildcard && declared.peer_address.is_none() {
         problems.add(
             "cluster.peer_address",
             "is needed, because other nodes cannot reach this one at 0.0.0.0 or ::",
@@ -415,7 +415,7 @@ fn admin_address(config: &Config, cluster: &ClusterSettings) -> String {
     let listen = config.node.admin_listen;
     let host = cluster.peer_address.as_deref().and_then(|own| own.rsplit_once(':')).map(|(host, _)| host);
     match (&config.node.admin_address, host) {
-        (Some(said), _) => said.clone(),
+        (Some(configured), _) => configured.clone(),
         (None, Some(host)) if listen.ip().is_unspecified() => format!("{host}:{}", listen.port()),
         (None, _) => listen.to_string(),
     }
@@ -423,10 +423,12 @@ fn admin_address(config: &Config, cluster: &ClusterSettings) -> String {
 
 /// Checks that a directory exists or could be created. Permissions are checked only when it is used.
 fn directory(path: &Path) -> Result<(), String> {
-    let found = path.ancestors().find_map(|place| place.metadata().ok().map(|found| (place, found)));
+    let found = path.ancestors().find_map(|ancestor| ancestor.metadata().ok().map(|found| (ancestor, found)));
     match found {
         _ if path.as_os_str().is_empty() => Err("is empty".to_owned()),
-        Some((place, found)) if !found.is_dir() => Err(format!("{} is not a directory", place.display())),
+        Some((ancestor, found)) if !found.is_dir() => {
+            Err(format!("{} is not a directory", ancestor.display()))
+        }
         Some(_) | None => Ok(()),
     }
 }
@@ -452,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_file_is_a_node_of_its_own() {
+    fn an_empty_file_gives_a_single_node_cluster() {
         check("", &expect!["Found"]);
     }
 
@@ -491,14 +493,12 @@ mod tests {
         Value::Table(toml::Table::from_iter([(field.to_owned(), value)]))
     }
 
-    /// Returns the fields of the table that `place` embeds in a configuration. They are taken from the error
+    /// Returns the fields of the table that `embed` puts in a configuration. They are taken from the error
     /// for an unknown field.
-    fn fields_at(place: &dyn Fn(Value) -> Value) -> Vec<String> {
-        let refusal = Config::deserialize(place(table("unknown", Value::Boolean(true)))).unwrap_err();
-        let listed = refusal
-            .message()
-            .split_once("unknown field `unknown`, expected ")
-            .map_or("", |(_, listed)| listed);
+    fn fields_at(embed: &dyn Fn(Value) -> Value) -> Vec<String> {
+        let error = Config::deserialize(embed(table("unknown", Value::Boolean(true)))).unwrap_err();
+        let listed =
+            error.message().split_once("unknown field `unknown`, expected ").map_or("", |(_, listed)| listed);
         listed.split('`').skip(1).step_by(2).map(str::to_owned).collect()
     }
 
@@ -506,10 +506,10 @@ mod tests {
     ///
     /// The fields of tagged enums, such as `auto_resolve`, are left out, because serde lists them only once
     /// it has the tag.
-    fn accepted(path: &str, place: &dyn Fn(Value) -> Value, found: &mut BTreeSet<String>) {
-        for field in fields_at(place) {
+    fn accepted(path: &str, embed: &dyn Fn(Value) -> Value, found: &mut BTreeSet<String>) {
+        for field in fields_at(embed) {
             let path = format!("{path}.{field}");
-            let as_table = |inner| place(table(&field, inner));
+            let as_table = |inner| embed(table(&field, inner));
             // Serde also reads a table from a list, whose first item is then its first field.
             if fields_at(&as_table).is_empty() {
                 accepted(&path, &|inner| as_table(Value::Array(vec![inner])), found);
@@ -602,7 +602,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_of_idempotent_requests_has_bounds() {
+    fn the_idempotency_limits_are_checked() {
         check(
             r"
             [limits]
@@ -641,7 +641,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_cluster_would_refuse_is_refused_in_the_file() {
+    fn objects_that_the_cluster_would_reject_are_errors_in_the_file() {
         check(
             r#"
             organisations = [{ name = "acme" }, { name = "acme" }]
@@ -683,7 +683,7 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_has_the_words_of_the_admin_api() {
+    fn a_budget_has_the_same_fields_as_in_the_admin_api() {
         let budget = |fields: &str| {
             format!("organisations = [{{ name = \"a\" }}]\n[[budgets]]\nsubject = \"org:a\"\n{fields}")
         };
@@ -717,7 +717,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_field_is_named_with_its_place_and_no_line_is_shown_that_might_hold_a_secret() {
+    fn an_unknown_field_is_reported_by_its_path_without_quoting_the_line() {
         check(
             "[node]\nclient_lissten = \"127.0.0.1:1\"\n",
             &expect![

@@ -10,8 +10,8 @@
 //! | State | Detected by | The node |
 //! |---|---|---|
 //! | Unchanged | The whole record matches | Starts at once |
-//! | Rebooted | The record differs, but not in the creation time | Waits for the revocation bound, then starts |
-//! | Copied or moved | The creation time differs | Waits likewise, then checks with its peers before it votes |
+//! | Rebooted | The record differs, except for the creation time | Waits for the revocation bound |
+//! | Copied or moved | The creation time differs | Also checks with its peers before it votes |
 //! | Rejected | A [rejection marker](super::rejection_marker) exists | Exits with the recorded error |
 //!
 //! A copy stays a copy until the node takes part in the cluster, or an operator runs `quorate recover moved`.
@@ -34,7 +34,7 @@ const UNKNOWN: &str = "-";
 const JOURNAL: &str = "journal";
 
 /// Returns the path of the node's journal.
-pub(crate) fn journal(dir: &Path) -> PathBuf {
+pub(crate) fn journal_path(dir: &Path) -> PathBuf {
     dir.join(JOURNAL)
 }
 
@@ -42,54 +42,55 @@ pub(crate) fn journal(dir: &Path) -> PathBuf {
 ///
 /// The file `home` holds its own identity in the file system, which a copy of the file cannot match.
 #[derive(Debug)]
-pub(crate) struct Home {
+pub(crate) struct DirLocation {
     file: PathBuf,
-    before: String,
-    here: String,
+    recorded: String,
+    current: String,
 }
 
-impl Home {
+impl DirLocation {
     /// Reads the recorded location and determines the current one. Creates the file if it is missing.
-    pub(crate) fn look(dir: &Path) -> Result<Self> {
+    pub(crate) fn read(dir: &Path) -> Result<Self> {
         let file = dir.join(FILE);
-        let looked = || -> std::io::Result<_> {
-            let place = match fs::metadata(&file) {
+        let read_file = || -> std::io::Result<_> {
+            let metadata = match fs::metadata(&file) {
                 Err(error) if error.kind() == ErrorKind::NotFound => File::create(&file)?.metadata()?,
-                known => known?,
+                result => result?,
             };
-            Ok((fs::read(&file)?, place))
+            Ok((fs::read(&file)?, metadata))
         };
-        let (before, place) = looked().with_context(|| format!("cannot read {}", file.display()))?;
+        let (recorded, metadata) = read_file().with_context(|| format!("cannot read {}", file.display()))?;
         // Some sandboxes have no boot id. The file's identity must then suffice.
-        let start = fs::read_to_string(BOOT_ID).unwrap_or_default();
-        let birth = place.created().ok().and_then(|birth| birth.duration_since(SystemTime::UNIX_EPOCH).ok());
-        let birth = birth.map_or_else(|| UNKNOWN.to_owned(), |birth| birth.as_nanos().to_string());
-        let here = format!("{} {} {} {birth}\n", start.trim(), place.dev(), place.ino());
-        Ok(Self { file, before: String::from_utf8_lossy(&before).into_owned(), here })
+        let boot_id = fs::read_to_string(BOOT_ID).unwrap_or_default();
+        let created =
+            metadata.created().ok().and_then(|created| created.duration_since(SystemTime::UNIX_EPOCH).ok());
+        let created = created.map_or_else(|| UNKNOWN.to_owned(), |created| created.as_nanos().to_string());
+        let current = format!("{} {} {} {created}\n", boot_id.trim(), metadata.dev(), metadata.ino());
+        Ok(Self { file, recorded: String::from_utf8_lossy(&recorded).into_owned(), current })
     }
 
-    /// Returns [`Home::is_elsewhere`] for a directory, without changing the directory.
+    /// Returns [`DirLocation::is_copy`] for a directory, without changing the directory.
     pub(crate) fn was_copied(dir: &Path) -> bool {
-        dir.join(FILE).exists() && Self::look(dir).is_ok_and(|home| home.is_elsewhere())
+        dir.join(FILE).exists() && Self::read(dir).is_ok_and(|location| location.is_copy())
     }
 
     /// Returns whether the directory was copied or moved, that is, whether the file's creation time differs
     /// from the recorded one.
     ///
     /// A missing or incomplete record counts as no evidence of a copy.
-    pub(crate) fn is_elsewhere(&self) -> bool {
-        let birth = |told: &str| {
-            let birth = told.strip_suffix('\n')?.split(' ').nth(3)?.to_owned();
-            (birth != UNKNOWN).then_some(birth)
+    pub(crate) fn is_copy(&self) -> bool {
+        let created = |record_text: &str| {
+            let created = record_text.strip_suffix('\n')?.split(' ').nth(3)?.to_owned();
+            (created != UNKNOWN).then_some(created)
         };
-        let (before, here) = (birth(&self.before), birth(&self.here));
-        before.is_some() && here.is_some() && before != here
+        let (recorded, current) = (created(&self.recorded), created(&self.current));
+        recorded.is_some() && current.is_some() && recorded != current
     }
 
     /// Waits until a node on another copy of the directory would have lost its lease. Returns at once if the
     /// location is unchanged.
-    pub(crate) async fn wait(&self, bound: RevocationBound) {
-        if self.before == self.here {
+    pub(crate) async fn wait_out_lease(&self, bound: RevocationBound) {
+        if self.recorded == self.current {
             return;
         }
         // One per cent is added for clock drift.
@@ -103,13 +104,13 @@ impl Home {
     }
 
     /// Records the current location as the directory's own.
-    pub(crate) fn settle(&self) -> Result<()> {
-        if self.before == self.here {
+    pub(crate) fn record(&self) -> Result<()> {
+        if self.recorded == self.current {
             return Ok(());
         }
         // Overwrite the file in place, because a new file would have another identity.
         let written = File::create(&self.file).and_then(|mut file| {
-            file.write_all(self.here.as_bytes())?;
+            file.write_all(self.current.as_bytes())?;
             file.sync_all()
         });
         written.with_context(|| format!("cannot write {}", self.file.display()))
@@ -123,35 +124,39 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     #[expect(clippy::disallowed_methods, reason = "the clock of the test's runtime")]
-    async fn a_directory_is_waited_for_until_it_has_settled_and_a_copy_of_it_is_known_as_one() {
+    async fn a_node_waits_until_the_location_is_recorded_and_a_copy_is_detected() {
         let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let seen = async |dir: &Path| {
-            let (home, begun) = (Home::look(dir).unwrap(), Instant::now());
-            home.wait(RevocationBound::DEFAULT).await;
-            (home.is_elsewhere(), begun.elapsed() > Duration::from_secs(2))
+        let observe = async |dir: &Path| {
+            let (location, started) = (DirLocation::read(dir).unwrap(), Instant::now());
+            location.wait_out_lease(RevocationBound::DEFAULT).await;
+            (location.is_copy(), started.elapsed() > Duration::from_secs(2))
         };
-        let settle = |dir: &Path| Home::look(dir).unwrap().settle().unwrap();
-        assert_eq!(seen(old.path()).await, (false, true), "nobody has told where it was");
-        settle(old.path());
-        assert_eq!(seen(old.path()).await, (false, false), "it is where it was");
-        assert!(!Home::was_copied(old.path()) && !Home::was_copied(new.path()));
+        let record = |dir: &Path| DirLocation::read(dir).unwrap().record().unwrap();
+        assert_eq!(observe(old.path()).await, (false, true), "no location is recorded yet");
+        record(old.path());
+        assert_eq!(observe(old.path()).await, (false, false), "the location is unchanged");
+        assert!(!DirLocation::was_copied(old.path()) && !DirLocation::was_copied(new.path()));
         fs::copy(old.path().join(FILE), new.path().join(FILE)).unwrap();
-        assert_eq!(seen(new.path()).await, (true, true), "it is a copy");
-        assert!(Home::was_copied(new.path()));
-        assert_eq!(seen(new.path()).await, (true, true), "and stays one until it has settled");
-        settle(new.path());
-        assert_eq!(seen(new.path()).await, (false, false));
+        assert_eq!(observe(new.path()).await, (true, true), "it is a copy");
+        assert!(DirLocation::was_copied(new.path()));
+        assert_eq!(observe(new.path()).await, (true, true), "and stays one until its location is recorded");
+        record(new.path());
+        assert_eq!(observe(new.path()).await, (false, false));
     }
 
     #[test]
-    fn a_machine_that_was_started_anew_has_the_same_files() {
+    fn a_reboot_is_not_mistaken_for_a_copy() {
         let dir = tempfile::tempdir().unwrap();
-        let home = Home::look(dir.path()).unwrap();
-        let birth = home.here.rsplit(' ').next().unwrap().to_owned();
-        let told = |before: String| Home { before, ..Home::look(dir.path()).unwrap() }.is_elsewhere();
-        assert!(!told(format!("another-start 9 17 {birth}")));
-        assert!(told(format!("another-start 9 17 1{birth}")));
-        assert!(!told(format!("another-start 9 17 {UNKNOWN}\n")), "the file system did not keep it then");
-        assert!(!told("another-start 9 17 1".to_owned()), "it was not written to the end");
+        let location = DirLocation::read(dir.path()).unwrap();
+        let created = location.current.rsplit(' ').next().unwrap().to_owned();
+        let is_copy =
+            |recorded: String| DirLocation { recorded, ..DirLocation::read(dir.path()).unwrap() }.is_copy();
+        assert!(!is_copy(format!("another-start 9 17 {created}")));
+        assert!(is_copy(format!("another-start 9 17 1{created}")));
+        assert!(
+            !is_copy(format!("another-start 9 17 {UNKNOWN}\n")),
+            "the file system recorded no creation time"
+        );
+        assert!(!is_copy("another-start 9 17 1".to_owned()), "the record is incomplete");
     }
 }

@@ -13,16 +13,16 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
 const FILE: &str = "refused";
-const DRAFT: &str = "refused.new";
+const TEMPORARY_FILE: &str = "refused.new";
 
 /// The reason that a node must not start on a directory, as stored in the marker.
 #[derive(Serialize, Deserialize)]
-enum Why {
+enum RejectionReason {
     Refused(Refusal),
     Overruled { committed: u64 },
 }
 
-impl Why {
+impl RejectionReason {
     fn of(error: &RunError) -> Option<Self> {
         match error {
             RunError::Expelled(
@@ -40,11 +40,11 @@ impl Why {
     }
 }
 
-impl From<Why> for RunError {
-    fn from(why: Why) -> Self {
-        match why {
-            Why::Refused(refusal) => Self::Expelled(refusal),
-            Why::Overruled { committed } => Self::Overruled { committed },
+impl From<RejectionReason> for RunError {
+    fn from(reason: RejectionReason) -> Self {
+        match reason {
+            RejectionReason::Refused(refusal) => Self::Expelled(refusal),
+            RejectionReason::Overruled { committed } => Self::Overruled { committed },
         }
     }
 }
@@ -52,13 +52,13 @@ impl From<Why> for RunError {
 /// Fails with the recorded error if the directory has a marker.
 pub(crate) fn check(dir: &Path) -> Result<()> {
     let file = dir.join(FILE);
-    let kept = match fs::read(&file) {
-        Ok(kept) => kept,
+    let bytes = match fs::read(&file) {
+        Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(error).with_context(|| format!("cannot read {}", file.display())),
     };
-    match serde_json::from_slice::<Why>(&kept) {
-        Ok(why) => Err(RunError::from(why).into()),
+    match serde_json::from_slice::<RejectionReason>(&bytes) {
+        Ok(reason) => Err(RunError::from(reason).into()),
         Err(error) => {
             let cause = format!(
                 "the file `{FILE}`, which records why the cluster rejected this directory, is invalid: \
@@ -70,24 +70,24 @@ pub(crate) fn check(dir: &Path) -> Result<()> {
 }
 
 /// Writes the marker if `error` means that the directory can never be used again as it is.
-pub(crate) fn note(dir: &Path, error: &anyhow::Error) {
-    let Some(why) = error.downcast_ref().and_then(Why::of) else { return };
-    if let Err(error) = keep(dir, &why) {
+pub(crate) fn record(dir: &Path, error: &anyhow::Error) {
+    let Some(reason) = error.downcast_ref().and_then(RejectionReason::of) else { return };
+    if let Err(error) = write_marker(dir, &reason) {
         tracing::warn!(%error, "cannot record that the cluster rejected this data directory");
     }
 }
 
 /// Writes the marker atomically, so that a power failure cannot leave part of it.
-fn keep(dir: &Path, why: &Why) -> io::Result<()> {
-    let draft = dir.join(DRAFT);
-    let mut file = File::create(&draft)?;
-    file.write_all(&serde_json::to_vec(why)?)?;
+fn write_marker(dir: &Path, reason: &RejectionReason) -> io::Result<()> {
+    let temporary = dir.join(TEMPORARY_FILE);
+    let mut file = File::create(&temporary)?;
+    file.write_all(&serde_json::to_vec(reason)?)?;
     file.sync_all()?;
-    fs::rename(&draft, dir.join(FILE))
+    fs::rename(&temporary, dir.join(FILE))
 }
 
 /// Removes the marker, on an operator's command.
-pub(crate) fn forgive(dir: &Path) -> io::Result<()> {
+pub(crate) fn remove_marker(dir: &Path) -> io::Result<()> {
     match fs::remove_file(dir.join(FILE)) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
         Ok(()) | Err(_) => Ok(()),
@@ -100,19 +100,19 @@ mod tests {
     use quorate_domain::NodeId;
 
     #[test]
-    fn what_was_refused_as_a_copy_is_refused_until_it_is_forgiven() {
+    fn a_rejected_copy_stays_rejected_until_its_marker_is_removed() {
         let dir = tempfile::tempdir().unwrap();
         let ended = |refusal| anyhow::Error::from(RunError::Expelled(refusal)).context("raft failed");
-        note(dir.path(), &ended(Refusal::Version { supported: 3 }));
+        record(dir.path(), &ended(Refusal::Version { supported: 3 }));
         check(dir.path()).unwrap();
         let refusal = ended(Refusal::Card(Mismatch::Cloned(NodeId::new(3))));
         for refusal in [refusal, RunError::Overruled { committed: 48 }.into()] {
-            note(dir.path(), &refusal);
+            record(dir.path(), &refusal);
             let again = check(dir.path()).unwrap_err();
             assert_eq!(crate::exit_code(&again), crate::exit_code(&refusal));
-            forgive(dir.path()).unwrap();
+            remove_marker(dir.path()).unwrap();
         }
-        forgive(dir.path()).unwrap();
+        remove_marker(dir.path()).unwrap();
         check(dir.path()).unwrap();
         fs::write(dir.path().join(FILE), "").unwrap();
         assert_eq!(crate::exit_code(&check(dir.path()).unwrap_err()), crate::ExitCode::Damaged);

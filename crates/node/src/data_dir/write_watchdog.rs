@@ -11,16 +11,16 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 /// A write that takes this long is reported as stalled, so that the node stops leading.
-const STALL: Duration = Duration::from_secs(2);
+const STALL_AFTER: Duration = Duration::from_secs(2);
 /// After this long the disk counts as lost, and the process aborts. Nothing else can interrupt a thread that
 /// is blocked in the kernel.
-const GONE: Duration = Duration::from_secs(20);
-const EVERY: Duration = Duration::from_millis(250);
+const ABORT_AFTER: Duration = Duration::from_secs(20);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The time allowed for the final log line, which may be going to the lost disk.
-const LAST_WORDS: Duration = Duration::from_millis(500);
+const FINAL_LOG_DELAY: Duration = Duration::from_millis(500);
 
 /// A database whose writes are watched.
-pub(crate) struct Watched {
+pub(crate) struct WatchedDatabase {
     /// The database's name in the log.
     pub(crate) what: &'static str,
     /// The start time of its current write.
@@ -34,65 +34,65 @@ pub(crate) struct Watchdog(
 
 /// The watchdog's action after a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Due {
+enum Action {
     Nothing,
     /// The write has stalled, and has not been reported yet.
-    Tell,
-    End,
+    ReportStall,
+    Abort,
 }
 
 /// The watchdog's state for one database.
-struct Look {
-    watched: Watched,
-    write: Write,
+struct Monitor {
+    watched: WatchedDatabase,
+    write: CurrentWrite,
 }
 
 /// The write that was in progress at the last check.
 #[derive(Default)]
-struct Write {
+struct CurrentWrite {
     begun: Option<MonoTime>,
     /// How long the write has been observed. Time for which the process was paused does not count, because
     /// the write could not finish then.
-    taken: Duration,
-    is_told: bool,
-    looked: MonoTime,
+    observed: Duration,
+    is_reported: bool,
+    last_check: MonoTime,
 }
 
 impl Watchdog {
     /// Starts the watchdog's thread. It calls `stalled` once for each write that takes too long.
     pub(crate) fn start(
         clock: Arc<dyn Clock>,
-        watched: Vec<Watched>,
+        watched: Vec<WatchedDatabase>,
         stalled: impl Fn() + Send + 'static,
     ) -> io::Result<Self> {
-        let (owner, owned) = mpsc::channel();
-        let mut looks: Vec<_> =
-            watched.into_iter().map(|watched| Look { watched, write: Write::default() }).collect();
+        let (handle, stop) = mpsc::channel();
+        let mut monitors: Vec<_> =
+            watched.into_iter().map(|watched| Monitor { watched, write: CurrentWrite::default() }).collect();
         std::thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
-            while owned.recv_timeout(EVERY) == Err(RecvTimeoutError::Timeout) {
-                looks.iter_mut().for_each(|look| look.at(clock.mono(), &stalled));
+            while stop.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                monitors.iter_mut().for_each(|monitor| monitor.check(clock.mono(), &stalled));
             }
         })?;
-        Ok(Self(owner))
+        Ok(Self(handle))
     }
 }
 
-impl Look {
-    fn at(&mut self, now: MonoTime, stalled: &impl Fn()) {
+impl Monitor {
+    fn check(&mut self, now: MonoTime, stalled: &impl Fn()) {
         let what = self.watched.what;
-        let due = self.write.due(self.watched.underway.begun(), now);
-        let seconds = self.write.taken.as_secs_f64();
-        match due {
-            Due::Nothing => {}
-            Due::Tell => {
+        let action = self.write.next_action(self.watched.underway.begun(), now);
+        let seconds = self.write.observed.as_secs_f64();
+        match action {
+            Action::Nothing => {}
+            Action::ReportStall => {
                 stalled();
-                aside(move || tracing::warn!(what, seconds, "a write to the disk is slow"));
+                log_in_background(move || tracing::warn!(what, seconds, "a write to the disk is slow"));
             }
-            Due::End => {
-                aside(move || {
+            Action::Abort => {
+                log_in_background(move || {
                     tracing::error!(what, seconds, "the disk does not respond; aborting the process");
                 });
-                std::thread::sleep(LAST_WORDS);
+                std::thread::sleep(FINAL_LOG_DELAY);
                 // `exit` would run exit handlers, which may block on the disk too.
                 std::process::abort();
             }
@@ -100,27 +100,26 @@ impl Look {
     }
 }
 
-impl Write {
-    fn due(&mut self, begun: Option<MonoTime>, now: MonoTime) -> Due {
+impl CurrentWrite {
+    fn next_action(&mut self, begun: Option<MonoTime>, now: MonoTime) -> Action {
         if begun.is_none() || begun != self.begun {
-            *self = Self { begun, looked: now, ..Self::default() };
-            return Due::Nothing;
+            *self = Self { begun, last_check: now, ..Self::default() };
+            return Action::Nothing;
         }
-        self.taken += now.since(self.looked).min(EVERY * 2);
-        self.looked = now;
-        if self.taken >= GONE {
-            return Due::End;
+        self.observed += now.since(self.last_check).min(CHECK_INTERVAL * 2);
+        self.last_check = now;
+        if self.observed >= ABORT_AFTER {
+            return Action::Abort;
         }
-        let tells = self.taken >= STALL && !self.is_told;
-        self.is_told |= tells;
-        if tells { Due::Tell } else { Due::Nothing }
+        let must_report = self.observed >= STALL_AFTER && !self.is_reported;
+        self.is_reported |= must_report;
+        if must_report { Action::ReportStall } else { Action::Nothing }
     }
 }
 
 /// Logs from a new thread. The log may go to the stalled disk, and the watchdog must not block on it.
-fn aside(words: impl FnOnce() + Send + 'static) {
-    let spoken = std::thread::Builder::new().name("last words".to_owned()).spawn(words);
-    drop(spoken);
+fn log_in_background(log: impl FnOnce() + Send + 'static) {
+    drop(std::thread::Builder::new().name("last words".to_owned()).spawn(log));
 }
 
 #[cfg(test)]
@@ -133,25 +132,29 @@ mod tests {
 
     /// Returns the times and actions of the checks that call for one. Each check is a pair of the current
     /// write's start time and the check's time.
-    fn dues(looks: impl IntoIterator<Item = (u64, u64)>) -> Vec<(u64, Due)> {
-        let mut write = Write::default();
-        let due = looks.into_iter().map(|(begun, now)| (now, write.due(Some(at(begun)), at(now))));
-        due.filter(|(_, due)| *due != Due::Nothing).collect()
+    fn actions(checks: impl IntoIterator<Item = (u64, u64)>) -> Vec<(u64, Action)> {
+        let mut write = CurrentWrite::default();
+        let action =
+            checks.into_iter().map(|(begun, now)| (now, write.next_action(Some(at(begun)), at(now))));
+        action.filter(|(_, action)| *action != Action::Nothing).collect()
     }
 
     #[test]
-    fn a_write_that_takes_seconds_is_told_of_once_and_one_that_never_ends_is_the_end() {
-        let looks = (1_000..=21_250).step_by(250).map(|now| (1_000, now));
-        assert_eq!(dues(looks), [(3_000, Due::Tell), (21_000, Due::End), (21_250, Due::End)]);
+    fn a_stalled_write_is_reported_once_and_a_hung_one_aborts() {
+        let checks = (1_000..=21_250).step_by(250).map(|now| (1_000, now));
+        assert_eq!(
+            actions(checks),
+            [(3_000, Action::ReportStall), (21_000, Action::Abort), (21_250, Action::Abort)]
+        );
     }
 
     #[test]
-    fn writes_that_are_many_and_short_are_not_one_that_is_long() {
-        assert_eq!(dues((0..60_000).step_by(250).map(|now| (now, now))), []);
+    fn many_short_writes_are_not_a_stall() {
+        assert_eq!(actions((0..60_000).step_by(250).map(|now| (now, now))), []);
     }
 
     #[test]
-    fn a_process_that_was_stopped_for_a_minute_is_not_ended_when_it_goes_on() {
-        assert_eq!(dues([(1_000, 1_000), (1_000, 1_250), (1_000, 61_250), (1_000, 61_500)]), []);
+    fn a_process_that_was_paused_for_a_minute_does_not_abort_when_it_resumes() {
+        assert_eq!(actions([(1_000, 1_000), (1_000, 1_250), (1_000, 61_250), (1_000, 61_500)]), []);
     }
 }

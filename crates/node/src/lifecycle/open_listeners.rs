@@ -1,4 +1,5 @@
-//! Opens the client and admin ports, and serves the admin port, which responds before the node is in a cluster.
+//! Opens the client and admin ports, and serves the admin port, which responds before the node is in a
+//! cluster.
 
 use crate::Settings;
 use crate::tasks::{OnEnd, Tasks};
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The grace period for admin requests at shutdown. They are short.
-pub(crate) const ADMIN_LIMIT: Duration = Duration::from_secs(1);
+pub(crate) const ADMIN_GRACE: Duration = Duration::from_secs(1);
 
 /// Returns the client port's listener, and the tasks of the admin port and of both ports' certificates.
 pub(crate) async fn open(
@@ -42,7 +43,7 @@ pub(crate) async fn open(
             .merge(quorate_console::router())
             .merge(quorate_litellm::api::admin_port(admin)),
         tasks.stop(),
-        ADMIN_LIMIT,
+        ADMIN_GRACE,
     );
     spawn_server(&mut tasks, "admin server", admin_server);
     Ok((client_listener, tasks))

@@ -2,19 +2,19 @@
 
 use crate::background::record_store_and_exporters::RunningRecords;
 use crate::background::{check_and_deliver_alerts, log_time_ticker};
-use crate::bootstrap::await_init_or_join::WaitingRoom;
-use crate::bootstrap::create_cluster::Foundation;
-use crate::bootstrap::join_or_create::{Entrance, Member};
-use crate::data_dir::copy_detection::{self, Home};
-use crate::data_dir::write_watchdog::{Watchdog, Watched};
+use crate::bootstrap::await_init_or_join::SetupCalls;
+use crate::bootstrap::create_cluster::ClusterInit;
+use crate::bootstrap::join_or_create::{Bootstrap, Member};
+use crate::data_dir::copy_detection::{self, DirLocation};
+use crate::data_dir::write_watchdog::{Watchdog, WatchedDatabase};
 use crate::data_dir::{ballast_file, rejection_marker};
-use crate::gateway_consensus_adapter::{BridgedJournal, BridgedReplica};
-use crate::lifecycle::open_listeners::{self, ADMIN_LIMIT, spawn_server};
-use crate::lifecycle::operator_drain::{Leaving, Left};
+use crate::gateway_consensus_adapter::{JournalAdapter, ReplicaAdapter};
+use crate::lifecycle::open_listeners::{self, ADMIN_GRACE, spawn_server};
+use crate::lifecycle::operator_drain::{DrainOutcome, OperatorDrain};
 use crate::lifecycle::stop_signals::StopSignal;
 use crate::security::bootstrap_secret;
 use crate::security::encryption_at_rest::Encryption;
-use crate::tasks::{ClientThreads, Ended, OnEnd, Tasks};
+use crate::tasks::{ClientThreads, OnEnd, TaskExit, Tasks};
 use crate::wallet_tally_file::TallyFile;
 use crate::{Settings, SystemClock, dispatch_peer_calls, environment, logging, response_cache_peers};
 use anyhow::{Context, Result, anyhow};
@@ -38,9 +38,9 @@ use tokio_util::sync::CancellationToken;
 const UNREADY_BEFORE_CLOSING: Duration = Duration::from_millis(1_500);
 /// The timeout for returning grants, which takes a few log entries. Without a quorum it cannot finish, and
 /// the journal settles the grants instead.
-const RETURN_LIMIT: Duration = Duration::from_secs(5);
+const RETURN_GRANTS_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for transferring leadership and closing files.
-const CLOSE_LIMIT: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs a node until SIGTERM or SIGINT, then drains it.
 ///
@@ -54,7 +54,7 @@ pub async fn serve(settings: Settings) -> Result<()> {
         tracing::warn!(problem, "a credential in the configuration file has no value on this node");
     }
     make_private(&settings.data_dir)?;
-    ballast_file::keep(&settings.data_dir, settings.reserve_bytes)?;
+    ballast_file::maintain(&settings.data_dir, settings.reserve_bytes)?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::start());
     let secret_file = settings.security.bootstrap_secret_file.clone();
     secret_file.as_deref().map(bootstrap_secret::read_or_create).transpose()?;
@@ -67,31 +67,33 @@ pub async fn serve(settings: Settings) -> Result<()> {
     let metrics = Arc::new(Metrics::new(&mut registry));
     let record_metrics = quorate_records::Metrics::register(&mut registry);
 
-    let (door, room) = WaitingRoom::new(secret_file);
-    let admin =
-        Arc::new(Admin::new(Arc::clone(&clock), Arc::new(door), Arc::new(filter)).with_security(security));
+    let (setup_handle, setup_calls) = SetupCalls::new(secret_file);
+    let admin = Arc::new(
+        Admin::new(Arc::clone(&clock), Arc::new(setup_handle), Arc::new(filter)).with_security(security),
+    );
     let operations = Arc::new(Operations::new(registry, Arc::clone(&clock)));
-    let (client_listener, mut operators) =
+    let (client_listener, mut admin_tasks) =
         open_listeners::open(&settings, &operations, &admin, &clock).await?;
     if let Some(issuer) = &issuer {
-        operators.spawn_until_stop("identity provider", Arc::clone(issuer).keep_fresh());
+        admin_tasks.spawn_until_stop("identity provider", Arc::clone(issuer).keep_fresh());
     }
 
-    let entrance = Entrance { settings: &settings, clock: &clock, metrics: consensus_metrics };
+    let bootstrap = Bootstrap { settings: &settings, clock: &clock, metrics: consensus_metrics };
     let member = tokio::select! {
-        member = entrance.become_member(room) => member?,
-        () = stop.told() => None,
+        member = bootstrap.become_member(setup_calls) => member?,
+        () = stop.received() => None,
     };
     let Some(member) = member else { return Ok(()) };
-    let journal = copy_detection::journal(&settings.data_dir);
-    if member.new_home.is_some() {
+    let journal = copy_detection::journal_path(&settings.data_dir);
+    if member.new_location.is_some() {
         Journal::note_copied(&journal).context("cannot record that the journal was copied")?;
     }
     let journal = Journal::open(&journal, journal_metrics).context("cannot open the journal")?;
     let data_dir = settings.data_dir.clone();
     let mut records = None;
-    if let Some(wanted) = &settings.records {
-        let started = RunningRecords::start(wanted, &data_dir, &member.replica, &clock, record_metrics).await;
+    if let Some(record_settings) = &settings.records {
+        let started =
+            RunningRecords::start(record_settings, &data_dir, &member.replica, &clock, record_metrics).await;
         admin.attach_records(Arc::clone(&records.insert(started?).cluster));
     }
     let cache = response_cache_peers::create(settings.cache, &member.replica, &clock);
@@ -104,9 +106,9 @@ pub async fn serve(settings: Settings) -> Result<()> {
         &encryption,
     );
     let node =
-        Node { settings, clock, metrics, admin, operations, operators, records, cache, issuer, encryption };
-    let ended = node.live(member, journal, client_listener, stop).await;
-    ended.inspect_err(|error| rejection_marker::note(&data_dir, error))
+        Node { settings, clock, metrics, admin, operations, admin_tasks, records, cache, issuer, encryption };
+    let ended = node.run(member, journal, client_listener, stop).await;
+    ended.inspect_err(|error| rejection_marker::record(&data_dir, error))
 }
 
 /// Creates the data directory with access for its owner only, because it holds the pepper and stored
@@ -121,57 +123,59 @@ fn make_private(data_dir: &Path) -> Result<()> {
 ///
 /// A copied directory's new location is recorded only once the node takes part in the cluster. Until then,
 /// each start treats it as a copy.
-fn raft_of(runner: Runner, new_home: Option<Home>, replica: Replica) -> Tasks {
+fn start_raft(runner: Runner, new_location: Option<DirLocation>, replica: Replica) -> Tasks {
     let mut raft = Tasks::new(CancellationToken::new());
     let end = raft.stop();
     raft.spawn("raft", OnEnd::StopNode, async move { Ok(runner.run(end).await?) });
-    if let Some(home) = new_home {
+    if let Some(location) = new_location {
         let end = raft.stop();
         raft.spawn("home", OnEnd::Ignore, async move {
             let takes_part = end.run_until_cancelled(replica.takes_part()).await;
-            takes_part.map_or(Ok(()), |()| home.settle())
+            takes_part.map_or(Ok(()), |()| location.record())
         });
     }
     raft
 }
 
 /// The reason that a node stops.
-enum Why {
+enum StopReason {
     /// The process received SIGTERM or SIGINT.
-    Told,
+    Signal,
     /// An essential task has ended.
-    Failed(Ended),
+    Failed(TaskExit),
     /// The Raft task has ended, so nothing more can be committed.
-    RaftFailed(Ended),
+    RaftFailed(TaskExit),
 }
 
-impl Why {
+impl StopReason {
     /// Returns how long to wait for grants to be returned. Without Raft they cannot be, and the journal
     /// settles them at the next start.
-    const fn return_limit(&self) -> Duration {
+    const fn return_grants_timeout(&self) -> Duration {
         match self {
-            Self::Told | Self::Failed(_) => RETURN_LIMIT.saturating_mul(2),
+            Self::Signal | Self::Failed(_) => RETURN_GRANTS_TIMEOUT.saturating_mul(2),
             Self::RaftFailed(_) => Duration::ZERO,
         }
     }
 }
 
 /// The task groups of a serving node.
-struct Parts {
-    edge: Tasks,
-    money: Tasks,
+struct Services {
+    client: Tasks,
+    background: Tasks,
     /// Only the funds worker. It has its own group because an operator's drain stops it while the process
     /// keeps running.
-    treasury: Tasks,
+    funds_worker: Tasks,
     raft: Tasks,
 }
 
 /// Starts the funds worker, which opens a ledger session and keeps the wallet synchronised.
-fn treasury_of(funds: &Funds) -> Tasks {
-    let mut treasury = Tasks::new(CancellationToken::new());
-    let (treasurer, end) = (funds.worker(), treasury.stop());
-    treasury.spawn("treasurer", OnEnd::StopNode, async move { Ok(treasurer.run(end, RETURN_LIMIT).await?) });
-    treasury
+fn start_funds_worker(funds: &Funds) -> Tasks {
+    let mut funds_worker = Tasks::new(CancellationToken::new());
+    let (worker, end) = (funds.worker(), funds_worker.stop());
+    funds_worker.spawn("treasurer", OnEnd::StopNode, async move {
+        Ok(worker.run(end, RETURN_GRANTS_TIMEOUT).await?)
+    });
+    funds_worker
 }
 
 /// The parts of a node other than its replica and its journal.
@@ -181,7 +185,7 @@ struct Node {
     metrics: Arc<Metrics>,
     admin: Arc<Admin>,
     operations: Arc<Operations>,
-    operators: Tasks,
+    admin_tasks: Tasks,
     records: Option<RunningRecords>,
     cache: Arc<Cache>,
     issuer: Option<Arc<Issuer>>,
@@ -189,34 +193,34 @@ struct Node {
 }
 
 impl Node {
-    async fn live(
+    async fn run(
         mut self,
         member: Member,
         journal: Journal,
         client_listener: server::Listener,
         mut stop: StopSignal,
     ) -> Result<()> {
-        let mut raft = raft_of(member.runner, member.new_home, member.replica.clone());
-        let _watchdog = self.watch(&member.replica, &journal)?;
+        let mut raft = start_raft(member.runner, member.new_location, member.replica.clone());
+        let _watchdog = self.start_watchdog(&member.replica, &journal)?;
         let (cluster, peers) = (member.replica.cluster(), member.replica.clone());
-        logging::name(member.replica.node());
-        let replica: Arc<dyn quorate_gateway::replica::Replica> = Arc::new(BridgedReplica(member.replica));
+        logging::set_node_id(member.replica.node());
+        let replica: Arc<dyn quorate_gateway::replica::Replica> = Arc::new(ReplicaAdapter(member.replica));
         self.admin.attach(Arc::clone(&replica));
         self.operations.attach_replica(Arc::clone(&replica));
 
-        let mut money = Tasks::new(CancellationToken::new());
+        let mut background = Tasks::new(CancellationToken::new());
         if let Some(founder) = member.founder {
-            let foundation = self.foundation(&replica, cluster);
+            let cluster_init = self.cluster_init(&replica, cluster);
             if member.is_new {
                 // A client that sees this node ready must find the objects of its configuration file.
                 tokio::select! {
-                    laid = foundation.lay(founder) => laid?,
+                    initialised = cluster_init.initialise(founder) => initialised?,
                     // The next start completes the initialisation.
                     ended = raft.first_fatal() => return Err(failure(ended)),
-                    () = stop.told() => return Ok(()),
+                    () = stop.received() => return Ok(()),
                 }
             } else {
-                money.spawn("foundation", OnEnd::Ignore, foundation.keep_laid(founder));
+                background.spawn("foundation", OnEnd::Ignore, cluster_init.complete_after_restart(founder));
             }
         } else if !self.settings.beginning.is_empty() {
             tracing::warn!(
@@ -224,67 +228,67 @@ impl Node {
                  the cluster"
             );
         }
-        self.follow_encryption(&replica, &mut money);
-        let funds = self.fund(&replica, journal, &mut money);
+        self.follow_encryption(&replica, &mut background);
+        let funds = self.start_funds(&replica, journal, &mut background);
         let proxy = self.proxy(Arc::clone(&replica), funds.clone());
         self.operations.attach(&proxy);
         self.admin.attach_request_path(Arc::clone(&proxy));
         let work = Arc::downgrade(&proxy);
         peers.tell_requests(move || work.upgrade().map_or(0, |proxy| proxy.in_flight()));
         let client_threads = ClientThreads::start().context("cannot start the threads for clients")?;
-        let mut edge = client_threads.tasks();
+        let mut client = client_threads.tasks();
         let (origins, grace) = (self.settings.cors_origins.clone(), self.settings.drain + CUT_LIMIT);
         let client_server =
-            server::serve_clients(client_listener, self.client_routes(&proxy), origins, edge.stop(), grace);
-        spawn_server(&mut edge, "client server", client_server);
-        edge.spawn_until_stop("notices", Arc::clone(&proxy).receive_gossip());
-        edge.spawn_until_stop("health checks", Arc::clone(&proxy).check_providers());
-        edge.spawn_until_stop("cache", Arc::clone(&self.cache).run());
+            server::serve_clients(client_listener, self.client_routes(&proxy), origins, client.stop(), grace);
+        spawn_server(&mut client, "client server", client_server);
+        client.spawn_until_stop("notices", Arc::clone(&proxy).receive_gossip());
+        client.spawn_until_stop("health checks", Arc::clone(&proxy).check_providers());
+        client.spawn_until_stop("cache", Arc::clone(&self.cache).run());
         tracing::info!(client = %self.settings.client_listen, admin = %self.settings.admin_listen, "serving");
 
-        let leaving = Leaving {
+        let operator_drain = OperatorDrain {
             replica,
             proxy: Arc::clone(&proxy),
             clock: Arc::clone(&self.clock),
             unready: self.settings.unready,
             drain: self.settings.drain,
         };
-        let mut parts = Parts { edge, money, treasury: treasury_of(&funds), raft };
-        let why = self.work_until_the_end(&leaving, &funds, &mut parts, &mut stop).await;
-        self.drain(&proxy, parts, why).await
+        let mut services = Services { client, background, funds_worker: start_funds_worker(&funds), raft };
+        let reason = self.serve_until_stopped(&operator_drain, &funds, &mut services, &mut stop).await;
+        self.drain(&proxy, services, reason).await
     }
 
     /// Serves until the node must stop. Meanwhile it carries out operators' drains, and resumes when one is
     /// cancelled.
-    async fn work_until_the_end(
+    async fn serve_until_stopped(
         &mut self,
-        leaving: &Leaving,
+        operator_drain: &OperatorDrain,
         funds: &Funds,
-        parts: &mut Parts,
+        services: &mut Services,
         stop: &mut StopSignal,
-    ) -> Why {
+    ) -> StopReason {
         loop {
-            let asked = tokio::select! {
-                why = self.end(parts, stop) => return why,
-                asked = leaving.asked() => asked,
+            let order = tokio::select! {
+                reason = self.wait_for_stop(services, stop) => return reason,
+                order = operator_drain.wait_for_order() => order,
             };
-            let left = tokio::select! {
-                why = self.end(parts, stop) => return why,
-                left = leaving.become_idle(asked) => left,
+            let outcome = tokio::select! {
+                reason = self.wait_for_stop(services, stop) => return reason,
+                outcome = operator_drain.stop_serving(order) => outcome,
             };
-            if let Left::Idle(cut) = left {
-                leaving.tell_returning(cut).await;
-                if let Some(why) = self.return_grants(leaving, funds, parts, stop).await {
-                    return why;
+            if let DrainOutcome::Idle(cut) = outcome {
+                operator_drain.report_returning_grants(cut).await;
+                if let Some(reason) = self.return_grants(operator_drain, funds, services, stop).await {
+                    return reason;
                 }
                 let handover = self.records.as_ref().map(RunningRecords::hand_over);
                 tokio::select! {
-                    why = self.end(parts, stop) => return why,
-                    () = leaving.rest(handover) => {}
+                    reason = self.wait_for_stop(services, stop) => return reason,
+                    () = operator_drain.stay_drained(handover) => {}
                 }
-                parts.treasury = treasury_of(funds);
+                services.funds_worker = start_funds_worker(funds);
             }
-            leaving.return_to_work();
+            operator_drain.resume_serving();
         }
     }
 
@@ -294,34 +298,34 @@ impl Node {
     /// then closed in turn. Returns a reason if the node must stop meanwhile.
     async fn return_grants(
         &mut self,
-        leaving: &Leaving,
+        operator_drain: &OperatorDrain,
         funds: &Funds,
-        parts: &mut Parts,
+        services: &mut Services,
         stop: &mut StopSignal,
-    ) -> Option<Why> {
+    ) -> Option<StopReason> {
         loop {
-            let treasury = std::mem::take(&mut parts.treasury);
-            report(treasury.drain(RETURN_LIMIT.saturating_mul(2)).await);
-            if !leaving.has_a_session().await {
+            let funds_worker = std::mem::take(&mut services.funds_worker);
+            log_failures(funds_worker.drain(RETURN_GRANTS_TIMEOUT.saturating_mul(2)).await);
+            if !operator_drain.has_live_session().await {
                 return None;
             }
-            parts.treasury = treasury_of(funds);
+            services.funds_worker = start_funds_worker(funds);
             tokio::select! {
-                why = self.end(parts, stop) => return Some(why),
-                () = leaving.opened(funds) => {}
+                reason = self.wait_for_stop(services, stop) => return Some(reason),
+                () = operator_drain.wait_for_session(funds) => {}
             }
         }
     }
 
     /// Waits for a stop signal or for the end of an essential task.
-    async fn end(&mut self, parts: &mut Parts, stop: &mut StopSignal) -> Why {
+    async fn wait_for_stop(&mut self, services: &mut Services, stop: &mut StopSignal) -> StopReason {
         tokio::select! {
-            () = stop.told() => Why::Told,
-            ended = parts.edge.first_fatal() => Why::Failed(ended),
-            ended = parts.money.first_fatal() => Why::Failed(ended),
-            ended = parts.treasury.first_fatal() => Why::Failed(ended),
-            ended = parts.raft.first_fatal() => Why::RaftFailed(ended),
-            ended = self.operators.first_fatal() => Why::Failed(ended),
+            () = stop.received() => StopReason::Signal,
+            ended = services.client.first_fatal() => StopReason::Failed(ended),
+            ended = services.background.first_fatal() => StopReason::Failed(ended),
+            ended = services.funds_worker.first_fatal() => StopReason::Failed(ended),
+            ended = services.raft.first_fatal() => StopReason::RaftFailed(ended),
+            ended = self.admin_tasks.first_fatal() => StopReason::Failed(ended),
         }
     }
 
@@ -333,17 +337,17 @@ impl Node {
         }
     }
 
-    fn foundation(
+    fn cluster_init(
         &self,
         replica: &Arc<dyn quorate_gateway::replica::Replica>,
         cluster: ClusterId,
-    ) -> Foundation {
-        Foundation {
+    ) -> ClusterInit {
+        ClusterInit {
             replica: Arc::clone(replica),
             cluster,
             clock: Arc::clone(&self.clock),
             data_dir: self.settings.data_dir.clone(),
-            beginning: self.settings.beginning.clone(),
+            initial_state: self.settings.beginning.clone(),
             keyring: self.settings.security.keyring.clone(),
         }
     }
@@ -356,24 +360,25 @@ impl Node {
     }
 
     /// Starts the watchdog for writes to the log and the journal.
-    fn watch(&self, replica: &Replica, journal: &Journal) -> Result<Watchdog> {
-        let log = Watched { what: "log", underway: replica.underway() };
-        let marks = Watched { what: "journal", underway: journal.underway() };
-        let told = replica.clone();
-        let dog = Watchdog::start(Arc::clone(&self.clock), vec![log, marks], move || told.note_stall());
-        dog.context("cannot start the disk watchdog")
+    fn start_watchdog(&self, replica: &Replica, journal: &Journal) -> Result<Watchdog> {
+        let log = WatchedDatabase { what: "log", underway: replica.underway() };
+        let marks = WatchedDatabase { what: "journal", underway: journal.underway() };
+        let replica = replica.clone();
+        let watchdog =
+            Watchdog::start(Arc::clone(&self.clock), vec![log, marks], move || replica.note_stall());
+        watchdog.context("cannot start the disk watchdog")
     }
 
     /// Creates this node's funds. Also starts the tasks that refresh time zones, check alerts and advance log
     /// time.
-    fn fund(
+    fn start_funds(
         &self,
         replica: &Arc<dyn quorate_gateway::replica::Replica>,
         journal: Journal,
-        money: &mut Tasks,
+        background: &mut Tasks,
     ) -> Funds {
-        let journal = Arc::new(BridgedJournal(journal));
-        let (funds, _treasurer) = Funds::new(Arc::clone(replica), journal, Arc::clone(&self.clock));
+        let journal = Arc::new(JournalAdapter(journal));
+        let (funds, _worker) = Funds::new(Arc::clone(replica), journal, Arc::clone(&self.clock));
         let dir = &self.settings.runtime_dir;
         match TallyFile::new(dir, replica.status().cluster, replica.node()) {
             Ok(tally) => funds.keep_tally_in(Arc::new(tally)),
@@ -383,16 +388,17 @@ impl Node {
             ),
         }
         self.admin.attach_funds(funds.clone());
-        money.spawn_until_stop(
+        background.spawn_until_stop(
             "time zones",
             time_zones::refresh(Arc::clone(replica), Arc::clone(&self.clock)),
         );
         if let Some(settings) = &self.settings.alerts {
-            check_and_deliver_alerts::start(settings, &self.admin, replica, &self.clock, money);
+            check_and_deliver_alerts::start(settings, &self.admin, replica, &self.clock, background);
         }
-        let beat = log_time_ticker::keep_time(Arc::clone(replica), Arc::clone(&self.clock), money.stop());
-        money.spawn("ticker", OnEnd::Ignore, async {
-            beat.await;
+        let ticker =
+            log_time_ticker::run_log_ticker(Arc::clone(replica), Arc::clone(&self.clock), background.stop());
+        background.spawn("ticker", OnEnd::Ignore, async {
+            ticker.await;
             Ok(())
         });
         funds
@@ -442,11 +448,11 @@ impl Node {
     /// The node turns unready, rejects queued requests, stops accepting connections and lets requests finish.
     /// It then settles and returns its grants, transfers leadership and closes its files. After a failure, it
     /// skips the steps that have become pointless.
-    async fn drain(self, proxy: &Proxy, parts: Parts, why: Why) -> Result<()> {
-        let Parts { edge, money, treasury, raft } = parts;
+    async fn drain(self, proxy: &Proxy, services: Services, reason: StopReason) -> Result<()> {
+        let Services { client, background, funds_worker, raft } = services;
         tracing::info!("draining");
         // A node that an operator drained has been unready for long enough.
-        if let (Why::Told, false) = (&why, proxy.is_draining()) {
+        if let (StopReason::Signal, false) = (&reason, proxy.is_draining()) {
             proxy.begin_drain();
             tokio::time::sleep(UNREADY_BEFORE_CLOSING.min(self.settings.unready)).await;
         }
@@ -455,27 +461,27 @@ impl Node {
         // Connections end with their requests. A request whose client has left has no connection, and gets
         // the same deadline.
         let (connections, cut) =
-            tokio::join!(edge.drain(self.settings.drain + CUT_LIMIT), proxy.finish(self.settings.drain));
-        report(connections);
+            tokio::join!(client.drain(self.settings.drain + CUT_LIMIT), proxy.finish(self.settings.drain));
+        log_failures(connections);
         if cut > 0 {
             tracing::warn!(cut, "requests did not end in time, and were cut off");
         }
         let records = OptionFuture::from(self.records.map(RunningRecords::stop));
-        report(tokio::join!(treasury.drain(why.return_limit()), records).0);
-        report(money.drain(ADMIN_LIMIT).await);
-        report(raft.drain(CLOSE_LIMIT).await);
-        report(self.operators.drain(ADMIN_LIMIT * 2).await);
-        match why {
-            Why::Told => {
+        log_failures(tokio::join!(funds_worker.drain(reason.return_grants_timeout()), records).0);
+        log_failures(background.drain(ADMIN_GRACE).await);
+        log_failures(raft.drain(CLOSE_TIMEOUT).await);
+        log_failures(self.admin_tasks.drain(ADMIN_GRACE * 2).await);
+        match reason {
+            StopReason::Signal => {
                 tracing::info!("stopped");
                 Ok(())
             }
-            Why::Failed(ended) | Why::RaftFailed(ended) => Err(failure(ended)),
+            StopReason::Failed(ended) | StopReason::RaftFailed(ended) => Err(failure(ended)),
         }
     }
 }
 
-fn report((failed, aborted): (Vec<Ended>, usize)) {
+fn log_failures((failed, aborted): (Vec<TaskExit>, usize)) {
     for ended in failed {
         let error = ended.error.map(|error| format!("{error:#}"));
         tracing::error!(task = ended.name, error, "a task failed");
@@ -485,7 +491,7 @@ fn report((failed, aborted): (Vec<Ended>, usize)) {
     }
 }
 
-fn failure(ended: Ended) -> anyhow::Error {
+fn failure(ended: TaskExit) -> anyhow::Error {
     let name = ended.name;
     match ended.error {
         Some(error) => error.context(format!("{name} failed, and the node cannot continue without it")),

@@ -18,7 +18,7 @@ impl StopSignal {
     }
 
     /// Waits for SIGTERM or SIGINT. Each delivered signal completes one call.
-    pub(crate) async fn told(&mut self) {
+    pub(crate) async fn received(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
             _ = self.interrupt.recv() => {}

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The call by which a peer asks for this node's keys.
-pub(crate) const QUESTION: &[u8] = b"encryption keys?";
+pub(crate) const KEYS_REQUEST: &[u8] = b"encryption keys?";
 const TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -58,7 +58,8 @@ impl Encryption {
         }
     }
 
-    /// Replaces the log and the snapshot, once for each key, so that neither this disk nor a new node's has older values.
+    /// Replaces the log and the snapshot, once for each key, so that neither this disk nor a new node's has
+    /// older values.
     async fn scrub(&self, key: &Name) -> bool {
         if self.report().scrubbed_for.as_ref() == Some(key) {
             return true;
@@ -77,7 +78,7 @@ impl PeerKeys for Encryption {
             if node == self.replica.node() {
                 return Ok(self.report());
             }
-            serde_json::from_slice(&self.replica.call(node, QUESTION.to_vec(), TIMEOUT).await?)
+            serde_json::from_slice(&self.replica.call(node, KEYS_REQUEST.to_vec(), TIMEOUT).await?)
                 .map_err(|error| error.to_string())
         })
     }
