@@ -6,6 +6,7 @@
 
 mod checkers;
 mod coverage_states;
+mod deprecated_rust_aliases;
 mod harness;
 mod model;
 mod oracles;
@@ -14,13 +15,19 @@ mod protocol_cost;
 mod simulation;
 
 pub use coverage_states::Reached;
-pub use harness::failing_run_report::{FailingRun, SHRINKS_FOR, shrink_within};
-pub use harness::plan_shrinking::{Listed, Shrunk};
+#[doc(hidden)]
+pub use deprecated_rust_aliases::{
+    Listed, Making, Measured, Overspending, Rates, Reserved, SHRINKS_FOR, What,
+};
+pub use harness::failing_run_report::{CAMPAIGN_SHRINK_LIMIT, FailingRun, shrink_within};
+pub use harness::plan_shrinking::{Shrinkable, Shrunk};
 pub use harness::seed_campaign::{Campaign, Counts, Findings, Outcome, Verdict, Violation};
 pub use harness::state_coverage::{Coverage, Reachable};
 pub use model::tally_memory::MachineMemory;
-pub use oracles::rate_limit_admissions::{Rates, Reserved};
-pub use oracles::true_overspend::Overspending;
-pub use plans::plan_format::{BudgetPlan, Direction, Fault, Making, Plan, RequestPlan, Timing, What};
-pub use protocol_cost::measured_table::Measured;
+pub use oracles::rate_limit_admissions::{RateLimitOracle, ReservationStamp};
+pub use oracles::true_overspend::OverspendOracle;
+pub use plans::plan_format::{
+    BudgetOrigin, BudgetPlan, Direction, Fault, FaultKind, Plan, RequestPlan, Timing,
+};
+pub use protocol_cost::measured_table::CostMeasurement;
 pub use simulation::event_loop::{Report, run};

@@ -5,7 +5,9 @@
     reason = "a command-line tool talks on its standard streams"
 )]
 
-use quorate_simulator::{Campaign, FailingRun, Measured, Plan, Report, SHRINKS_FOR, run, shrink_within};
+use quorate_simulator::{
+    CAMPAIGN_SHRINK_LIMIT, Campaign, CostMeasurement, FailingRun, Plan, Report, run, shrink_within,
+};
 use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -148,13 +150,14 @@ fn show(plan: Plan, limit: Duration, arguments: &Arguments) -> Result<(), Box<dy
     let Report { violation, story, .. } = run(shrunk.plan(), true);
     let violation = violation.ok_or("the plan made small breaks nothing when it is run again")?;
     let failing = FailingRun { program: "quorate-simulator", seed, shrunk, violation, story };
-    print!("{}", failing.keep(&arguments.into)?);
+    print!("{}", failing.save(&arguments.into)?);
     Ok(())
 }
 
 fn print_table(arguments: &Arguments) -> Result<ExitCode, Box<dyn Error>> {
     let workers = arguments.campaign.workers;
-    let measured = Measured::of(&arguments.nodes, &arguments.headrooms, workers, &|row| eprintln!("{row}"));
+    let measured =
+        CostMeasurement::of(&arguments.nodes, &arguments.headrooms, workers, &|row| eprintln!("{row}"));
     print!("{}", measured.table());
     if let Some(file) = &arguments.figure {
         std::fs::write(file, measured.figure())?;
@@ -171,6 +174,6 @@ fn judge(arguments: &Arguments) -> Result<ExitCode, Box<dyn Error>> {
     };
     let findings = campaign.run(&|seed| Plan::of(seed).outcome(), &progress);
     findings.conclude(&mut std::io::stdout(), arguments.any_coverage, |seed| {
-        if arguments.is_brief { Ok(()) } else { show(Plan::of(seed), SHRINKS_FOR, arguments) }
+        if arguments.is_brief { Ok(()) } else { show(Plan::of(seed), CAMPAIGN_SHRINK_LIMIT, arguments) }
     })
 }

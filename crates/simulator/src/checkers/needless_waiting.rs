@@ -13,9 +13,9 @@ const ENOUGH_FOR_US: u64 = 1_000_000;
 
 /// Since when each pool has held enough for everybody who waits for it.
 #[derive(Debug, Default)]
-pub(crate) struct Promptness(BTreeMap<BudgetId, u64>);
+pub(crate) struct NeedlessWaitChecker(BTreeMap<BudgetId, u64>);
 
-impl Promptness {
+impl NeedlessWaitChecker {
     pub(crate) fn check<'a>(
         &mut self,
         now: u64,

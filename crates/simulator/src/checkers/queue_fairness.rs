@@ -7,49 +7,49 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What was seen of each window's line after the latest entry.
 #[derive(Debug, Default)]
-pub(crate) struct Lines(BTreeMap<(BudgetId, WindowId), Seen>);
+pub(crate) struct FairnessChecker(BTreeMap<(BudgetId, WindowId), ObservedQueue>);
 
 #[derive(Debug, Default)]
-struct Seen {
+struct ObservedQueue {
     /// Who stands in line, in the order of their coming.
     waiting: Vec<(SessionId, Place)>,
     served: BTreeSet<(SessionId, PlaceId)>,
     /// Those who kept a round waiting in vain.
     silent: BTreeSet<SessionId>,
     /// Somebody who cannot be met was passed over by the latest entry.
-    unmet_passed: bool,
+    skipped_unsatisfiable: bool,
 }
 
 /// Of a request in line: whether it is true that it cannot be met.
-pub(crate) type Unmet<'a> = dyn Fn(BudgetId, SessionId, &Place) -> bool + 'a;
+pub(crate) type IsUnsatisfiable<'a> = dyn Fn(BudgetId, SessionId, &Place) -> bool + 'a;
 
 /// Who was passed over rightly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Passed {
-    Nobody,
-    WhoCannotBeMet,
+pub(crate) enum Skipped {
+    None,
+    Unsatisfiable,
 }
 
-impl Lines {
-    /// Compares the lines before an entry with those after it. `cannot_be_met` knows of whom it is true, and has been since it
+impl FairnessChecker {
+    /// Compares the lines before an entry with those after it. `is_unsatisfiable` knows of whom it is true, and has been since it
     /// came, that too little was unreserved for it.
-    pub(crate) fn follow(
+    pub(crate) fn check(
         &mut self,
         ledger: &Ledger,
         command: &Command,
-        cannot_be_met: &Unmet<'_>,
-    ) -> Result<Passed, Violation> {
-        let mut result = Passed::Nobody;
+        is_unsatisfiable: &IsUnsatisfiable<'_>,
+    ) -> Result<Skipped, Violation> {
+        let mut result = Skipped::None;
         for (id, budget) in ledger.budgets() {
             let account = budget.current();
-            let seen = self.0.entry((id, account.window().id)).or_default();
-            let passed = seen.passed_over(account, id, command, cannot_be_met);
-            if seen.unmet_passed {
-                result = Passed::WhoCannotBeMet;
+            let observed = self.0.entry((id, account.window().id)).or_default();
+            let passed = observed.find_overtaken(account, id, command, is_unsatisfiable);
+            if observed.skipped_unsatisfiable {
+                result = Skipped::Unsatisfiable;
             }
-            seen.update(account);
-            if let Some((session, place)) = passed {
-                let what = format!("budget {id}: {place:?} of session {session} was passed over");
+            observed.update(account);
+            if let Some((session, queued)) = passed {
+                let what = format!("budget {id}: {queued:?} of session {session} was passed over");
                 return Err(Violation { id: "L3".to_owned(), what });
             }
         }
@@ -57,52 +57,53 @@ impl Lines {
     }
 }
 
-impl Seen {
+impl ObservedQueue {
     /// Somebody who came before one who was served by this entry, and waits still.
-    fn passed_over(
+    fn find_overtaken(
         &mut self,
         account: &Account,
         id: BudgetId,
         command: &Command,
-        cannot_be_met: &Unmet<'_>,
+        is_unsatisfiable: &IsUnsatisfiable<'_>,
     ) -> Option<(SessionId, Place)> {
-        self.unmet_passed = false;
+        self.skipped_unsatisfiable = false;
         if !account.is_central() {
             return None;
         }
         let waiting: BTreeMap<_, _> =
-            account.line().map(|(session, place)| ((session, place.id), place)).collect();
+            account.line().map(|(session, queued)| ((session, queued.id), queued)).collect();
         let new = |served: &(SessionId, PlaceId)| !self.served.contains(served);
-        let mut unmet = false;
+        let mut skipped = false;
         let passed = served(account).into_iter().filter(new).find_map(|served| {
-            let known = self.waiting.iter().position(|(session, place)| (*session, place.id) == served);
+            let known = self.waiting.iter().position(|(session, queued)| (*session, queued.id) == served);
             let is_last_call =
-                known.is_some_and(|at| self.waiting[at].1.is_last_call) || calls_last(command, id, served);
+                known.is_some_and(|at| self.waiting[at].1.is_last_call) || has_last_call(command, id, served);
             let earlier = &self.waiting[..known.unwrap_or(self.waiting.len())];
             // Who became a last call in this very entry may have done so after the other was served.
             let is_silent = |session| account.central().is_some_and(|central| central.is_silent(session));
-            let mut still = earlier.iter().filter(|(session, place)| {
-                let stays = waiting.contains_key(&(*session, place.id));
-                let is_before = place.is_last_call || !is_last_call;
+            let mut overtaken = earlier.iter().filter(|(session, queued)| {
+                let stays = waiting.contains_key(&(*session, queued.id));
+                let is_before = queued.is_last_call || !is_last_call;
                 let was_silent = self.silent.contains(session) || is_silent(*session);
-                let is_unmet = place.is_last_call && cannot_be_met(id, *session, place);
-                unmet |= stays && is_before && is_unmet;
-                stays && is_before && !was_silent && !is_unmet
+                let is_skippable = queued.is_last_call && is_unsatisfiable(id, *session, queued);
+                skipped |= stays && is_before && is_skippable;
+                stays && is_before && !was_silent && !is_skippable
             });
-            still.next().copied()
+            overtaken.next().copied()
         });
-        self.unmet_passed = unmet;
+        self.skipped_unsatisfiable = skipped;
         passed
     }
 
     fn update(&mut self, account: &Account) {
         let now: BTreeMap<_, _> =
-            account.line().map(|(session, place)| ((session, place.id), place)).collect();
-        self.waiting.retain_mut(|(session, place)| {
-            now.get(&(*session, place.id)).map(|known| *place = *known).is_some()
+            account.line().map(|(session, queued)| ((session, queued.id), queued)).collect();
+        self.waiting.retain_mut(|(session, queued)| {
+            now.get(&(*session, queued.id)).map(|known| *queued = *known).is_some()
         });
-        let known: BTreeSet<_> = self.waiting.iter().map(|(session, place)| (*session, place.id)).collect();
-        self.waiting.extend(account.line().filter(|(session, place)| !known.contains(&(*session, place.id))));
+        let known: BTreeSet<_> = self.waiting.iter().map(|(session, queued)| (*session, queued.id)).collect();
+        self.waiting
+            .extend(account.line().filter(|(session, queued)| !known.contains(&(*session, queued.id))));
         self.served = served(account);
         let sessions = self.waiting.iter().map(|(session, _)| *session);
         let is_silent =
@@ -116,10 +117,10 @@ fn served(account: &Account) -> BTreeSet<(SessionId, PlaceId)> {
 }
 
 /// Whether the entry says that this request's patience is over.
-fn calls_last(command: &Command, budget: BudgetId, (session, id): (SessionId, PlaceId)) -> bool {
+fn has_last_call(command: &Command, budget: BudgetId, (session, id): (SessionId, PlaceId)) -> bool {
     let Command::Sync(sync) = command else {
         return false;
     };
     let asks = sync.asks.iter().filter(|ask| sync.session == session && ask.budget == budget);
-    asks.flat_map(|ask| &ask.places).any(|place| place.id == id && place.is_last_call)
+    asks.flat_map(|ask| &ask.places).any(|queued| queued.id == id && queued.is_last_call)
 }

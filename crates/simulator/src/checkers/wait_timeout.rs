@@ -19,11 +19,11 @@ pub(crate) fn check<'a>(
     {
         let request = &plan.requests[number];
         // By its own clock it is in time.
-        let clock = plan.clock(node.place);
+        let clock = plan.clock(node.index);
         let since =
-            (clock.shows_at(request.at_us) + request.patience_us).max(clock.shows_at(node.runs_since));
+            (clock.local_time(request.at_us) + request.patience_us).max(clock.local_time(node.resumed_at));
         let limit = AT_EACH_BUDGET_US * request.path.len() as u64;
-        if clock.shows_at(now).saturating_sub(since) > limit {
+        if clock.local_time(now).saturating_sub(since) > limit {
             let what = format!("request {number} is neither served nor refused since {since}");
             return Err(Violation { id: "L2".to_owned(), what });
         }

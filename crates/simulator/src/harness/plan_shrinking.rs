@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 /// A plan of which parts can be left out.
-pub trait Listed: Clone {
+pub trait Shrinkable: Clone {
     /// How long each of its lists is. The first is made small first.
     fn lengths(&self) -> Vec<usize>;
 
@@ -31,9 +31,9 @@ impl<P> Shrunk<P> {
 
 /// Leaves out of each list half, then ever smaller parts, until nothing can be left out or nobody has `time` for another try.
 /// Source: Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input" (2002).
-pub(crate) fn shrink<P: Listed>(
+pub(crate) fn shrink<P: Shrinkable>(
     plan: P,
-    mut breaks: impl FnMut(&P) -> bool,
+    mut still_fails: impl FnMut(&P) -> bool,
     mut has_time: impl FnMut() -> bool,
 ) -> Shrunk<P> {
     let mut smallest = plan;
@@ -42,7 +42,7 @@ pub(crate) fn shrink<P: Listed>(
         for list in 0..before.len() {
             let mut size = smallest.lengths()[list].div_ceil(2);
             while size > 0 {
-                if !leave_out(&mut smallest, (list, size), (&mut breaks, &mut has_time)) {
+                if !remove_chunks(&mut smallest, (list, size), (&mut still_fails, &mut has_time)) {
                     return Shrunk::CutShort(smallest);
                 }
                 size = if size == 1 { 0 } else { size.div_ceil(2) };
@@ -55,10 +55,10 @@ pub(crate) fn shrink<P: Listed>(
 }
 
 /// Tries each part of this size. Says whether there was time for all of them.
-fn leave_out<P: Listed>(
+fn remove_chunks<P: Shrinkable>(
     plan: &mut P,
     (list, size): (usize, usize),
-    (breaks, has_time): (&mut impl FnMut(&P) -> bool, &mut impl FnMut() -> bool),
+    (still_fails, has_time): (&mut impl FnMut(&P) -> bool, &mut impl FnMut() -> bool),
 ) -> bool {
     let mut from = 0;
     while from < plan.lengths()[list] {
@@ -68,7 +68,7 @@ fn leave_out<P: Listed>(
         let to = (from + size).min(plan.lengths()[list]);
         let mut smaller = plan.clone();
         smaller.drop_part(list, from..to);
-        if breaks(&smaller) {
+        if still_fails(&smaller) {
             *plan = smaller;
         } else {
             from = to;
@@ -84,7 +84,7 @@ mod tests {
     #[derive(Clone, Debug, PartialEq, Eq)]
     struct Numbers(Vec<u32>, Vec<u32>);
 
-    impl Listed for Numbers {
+    impl Shrinkable for Numbers {
         fn lengths(&self) -> Vec<usize> {
             vec![self.0.len(), self.1.len()]
         }
@@ -103,13 +103,13 @@ mod tests {
     }
 
     #[test]
-    fn only_what_it_takes_is_left() {
+    fn only_the_entries_that_cause_the_failure_remain() {
         let shrunk = shrink(many(), needs_three, || true);
         assert_eq!(shrunk, Shrunk::Smallest(Numbers(vec![17, 40], vec![3])));
     }
 
     #[test]
-    fn without_time_it_ends_with_a_plan_that_still_breaks_and_says_so() {
+    fn a_timeout_returns_a_plan_that_still_fails() {
         let mut tries = 0;
         let shrunk = shrink(many(), needs_three, || {
             tries += 1;

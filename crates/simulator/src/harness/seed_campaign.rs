@@ -10,9 +10,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// One seed in this many is run twice: the same seed must give the same run.
-const TWICE_EVERY: u64 = 100;
+const REPLAY_EVERY: u64 = 100;
 /// The numbers of so many broken seeds are shown.
-const SHOWN: usize = 20;
+const SEEDS_SHOWN: usize = 20;
 
 /// A broken promise.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,14 +114,14 @@ pub enum Verdict<S> {
 }
 
 impl Campaign {
-    /// Runs the seeds, each by `run`. `tells` is called with how many are done.
+    /// Runs the seeds, each by `run`. `on_progress` is called with how many are done.
     ///
     /// # Panics
     /// When a run does, which is a bug of the simulator.
     pub fn run<S: Reachable + Send>(
         &self,
         run: &(dyn Fn(u64) -> Outcome<S> + Sync),
-        tells: &(dyn Fn(u64) + Sync),
+        on_progress: &(dyn Fn(u64) + Sync),
     ) -> Findings<S> {
         let (next, stop) = (AtomicU64::new(0), AtomicBool::new(false));
         let findings = Mutex::new(Findings::default());
@@ -133,13 +133,13 @@ impl Campaign {
                 }
                 let seed = self.start + number;
                 let outcome = run(seed);
-                let is_stable = !seed.is_multiple_of(TWICE_EVERY) || run(seed).trace == outcome.trace;
+                let is_stable = !seed.is_multiple_of(REPLAY_EVERY) || run(seed).trace == outcome.trace;
                 if self.stops_at_first && outcome.violation.is_some() {
                     stop.store(true, Ordering::Relaxed);
                 }
                 let mut findings = findings.lock().expect("nobody panics while it adds");
                 findings.add(seed, outcome, is_stable);
-                tells(findings.seeds);
+                on_progress(findings.seeds);
             }
         };
         std::thread::scope(|scope| {
@@ -223,8 +223,8 @@ impl<S: Reachable> fmt::Display for Findings<S> {
         if others.is_empty() {
             return Ok(());
         }
-        let numbers: Vec<_> = others.iter().take(SHOWN).map(|(seed, _)| seed.to_string()).collect();
-        let rest = if others.len() > SHOWN { ", …" } else { "" };
+        let numbers: Vec<_> = others.iter().take(SEEDS_SHOWN).map(|(seed, _)| seed.to_string()).collect();
+        let rest = if others.len() > SEEDS_SHOWN { ", …" } else { "" };
         writeln!(f, "promises are broken by the seeds {}{rest}, too", numbers.join(", "))
     }
 }
@@ -248,13 +248,13 @@ mod tests {
     }
 
     #[test]
-    fn the_lowest_broken_seed_is_told_in_full_and_of_the_others_the_numbers() {
+    fn only_the_lowest_failing_seed_is_reported_in_full() {
         let findings = campaign(4, 5).run(&odd_seeds_break, &|_| ());
         let numbers: Vec<_> = findings.broken.iter().map(|(seed, _)| *seed).collect();
         assert_eq!((findings.seeds, numbers, findings.verdict()), (5, vec![5, 7], Verdict::Broken));
-        let said = findings.to_string();
+        let output = findings.to_string();
         let end = "2 promises broken\nBROKEN G1 by seed 5: too much by 5\npromises are broken by the seeds 7, too\n";
-        assert!(said.ends_with(end), "{said}");
+        assert!(output.ends_with(end), "{output}");
     }
 
     #[test]
@@ -265,22 +265,22 @@ mod tests {
     }
 
     #[test]
-    fn it_may_end_with_the_first() {
+    fn a_campaign_can_stop_at_the_first_violation() {
         let one = Campaign { workers: 1, stops_at_first: true, ..campaign(0, 9) };
         let findings = one.run(&odd_seeds_break, &|_| ());
         assert_eq!((findings.seeds, findings.broken.len()), (2, 1));
     }
 
     #[test]
-    fn a_seed_that_gives_two_runs_is_found() {
+    fn a_seed_that_does_not_replay_is_reported() {
         let runs = AtomicU64::new(0);
-        let another = |_| outcome(None, runs.fetch_add(1, Ordering::Relaxed));
-        let findings = campaign(100, 1).run(&another, &|_| ());
+        let unstable = |_| outcome(None, runs.fetch_add(1, Ordering::Relaxed));
+        let findings = campaign(100, 1).run(&unstable, &|_| ());
         assert_eq!((findings.unstable.clone(), findings.verdict()), (vec![100], Verdict::Broken));
     }
 
     #[test]
-    fn what_missed_a_state_is_unknown() {
+    fn missing_coverage_makes_the_verdict_unknown() {
         let findings = campaign(0, 1).run(&odd_seeds_break, &|_| ());
         assert_eq!(findings.verdict(), Verdict::Unknown(Reached::ALL.to_vec()));
     }

@@ -78,10 +78,10 @@ mod tests {
     use crate::coverage_states::Reached;
 
     #[test]
-    fn what_was_not_reached_is_missing() {
+    fn an_unreached_state_is_reported_as_missing() {
         let mut coverage = Coverage::default();
-        let but_one = Reached::ALL.iter().filter(|state| **state != Reached::Clamped);
-        but_one.for_each(|state| coverage.reach(*state));
+        let all_but_one = Reached::ALL.iter().filter(|state| **state != Reached::Clamped);
+        all_but_one.for_each(|state| coverage.reach(*state));
         assert_eq!(coverage.missing(), [Reached::Clamped]);
         coverage.reach(Reached::Clamped);
         assert_eq!(coverage.missing(), []);

@@ -1,7 +1,7 @@
 //! A request, as the one who watches everything sees it.
 
-use crate::oracles::rate_limit_admissions::Reserved;
-use crate::oracles::true_spending::Spot;
+use crate::oracles::rate_limit_admissions::ReservationStamp;
+use crate::oracles::true_spending::HoldingKey;
 use quorate_domain::{BudgetId, MonoTime, PlaceId, Unit};
 use quorate_wallet::Reservation;
 use std::collections::BTreeMap;
@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 pub(crate) enum State {
     /// It has not come yet.
     #[default]
-    ToCome,
+    NotArrived,
     /// It stands in line.
-    Waits,
+    Queued,
     /// The provider works on it.
-    Runs,
+    Running,
     /// It was billed.
     Billed,
     /// It was turned away: 429.
@@ -23,7 +23,7 @@ pub(crate) enum State {
     /// It was told that the ledger is out of reach, or its node was gone.
     Failed,
     /// Its client hung up while it waited.
-    Left,
+    Disconnected,
 }
 
 /// A request.
@@ -35,27 +35,27 @@ pub(crate) struct Request {
     /// Until when it may wait, by its node's clock.
     pub(crate) deadline: MonoTime,
     /// The life of the node it came to.
-    pub(crate) life: u64,
+    pub(crate) boot: u64,
     /// What it took, as long as its node lives.
     pub(crate) reservation: Option<Reservation>,
     /// Its answer was cut to so much.
     pub(crate) cut_to: Option<u64>,
     /// Where it took how much.
-    pub(crate) spots: Vec<(Spot, u64)>,
+    pub(crate) holdings: Vec<(HoldingKey, u64)>,
     /// It goes on without a majority, and without what grants do not cover.
-    pub(crate) goes_on_regardless: bool,
+    pub(crate) is_overspending: bool,
     /// What it may spend without a grant.
     pub(crate) overdrawn: Vec<(BudgetId, Unit, u64)>,
     /// When it took it there.
-    pub(crate) reserved: BTreeMap<BudgetId, Reserved>,
+    pub(crate) reserved: BTreeMap<BudgetId, ReservationStamp>,
     /// Since when it waits for its end user's budget to be made.
-    pub(crate) met_since: Option<u64>,
+    pub(crate) provisioning_since: Option<u64>,
     /// The least that was unreserved of each budget of its path since it came.
     least: BTreeMap<usize, i128>,
 }
 
 impl Request {
-    pub(crate) fn saw(&mut self, budget: usize, unreserved: i128) {
+    pub(crate) fn observe_unreserved(&mut self, budget: usize, unreserved: i128) {
         let least = self.least.entry(budget).or_insert(unreserved);
         *least = (*least).min(unreserved);
     }
@@ -66,6 +66,6 @@ impl Request {
 
     /// Whether it went through a state: whoever is billed has run.
     pub(crate) fn was(&self, state: State) -> bool {
-        self.state == state || (state == State::Runs && self.state == State::Billed)
+        self.state == state || (state == State::Running && self.state == State::Billed)
     }
 }

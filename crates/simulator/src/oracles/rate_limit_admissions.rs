@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// What was admitted of every bucket.
 #[derive(Debug, Default)]
-pub struct Rates {
+pub struct RateLimitOracle {
     buckets: BTreeMap<BudgetId, Bucket>,
 }
 
@@ -21,8 +21,8 @@ struct Bucket {
     /// What was ever granted to each session.
     granted: BTreeMap<SessionId, Amount>,
     /// What the ledger knows of all that was used beyond reservations; and what it knew before it last granted.
-    heard: u64,
-    heard_first: u64,
+    known_overrun: u64,
+    known_at_last_grant: u64,
 }
 
 /// What was billed of reservations that were made at one log time.
@@ -33,39 +33,39 @@ struct Admitted {
     /// Not billed, and yet charged beyond reservations.
     assumed: u64,
     /// The least that the ledger had heard of when it granted what they reserved.
-    heard: u64,
+    known_overrun: u64,
 }
 
-/// When a reservation was made, and what the ledger had heard of then: see [`Rates::reserved`].
+/// When a reservation was made, and what the ledger had heard of then: see [`RateLimitOracle::reserved`].
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Reserved {
+pub struct ReservationStamp {
     at: LogTime,
-    heard: u64,
+    known_overrun: u64,
 }
 
-impl Rates {
+impl RateLimitOracle {
     /// After an entry of the log, or several: the more at once, the less is held against them.
-    pub fn follow(&mut self, ledger: &Ledger) {
+    pub fn observe(&mut self, ledger: &Ledger) {
         for (id, budget) in ledger.budgets().filter(|(_, budget)| is_bucket(budget)) {
-            self.buckets.entry(id).or_default().follow(budget);
+            self.buckets.entry(id).or_default().observe(budget);
         }
     }
 
     /// Whether a budget is a bucket.
     #[must_use]
-    pub fn has(&self, budget: BudgetId) -> bool {
+    pub fn is_rate_limit(&self, budget: BudgetId) -> bool {
         self.buckets.contains_key(&budget)
     }
 
     /// Something is reserved of a budget now. Other budgets than buckets do not count.
     #[must_use]
-    pub fn reserved(&self, budget: BudgetId, at: LogTime) -> Reserved {
-        let heard = self.buckets.get(&budget).map_or(0, |bucket| bucket.heard_first);
-        Reserved { at, heard }
+    pub fn reserved(&self, budget: BudgetId, at: LogTime) -> ReservationStamp {
+        let known_overrun = self.buckets.get(&budget).map_or(0, |bucket| bucket.known_at_last_grant);
+        ReservationStamp { at, known_overrun }
     }
 
     /// So much was billed of a reservation, and so much beyond it.
-    pub fn billed(&mut self, budget: BudgetId, reserved: Reserved, (within, beyond): (u64, u64)) {
+    pub fn billed(&mut self, budget: BudgetId, reserved: ReservationStamp, (within, beyond): (u64, u64)) {
         let Some(bucket) = self.buckets.get_mut(&budget) else { return };
         let admitted = bucket.admitted(reserved);
         admitted.within += within;
@@ -74,7 +74,7 @@ impl Rates {
 
     /// So much beyond a reservation may be told to the ledger that nobody billed: whoever does not hear what a request cost charges
     /// the most that it can have.
-    pub fn assumed(&mut self, budget: BudgetId, reserved: Reserved, amount: u64) {
+    pub fn assumed(&mut self, budget: BudgetId, reserved: ReservationStamp, amount: u64) {
         if let Some(bucket) = self.buckets.get_mut(&budget) {
             bucket.admitted(reserved).assumed += amount;
         }
@@ -94,14 +94,14 @@ impl Rates {
 
 impl Bucket {
     /// What was billed of all that was reserved at this log time.
-    fn admitted(&mut self, reserved: Reserved) -> &mut Admitted {
-        let none = Admitted { within: 0, beyond: 0, assumed: 0, heard: reserved.heard };
-        let admitted = self.admitted.entry(reserved.at).or_insert(none);
-        admitted.heard = admitted.heard.min(reserved.heard);
+    fn admitted(&mut self, reserved: ReservationStamp) -> &mut Admitted {
+        let empty = Admitted { within: 0, beyond: 0, assumed: 0, known_overrun: reserved.known_overrun };
+        let admitted = self.admitted.entry(reserved.at).or_insert(empty);
+        admitted.known_overrun = admitted.known_overrun.min(reserved.known_overrun);
         admitted
     }
 
-    fn follow(&mut self, budget: &Budget) {
+    fn observe(&mut self, budget: &Budget) {
         self.capacity = self.capacity.max(budget.spec().limit.get());
         let mut is_granted = false;
         for (session, holding) in budget.current().holdings() {
@@ -110,27 +110,27 @@ impl Bucket {
         }
         if is_granted {
             // What the same entry tells may have come after what it grants.
-            self.heard_first = self.heard;
+            self.known_at_last_grant = self.known_overrun;
         }
-        self.heard = budget.current().overrun().get();
+        self.known_overrun = budget.current().overrun().get();
     }
 
     /// The largest excess over all intervals that end now is what stands in a bucket that leaks at the rate.
     fn check(&self, id: BudgetId, refill_ms: u64) -> Result<(), Violation> {
-        let whole = |amount: u64| u128::from(amount) * u128::from(refill_ms);
+        let scaled = |amount: u64| u128::from(amount) * u128::from(refill_ms);
         let (mut reserved, mut used, mut beyond) = (0_u128, 0_u128, 0_u64);
         let mut before = LogTime::default();
         for (at, admitted) in &self.admitted {
             let leaked = u128::from(at.since(before).millis()) * u128::from(self.capacity);
             before = *at;
             beyond += admitted.beyond + admitted.assumed;
-            reserved = reserved.saturating_sub(leaked) + whole(admitted.within);
-            used = used.saturating_sub(leaked) + whole(admitted.within + admitted.beyond);
-            let unheard = beyond.saturating_sub(admitted.heard);
-            let most = [(reserved, self.capacity), (used, self.capacity + unheard)];
-            if let Some((level, most)) = most.into_iter().find(|(level, most)| *level > whole(*most)) {
-                let stands = level / u128::from(refill_ms);
-                let what = format!("bucket {id}, at {at}: {stands} above what has leaked, of at most {most}");
+            reserved = reserved.saturating_sub(leaked) + scaled(admitted.within);
+            used = used.saturating_sub(leaked) + scaled(admitted.within + admitted.beyond);
+            let unknown_overrun = beyond.saturating_sub(admitted.known_overrun);
+            let most = [(reserved, self.capacity), (used, self.capacity + unknown_overrun)];
+            if let Some((level, most)) = most.into_iter().find(|(level, most)| *level > scaled(*most)) {
+                let excess = level / u128::from(refill_ms);
+                let what = format!("bucket {id}, at {at}: {excess} above what has leaked, of at most {most}");
                 return Err(Violation { id: "I12".to_owned(), what });
             }
         }
@@ -147,10 +147,11 @@ mod tests {
     use super::*;
 
     /// Of a bucket of 10 that is refilled in a second: when, how much within reservations and beyond, and what was heard then.
-    fn judged(admitted: &[(u64, u64, u64, u64)]) -> bool {
+    fn passes(admitted: &[(u64, u64, u64, u64)]) -> bool {
         let mut bucket = Bucket { capacity: 10, ..Bucket::default() };
-        for (at_ms, within, beyond, heard) in admitted.iter().copied() {
-            let admitted = bucket.admitted(Reserved { at: LogTime::from_millis(at_ms), heard });
+        for (at_ms, within, beyond, known_overrun) in admitted.iter().copied() {
+            let admitted =
+                bucket.admitted(ReservationStamp { at: LogTime::from_millis(at_ms), known_overrun });
             admitted.within += within;
             admitted.beyond += beyond;
         }
@@ -158,19 +159,22 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_heard_of_when_it_was_granted_may_be_used_beyond() {
-        assert!(judged(&[(5_000, 10, 3, 0)]));
-        assert!(judged(&[(5_000, 5, 3, 0), (5_100, 5, 0, 0)]));
+    fn only_overrun_unknown_at_grant_time_may_exceed_the_rate() {
+        assert!(passes(&[(5_000, 10, 3, 0)]));
+        assert!(passes(&[(5_000, 5, 3, 0), (5_100, 5, 0, 0)]));
         assert!(
-            !judged(&[(5_000, 5, 3, 0), (5_100, 5, 0, 3)]),
+            !passes(&[(5_000, 5, 3, 0), (5_100, 5, 0, 3)]),
             "it was heard of, and as much granted as before"
         );
     }
 
     #[test]
-    fn what_was_assumed_and_never_billed_was_told_to_the_ledger_all_the_same() {
+    fn an_assumed_charge_counts_as_overrun_although_it_was_never_billed() {
         let mut bucket = Bucket { capacity: 10, ..Bucket::default() };
-        let reserved = |heard| Reserved { at: LogTime::from_millis(5_000 + heard), heard };
+        let reserved = |known_overrun| ReservationStamp {
+            at: LogTime::from_millis(5_000 + known_overrun),
+            known_overrun,
+        };
         bucket.admitted(reserved(0)).assumed += 4;
         bucket.admitted(reserved(4)).within += 10;
         bucket.admitted(reserved(4)).beyond += 2;

@@ -3,17 +3,17 @@
 //! The truth is what providers bill and what is reserved for requests under way. Nothing here is read from a wallet.
 
 use crate::harness::seed_campaign::Violation;
-use crate::oracles::true_overspend::Overspending;
+use crate::oracles::true_overspend::OverspendOracle;
 use quorate_domain::{BudgetId, LogTime, NodeId, SessionId, WindowId};
 use quorate_ledger::{Budget, Ledger, Mark, SessionState};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Where a reservation was made.
-pub(crate) type Spot = (BudgetId, WindowId, SessionId);
+pub(crate) type HoldingKey = (BudgetId, WindowId, SessionId);
 
 /// What is true of one session's spending in one window.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Truth {
+pub(crate) struct TrueSpending {
     /// Billed within reservations.
     pub(crate) used: u64,
     /// Reserved for requests under way.
@@ -21,10 +21,10 @@ pub(crate) struct Truth {
     /// Billed beyond reservations.
     pub(crate) overrun: u64,
     /// The part of it that a client has heard of.
-    heard: u64,
+    delivered_overrun: u64,
 }
 
-impl Truth {
+impl TrueSpending {
     pub(crate) const fn taken(&self) -> u64 {
         self.used + self.in_flight
     }
@@ -32,10 +32,10 @@ impl Truth {
 
 /// The truth, and what may be spent at most.
 #[derive(Debug, Default)]
-pub(crate) struct Oracle {
-    truths: BTreeMap<Spot, Truth>,
+pub(crate) struct SpendingOracle {
+    by_holding: BTreeMap<HoldingKey, TrueSpending>,
     /// The same of all sessions together.
-    sums: BTreeMap<(BudgetId, WindowId), Truth>,
+    by_window: BTreeMap<(BudgetId, WindowId), TrueSpending>,
     /// How often any of it changed.
     changes: u64,
     /// The most that may be charged and reserved in a window: its limit, or what was granted already when it was cut.
@@ -47,19 +47,19 @@ pub(crate) struct Oracle {
     /// Nodes whose disk was lost, or put back from a copy.
     diskless: BTreeSet<NodeId>,
     /// Sessions whose journal was on such a disk, as far as the ledger did not know all of them.
-    unwitnessed: BTreeSet<SessionId>,
+    without_journal: BTreeSet<SessionId>,
     /// Sessions that somebody declared dead.
-    declared: BTreeSet<SessionId>,
+    declared_dead: BTreeSet<SessionId>,
     /// What was charged and granted of each window after the latest entry, what was spent beyond, and the limit.
     committed: BTreeMap<(BudgetId, WindowId), (u64, u64, u64)>,
 }
 
-impl Oracle {
+impl SpendingOracle {
     pub(crate) fn lost_disk(&mut self, node: NodeId, ledger: &Ledger) {
         self.diskless.insert(node);
-        let of_it = ledger.sessions().filter(|(_, life)| life.node == node);
-        self.unwitnessed.extend(of_it.map(|(session, _)| session));
-        self.unwitnessed.extend(ledger.unproven_sessions(node));
+        let own = ledger.sessions().filter(|(_, record)| record.node == node);
+        self.without_journal.extend(own.map(|(session, _)| session));
+        self.without_journal.extend(ledger.unproven_sessions(node));
     }
 
     pub(crate) fn has_lost_its_disk(&self, node: NodeId) -> bool {
@@ -67,14 +67,14 @@ impl Oracle {
     }
 
     pub(crate) fn declared_dead(&mut self, session: SessionId) {
-        self.declared.insert(session);
+        self.declared_dead.insert(session);
     }
 
     /// Whatever happens to spending happens to the session's and to the sum.
-    fn change(&mut self, spot: Spot, by: impl Fn(&mut Truth)) {
+    fn change(&mut self, key: HoldingKey, by: impl Fn(&mut TrueSpending)) {
         self.changes += 1;
-        by(self.truths.entry(spot).or_default());
-        by(self.sums.entry((spot.0, spot.1)).or_default());
+        by(self.by_holding.entry(key).or_default());
+        by(self.by_window.entry((key.0, key.1)).or_default());
     }
 
     /// How often the truth has changed: as long as it is the same number, so is the truth.
@@ -82,41 +82,41 @@ impl Oracle {
         self.changes
     }
 
-    pub(crate) fn reserved(&mut self, spot: Spot, amount: u64) {
-        self.change(spot, |truth| truth.in_flight += amount);
+    pub(crate) fn reserved(&mut self, key: HoldingKey, amount: u64) {
+        self.change(key, |spending| spending.in_flight += amount);
     }
 
     /// A request is over: `spent` of what was reserved stays spent.
-    pub(crate) fn settled(&mut self, spot: Spot, reserved: u64, spent: u64) {
-        self.change(spot, |truth| {
-            truth.in_flight -= reserved;
-            truth.used += spent.min(reserved);
-            truth.overrun += spent.saturating_sub(reserved);
+    pub(crate) fn settled(&mut self, key: HoldingKey, reserved: u64, spent: u64) {
+        self.change(key, |spending| {
+            spending.in_flight -= reserved;
+            spending.used += spent.min(reserved);
+            spending.overrun += spent.saturating_sub(reserved);
         });
     }
 
     /// A client hears of the end of a request that overran.
-    pub(crate) fn heard_of_overrun(&mut self, spot: Spot, amount: u64) {
-        self.change(spot, |truth| truth.heard += amount);
+    pub(crate) fn overrun_delivered(&mut self, key: HoldingKey, amount: u64) {
+        self.change(key, |spending| spending.delivered_overrun += amount);
     }
 
     /// What clients have heard of, but of sessions whose journal was lost.
-    fn heard_and_kept(&self, budget: BudgetId, window: WindowId) -> u64 {
-        let of_window = self.truths.iter().filter(|((b, w, _), _)| (*b, *w) == (budget, window));
-        let kept = of_window.filter(|((.., session), _)| !self.unwitnessed.contains(session));
-        kept.map(|(_, truth)| truth.heard).sum()
+    fn durable_overrun(&self, budget: BudgetId, window: WindowId) -> u64 {
+        let of_window = self.by_holding.iter().filter(|((b, w, _), _)| (*b, *w) == (budget, window));
+        let kept = of_window.filter(|((.., session), _)| !self.without_journal.contains(session));
+        kept.map(|(_, spending)| spending.delivered_overrun).sum()
     }
 
     /// All that was billed of a budget beyond reservations.
     pub(crate) fn overrun_of(&self, budget: BudgetId) -> u64 {
-        self.sums.iter().filter(|((of, _), _)| *of == budget).map(|(_, truth)| truth.overrun).sum()
+        self.by_window.iter().filter(|((of, _), _)| *of == budget).map(|(_, spending)| spending.overrun).sum()
     }
 
-    pub(crate) fn truth(&self, spot: Spot) -> Truth {
-        self.truths.get(&spot).copied().unwrap_or_default()
+    pub(crate) fn spending(&self, key: HoldingKey) -> TrueSpending {
+        self.by_holding.get(&key).copied().unwrap_or_default()
     }
 
-    pub(crate) fn resolved_as_spent(&mut self, (budget, window, _): Spot, amount: u64) {
+    pub(crate) fn resolved_as_spent(&mut self, (budget, window, _): HoldingKey, amount: u64) {
         *self.assumed.entry((budget, window)).or_default() += amount;
     }
 
@@ -126,13 +126,13 @@ impl Oracle {
     }
 
     /// Whether a mark is of a window that begins after the session's node died.
-    pub(crate) fn is_ahead_of_death(&self, mark: &Mark) -> bool {
+    pub(crate) fn begins_after_crash(&self, mark: &Mark) -> bool {
         self.died.get(&mark.session).is_some_and(|died| mark.window.start() > *died)
     }
 
     /// I6: a crash is charged nothing of windows that had not begun then.
     pub(crate) fn check_marks(&self, marks: &[Mark]) -> Result<(), Violation> {
-        let Some(mark) = marks.iter().find(|mark| self.is_ahead_of_death(mark)) else { return Ok(()) };
+        let Some(mark) = marks.iter().find(|mark| self.begins_after_crash(mark)) else { return Ok(()) };
         let what = format!(
             "budget {}, window {}: {} told of a session that died before the window began",
             mark.budget, mark.window, mark.spent_bound
@@ -146,7 +146,7 @@ impl Oracle {
     }
 
     /// What a window allowed stays allowed in it when it is over, whatever limit is set later.
-    pub(crate) fn keep_allowing(&mut self, budget: BudgetId, window: WindowId, of: &Budget) {
+    pub(crate) fn pin_limit(&mut self, budget: BudgetId, window: WindowId, of: &Budget) {
         if of.spec().kind.refill().is_none() {
             self.allowed.entry((budget, window)).or_insert(of.spec().limit.get());
         }
@@ -190,11 +190,11 @@ impl Oracle {
     /// G4: only who has lost its disk, or was declared dead, leaves more in doubt than its journal does.
     fn check_doubt(&self, ledger: &Ledger) -> Result<(), Violation> {
         let has_cause =
-            |id: &SessionId, node: NodeId| self.declared.contains(id) || self.diskless.contains(&node);
-        let mut doubtful = ledger.sessions().filter(|(_, life)| life.state == SessionState::InDoubt);
-        match doubtful.find(|(id, life)| !has_cause(id, life.node)) {
-            Some((id, life)) => {
-                let what = format!("session {id} of node {} is in doubt, and its disk is there", life.node);
+            |id: &SessionId, node: NodeId| self.declared_dead.contains(id) || self.diskless.contains(&node);
+        let mut doubtful = ledger.sessions().filter(|(_, record)| record.state == SessionState::InDoubt);
+        match doubtful.find(|(id, record)| !has_cause(id, record.node)) {
+            Some((id, record)) => {
+                let what = format!("session {id} of node {} is in doubt, and its disk is there", record.node);
                 Err(Violation { id: "G4".to_owned(), what })
             }
             None => Ok(()),
@@ -203,9 +203,9 @@ impl Oracle {
 
     /// G1 and I3, after an entry of the log or a change of the truth.
     pub(crate) fn check(&self, ledger: &Ledger) -> Result<(), Violation> {
-        for ((budget, window), truth) in &self.sums {
+        for ((budget, window), spending) in &self.by_window {
             let Some(found) = ledger.budget(*budget) else { continue };
-            let (taken, allowed) = (truth.taken(), self.allowed(*budget, *window, found));
+            let (taken, allowed) = (spending.taken(), self.allowed(*budget, *window, found));
             if taken > allowed {
                 let what =
                     format!("budget {budget}, window {window}: {taken} charged and reserved of {allowed}");
@@ -251,17 +251,21 @@ impl Oracle {
         let mut held_by_sessions = 0;
         for (session, holding) in account.into_iter().flat_map(|account| account.holdings()) {
             held_by_sessions += holding.used.get();
-            gone += i128::from(self.truth((budget, window, session)).taken());
+            gone += i128::from(self.spending((budget, window, session)).taken());
         }
         let closed = account.map_or(0, |account| account.used().get()) - held_by_sessions;
-        let overrun = self.sums.get(&(budget, window)).map_or(0, |truth| truth.overrun);
+        let overrun = self.by_window.get(&(budget, window)).map_or(0, |spending| spending.overrun);
         let overspend = account.map_or(0, |account| account.overspend().get());
         let beyond = i128::from(overrun) + i128::from(overspend);
         i128::from(found.limit_at(at).get()) - gone - i128::from(closed) - beyond
     }
 
     /// I6: beyond grants no more is charged than was billed.
-    pub(crate) fn check_beyond(&self, ledger: &Ledger, overspending: &Overspending) -> Result<(), Violation> {
+    pub(crate) fn check_excess_charges(
+        &self,
+        ledger: &Ledger,
+        overspending: &OverspendOracle,
+    ) -> Result<(), Violation> {
         for (id, budget) in ledger.budgets() {
             let charged: u64 =
                 budget.accounts().map(|account| account.overrun().get() + account.overspend().get()).sum();
@@ -285,12 +289,12 @@ impl Oracle {
                 let in_doubt: u64 = account
                     .holdings()
                     .filter(|(session, _)| {
-                        ledger.session(*session).is_some_and(|life| life.state != SessionState::Live)
+                        ledger.session(*session).is_some_and(|record| record.state != SessionState::Live)
                     })
                     .map(|(_, holding)| holding.outstanding().get())
                     .sum();
-                let truth = self.sums.get(&(id, window)).copied().unwrap_or_default();
-                let (billed, heard) = (truth.used, self.heard_and_kept(id, window));
+                let spending = self.by_window.get(&(id, window)).copied().unwrap_or_default();
+                let (billed, delivered_overrun) = (spending.used, self.durable_overrun(id, window));
                 let (used, outstanding) = (account.used().get(), account.outstanding().get());
                 let broken = |id: &'static str, what: &str| {
                     Err(Violation {
@@ -324,8 +328,11 @@ impl Oracle {
                     );
                     return broken("I6", &what);
                 }
-                if account.overrun().get() < heard {
-                    return broken("G1", &format!("{heard} overrun, {} in the ledger", account.overrun()));
+                if account.overrun().get() < delivered_overrun {
+                    return broken(
+                        "G1",
+                        &format!("{delivered_overrun} overrun, {} in the ledger", account.overrun()),
+                    );
                 }
             }
         }

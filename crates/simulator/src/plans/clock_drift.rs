@@ -2,27 +2,27 @@
 
 /// By how much.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Drift {
+pub(crate) struct ClockDrift {
     /// So many parts in a million too fast.
     pub(crate) ppm: i64,
 }
 
 const MILLION: u64 = 1_000_000;
 
-impl Drift {
+impl ClockDrift {
     const fn rate(self) -> u64 {
         MILLION.saturating_add_signed(self.ppm)
     }
 
     /// What the clock shows at an instant of true time. In microseconds, as everything here.
-    pub(crate) const fn shows_at(self, now: u64) -> u64 {
+    pub(crate) const fn local_time(self, now: u64) -> u64 {
         scaled(now, self.rate(), MILLION)
     }
 
     /// The first instant of true time at which the clock shows so much.
-    pub(crate) const fn shows(self, shown: u64) -> u64 {
-        let rounded_down = scaled(shown, MILLION, self.rate());
-        if self.shows_at(rounded_down) < shown { rounded_down.saturating_add(1) } else { rounded_down }
+    pub(crate) const fn true_time(self, local: u64) -> u64 {
+        let rounded_down = scaled(local, MILLION, self.rate());
+        if self.local_time(rounded_down) < local { rounded_down.saturating_add(1) } else { rounded_down }
     }
 }
 
@@ -36,13 +36,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_is_waited_for_shows_what_was_waited_for() {
+    fn true_time_is_the_first_instant_at_which_the_clock_reaches_a_reading() {
         for ppm in [-450_000, -1_000, 0, 1, 450_000] {
-            let drift = Drift { ppm };
-            for shown in [0, 1, 999_999, 3_600_000_001] {
-                let at = drift.shows(shown);
-                assert!(drift.shows_at(at) >= shown, "{ppm}: {shown} at {at}");
-                assert!(at == 0 || drift.shows_at(at - 1) < shown, "{ppm}: {shown} before {at}");
+            let drift = ClockDrift { ppm };
+            for local in [0, 1, 999_999, 3_600_000_001] {
+                let at = drift.true_time(local);
+                assert!(drift.local_time(at) >= local, "{ppm}: {local} at {at}");
+                assert!(at == 0 || drift.local_time(at - 1) < local, "{ppm}: {local} before {at}");
             }
         }
     }

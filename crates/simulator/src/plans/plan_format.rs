@@ -1,7 +1,7 @@
 //! What happens in a run, as an explicit list: so that it can be printed, shrunk, and run again.
 
-use crate::harness::plan_shrinking::Listed;
-use crate::plans::clock_drift::Drift;
+use crate::harness::plan_shrinking::Shrinkable;
+use crate::plans::clock_drift::ClockDrift;
 use quorate_domain::{BootId, BudgetId, NodeId, Refill, Unit};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -50,12 +50,12 @@ pub struct BudgetPlan {
     /// What requests reserve of it.
     pub reserve: quorate_ledger::Reserve,
     /// How it comes to be.
-    pub making: Making,
+    pub making: BudgetOrigin,
 }
 
 /// How a budget comes to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Making {
+pub enum BudgetOrigin {
     /// Somebody writes it at the beginning.
     Written,
     /// The same, for all end users: it is on no path.
@@ -120,12 +120,12 @@ pub struct Fault {
     /// When.
     pub at_us: u64,
     /// What.
-    pub what: What,
+    pub what: FaultKind,
 }
 
 /// What goes wrong, and for how long.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum What {
+pub enum FaultKind {
     /// A node dies and comes back; perhaps without its journal.
     Crash {
         /// The node.
@@ -215,20 +215,23 @@ pub enum Direction {
 impl Plan {
     /// Whether nothing goes wrong but that messages overtake each other, arrive twice, and tell of new limits.
     #[must_use]
-    pub fn is_calm(&self) -> bool {
+    pub fn is_fault_free(&self) -> bool {
         self.timing.is_reliable()
             && self.faults.iter().all(|fault| {
-                matches!(fault.what, What::SetLimit { .. } | What::ClockJump { .. } | What::Snapshot { .. })
+                matches!(
+                    fault.what,
+                    FaultKind::SetLimit { .. } | FaultKind::ClockJump { .. } | FaultKind::Snapshot { .. }
+                )
             })
     }
 
     /// The clock of a node.
-    pub(crate) fn clock(&self, node: usize) -> Drift {
-        Drift { ppm: self.drift_ppm.get(node).copied().unwrap_or(0) }
+    pub(crate) fn clock(&self, node: usize) -> ClockDrift {
+        ClockDrift { ppm: self.drift_ppm.get(node).copied().unwrap_or(0) }
     }
 }
 
-impl Listed for Plan {
+impl Shrinkable for Plan {
     fn lengths(&self) -> Vec<usize> {
         vec![self.faults.len(), self.requests.len()]
     }
@@ -242,21 +245,21 @@ impl Listed for Plan {
 }
 
 /// The id that the ledger gives the budget at this place of the plan: they are made in order.
-pub(crate) const fn budget_id(place: usize) -> BudgetId {
-    BudgetId::new(place as u64 + 1)
+pub(crate) const fn budget_id(index: usize) -> BudgetId {
+    BudgetId::new(index as u64 + 1)
 }
 
 /// The place of the plan at which a budget stands.
-pub(crate) fn place_of(budget: BudgetId) -> usize {
+pub(crate) fn budget_index(budget: BudgetId) -> usize {
     usize::try_from(budget.get() - 1).expect("budgets are numbered from one")
 }
 
-pub(crate) const fn node_id(place: usize) -> NodeId {
-    NodeId::new(place as u64 + 1)
+pub(crate) const fn node_id(index: usize) -> NodeId {
+    NodeId::new(index as u64 + 1)
 }
 
-pub(crate) const fn boot_id(place: usize, life: u64) -> BootId {
-    BootId::new(place as u64 * 1_000 + life)
+pub(crate) const fn boot_id(index: usize, boot: u64) -> BootId {
+    BootId::new(index as u64 * 1_000 + boot)
 }
 
 /// Whether a budget of this unit is charged for a request that costs this much.

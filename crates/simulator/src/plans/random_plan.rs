@@ -1,7 +1,7 @@
 //! Generates the plan of a seed.
 
 use crate::plans::plan_format::{
-    BudgetPlan, Direction, DiskFate, Fault, KindPlan, Making, Plan, RequestPlan, Timing, What,
+    BudgetOrigin, BudgetPlan, Direction, DiskFate, Fault, FaultKind, KindPlan, Plan, RequestPlan, Timing,
 };
 use crate::plans::{crash_scenarios, extra_faults, recall_race_scenarios};
 use quorate_domain::{Refill, Unit};
@@ -16,202 +16,205 @@ impl Plan {
     #[must_use]
     pub fn of(seed: u64) -> Self {
         let scenario = recall_race_scenarios::of(seed).or_else(|| crash_scenarios::of(seed));
-        let plan = scenario.unwrap_or_else(|| extra_faults::more(Self::drawn(seed)));
+        let plan = scenario.unwrap_or_else(|| extra_faults::add_to(Self::random(seed)));
         // Drawn apart, so that the rest of the plan is the same with and without.
-        let mut apart = ChaCha8Rng::seed_from_u64(!seed);
-        let is_for_an_end_user = apart.random_bool(0.3);
-        let plan = if is_for_an_end_user { plan.for_an_end_user() } else { plan };
-        if apart.random_bool(0.5) { plan.by_estimates(&mut apart) } else { plan }
+        let mut separate_rng = ChaCha8Rng::seed_from_u64(!seed);
+        let is_for_an_end_user = separate_rng.random_bool(0.3);
+        let plan = if is_for_an_end_user { plan.with_end_user_budget() } else { plan };
+        if separate_rng.random_bool(0.5) { plan.with_estimates(&mut separate_rng) } else { plan }
     }
 
-    fn drawn(seed: u64) -> Self {
-        let mut draw = ChaCha8Rng::seed_from_u64(seed);
-        let nodes = draw.random_range(1..=5);
-        let length_us = draw.random_range(1_000_000..8_000_000);
-        let timing = timing(&mut draw);
-        let budgets: Vec<_> = (0..draw.random_range(1..=4)).map(|_| budget(&mut draw)).collect();
-        let count = draw.random_range(20..250);
-        let kinds = Habits::of(&mut draw, length_us);
+    fn random(seed: u64) -> Self {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let nodes = rng.random_range(1..=5);
+        let length_us = rng.random_range(1_000_000..8_000_000);
+        let timing = timing(&mut rng);
+        let budgets: Vec<_> = (0..rng.random_range(1..=4)).map(|_| budget(&mut rng)).collect();
+        let count = rng.random_range(20..250);
+        let profile = RequestProfile::of(&mut rng, length_us);
         let mut requests: Vec<_> =
-            (0..count).map(|_| request(&mut draw, &kinds, nodes, budgets.len(), length_us)).collect();
+            (0..count).map(|_| request(&mut rng, &profile, nodes, budgets.len(), length_us)).collect();
         requests.sort_by_key(|request| request.at_us);
-        let n_faults = if draw.random_bool(0.4) { 0 } else { draw.random_range(1..=8) };
+        let n_faults = if rng.random_bool(0.4) { 0 } else { rng.random_range(1..=8) };
         let mut faults: Vec<_> = (0..n_faults)
             .map(|_| {
-                let at_us = strikes_at(&mut draw, &requests, length_us);
-                fault(&mut draw, nodes, &budgets, at_us)
+                let at_us = fault_time(&mut rng, &requests, length_us);
+                fault(&mut rng, nodes, &budgets, at_us)
             })
             .collect();
-        let again: Vec<_> = faults.iter().filter_map(|fault| crash_again(&mut draw, fault)).collect();
+        let again: Vec<_> = faults.iter().filter_map(|fault| crash_again(&mut rng, fault)).collect();
         faults.extend(again);
-        let unheard: Vec<_> = faults.iter().filter_map(|fault| unheard(&mut draw, fault)).collect();
-        faults.extend(unheard);
+        let partitions: Vec<_> =
+            faults.iter().filter_map(|fault| partition_expired_node(&mut rng, fault)).collect();
+        faults.extend(partitions);
         faults.sort_by_key(|fault| fault.at_us);
-        let starts_at_ms = 60_000 - draw.random_range(0..length_us / 1_000).min(59_000);
+        let starts_at_ms = 60_000 - rng.random_range(0..length_us / 1_000).min(59_000);
         Self { seed, nodes, starts_at_ms, budgets, timing, requests, faults, drift_ppm: Vec::new() }
     }
 }
 
 /// What the requests of a run have in common.
-struct Habits {
+struct RequestProfile {
     bound_max: u64,
     takes_us: u64,
     patience_us: u64,
     uses_all: bool,
-    cutting: f64,
-    leaving: f64,
-    overrunning: f64,
-    overspending: f64,
+    cut_probability: f64,
+    disconnect_probability: f64,
+    overrun_probability: f64,
+    overspend_probability: f64,
     /// Most requests come within moments of one of these instants, so that they meet; none if they come evenly.
-    rushes: Vec<u64>,
+    bursts: Vec<u64>,
 }
 
 /// A rush lasts about as long as a few messages take.
-const RUSH_US: u64 = 60_000;
+const BURST_US: u64 = 60_000;
 /// A fault that aims at the end of a request strikes so long after it at most: before all is written and reported.
-const AIM_US: u64 = 40_000;
+const FAULT_AFTER_END_US: u64 = 40_000;
 
-impl Habits {
-    fn of(draw: &mut impl Rng, length_us: u64) -> Self {
+impl RequestProfile {
+    fn of(rng: &mut impl Rng, length_us: u64) -> Self {
         Self {
-            bound_max: *pick(draw, &[1, 4, 10, BOUND_MAX]),
-            takes_us: *pick(draw, &[2_000, 50_000, 400_000]),
-            patience_us: *pick(draw, &[0, 0, 20_000, 500_000, 3_000_000]),
-            uses_all: draw.random_bool(0.3),
-            cutting: *pick(draw, &[0.0, 0.0, 0.5, 1.0]),
-            leaving: *pick(draw, &[0.0, 0.1, 0.5]),
-            overrunning: *pick(draw, &[0.0, 0.0, 0.02, 0.3]),
-            overspending: *pick(draw, &[0.0, 0.0, 0.5]),
-            rushes: rushes(draw, length_us),
+            bound_max: *pick(rng, &[1, 4, 10, BOUND_MAX]),
+            takes_us: *pick(rng, &[2_000, 50_000, 400_000]),
+            patience_us: *pick(rng, &[0, 0, 20_000, 500_000, 3_000_000]),
+            uses_all: rng.random_bool(0.3),
+            cut_probability: *pick(rng, &[0.0, 0.0, 0.5, 1.0]),
+            disconnect_probability: *pick(rng, &[0.0, 0.1, 0.5]),
+            overrun_probability: *pick(rng, &[0.0, 0.0, 0.02, 0.3]),
+            overspend_probability: *pick(rng, &[0.0, 0.0, 0.5]),
+            bursts: bursts(rng, length_us),
         }
     }
 }
 
-fn rushes(draw: &mut impl Rng, length_us: u64) -> Vec<u64> {
-    let count = *pick(draw, &[0, 2, 6]);
-    (0..count).map(|_| draw.random_range(0..length_us)).collect()
+fn bursts(rng: &mut impl Rng, length_us: u64) -> Vec<u64> {
+    let count = *pick(rng, &[0, 2, 6]);
+    (0..count).map(|_| rng.random_range(0..length_us)).collect()
 }
 
-fn comes_at(draw: &mut impl Rng, habits: &Habits, length_us: u64) -> u64 {
-    if habits.rushes.is_empty() || draw.random_bool(0.2) {
-        return draw.random_range(0..length_us);
+fn arrival_time(rng: &mut impl Rng, profile: &RequestProfile, length_us: u64) -> u64 {
+    if profile.bursts.is_empty() || rng.random_bool(0.2) {
+        return rng.random_range(0..length_us);
     }
-    *pick(draw, &habits.rushes) + draw.random_range(0..RUSH_US)
+    *pick(rng, &profile.bursts) + rng.random_range(0..BURST_US)
 }
 
-fn strikes_at(draw: &mut impl Rng, requests: &[RequestPlan], length_us: u64) -> u64 {
-    if draw.random_bool(0.5) {
-        return draw.random_range(0..length_us);
+fn fault_time(rng: &mut impl Rng, requests: &[RequestPlan], length_us: u64) -> u64 {
+    if rng.random_bool(0.5) {
+        return rng.random_range(0..length_us);
     }
-    let aim = pick(draw, requests);
-    aim.at_us + aim.takes_us + draw.random_range(0..AIM_US)
+    let target = pick(rng, requests);
+    target.at_us + target.takes_us + rng.random_range(0..FAULT_AFTER_END_US)
 }
 
 /// A node that has just come back dies again: while it opens its session, as likely as not.
-fn crash_again(draw: &mut impl Rng, fault: &Fault) -> Option<Fault> {
-    let What::Crash { node, for_us, .. } = fault.what else { return None };
-    draw.random_bool(0.5).then(|| Fault {
-        at_us: fault.at_us + for_us + draw.random_range(1..20_000),
-        what: What::Crash { node, for_us: 5_000, disk: disk(draw, 0.5) },
+fn crash_again(rng: &mut impl Rng, fault: &Fault) -> Option<Fault> {
+    let FaultKind::Crash { node, for_us, .. } = fault.what else { return None };
+    rng.random_bool(0.5).then(|| Fault {
+        at_us: fault.at_us + for_us + rng.random_range(1..20_000),
+        what: FaultKind::Crash { node, for_us: 5_000, disk: disk(rng, 0.5) },
     })
 }
 
-fn disk(draw: &mut impl Rng, kept: f64) -> DiskFate {
-    if draw.random_bool(kept) {
+fn disk(rng: &mut impl Rng, kept: f64) -> DiskFate {
+    if rng.random_bool(kept) {
         return DiskFate::Kept;
     }
-    if draw.random_bool(0.5) {
+    if rng.random_bool(0.5) {
         DiskFate::Lost
     } else {
-        DiskFate::RolledBack { older: *pick(draw, &[0, 0, 3, 30]) }
+        DiskFate::RolledBack { older: *pick(rng, &[0, 0, 3, 30]) }
     }
 }
 
 /// A node whose session is declared dead is cut off, and goes on with what it holds.
-fn unheard(draw: &mut impl Rng, fault: &Fault) -> Option<Fault> {
-    let What::Expire { node } = fault.what else { return None };
-    draw.random_bool(0.7).then(|| Fault {
-        at_us: fault.at_us.saturating_sub(draw.random_range(0..20_000)),
-        what: What::CutOff { node, for_us: 3_000_000, which: Direction::Both },
+fn partition_expired_node(rng: &mut impl Rng, fault: &Fault) -> Option<Fault> {
+    let FaultKind::Expire { node } = fault.what else { return None };
+    rng.random_bool(0.7).then(|| Fault {
+        at_us: fault.at_us.saturating_sub(rng.random_range(0..20_000)),
+        what: FaultKind::CutOff { node, for_us: 3_000_000, which: Direction::Both },
     })
 }
 
-fn pick<'a, T>(draw: &mut impl Rng, among: &'a [T]) -> &'a T {
-    &among[draw.random_range(0..among.len())]
+fn pick<'a, T>(rng: &mut impl Rng, choices: &'a [T]) -> &'a T {
+    &choices[rng.random_range(0..choices.len())]
 }
 
-fn timing(draw: &mut impl Rng) -> Timing {
+fn timing(rng: &mut impl Rng) -> Timing {
     Timing {
-        message_us: *pick(draw, &[200, 2_000, 20_000]),
-        sync_us: *pick(draw, &[200, 3_000, 30_000]),
-        lost: *pick(draw, &[0, 0, 20, 100]),
-        doubled: *pick(draw, &[0, 50, 200]),
-        late: *pick(draw, &[0, 0, 20, 100]),
+        message_us: *pick(rng, &[200, 2_000, 20_000]),
+        sync_us: *pick(rng, &[200, 3_000, 30_000]),
+        lost: *pick(rng, &[0, 0, 20, 100]),
+        doubled: *pick(rng, &[0, 50, 200]),
+        late: *pick(rng, &[0, 0, 20, 100]),
     }
 }
 
-fn budget(draw: &mut impl Rng) -> BudgetPlan {
-    let unit = *pick(draw, &[Unit::Tokens, Unit::Tokens, Unit::Requests, Unit::Permits]);
+fn budget(rng: &mut impl Rng) -> BudgetPlan {
+    let unit = *pick(rng, &[Unit::Tokens, Unit::Tokens, Unit::Requests, Unit::Permits]);
     let limit = match unit {
-        Unit::Requests => draw.random_range(3..60),
-        Unit::Permits => draw.random_range(1..12),
-        Unit::Tokens | Unit::NanoUsd => *pick(draw, &[30, 100, 400, 2_000]) + draw.random_range(0..30),
+        Unit::Requests => rng.random_range(3..60),
+        Unit::Permits => rng.random_range(1..12),
+        Unit::Tokens | Unit::NanoUsd => *pick(rng, &[30, 100, 400, 2_000]) + rng.random_range(0..30),
     };
-    let kind = match draw.random_range(0..10) {
+    let kind = match rng.random_range(0..10) {
         0..=2 if unit != Unit::Permits => KindPlan::Minutes,
         3..=4 if unit != Unit::Permits => KindPlan::Bucket(Refill::Minute),
         5..=6 if unit != Unit::Permits => KindPlan::Bucket(Refill::Second),
         _ => KindPlan::Lifetime,
     };
-    BudgetPlan { kind, unit, limit, reserve: quorate_ledger::Reserve::Bound, making: Making::Written }
+    BudgetPlan { kind, unit, limit, reserve: quorate_ledger::Reserve::Bound, making: BudgetOrigin::Written }
 }
 
 fn request(
-    draw: &mut impl Rng,
-    habits: &Habits,
+    rng: &mut impl Rng,
+    profile: &RequestProfile,
     nodes: usize,
     budgets: usize,
     length_us: u64,
 ) -> RequestPlan {
-    let bound = draw.random_range(1..=habits.bound_max);
-    let actual = if habits.uses_all { bound } else { draw.random_range(0..=bound) };
-    let overrun = if draw.random_bool(habits.overrunning) { draw.random_range(1..=bound) } else { 0 };
-    let all = draw.random_bool(0.5);
-    let mut path: Vec<usize> = (0..budgets).filter(|_| all || draw.random_bool(0.6)).collect();
+    let bound = rng.random_range(1..=profile.bound_max);
+    let actual = if profile.uses_all { bound } else { rng.random_range(0..=bound) };
+    let overrun = if rng.random_bool(profile.overrun_probability) { rng.random_range(1..=bound) } else { 0 };
+    let all = rng.random_bool(0.5);
+    let mut path: Vec<usize> = (0..budgets).filter(|_| all || rng.random_bool(0.6)).collect();
     if path.is_empty() {
-        path.push(draw.random_range(0..budgets));
+        path.push(rng.random_range(0..budgets));
     }
     RequestPlan {
-        at_us: comes_at(draw, habits, length_us),
-        node: draw.random_range(0..nodes),
+        at_us: arrival_time(rng, profile, length_us),
+        node: rng.random_range(0..nodes),
         path,
         bound,
-        cut_to: draw.random_bool(habits.cutting).then(|| draw.random_range(1..=bound)),
+        cut_to: rng.random_bool(profile.cut_probability).then(|| rng.random_range(1..=bound)),
         expected: bound,
         actual: Some(if overrun > 0 { bound + overrun } else { actual }),
-        takes_us: draw.random_range(1..=habits.takes_us),
-        patience_us: habits.patience_us,
-        leaves_after_us: draw.random_bool(habits.leaving).then(|| draw.random_range(0..=habits.takes_us)),
-        may_overspend: draw.random_bool(habits.overspending),
+        takes_us: rng.random_range(1..=profile.takes_us),
+        patience_us: profile.patience_us,
+        leaves_after_us: rng
+            .random_bool(profile.disconnect_probability)
+            .then(|| rng.random_range(0..=profile.takes_us)),
+        may_overspend: rng.random_bool(profile.overspend_probability),
     }
 }
 
-fn fault(draw: &mut impl Rng, nodes: usize, budgets: &[BudgetPlan], at_us: u64) -> Fault {
-    let node = draw.random_range(0..nodes);
-    let for_us = *pick(draw, &[5_000, 80_000, 300_000, 2_000_000]);
-    let budget = draw.random_range(0..budgets.len());
-    let what = match draw.random_range(0..12) {
-        0..=2 => What::Crash { node, for_us, disk: disk(draw, 0.8) },
+fn fault(rng: &mut impl Rng, nodes: usize, budgets: &[BudgetPlan], at_us: u64) -> Fault {
+    let node = rng.random_range(0..nodes);
+    let for_us = *pick(rng, &[5_000, 80_000, 300_000, 2_000_000]);
+    let budget = rng.random_range(0..budgets.len());
+    let what = match rng.random_range(0..12) {
+        0..=2 => FaultKind::Crash { node, for_us, disk: disk(rng, 0.8) },
         3..=4 => {
-            let which = *pick(draw, &[Direction::To, Direction::From, Direction::Both]);
-            What::CutOff { node, for_us, which }
+            let which = *pick(rng, &[Direction::To, Direction::From, Direction::Both]);
+            FaultKind::CutOff { node, for_us, which }
         }
-        5 => What::Pause { node, for_us },
-        6 => What::NoLeader { for_us: for_us.min(600_000) },
-        7 => What::ClockJump { by_ms: *pick(draw, &[-3_600_000, -1_500, 400, 59_000, 3_600_000]) },
-        8..=9 => What::SetLimit { budget, limit: draw.random_range(0..=budgets[budget].limit * 2) },
-        10 => What::Expire { node },
-        _ => What::Drain { node, for_us },
+        5 => FaultKind::Pause { node, for_us },
+        6 => FaultKind::NoLeader { for_us: for_us.min(600_000) },
+        7 => FaultKind::ClockJump { by_ms: *pick(rng, &[-3_600_000, -1_500, 400, 59_000, 3_600_000]) },
+        8..=9 => FaultKind::SetLimit { budget, limit: rng.random_range(0..=budgets[budget].limit * 2) },
+        10 => FaultKind::Expire { node },
+        _ => FaultKind::Drain { node, for_us },
     };
     Fault { at_us, what }
 }

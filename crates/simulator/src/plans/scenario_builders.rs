@@ -1,6 +1,6 @@
 //! Builds the parts of scripted plans.
 
-use crate::plans::plan_format::{BudgetPlan, Fault, KindPlan, Making, Plan, RequestPlan, Timing};
+use crate::plans::plan_format::{BudgetOrigin, BudgetPlan, Fault, KindPlan, Plan, RequestPlan, Timing};
 use quorate_domain::Unit;
 use quorate_ledger::Reserve;
 
@@ -24,7 +24,7 @@ pub(crate) fn plan(
         unit: Unit::Tokens,
         limit,
         reserve: Reserve::Bound,
-        making: Making::Written,
+        making: BudgetOrigin::Written,
     };
     let drift_ppm = Vec::new();
     Plan { seed, nodes: 3, starts_at_ms: 0, budgets: vec![budget], timing, requests, faults, drift_ppm }

@@ -9,17 +9,17 @@ use rand::{Rng, RngExt};
 impl Plan {
     /// Its buckets of tokens go by estimates.
     #[must_use]
-    pub(crate) fn by_estimates(mut self, draw: &mut impl Rng) -> Self {
+    pub(crate) fn with_estimates(mut self, rng: &mut impl Rng) -> Self {
         let pays_debts = |budget: &&mut BudgetPlan| {
             budget.unit == Unit::Tokens && matches!(budget.kind, KindPlan::Bucket(_))
         };
         let buckets = self.budgets.iter_mut().filter(pays_debts);
         buckets.for_each(|bucket| bucket.reserve = Reserve::Estimate);
         // As good as can be, or far too low for most.
-        let is_low = draw.random_bool(0.5);
+        let is_low = rng.random_bool(0.5);
         for request in &mut self.requests {
             let most = if is_low { request.bound.div_ceil(4) } else { request.bound };
-            request.expected = draw.random_range(1..=most);
+            request.expected = rng.random_range(1..=most);
         }
         self
     }
@@ -27,7 +27,7 @@ impl Plan {
 
 impl BudgetPlan {
     /// What a request takes of it, if there is so much.
-    pub(crate) fn most_of(&self, request: &RequestPlan) -> u64 {
+    pub(crate) fn max_reservation(&self, request: &RequestPlan) -> u64 {
         match self.reserve {
             Reserve::Bound => in_unit(self.unit, request.bound),
             Reserve::Estimate => in_unit(self.unit, request.expected.min(request.bound)),
@@ -35,10 +35,10 @@ impl BudgetPlan {
     }
 
     /// What it cannot do without.
-    pub(crate) fn least_of(&self, request: &RequestPlan) -> u64 {
+    pub(crate) fn min_reservation(&self, request: &RequestPlan) -> u64 {
         match self.reserve {
             Reserve::Bound => in_unit(self.unit, request.cut_to.unwrap_or(request.bound)),
-            Reserve::Estimate => self.most_of(request),
+            Reserve::Estimate => self.max_reservation(request),
         }
     }
 }

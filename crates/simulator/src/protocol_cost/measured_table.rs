@@ -18,13 +18,13 @@ const MEAN: u64 = 650;
 /// How long a provider works on one, on average.
 const TAKES_US: u64 = 5_000_000;
 /// How long a request may wait.
-const PATIENCE_US: u64 = 3_000_000;
+const WAIT_TIMEOUT_US: u64 = 3_000_000;
 /// After the budget is spent, the load goes on for so long.
 const AFTER_US: u64 = 60_000_000;
 
 /// What was measured for each number of nodes and each headroom.
 #[derive(Debug)]
-pub struct Measured {
+pub struct CostMeasurement {
     pub(super) cells: Vec<Cell>,
 }
 
@@ -36,23 +36,28 @@ pub(crate) struct Cell {
     report: Report,
 }
 
-impl Measured {
-    /// Measures for limits of so many requests of full size, on so many threads. `tells` is called with each line of the table
+impl CostMeasurement {
+    /// Measures for limits of so many requests of full size, on so many threads. `on_progress` is called with each line of the table
     /// as it is found.
     #[must_use]
-    pub fn of(nodes: &[usize], headrooms: &[u64], threads: usize, tells: &(dyn Fn(&str) + Sync)) -> Self {
+    pub fn of(
+        nodes: &[usize],
+        headrooms: &[u64],
+        threads: usize,
+        on_progress: &(dyn Fn(&str) + Sync),
+    ) -> Self {
         let of_each =
             |count: &usize| headrooms.iter().map(|headroom| (*count, *headroom)).collect::<Vec<_>>();
-        let wanted: Vec<_> = nodes.iter().flat_map(of_each).collect();
-        let next = AtomicUsize::new(wanted.len());
+        let cases: Vec<_> = nodes.iter().flat_map(of_each).collect();
+        let next = AtomicUsize::new(cases.len());
         let work = || {
             let mut found = Vec::new();
             // The longest are the last.
             while let Ok(left) = next.try_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1))
             {
-                let (nodes, headroom) = wanted[left - 1];
+                let (nodes, headroom) = cases[left - 1];
                 let cell = Cell::of(nodes, headroom);
-                tells(&cell.row());
+                on_progress(&cell.row());
                 found.push(cell);
             }
             found
@@ -115,21 +120,21 @@ fn percent(part: u64, whole: u64) -> f64 {
 
 fn plan(nodes: usize, headroom: u64) -> Plan {
     let seed = headroom ^ nodes as u64;
-    let mut draw = ChaCha8Rng::seed_from_u64(seed);
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let limit = headroom * BOUND;
     let length_us = limit / MEAN * 1_000_000 / RATE + AFTER_US;
     let count = length_us / 1_000_000 * RATE;
     let requests = (0..count)
         .map(|_| RequestPlan {
-            at_us: draw.random_range(0..length_us),
-            node: draw.random_range(0..nodes),
+            at_us: rng.random_range(0..length_us),
+            node: rng.random_range(0..nodes),
             path: vec![0],
             bound: BOUND,
             cut_to: Some(CUT_TO),
             expected: BOUND,
-            actual: Some(draw.random_range(100..=2 * MEAN - 100)),
-            takes_us: draw.random_range(TAKES_US / 2..=TAKES_US * 3 / 2),
-            patience_us: PATIENCE_US,
+            actual: Some(rng.random_range(100..=2 * MEAN - 100)),
+            takes_us: rng.random_range(TAKES_US / 2..=TAKES_US * 3 / 2),
+            patience_us: WAIT_TIMEOUT_US,
             leaves_after_us: None,
             may_overspend: false,
         })

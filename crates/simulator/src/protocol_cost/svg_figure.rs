@@ -1,7 +1,7 @@
 //! Draws what was measured: a line for each number of nodes, over the headroom. In colours that can be read on white and on
 //! black.
 
-use crate::protocol_cost::measured_table::{Cell, Measured};
+use crate::protocol_cost::measured_table::{Cell, CostMeasurement};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
@@ -21,11 +21,11 @@ struct Panel {
     left: f64,
     /// What its lower edge stands for. The upper one stands for 100 %.
     lowest: f64,
-    of: fn(&Cell) -> f64,
+    metric: fn(&Cell) -> f64,
     headrooms: BTreeSet<u64>,
 }
 
-impl Measured {
+impl CostMeasurement {
     /// The figure of `docs/quotas.md`.
     #[must_use]
     pub fn figure(&self) -> String {
@@ -41,14 +41,14 @@ fn svg(cells: &[Cell]) -> String {
             title: "decided locally",
             left: 50.0,
             lowest: 0.0,
-            of: Cell::local,
+            metric: Cell::local,
             headrooms: headrooms.clone(),
         },
         Panel {
             title: "charged of the limit when it is spent",
             left: 430.0,
-            lowest: below_all(cells, Cell::charged),
-            of: Cell::charged,
+            lowest: axis_minimum(cells, Cell::charged),
+            metric: Cell::charged,
             headrooms,
         },
     ];
@@ -57,10 +57,10 @@ fn svg(cells: &[Cell]) -> String {
          font-family=\"sans-serif\" font-size=\"12\" fill=\"#808080\">\n",
     );
     for (count, colour) in nodes.iter().zip(COLOURS) {
-        let place = nodes.range(..count).count();
-        draw(
+        let index = nodes.range(..count).count();
+        append_element(
             &mut text,
-            format_args!("<text x=\"{}\" y=\"18\" fill=\"{colour}\">{count} nodes</text>", 50 + 90 * place),
+            format_args!("<text x=\"{}\" y=\"18\" fill=\"{colour}\">{count} nodes</text>", 50 + 90 * index),
         );
     }
     for panel in &panels {
@@ -75,14 +75,14 @@ fn svg(cells: &[Cell]) -> String {
 impl Panel {
     fn frame(&self, text: &mut String) {
         let Self { title, left, lowest, .. } = self;
-        draw(
+        append_element(
             text,
             format_args!("<text x=\"{left}\" y=\"{}\" font-weight=\"bold\">{title}</text>", TOP - 16.0),
         );
         for step in 0..=STEPS {
             let value = lowest + (100.0 - lowest) * f64::from(step) / f64::from(STEPS);
             let (y, right) = (self.y(value), left + WIDTH);
-            draw(
+            append_element(
                 text,
                 format_args!(
                     "<path d=\"M{left} {y:.1}H{right}\" stroke=\"#808080\" stroke-opacity=\".35\"/>"
@@ -90,17 +90,20 @@ impl Panel {
             );
             let (x, y) = (left - 6.0, y + 4.0);
             let digits = usize::from(100.0 - lowest < 10.0);
-            draw(
+            append_element(
                 text,
                 format_args!("<text x=\"{x}\" y=\"{y:.1}\" text-anchor=\"end\">{value:.digits$}%</text>"),
             );
         }
         for headroom in self.headrooms.iter().copied() {
             let (x, y) = (self.x(headroom), TOP + HEIGHT + 18.0);
-            draw(text, format_args!("<text x=\"{x:.1}\" y=\"{y}\" text-anchor=\"middle\">{headroom}</text>"));
+            append_element(
+                text,
+                format_args!("<text x=\"{x:.1}\" y=\"{y}\" text-anchor=\"middle\">{headroom}</text>"),
+            );
         }
         let (x, y) = (left + WIDTH / 2.0, TOP + HEIGHT + 38.0);
-        draw(
+        append_element(
             text,
             format_args!("<text x=\"{x}\" y=\"{y}\" text-anchor=\"middle\">headroom, requests</text>"),
         );
@@ -108,17 +111,20 @@ impl Panel {
 
     fn line<'a>(&self, text: &mut String, cells: impl Iterator<Item = &'a Cell>, colour: &str) {
         let points: Vec<(f64, f64)> =
-            cells.map(|cell| (self.x(cell.headroom), self.y((self.of)(cell)))).collect();
+            cells.map(|cell| (self.x(cell.headroom), self.y((self.metric)(cell)))).collect();
         let path: Vec<String> = points.iter().map(|(x, y)| format!("{x:.1},{y:.1}")).collect();
         let path = path.join(" ");
-        draw(
+        append_element(
             text,
             format_args!(
                 "<polyline points=\"{path}\" fill=\"none\" stroke=\"{colour}\" stroke-width=\"2\"/>"
             ),
         );
         for (x, y) in points {
-            draw(text, format_args!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3\" fill=\"{colour}\"/>"));
+            append_element(
+                text,
+                format_args!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3\" fill=\"{colour}\"/>"),
+            );
         }
     }
 
@@ -135,12 +141,12 @@ impl Panel {
 }
 
 /// The highest of some round percentages below which nothing is.
-fn below_all(cells: &[Cell], of: fn(&Cell) -> f64) -> f64 {
-    let lowest = cells.iter().map(of).fold(100.0, f64::min);
+fn axis_minimum(cells: &[Cell], metric: fn(&Cell) -> f64) -> f64 {
+    let lowest = cells.iter().map(metric).fold(100.0, f64::min);
     [99.5, 99.0, 98.0, 95.0, 90.0, 50.0].into_iter().find(|edge| *edge <= lowest).unwrap_or(0.0)
 }
 
-fn draw(text: &mut String, element: std::fmt::Arguments<'_>) {
+fn append_element(text: &mut String, element: std::fmt::Arguments<'_>) {
     // Writing to a text does not fail.
     let _written = writeln!(text, "{element}");
 }

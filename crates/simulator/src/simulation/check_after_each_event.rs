@@ -7,96 +7,96 @@ use crate::checkers::wait_timeout;
 use crate::harness::seed_campaign::Violation;
 use crate::model::request_state::State;
 use crate::plans::plan_format::{budget_id, node_id};
-use crate::simulation::world_state::{Judged, World};
+use crate::simulation::world_state::{CheckedVersions, World};
 use quorate_domain::{BudgetId, PlaceId, SessionId};
 use quorate_ledger::{Account, Budget, Place};
 
 impl World {
-    pub(crate) fn judge(&mut self) {
-        self.sample();
-        let judgement = self.judge_changes().and_then(|()| self.judge_lines());
+    pub(crate) fn check_after_event(&mut self) {
+        self.sample_unreserved();
+        let result = self.check_changes().and_then(|()| self.check_queues());
         self.touched.clear();
-        if let Err(violation) = judgement {
+        if let Err(violation) = result {
             self.violation.get_or_insert(violation);
         }
     }
 
-    fn judge_changes(&mut self) -> Result<(), Violation> {
+    fn check_changes(&mut self) -> Result<(), Violation> {
         let ledger = &self.log.ledger;
-        let now = Judged {
+        let now = CheckedVersions {
             entries: self.log.entries.len(),
-            truths: self.oracle.changes(),
+            spending: self.oracle.changes(),
             journals: self.journals_written,
         };
-        let before = std::mem::replace(&mut self.judged, now);
-        let (has_entry, has_truth) = (now.entries != before.entries, now.truths != before.truths);
+        let before = std::mem::replace(&mut self.checked, now);
+        let (has_entry, has_spending) = (now.entries != before.entries, now.spending != before.spending);
         if has_entry {
             self.oracle.check_ledger(ledger)?;
         }
-        if has_entry || has_truth {
+        if has_entry || has_spending {
             self.oracle.check(ledger)?;
         }
-        if has_truth || now.journals != before.journals {
-            self.touched.iter().try_for_each(|place| self.nodes[*place].check(&self.oracle, ledger))?;
+        if has_spending || now.journals != before.journals {
+            self.touched.iter().try_for_each(|index| self.nodes[*index].check(&self.oracle, ledger))?;
         }
         Ok(())
     }
 
-    fn judge_lines(&mut self) -> Result<(), Violation> {
-        let lines = || self.in_line.iter().map(|place| &self.nodes[*place]);
+    fn check_queues(&mut self) -> Result<(), Violation> {
+        let lines = || self.with_queue.iter().map(|index| &self.nodes[*index]);
         wait_timeout::check(self.now, lines(), &self.plan)?;
-        if self.is_calm {
-            return self.promptness.check(self.now, &self.log.ledger, lines(), &self.plan);
+        if self.is_fault_free {
+            return self.wait_checker.check(self.now, &self.log.ledger, lines(), &self.plan);
         }
         Ok(())
     }
 
     /// For each request that waits: the least that was unreserved of each of its budgets since it came (G2).
-    pub(crate) fn sample(&mut self) {
-        for place in &self.touched {
-            self.nodes[*place].look_at_line();
-            if self.nodes[*place].waiting().next().is_some() {
-                self.in_line.insert(*place);
+    pub(crate) fn sample_unreserved(&mut self) {
+        for index in &self.touched {
+            self.nodes[*index].snapshot_queue();
+            if self.nodes[*index].waiting().next().is_some() {
+                self.with_queue.insert(*index);
             } else {
-                self.in_line.remove(place);
+                self.with_queue.remove(index);
             }
         }
-        if self.in_line.is_empty() {
+        if self.with_queue.is_empty() {
             return;
         }
         let waiting: Vec<usize> =
-            self.in_line.iter().flat_map(|place| self.nodes[*place].waiting()).collect();
+            self.with_queue.iter().flat_map(|index| self.nodes[*index].waiting()).collect();
         let at = self.log_time();
-        for place in 0..self.plan.budgets.len() {
-            let concerns = |number: &&usize| self.plan.requests[**number].path.contains(&place);
+        for index in 0..self.plan.budgets.len() {
+            let concerns = |number: &&usize| self.plan.requests[**number].path.contains(&index);
             let concerned: Vec<usize> = waiting.iter().filter(concerns).copied().collect();
-            if let Some(account) = self.log.ledger.budget(budget_id(place)).map(Budget::current)
+            if let Some(account) = self.log.ledger.budget(budget_id(index)).map(Budget::current)
                 && !concerned.is_empty()
             {
-                let granted = self.granted_by_name(account, budget_id(place));
-                let untold = self.overspending.untold(budget_id(place), &self.log.ledger);
-                let unreserved = self.oracle.unreserved(&self.log.ledger, budget_id(place), granted, at)
-                    - i128::from(untold);
+                let granted = self.granted_to_queued(account, budget_id(index));
+                let unreported = self.overspending.unreported(budget_id(index), &self.log.ledger);
+                let unreserved = self.oracle.unreserved(&self.log.ledger, budget_id(index), granted, at)
+                    - i128::from(unreported);
                 let calls = LastCalls::of(account, unreserved);
                 for number in concerned {
                     let session = self.nodes[self.plan.requests[number].node].session();
                     let id = self.requests[number].id;
                     let left = session.map_or(unreserved, |session| calls.left_for(session, id));
-                    self.requests[number].saw(place, left);
+                    self.requests[number].observe_unreserved(index, left);
                 }
             }
         }
     }
 
     /// What the ledger has granted by name to requests that still wait for it.
-    fn granted_by_name(&self, account: &Account, budget: BudgetId) -> u64 {
+    fn granted_to_queued(&self, account: &Account, budget: BudgetId) -> u64 {
         if !account.is_central() {
             return 0;
         }
-        self.in_line.iter().map(|place| self.nodes[*place].granted_by_name(account, budget)).sum()
+        self.with_queue.iter().map(|index| self.nodes[*index].granted_to_queued(account, budget)).sum()
     }
 
-    pub(crate) fn judge_the_end(&mut self) {
+    pub(crate) fn check_at_end(&mut self) {
         if self.violation.is_some() {
             return;
         }
@@ -105,7 +105,7 @@ impl World {
         let has_lost_its_disk = |node| self.oracle.has_lost_its_disk(node);
         let nodes: Vec<_> = (0..self.nodes.len()).map(node_id).collect();
         let overspent = self.overspending.check(&self.log.ledger, &nodes, has_lost_its_disk);
-        let beyond = self.oracle.check_beyond(&self.log.ledger, &self.overspending);
+        let beyond = self.oracle.check_excess_charges(&self.log.ledger, &self.overspending);
         self.violation = billed.and(self.rates.check(&self.log.ledger)).and(overspent).and(beyond).err();
         for node in 0..self.nodes.len() {
             self.catch_up(node, self.log.entries.len());
@@ -114,7 +114,7 @@ impl World {
                     Some(Violation { id: "I9".to_owned(), what: format!("node {node} has another state") });
             }
         }
-        let open = self.requests.iter().position(|request| request.state == State::Waits);
+        let open = self.requests.iter().position(|request| request.state == State::Queued);
         if self.violation.is_none()
             && let Some(request) = open
         {
@@ -135,11 +135,11 @@ struct LastCalls {
 impl LastCalls {
     fn of(account: &Account, unreserved: i128) -> Self {
         let is_silent = |session| account.central().is_some_and(|central| central.is_silent(session));
-        let calls = account.line().filter(|(session, place)| place.is_last_call && !is_silent(*session));
-        let leaves = |left: &mut i128, (session, place): (SessionId, Place)| {
-            let need = i128::from(place.need.get());
+        let calls = account.line().filter(|(session, queued)| queued.is_last_call && !is_silent(*session));
+        let leaves = |left: &mut i128, (session, queued): (SessionId, Place)| {
+            let need = i128::from(queued.need.get());
             *left = if *left < need { *left } else { *left - need };
-            Some((session, place.id, *left))
+            Some((session, queued.id, *left))
         };
         Self { unreserved, calls: calls.scan(unreserved, leaves).collect() }
     }

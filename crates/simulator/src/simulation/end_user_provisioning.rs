@@ -3,74 +3,75 @@
 
 use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
-use crate::plans::plan_format::{Making, Plan, budget_id};
+use crate::plans::plan_format::{BudgetOrigin, Plan, budget_id};
 use crate::simulation::world_state::World;
 use quorate_domain::{EndUserId, Name};
 use quorate_ledger::{Command, MeetEndUser};
 
 /// So long a request waits before it is looked at anew.
-const AGAIN_US: u64 = 10_000;
+const RETRY_INTERVAL_US: u64 = 10_000;
 /// So long it waits in all before it is told that the ledger is out of reach.
-const LIMIT_US: u64 = 2_000_000;
+const PROVISION_TIMEOUT_US: u64 = 2_000_000;
 /// No exchange has this number: nobody waits for the answer.
-const UNAWAITED: u64 = 0;
+const UNAWAITED_CALL: u64 = 0;
 
 impl Plan {
     /// The last budget is one of all end users, and the only one of them has it when he is first seen: it is made once, and
     /// has the number after its template's.
     #[must_use]
-    pub(crate) fn for_an_end_user(mut self) -> Self {
+    pub(crate) fn with_end_user_budget(mut self) -> Self {
         let Some(template) = self.budgets.len().checked_sub(1) else { return self };
         let mut made = self.budgets[template].clone();
-        made.making = Making::FirstSight;
-        self.budgets[template].making = Making::Template;
+        made.making = BudgetOrigin::FirstSight;
+        self.budgets[template].making = BudgetOrigin::Template;
         self.budgets.push(made);
-        let places = self.requests.iter_mut().flat_map(|request| &mut request.path);
-        places.filter(|place| **place == template).for_each(|place| *place = template + 1);
+        let indices = self.requests.iter_mut().flat_map(|request| &mut request.path);
+        indices.filter(|index| **index == template).for_each(|index| *index = template + 1);
         self
     }
 }
 
 impl World {
     /// Whether a request has to wait until an end user is met.
-    pub(crate) fn meets_first(&mut self, number: usize) -> bool {
+    pub(crate) fn waits_for_provisioning(&mut self, number: usize) -> bool {
         let plan = &self.plan.requests[number];
         let node = &self.nodes[plan.node];
-        let is_unmet = |place: &usize| {
-            let is_made = self.plan.budgets[*place].making == Making::FirstSight;
-            is_made && node.replica.budget(budget_id(*place)).is_none()
+        let is_missing = |index: &usize| {
+            let is_made = self.plan.budgets[*index].making == BudgetOrigin::FirstSight;
+            is_made && node.replica.budget(budget_id(*index)).is_none()
         };
-        let is_idle = !node.is_up || node.is_paused || node.drains.is_some() || node.wallet.is_none();
-        if is_idle || !plan.path.iter().any(is_unmet) {
+        let is_idle =
+            !node.is_up || node.is_paused || node.drain_downtime_us.is_some() || node.wallet.is_none();
+        if is_idle || !plan.path.iter().any(is_missing) {
             return false;
         }
-        let since = *self.requests[number].met_since.get_or_insert(self.now);
-        if self.now >= since + LIMIT_US {
+        let since = *self.requests[number].provisioning_since.get_or_insert(self.now);
+        if self.now >= since + PROVISION_TIMEOUT_US {
             return false;
         }
-        self.transmit(plan.node, UNAWAITED, &Command::MeetEndUser(the_only_one()));
-        self.plan.requests[number].at_us = self.now + AGAIN_US;
-        self.after(AGAIN_US, Event::Arrives(number));
+        self.transmit(plan.node, UNAWAITED_CALL, &Command::MeetEndUser(provision_command()));
+        self.plan.requests[number].at_us = self.now + RETRY_INTERVAL_US;
+        self.after(RETRY_INTERVAL_US, Event::RequestArrives(number));
         true
     }
 
     /// Before an entry: whether somebody else has told of him.
-    pub(crate) fn watch_meeting(&mut self, meet: &MeetEndUser) {
-        let is_met = self.log.ledger.unmet(&meet.organisation, &meet.end_user).next().is_none();
-        self.coverage.reach(if is_met { Reached::MetTwice } else { Reached::MetAtFirstSight });
+    pub(crate) fn cover_provisioning(&mut self, meet: &MeetEndUser) {
+        let exists = self.log.ledger.unmet(&meet.organisation, &meet.end_user).next().is_none();
+        self.coverage.reach(if exists { Reached::MetTwice } else { Reached::MetAtFirstSight });
     }
 }
 
 /// Whom a budget of this making is for; the one at a place of the plan, if nobody else is said.
-pub(crate) fn subject(making: Making, place: usize) -> String {
+pub(crate) fn subject(making: BudgetOrigin, index: usize) -> String {
     match making {
-        Making::Written => format!("team:t{place}"),
-        Making::Template => "end-user:acme/*".to_owned(),
-        Making::FirstSight => "end-user:acme/ann".to_owned(),
+        BudgetOrigin::Written => format!("team:t{index}"),
+        BudgetOrigin::Template => "end-user:acme/*".to_owned(),
+        BudgetOrigin::FirstSight => "end-user:acme/ann".to_owned(),
     }
 }
 
-fn the_only_one() -> MeetEndUser {
+fn provision_command() -> MeetEndUser {
     MeetEndUser {
         organisation: Name::parse("acme").expect("letters name an organisation"),
         end_user: EndUserId::parse("ann").expect("letters name an end user"),

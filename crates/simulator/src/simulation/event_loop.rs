@@ -8,7 +8,7 @@ use crate::harness::seed_campaign::{Counts, Outcome, Violation};
 use crate::harness::state_coverage::Coverage;
 use crate::model::event_queue::Event;
 use crate::model::request_state::State;
-use crate::plans::plan_format::{BudgetPlan, Direction, Making, Plan, What};
+use crate::plans::plan_format::{BudgetOrigin, BudgetPlan, Direction, FaultKind, Plan};
 use crate::simulation::world_state::World;
 use quorate_ledger::Command;
 use std::hash::{Hash, Hasher};
@@ -47,9 +47,9 @@ pub struct Report {
 
 /// Runs a plan.
 #[must_use]
-pub fn run(plan: &Plan, tells: bool) -> Report {
-    let mut world = World::new(plan.clone(), tells);
-    world.live();
+pub fn run(plan: &Plan, with_story: bool) -> Report {
+    let mut world = World::new(plan.clone(), with_story);
+    world.run_to_end();
     world.report()
 }
 
@@ -65,35 +65,35 @@ impl Plan {
 }
 
 impl World {
-    fn live(&mut self) {
-        for place in 0..self.plan.budgets.len() {
-            let BudgetPlan { limit, making, .. } = self.plan.budgets[place];
-            if making != Making::FirstSight {
-                self.set_limit(place, limit);
+    fn run_to_end(&mut self) {
+        for index in 0..self.plan.budgets.len() {
+            let BudgetPlan { limit, making, .. } = self.plan.budgets[index];
+            if making != BudgetOrigin::FirstSight {
+                self.set_limit(index, limit);
             }
         }
         for node in 0..self.nodes.len() {
             self.start(node);
         }
         for request in 0..self.plan.requests.len() {
-            self.at(self.plan.requests[request].at_us, Event::Arrives(request));
+            self.at(self.plan.requests[request].at_us, Event::RequestArrives(request));
         }
         for fault in 0..self.plan.faults.len() {
             self.at(self.plan.faults[fault].at_us, Event::Fault(fault));
         }
         self.at(TICK_US, Event::Tick);
-        let end = self.end_of_trouble() + SETTLE_US;
+        let end = self.last_planned_event() + SETTLE_US;
         while let Some(event) = self.next_event(end) {
-            self.happen(event);
-            self.judge();
+            self.apply_event(event);
+            self.check_after_event();
             if self.violation.is_some() {
                 return;
             }
         }
-        self.judge_the_end();
+        self.check_at_end();
     }
 
-    fn end_of_trouble(&self) -> u64 {
+    fn last_planned_event(&self) -> u64 {
         let requests =
             self.plan.requests.iter().map(|request| request.at_us + request.takes_us + request.patience_us);
         let faults = self.plan.faults.iter().map(|fault| fault.at_us + 2_000_000);
@@ -101,7 +101,7 @@ impl World {
     }
 
     fn next_event(&mut self, end: u64) -> Option<Event> {
-        let (at, event) = self.queue.next().filter(|(at, _)| *at <= end)?;
+        let (at, event) = self.queue.pop().filter(|(at, _)| *at <= end)?;
         self.now = at;
         // Bincode encodes no names, so renaming a type, field or variant leaves the trace unchanged.
         self.encoded_event.clear();
@@ -118,84 +118,84 @@ impl World {
         Some(event)
     }
 
-    fn happen(&mut self, event: Event) {
+    fn apply_event(&mut self, event: Event) {
         match event {
-            Event::Arrives(request) => self.arrives(request),
-            Event::Leaves(request) => self.leaves(request),
-            Event::Bills(request) => self.bills(request),
-            Event::Fault(fault) => self.strike(fault),
-            Event::Returns(node) => self.start(node),
+            Event::RequestArrives(request) => self.on_arrival(request),
+            Event::ClientLeaves(request) => self.on_disconnect(request),
+            Event::ProviderBills(request) => self.on_bill(request),
+            Event::Fault(fault) => self.inject_fault(fault),
+            Event::Restarts(node) => self.start(node),
             Event::Heals(node, direction) => self.heal(node, direction),
             Event::Resumes(node) => {
                 self.nodes[node].is_paused = false;
-                self.nodes[node].free_since = self.now;
-                self.nodes[node].runs_since = self.now;
-                self.look(node);
+                self.nodes[node].connected_since = self.now;
+                self.nodes[node].resumed_at = self.now;
+                self.run_worker(node);
             }
             Event::LeaderBack => (self.log.has_leader, self.log.leads_since) = (true, self.now),
             Event::Tick => {
                 self.append(Command::Tick);
-                self.resolve_what_is_due();
+                self.resolve_due_doubt();
                 self.after(TICK_US, Event::Tick);
             }
-            Event::Looks(node) => {
-                self.nodes[node].looks_at = None;
-                self.look(node);
+            Event::WorkerWakes(node) => {
+                self.nodes[node].wakes_at = None;
+                self.run_worker(node);
             }
-            Event::Proposed { node, life, exchange, command } => self.proposed(node, life, exchange, command),
-            Event::Answered { node, life, exchange, outcome } => self.answered(node, life, exchange, outcome),
-            Event::GivesUp { node, life, exchange } => self.gives_up(node, life, exchange),
-            Event::Synced { node, life } => self.synced(node, life),
-            Event::OverspentSynced { node, life } => self.overspent_synced(node, life),
-            Event::Applies { node, life, upto } => self.applies(node, life, upto),
-            Event::Barrier { node, life, upto } => self.barrier(node, life, upto),
+            Event::Proposed { node, boot, call, command } => self.on_proposal(node, boot, call, command),
+            Event::Responded { node, boot, call, outcome } => self.on_response(node, boot, call, outcome),
+            Event::TimedOut { node, boot, call } => self.on_call_timeout(node, boot, call),
+            Event::JournalSynced { node, boot } => self.on_journal_synced(node, boot),
+            Event::OverspentSynced { node, boot } => self.on_overspend_synced(node, boot),
+            Event::Applies { node, boot, upto } => self.on_entries_applied(node, boot, upto),
+            Event::Barrier { node, boot, upto } => self.on_barrier(node, boot, upto),
         }
     }
 
     // What goes wrong.
 
-    fn strike(&mut self, fault: usize) {
+    fn inject_fault(&mut self, fault: usize) {
         match self.plan.faults[fault].what.clone() {
-            What::Crash { node, for_us, disk } => {
+            FaultKind::Crash { node, for_us, disk } => {
                 self.crash(node, disk);
-                self.after(for_us, Event::Returns(node));
+                self.after(for_us, Event::Restarts(node));
             }
-            What::CutOff { node, for_us, which } => {
-                let seat = &mut self.nodes[node];
-                seat.is_deaf |= which != Direction::From;
-                seat.is_mute |= which != Direction::To;
+            FaultKind::CutOff { node, for_us, which } => {
+                let node_state = &mut self.nodes[node];
+                node_state.drops_inbound |= which != Direction::From;
+                node_state.drops_outbound |= which != Direction::To;
                 self.after(for_us, Event::Heals(node, which));
             }
-            What::Pause { node, for_us } => {
+            FaultKind::Pause { node, for_us } => {
                 self.nodes[node].is_paused = true;
                 self.after(for_us, Event::Resumes(node));
             }
-            What::Snapshot { node } => self.install_snapshot(node),
-            What::NoLeader { for_us } => {
-                self.watch_leader();
+            FaultKind::Snapshot { node } => self.install_snapshot(node),
+            FaultKind::NoLeader { for_us } => {
+                self.cover_leader_loss();
                 self.log.has_leader = false;
                 self.after(for_us, Event::LeaderBack);
             }
-            What::ClockJump { by_ms } => {
+            FaultKind::ClockJump { by_ms } => {
                 self.log.wall_offset_ms += by_ms;
                 self.coverage.reach(Reached::ClockJumped);
             }
-            What::SetLimit { budget, limit } => self.set_limit(budget, limit),
-            What::Expire { node } => {
+            FaultKind::SetLimit { budget, limit } => self.set_limit(budget, limit),
+            FaultKind::Expire { node } => {
                 if let Some(session) = self.nodes[node].session() {
                     self.oracle.declared_dead(session);
                     self.append(Command::ExpireSession { session });
                 }
             }
-            What::Drain { node, for_us } => self.drain(node, for_us),
+            FaultKind::Drain { node, for_us } => self.drain(node, for_us),
         }
     }
 
     fn heal(&mut self, node: usize, which: Direction) {
-        let seat = &mut self.nodes[node];
-        seat.is_deaf &= which == Direction::From;
-        seat.is_mute &= which == Direction::To;
-        seat.free_since = self.now;
+        let node_state = &mut self.nodes[node];
+        node_state.drops_inbound &= which == Direction::From;
+        node_state.drops_outbound &= which == Direction::To;
+        node_state.connected_since = self.now;
         let upto = self.log.entries.len();
         self.replicate(node, upto);
     }
@@ -203,7 +203,7 @@ impl World {
     fn report(self) -> Report {
         let count = |state: State| self.requests.iter().filter(|request| request.was(state)).count() as u64;
         Report {
-            admitted: count(State::Runs),
+            admitted: count(State::Running),
             denied: count(State::Denied),
             entries: self.log.entries.len() as u64,
             simulated_ms: self.now / 1_000,

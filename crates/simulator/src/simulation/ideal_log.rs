@@ -1,11 +1,11 @@
 //! The replicated log.
 
-use crate::checkers::log_entry_effects::Bounds;
-use crate::checkers::queue_fairness::Passed;
+use crate::checkers::log_entry_effects::AllowedEffects;
+use crate::checkers::queue_fairness::Skipped;
 use crate::coverage_states::Reached;
 use crate::model::event_queue::Event;
-use crate::oracles::true_spending::Spot;
-use crate::plans::plan_format::{KindPlan, Making, budget_id};
+use crate::oracles::true_spending::HoldingKey;
+use crate::plans::plan_format::{BudgetOrigin, KindPlan, budget_id};
 use crate::simulation::end_user_provisioning;
 use crate::simulation::world_state::World;
 use quorate_domain::{Amount, BudgetId, LogTime};
@@ -30,24 +30,25 @@ impl World {
         }
         let at = self.log_time();
         let central = self.log.ledger.central().clone();
-        let waited = self.waited_for();
-        let bounds = Bounds::of(&self.log.ledger, at, &command);
+        let queued_rate_limits = self.queued_rate_limits();
+        let allowed = AllowedEffects::of(&self.log.ledger, at, &command);
         let outcome = self.log.ledger.apply(at, command.clone());
-        let is_kept = bounds.check(&self.log.ledger, &outcome);
-        let mut lines = std::mem::take(&mut self.lines);
-        let cannot_be_met = |budget, session, place: &Place| self.cannot_be_met(budget, session, place);
-        let is_fair = lines.follow(&self.log.ledger, &command, &cannot_be_met);
-        self.lines = lines;
-        if is_fair == Ok(Passed::WhoCannotBeMet) {
+        let effects_check = allowed.check(&self.log.ledger, &outcome);
+        let mut fairness = std::mem::take(&mut self.fairness);
+        let is_unsatisfiable =
+            |budget, session, queued: &Place| self.is_unsatisfiable(budget, session, queued);
+        let fairness_check = fairness.check(&self.log.ledger, &command, &is_unsatisfiable);
+        self.fairness = fairness;
+        if fairness_check == Ok(Skipped::Unsatisfiable) {
             self.coverage.reach(Reached::PassedOver);
         }
-        if let Err(violation) = is_kept.and(is_fair.map(|_| ())) {
+        if let Err(violation) = effects_check.and(fairness_check.map(|_| ())) {
             self.violation.get_or_insert(violation);
         }
-        self.watch_modes(&central, &command);
-        self.watch_answers(&outcome);
-        self.watch_buckets(&waited);
-        self.rates.follow(&self.log.ledger);
+        self.cover_central_mode(&central, &command);
+        self.cover_grants(&outcome);
+        self.cover_rate_limits(&queued_rate_limits);
+        self.rates.observe(&self.log.ledger);
         self.log.entries.push((at, command));
         let upto = self.log.entries.len();
         for node in 0..self.nodes.len() {
@@ -57,35 +58,35 @@ impl World {
     }
 
     /// The leader says what has become of what dead sessions held of buckets.
-    pub(crate) fn resolve_what_is_due(&mut self) {
+    pub(crate) fn resolve_due_doubt(&mut self) {
         let due: Vec<_> = self.log.ledger.due_resolutions().collect();
         for resolve in due {
-            let spot = (resolve.budget, resolve.window, resolve.session);
-            let before = self.charged_in(spot);
+            let key = (resolve.budget, resolve.window, resolve.session);
+            let before = self.charged_in(key);
             if self.append(Command::Resolve(resolve)).is_some() {
                 self.coverage.reach(Reached::DoubtLeaked);
-                self.oracle.resolved_as_spent(spot, self.charged_in(spot) - before);
+                self.oracle.resolved_as_spent(key, self.charged_in(key) - before);
             }
         }
     }
 
     /// What the ledger counts as used in the window of a session.
-    fn charged_in(&self, (budget, window, _): Spot) -> u64 {
+    fn charged_in(&self, (budget, window, _): HoldingKey) -> u64 {
         let account = self.log.ledger.budget(budget).and_then(|found| found.account(window));
         account.map_or(0, |account| account.used().get())
     }
 
     pub(crate) fn replicate(&mut self, node: usize, upto: usize) {
-        let life = self.nodes[node].life;
-        if !self.nodes[node].is_deaf && self.nodes[node].is_up {
+        let boot = self.nodes[node].boot;
+        if !self.nodes[node].drops_inbound && self.nodes[node].is_up {
             let delay = self.message_delay();
-            self.after(delay, Event::Applies { node, life, upto });
+            self.after(delay, Event::Applies { node, boot, upto });
         }
     }
 
-    pub(crate) fn set_limit(&mut self, place: usize, limit: u64) {
-        let budget = self.plan.budgets[place].clone();
-        let name = end_user_provisioning::subject(budget.making, place);
+    pub(crate) fn set_limit(&mut self, index: usize, limit: u64) {
+        let budget = self.plan.budgets[index].clone();
+        let name = end_user_provisioning::subject(budget.making, index);
         let spec = BudgetSpec {
             subject: name.parse().expect("letters and a number name a subject"),
             unit: budget.unit,
@@ -99,7 +100,7 @@ impl World {
             reserve: budget.reserve,
         };
         // Of a template nothing is spent, but of what is made from it.
-        let id = budget_id(if budget.making == Making::Template { place + 1 } else { place });
+        let id = budget_id(if budget.making == BudgetOrigin::Template { index + 1 } else { index });
         let before = self.log.ledger.budget(id).cloned();
         let outcome = self.append(Command::PutBudget(PutBudget { spec, expected: Expected::Any }));
         if let (Some(before), Some(_)) = (before, outcome) {
@@ -109,9 +110,13 @@ impl World {
                 self.coverage.reach(Reached::CutBelowGranted);
             }
             for account in before.accounts() {
-                self.oracle.keep_allowing(id, account.window().id, &before);
+                self.oracle.pin_limit(id, account.window().id, &before);
             }
-            self.oracle.allow(id, open.window().id, limit.max(granted).max(self.granted_first(id, &before)));
+            self.oracle.allow(
+                id,
+                open.window().id,
+                limit.max(granted).max(self.granted_before_change(id, &before)),
+            );
             if let Some(next) = before.next() {
                 let granted = next.used().get() + next.outstanding().get();
                 self.oracle.allow(id, next.window().id, limit.max(granted));
@@ -120,19 +125,19 @@ impl World {
     }
 
     /// What of a bucket had leaked when its limit was set may have been granted before it was.
-    fn granted_first(&self, id: BudgetId, before: &Budget) -> u64 {
+    fn granted_before_change(&self, id: BudgetId, before: &Budget) -> u64 {
         let Some(after) = self.log.ledger.budget(id).map(Budget::current) else { return 0 };
         let granted = after.used().get() + after.outstanding().get();
         granted.min(before.limit_at(self.log.ledger.time()).get())
     }
 
-    pub(crate) fn proposed(&mut self, node: usize, life: u64, exchange: u64, command: Command) {
-        self.watch_message(node, &command);
+    pub(crate) fn on_proposal(&mut self, node: usize, boot: u64, call: u64, command: Command) {
+        self.inspect_message(node, &command);
         let Some(outcome) = self.append(command) else { return };
-        if self.nodes[node].is_deaf || self.is_lost() {
+        if self.nodes[node].drops_inbound || self.is_lost() {
             return;
         }
         let delay = self.message_delay();
-        self.after(delay, Event::Answered { node, life, exchange, outcome });
+        self.after(delay, Event::Responded { node, boot, call, outcome });
     }
 }

@@ -3,7 +3,7 @@
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
 use crate::model::request_state::State;
-use crate::plans::plan_format::{DiskFate, node_id, place_of};
+use crate::plans::plan_format::{DiskFate, budget_index, node_id};
 use crate::simulation::world_state::World;
 use quorate_domain::Unit;
 use quorate_ledger::{Evidence, Mark};
@@ -11,26 +11,26 @@ use quorate_wallet::{FinalTally, TallyStore};
 use rand::RngExt;
 
 impl World {
-    pub(crate) fn start(&mut self, place: usize) {
-        let node = &mut self.nodes[place];
+    pub(crate) fn start(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
         if node.is_up {
             return;
         }
         node.is_up = true;
-        node.life += 1;
+        node.boot += 1;
         let upto = self.log.entries.len();
-        self.replicate(place, upto);
-        self.look(place);
+        self.replicate(index, upto);
+        self.run_worker(index);
     }
 
-    pub(crate) fn crash(&mut self, place: usize, fate: DiskFate) {
-        self.nodes[place].is_up = false;
-        let heard = self.log.ledger.journal_of(node_id(place));
-        let died = self.nodes[place].session();
+    pub(crate) fn crash(&mut self, index: usize, fate: DiskFate) {
+        self.nodes[index].is_up = false;
+        let ledger_generation = self.log.ledger.journal_of(node_id(index));
+        let died = self.nodes[index].session();
         died.into_iter().for_each(|session| self.oracle.died(session, self.log.ledger.time()));
-        self.tear(place);
-        self.crash_memory(place);
-        let disk = &mut self.nodes[place].disk;
+        self.tear_journal_write(index);
+        self.crash_memory(index);
+        let disk = &mut self.nodes[index].disk;
         let is_kept = match fate {
             DiskFate::Kept => true,
             DiskFate::Lost => {
@@ -38,67 +38,67 @@ impl World {
                 false
             }
             DiskFate::RolledBack { older } => {
-                let is_old = disk.roll_back(heard, older);
+                let is_old = disk.roll_back(ledger_generation, older);
                 is_old.then(|| self.coverage.reach(Reached::DiskRolledBack));
                 !is_old
             }
         };
         if !is_kept {
-            self.oracle.lost_disk(node_id(place), &self.log.ledger);
+            self.oracle.lost_disk(node_id(index), &self.log.ledger);
         }
-        self.end_life(place);
+        self.end_process(index);
     }
 
     /// A node dies in the middle of a write: nothing of it is on the disk, or all, or a part.
-    fn tear(&mut self, place: usize) {
-        let node = &mut self.nodes[place];
+    fn tear_journal_write(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
         let Some(marks) = node.writing.take() else { return };
-        let lines = marks.written();
-        let written = self.draw.random_range(0..=lines.len());
+        let batch = marks.written();
+        let written = self.rng.random_range(0..=batch.len());
         if written > 0 {
-            let disk = &mut self.nodes[place].disk;
+            let disk = &mut self.nodes[index].disk;
             // What it says of windows comes last.
-            let begun = disk.begun().filter(|_| written < lines.len()).unwrap_or(marks.begun);
-            disk.write(begun, &lines[..written]);
+            let begun = disk.begun().filter(|_| written < batch.len()).unwrap_or(marks.begun);
+            disk.write(begun, &batch[..written]);
         }
-        if (1..lines.len()).contains(&written) {
+        if (1..batch.len()).contains(&written) {
             self.coverage.reach(Reached::TornJournal);
         }
     }
 
     /// What was in memory is gone. Providers go on with what they have begun.
-    pub(crate) fn end_life(&mut self, place: usize) {
-        self.touched.insert(place);
-        let node = &mut self.nodes[place];
+    pub(crate) fn end_process(&mut self, index: usize) {
+        self.touched.insert(index);
+        let node = &mut self.nodes[index];
         node.is_up = false;
         // The dead process's reservations are dropped below, and must not reach what the next one reads.
         let left = std::mem::take(&mut node.memory).load();
         left.inspect(|bytes| node.memory.replace(bytes));
         node.wallet = None;
-        (node.writing, node.exchange, node.barrier, node.as_of) = (None, None, None, None);
-        node.tickets.clear();
-        node.late.clear();
-        node.untold.clear();
+        (node.writing, node.call, node.barrier, node.as_of) = (None, None, None, None);
+        node.queued.clear();
+        node.billed_while_paused.clear();
+        node.pending_overruns.clear();
         let overdrawn = std::mem::take(&mut node.overdrawn);
         for (budget, reserved) in overdrawn.never_sent(&self.requests) {
-            self.overspending.never_sent(node_id(place), budget, reserved);
+            self.overspending.never_sent(node_id(index), budget, reserved);
         }
-        let node = &mut self.nodes[place];
+        let node = &mut self.nodes[index];
         node.is_paused = false;
-        node.drains = None;
+        node.drain_downtime_us = None;
         for (number, request) in self.requests.iter_mut().enumerate() {
-            if self.plan.requests[number].node == place {
+            if self.plan.requests[number].node == index {
                 request.reservation = None;
                 // The connections of a dead process are closed: nothing of it runs at a provider for long.
-                request.spots.retain(|(spot, reserved)| {
-                    let place = place_of(spot.0);
-                    let is_permit = self.plan.budgets[place].unit == Unit::Permits;
-                    if is_permit && request.state == State::Runs {
-                        self.oracle.settled(*spot, *reserved, 0);
+                request.holdings.retain(|(key, reserved)| {
+                    let index = budget_index(key.0);
+                    let is_permit = self.plan.budgets[index].unit == Unit::Permits;
+                    if is_permit && request.state == State::Running {
+                        self.oracle.settled(*key, *reserved, 0);
                     }
                     !is_permit
                 });
-                if request.state == State::Waits {
+                if request.state == State::Queued {
                     request.state = State::Failed;
                 }
             }
@@ -106,8 +106,8 @@ impl World {
     }
 
     /// Returns what the node's journal proves, tightened by the tally of its dead process.
-    pub(crate) fn evidence(&self, place: usize) -> Evidence {
-        let node = &self.nodes[place];
+    pub(crate) fn evidence(&self, index: usize) -> Evidence {
+        let node = &self.nodes[index];
         let mut evidence = node.disk.evidence();
         let tally = node.memory.load().and_then(|bytes| FinalTally::decode(&bytes));
         if let (Evidence::Intact { marks, .. }, Some(tally)) = (&mut evidence, tally) {
@@ -117,16 +117,16 @@ impl World {
     }
 
     /// Decides whether the machine dies with its process, and checks what a surviving tally would charge.
-    fn crash_memory(&mut self, place: usize) {
+    fn crash_memory(&mut self, index: usize) {
         if self.log.entries.len().is_multiple_of(2) {
-            return self.nodes[place].memory.remove();
+            return self.nodes[index].memory.remove();
         }
         let (Some(wallet), Evidence::Intact { marks, .. }) =
-            (&self.nodes[place].wallet, self.evidence(place))
+            (&self.nodes[index].wallet, self.evidence(index))
         else {
             return;
         };
-        let is_spendable = |mark: &&Mark| self.plan.budgets[place_of(mark.budget)].unit != Unit::Permits;
+        let is_spendable = |mark: &&Mark| self.plan.budgets[budget_index(mark.budget)].unit != Unit::Permits;
         for mark in marks.iter().filter(is_spendable).filter(|mark| mark.session == wallet.session()) {
             let unproven = mark.spent_bound.saturating_sub(mark.settled);
             let in_flight = wallet.reserved(mark.budget, mark.window);

@@ -4,100 +4,100 @@
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
 use crate::model::event_queue::Event;
-use crate::model::node_state::Exchange;
+use crate::model::node_state::LedgerCall;
 use crate::model::request_state::{Request, State};
-use crate::plans::plan_format::{RequestPlan, place_of};
-use crate::simulation::node_ledger_calls::EXCHANGE_LIMIT_US;
+use crate::plans::plan_format::{RequestPlan, budget_index};
+use crate::simulation::node_ledger_calls::CALL_TIMEOUT_US;
 use crate::simulation::world_state::World;
 use quorate_domain::{Amount, BudgetId, PlaceId, WindowId};
 use quorate_ledger::Command;
 use quorate_wallet::{Cause, Refusal, Wallet};
 use rand::RngExt;
 
-const LOOK_EVERY_US: u64 = 500_000;
-const LOOK_WHILE_WAITED_US: u64 = 50_000;
+const IDLE_INTERVAL_US: u64 = 500_000;
+const QUEUE_CHECK_INTERVAL_US: u64 = 50_000;
 
 impl World {
-    pub(crate) fn drain(&mut self, place: usize, for_us: u64) {
-        if self.nodes[place].is_up {
-            self.nodes[place].drains = Some(for_us);
-            self.look(place);
+    pub(crate) fn drain(&mut self, index: usize, for_us: u64) {
+        if self.nodes[index].is_up {
+            self.nodes[index].drain_downtime_us = Some(for_us);
+            self.run_worker(index);
         }
     }
 
     // What the treasurer does.
 
     /// Does whatever can be done now, and says when to look again.
-    pub(crate) fn look(&mut self, place: usize) {
-        self.touched.insert(place);
-        let node = &self.nodes[place];
+    pub(crate) fn run_worker(&mut self, index: usize) {
+        self.touched.insert(index);
+        let node = &self.nodes[index];
         if !node.is_up || node.is_paused {
             return;
         }
-        for number in std::mem::take(&mut self.nodes[place].late) {
+        for number in std::mem::take(&mut self.nodes[index].billed_while_paused) {
             self.settle(number);
         }
-        let Some(wallet) = self.nodes[place].wallet.clone() else {
-            self.open(place);
-            return self.look_again(place, LOOK_WHILE_WAITED_US);
+        let Some(wallet) = self.nodes[index].wallet.clone() else {
+            self.open_session(index);
+            return self.schedule_worker(index, QUEUE_CHECK_INTERVAL_US);
         };
-        if wallet.is_fenced() && self.nodes[place].drains.is_none() {
-            self.turn_everyone_away(place, &wallet);
-            self.record_overruns(place, &wallet);
-            if self.nodes[place].writing.is_some() {
+        if wallet.is_fenced() && self.nodes[index].drain_downtime_us.is_none() {
+            self.reject_all(index, &wallet);
+            self.record_overruns(index, &wallet);
+            if self.nodes[index].writing.is_some() {
                 // The journal is read once it is written.
-                return self.look_again(place, LOOK_WHILE_WAITED_US);
+                return self.schedule_worker(index, QUEUE_CHECK_INTERVAL_US);
             }
             wallet.discard_tally();
-            self.nodes[place].wallet = None;
-            self.open(place);
-            return self.look_again(place, LOOK_WHILE_WAITED_US);
+            self.nodes[index].wallet = None;
+            self.open_session(index);
+            return self.schedule_worker(index, QUEUE_CHECK_INTERVAL_US);
         }
-        self.flush(place, &wallet);
-        self.serve(place, &wallet);
-        let is_urgent = self.follow(place, &wallet);
-        self.flush(place, &wallet);
-        self.turn_away(place, &wallet);
-        self.ask_whether_behind(place, &wallet);
-        if self.nodes[place].drains.is_some() {
-            self.drain_on(place, &wallet);
+        self.flush(index, &wallet);
+        self.serve(index, &wallet);
+        let is_urgent = self.follow_replica(index, &wallet);
+        self.flush(index, &wallet);
+        self.reject_queued(index, &wallet);
+        self.request_barrier(index, &wallet);
+        if self.nodes[index].drain_downtime_us.is_some() {
+            self.continue_drain(index, &wallet);
         }
-        self.speak(place, &wallet, is_urgent);
-        let next = if wallet.has_line() { LOOK_WHILE_WAITED_US } else { LOOK_EVERY_US };
-        self.look_again(place, next);
+        self.send_sync(index, &wallet, is_urgent);
+        let next = if wallet.has_line() { QUEUE_CHECK_INTERVAL_US } else { IDLE_INTERVAL_US };
+        self.schedule_worker(index, next);
     }
 
-    fn look_again(&mut self, place: usize, after: u64) {
-        let deadline = self.nodes[place].wallet.as_ref().and_then(|wallet| wallet.next_deadline());
-        let deadline = deadline.map(|deadline| self.plan.clock(place).shows(deadline.micros()));
+    fn schedule_worker(&mut self, index: usize, after: u64) {
+        let deadline = self.nodes[index].wallet.as_ref().and_then(|wallet| wallet.next_deadline());
+        let deadline = deadline.map(|deadline| self.plan.clock(index).true_time(deadline.micros()));
         let deadline = deadline.filter(|deadline| *deadline > self.now);
         let at = deadline.unwrap_or(u64::MAX).min(self.now + after);
-        if self.nodes[place].looks_at.is_none_or(|known| at < known) {
-            self.nodes[place].looks_at = Some(at);
-            self.at(at, Event::Looks(place));
+        if self.nodes[index].wakes_at.is_none_or(|known| at < known) {
+            self.nodes[index].wakes_at = Some(at);
+            self.at(at, Event::WorkerWakes(index));
         }
     }
 
-    fn flush(&mut self, place: usize, wallet: &Wallet) {
-        self.flush_overspent(place, wallet);
-        if self.nodes[place].writing.is_some() {
+    fn flush(&mut self, index: usize, wallet: &Wallet) {
+        self.flush_overspent(index, wallet);
+        if self.nodes[index].writing.is_some() {
             return;
         }
-        let marks = wallet.marks(self.mono(place));
+        let marks = wallet.marks(self.mono(index));
         if marks.is_empty() {
             return;
         }
         if wallet.has_line() {
             self.coverage.reach(Reached::WaitedForJournal);
         }
-        self.nodes[place].writing = Some(marks);
-        let (life, delay) = (self.nodes[place].life, self.draw.random_range(1..=self.plan.timing.sync_us));
-        self.after(delay, Event::Synced { node: place, life });
+        self.nodes[index].writing = Some(marks);
+        let (boot, delay) = (self.nodes[index].boot, self.rng.random_range(1..=self.plan.timing.sync_us));
+        self.after(delay, Event::JournalSynced { node: index, boot });
     }
 
-    pub(crate) fn synced(&mut self, place: usize, life: u64) {
-        let node = &mut self.nodes[place];
-        if !node.is_up || node.life != life {
+    pub(crate) fn on_journal_synced(&mut self, index: usize, boot: u64) {
+        let node = &mut self.nodes[index];
+        if !node.is_up || node.boot != boot {
             return;
         }
         let (Some(marks), Some(wallet)) = (node.writing.take(), node.wallet.clone()) else { return };
@@ -105,79 +105,82 @@ impl World {
         node.disk.write(marks.begun, &marks.written());
         let over = wallet.settled_windows();
         node.disk.forget(wallet.session(), &over);
-        wallet.journalled(&marks, self.mono(place));
-        self.tell_overruns(place);
-        self.look(place);
+        wallet.journalled(&marks, self.mono(index));
+        self.finish_durable_overruns(index);
+        self.run_worker(index);
     }
 
-    fn serve(&mut self, place: usize, wallet: &Wallet) {
-        for (id, reservation) in wallet.serve(self.mono(place)) {
-            let Some(number) = self.nodes[place].tickets.remove(&id) else {
+    fn serve(&mut self, index: usize, wallet: &Wallet) {
+        for (id, reservation) in wallet.serve(self.mono(index)) {
+            let Some(number) = self.nodes[index].queued.remove(&id) else {
                 reservation.cancel();
                 continue;
             };
             self.coverage.reach(Reached::AdmittedInLine);
-            self.runs(number, reservation);
+            self.dispatch(number, reservation);
         }
         if !wallet.held_in_line().is_empty() {
             self.coverage.reach(Reached::HeldWhileWaiting);
         }
     }
 
-    fn follow(&mut self, place: usize, wallet: &Wallet) -> bool {
-        let now = self.mono(place);
-        let node = &self.nodes[place];
+    fn follow_replica(&mut self, index: usize, wallet: &Wallet) -> bool {
+        let now = self.mono(index);
+        let node = &self.nodes[index];
         let is_urgent = wallet.follow(&node.replica, now);
         let budgets = node.replica.central().iter();
-        let granted_to_nobody = budgets.filter_map(|budget| wallet.account(*budget)).any(|account| {
+        let has_orphan_grant = budgets.filter_map(|budget| wallet.account(*budget)).any(|account| {
             let shown = node.replica.budget(account.budget()).and_then(|it| it.account(account.window().id));
             let holding = shown.filter(|it| it.is_central()).and_then(|it| it.holding(wallet.session()));
-            holding.is_some_and(|it| it.served.keys().any(|id| !node.tickets.contains_key(id)))
+            holding.is_some_and(|it| it.served.keys().any(|id| !node.queued.contains_key(id)))
         });
-        if granted_to_nobody {
+        if has_orphan_grant {
             self.coverage.reach(Reached::GrantedToNobody);
         }
         is_urgent
     }
 
-    fn turn_away(&mut self, place: usize, wallet: &Wallet) {
-        let node = &self.nodes[place];
-        let refused = wallet.turn_away(&node.replica, node.as_of, self.mono(place));
-        if !refused.is_empty() {
-            self.sample();
+    fn reject_queued(&mut self, index: usize, wallet: &Wallet) {
+        let node = &self.nodes[index];
+        let rejected = wallet.turn_away(&node.replica, node.as_of, self.mono(index));
+        if !rejected.is_empty() {
+            self.sample_unreserved();
         }
-        refused.iter().for_each(|(id, refusal)| self.check_hope(place, *id, refusal));
-        for (id, refusal) in refused {
+        rejected.iter().for_each(|(id, refusal)| self.check_early_denial(index, *id, refusal));
+        for (id, refusal) in rejected {
             if refusal == Refusal::Unavailable {
-                self.check_reach(place, id);
+                self.check_unavailable(index, id);
             }
-            self.refuse(place, wallet, id, &refusal);
+            self.reject(index, wallet, id, &refusal);
         }
     }
 
     /// L2: nobody is told that the ledger is out of reach by a node that reaches it, whatever becomes of the others.
-    fn check_reach(&mut self, place: usize, id: PlaceId) {
-        let node = &self.nodes[place];
-        let Some(number) = node.tickets.get(&id) else { return };
-        let free_since = node.free_since.max(self.log.leads_since);
-        let is_free = self.log.has_leader && !node.is_deaf && !node.is_mute && self.plan.timing.is_reliable();
-        if is_free && free_since + EXCHANGE_LIMIT_US <= self.plan.requests[*number].at_us {
+    fn check_unavailable(&mut self, index: usize, id: PlaceId) {
+        let node = &self.nodes[index];
+        let Some(number) = node.queued.get(&id) else { return };
+        let connected_since = node.connected_since.max(self.log.leads_since);
+        let is_free = self.log.has_leader
+            && !node.drops_inbound
+            && !node.drops_outbound
+            && self.plan.timing.is_reliable();
+        if is_free && connected_since + CALL_TIMEOUT_US <= self.plan.requests[*number].at_us {
             let what = format!("request {number} is told that the ledger is out of reach, and it is not");
             self.violation.get_or_insert(Violation { id: "L2".to_owned(), what });
         }
     }
 
-    fn turn_everyone_away(&mut self, place: usize, wallet: &Wallet) {
-        let ids: Vec<PlaceId> = self.nodes[place].tickets.keys().copied().collect();
+    fn reject_all(&mut self, index: usize, wallet: &Wallet) {
+        let ids: Vec<PlaceId> = self.nodes[index].queued.keys().copied().collect();
         for id in ids {
-            self.refuse(place, wallet, id, &Refusal::Unavailable);
+            self.reject(index, wallet, id, &Refusal::Unavailable);
         }
     }
 
-    fn refuse(&mut self, place: usize, wallet: &Wallet, id: PlaceId, refusal: &Refusal) {
+    fn reject(&mut self, index: usize, wallet: &Wallet, id: PlaceId, refusal: &Refusal) {
         wallet.leave(id);
-        let Some(number) = self.nodes[place].tickets.remove(&id) else { return };
-        self.tell(|| format!("request {number} is refused: {refusal:?}"));
+        let Some(number) = self.nodes[index].queued.remove(&id) else { return };
+        self.log_story(|| format!("request {number} is refused: {refusal:?}"));
         match refusal {
             Refusal::Unavailable => {
                 self.coverage.reach(Reached::Unavailable);
@@ -199,8 +202,8 @@ impl World {
 
     /// G2: at an instant while the request waited, less was unreserved than it needs, but for what is in doubt.
     fn check_denial(&mut self, number: usize, budget: BudgetId, need: Amount, doubtful: Amount) {
-        let place = place_of(budget);
-        let Some(least) = self.requests[number].least(place) else { return };
+        let index = budget_index(budget);
+        let Some(least) = self.requests[number].least(index) else { return };
         if least >= i128::from(need.get()) + i128::from(doubtful.get()) {
             let what = format!(
                 "request {number} needs {need} of budget {budget}; never less than {least} was unreserved"
@@ -209,38 +212,39 @@ impl World {
         }
     }
 
-    fn ask_whether_behind(&mut self, place: usize, wallet: &Wallet) {
-        let node = &self.nodes[place];
-        let can_ask = !node.is_mute && !node.is_deaf && self.log.has_leader && node.barrier.is_none();
-        if !can_ask || !wallet.needs_barrier(&node.replica, self.mono(place)) {
+    fn request_barrier(&mut self, index: usize, wallet: &Wallet) {
+        let node = &self.nodes[index];
+        let can_ask =
+            !node.drops_outbound && !node.drops_inbound && self.log.has_leader && node.barrier.is_none();
+        if !can_ask || !wallet.needs_barrier(&node.replica, self.mono(index)) {
             return;
         }
-        let (life, upto) = (node.life, self.log.entries.len());
-        self.nodes[place].barrier = Some(self.mono(place));
+        let (boot, upto) = (node.boot, self.log.entries.len());
+        self.nodes[index].barrier = Some(self.mono(index));
         let delay = self.message_delay() + self.message_delay();
-        self.after(delay, Event::Barrier { node: place, life, upto });
+        self.after(delay, Event::Barrier { node: index, boot, upto });
     }
 
-    pub(crate) fn barrier(&mut self, place: usize, life: u64, upto: usize) {
-        if !self.nodes[place].is_up || self.nodes[place].life != life {
+    pub(crate) fn on_barrier(&mut self, index: usize, boot: u64, upto: usize) {
+        if !self.nodes[index].is_up || self.nodes[index].boot != boot {
             return;
         }
-        self.catch_up(place, upto);
-        let node = &mut self.nodes[place];
+        self.catch_up(index, upto);
+        let node = &mut self.nodes[index];
         node.as_of = node.barrier.take();
-        self.look(place);
+        self.run_worker(index);
     }
 
-    pub(crate) fn applies(&mut self, place: usize, life: u64, upto: usize) {
-        let node = &self.nodes[place];
-        if node.is_up && node.life == life && !node.is_deaf && node.applied < upto {
-            self.catch_up(place, upto);
-            self.look(place);
+    pub(crate) fn on_entries_applied(&mut self, index: usize, boot: u64, upto: usize) {
+        let node = &self.nodes[index];
+        if node.is_up && node.boot == boot && !node.drops_inbound && node.applied < upto {
+            self.catch_up(index, upto);
+            self.run_worker(index);
         }
     }
 
-    pub(crate) fn catch_up(&mut self, place: usize, upto: usize) {
-        let node = &mut self.nodes[place];
+    pub(crate) fn catch_up(&mut self, index: usize, upto: usize) {
+        let node = &mut self.nodes[index];
         while node.applied < upto {
             let (at, command) = self.log.entries[node.applied].clone();
             node.replica.apply(at, command);
@@ -249,37 +253,37 @@ impl World {
     }
 
     /// The replica is replaced by what the leader has: it sees none of the entries between.
-    pub(crate) fn install_snapshot(&mut self, place: usize) {
-        let node = &mut self.nodes[place];
-        if !node.is_up || node.is_deaf {
+    pub(crate) fn install_snapshot(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        if !node.is_up || node.drops_inbound {
             return;
         }
         node.replica = self.log.ledger.clone();
         node.applied = self.log.entries.len();
         let known = |budget, window| {
             let accounts = node.wallet.iter().flat_map(|wallet| wallet.accounts());
-            let mut of_it = accounts.filter(|it| (it.budget(), it.window().id) == (budget, window));
-            of_it.next().map_or(Amount::ZERO, |account| account.granted())
+            let mut matching = accounts.filter(|it| (it.budget(), it.window().id) == (budget, window));
+            matching.next().map_or(Amount::ZERO, |account| account.granted())
         };
         let session = node.session();
-        let holds = session.and_then(|session| node.replica.session(session)).map(|life| &life.holds);
-        let is_news = |(budget, window): &(BudgetId, WindowId)| {
+        let holds = session.and_then(|session| node.replica.session(session)).map(|record| &record.holds);
+        let is_unknown_grant = |(budget, window): &(BudgetId, WindowId)| {
             let account = node.replica.budget(*budget).and_then(|it| it.account(*window));
             let holding = account.and_then(|it| it.holding(session?));
             holding.is_some_and(|it| it.granted > known(*budget, *window))
         };
-        if holds.into_iter().flatten().any(is_news) {
+        if holds.into_iter().flatten().any(is_unknown_grant) {
             self.coverage.reach(Reached::SnapshotMidGrant);
         }
-        self.look(place);
+        self.run_worker(index);
     }
 
     // Leaving in order.
 
-    fn drain_on(&mut self, place: usize, wallet: &Wallet) {
-        self.turn_everyone_away(place, wallet);
+    fn continue_drain(&mut self, index: usize, wallet: &Wallet) {
+        self.reject_all(index, wallet);
         let runs_here = |(plan, request): (&RequestPlan, &Request)| {
-            plan.node == place && request.reservation.is_some() && request.state == State::Runs
+            plan.node == index && request.reservation.is_some() && request.state == State::Running
         };
         let is_idle = !self.plan.requests.iter().zip(&self.requests).any(runs_here);
         if !is_idle {
@@ -287,17 +291,17 @@ impl World {
         }
         wallet.drain();
         wallet.give_back_all();
-        let is_quiet = self.nodes[place].exchange.is_none() && wallet.is_at_rest();
+        let is_quiet = self.nodes[index].call.is_none() && wallet.is_at_rest();
         if is_quiet {
             let command = Command::CloseSession { session: wallet.session() };
-            self.send(place, Exchange::Closing, &command);
+            self.send(index, LedgerCall::Close, &command);
         }
     }
 
-    pub(crate) fn leave_in_order(&mut self, place: usize) {
+    pub(crate) fn finish_drain(&mut self, index: usize) {
         self.coverage.reach(Reached::Drained);
-        let for_us = self.nodes[place].drains.unwrap_or(0);
-        self.end_life(place);
-        self.after(for_us, Event::Returns(place));
+        let for_us = self.nodes[index].drain_downtime_us.unwrap_or(0);
+        self.end_process(index);
+        self.after(for_us, Event::Restarts(index));
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::coverage_states::Reached;
 use crate::model::node_state::Node;
-use crate::plans::plan_format::{boot_id, node_id, place_of};
+use crate::plans::plan_format::{boot_id, budget_index, node_id};
 use crate::simulation::world_state::World;
 use quorate_domain::{Amount, BudgetId, Round, SessionId};
 use quorate_ledger::{
@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 impl World {
     /// After an entry: how budgets are handed out now, and what rounds have shown.
-    pub(crate) fn watch_modes(&mut self, before: &BTreeSet<BudgetId>, command: &Command) {
+    pub(crate) fn cover_central_mode(&mut self, before: &BTreeSet<BudgetId>, command: &Command) {
         let after = self.log.ledger.central().clone();
         let mut reached = Vec::new();
         reached.extend(after.difference(before).map(|_| Reached::CentralMode));
@@ -38,7 +38,7 @@ impl World {
     }
 
     /// A message does not arrive: whether it was an answer to a round.
-    pub(crate) fn watch_loss(&mut self, command: &Command) {
+    pub(crate) fn cover_lost_message(&mut self, command: &Command) {
         let Command::Sync(sync) = command else { return };
         if sync.reports.iter().any(|report| report.heard.is_some()) {
             self.coverage.reach(Reached::AnswerLost);
@@ -46,7 +46,7 @@ impl World {
     }
 
     /// The leader is gone: whether a round is under way, which the next one must go on with.
-    pub(crate) fn watch_leader(&mut self) {
+    pub(crate) fn cover_leader_loss(&mut self) {
         let ledger = &self.log.ledger;
         let mut central = ledger.central().iter().filter_map(|id| ledger.budget(*id));
         if central.any(|budget| budget.current().is_round_under_way()) {
@@ -54,7 +54,7 @@ impl World {
         }
     }
 
-    pub(crate) fn watch_answers(&mut self, outcome: &Outcome) {
+    pub(crate) fn cover_grants(&mut self, outcome: &Outcome) {
         let Outcome::Synced { answers } = outcome else { return };
         let is_ahead = |answer: &Answer| match answer {
             Answer::Holds { view, .. } => view.window.id.start() > self.log.ledger.time(),
@@ -67,22 +67,22 @@ impl World {
 
     /// Whether too little was unreserved for a request in line at an instant since it came, but for what dead and silent
     /// sessions hold; or nobody waits there any more.
-    pub(crate) fn cannot_be_met(&self, budget: BudgetId, session: SessionId, place: &Place) -> bool {
+    pub(crate) fn is_unsatisfiable(&self, budget: BudgetId, session: SessionId, queued: &Place) -> bool {
         let node = self.nodes.iter().find(|node| node.session() == Some(session));
-        let Some(number) = node.and_then(|node| node.tickets.get(&place.id)) else { return true };
-        let of = place_of(budget);
+        let Some(number) = node.and_then(|node| node.queued.get(&queued.id)) else { return true };
+        let index = budget_index(budget);
         let is_unknown = |holding: &&HoldingReport| holding.state != HolderState::Live;
         let report = self.log.ledger.report(budget);
         let held = |report: BudgetReport| -> u64 {
             report.holdings.iter().filter(is_unknown).map(|holding| holding.outstanding.get()).sum()
         };
         let in_doubt = report.map_or(0, held);
-        let least = self.requests[*number].least(of);
-        least.is_some_and(|least| least < i128::from(place.need.get()) + i128::from(in_doubt))
+        let least = self.requests[*number].least(index);
+        least.is_some_and(|least| least < i128::from(queued.need.get()) + i128::from(in_doubt))
     }
 
     /// Of buckets for which requests are in line: how much may be spent of each in all.
-    pub(crate) fn waited_for(&self) -> Vec<(BudgetId, Amount)> {
+    pub(crate) fn queued_rate_limits(&self) -> Vec<(BudgetId, Amount)> {
         let is_bucket = |budget: &&Budget| budget.spec().kind.refill().is_some();
         let budgets =
             self.log.ledger.central().iter().filter_map(|id| Some((*id, self.log.ledger.budget(*id)?)));
@@ -91,7 +91,7 @@ impl World {
     }
 
     /// After an entry: whether it told that something has leaked.
-    pub(crate) fn watch_buckets(&mut self, before: &[(BudgetId, Amount)]) {
+    pub(crate) fn cover_rate_limits(&mut self, before: &[(BudgetId, Amount)]) {
         let limit = |id: BudgetId| self.log.ledger.budget(id).map(Budget::limit);
         if before.iter().any(|(id, before)| limit(*id).is_some_and(|now| now > *before)) {
             self.coverage.reach(Reached::LeakedWithLine);
@@ -109,10 +109,10 @@ impl World {
     }
 
     /// Before an entry: whether it comes too late, or ends a life.
-    pub(crate) fn watch_message(&mut self, place: usize, command: &Command) {
+    pub(crate) fn inspect_message(&mut self, index: usize, command: &Command) {
         match command {
             Command::Sync(sync) => {
-                let known = self.log.ledger.session(sync.session).map(|life| life.sequence);
+                let known = self.log.ledger.session(sync.session).map(|record| record.sequence);
                 match known.map(|known| sync.sequence.cmp(&known)) {
                     Some(Ordering::Less) => self.coverage.reach(Reached::OldMessage),
                     Some(Ordering::Equal) => self.coverage.reach(Reached::SameMessage),
@@ -122,13 +122,13 @@ impl World {
             Command::OpenSession(open) => {
                 let ledger = &self.log.ledger;
                 if open.previous != ledger.latest_session(open.node)
-                    && open.boot != boot_id(place, self.nodes[place].life)
+                    && open.boot != boot_id(index, self.nodes[index].boot)
                 {
                     self.coverage.reach(Reached::StaleOpening);
                 }
-                let is_own = |life: &Session| life.node == node_id(place);
-                let held = ledger.sessions().filter(|(_, life)| is_own(life)).any(|(session, life)| {
-                    life.holds.iter().any(|(budget, window)| {
+                let is_own = |record: &Session| record.node == node_id(index);
+                let held = ledger.sessions().filter(|(_, record)| is_own(record)).any(|(session, record)| {
+                    record.holds.iter().any(|(budget, window)| {
                         let account = ledger.budget(*budget).and_then(|it| it.account(*window));
                         account
                             .and_then(|it| it.holding(session))
@@ -147,9 +147,9 @@ impl World {
                     holding.is_some_and(|it| mark.spent_bound > it.granted.saturating_sub(it.returned))
                 };
                 let begins_late = |mark: &Mark| {
-                    self.oracle.is_ahead_of_death(mark) && mark.window.start() <= self.log.ledger.time()
+                    self.oracle.begins_after_crash(mark) && mark.window.start() <= self.log.ledger.time()
                 };
-                if self.nodes[place].disk.written().any(begins_late) {
+                if self.nodes[index].disk.written().any(begins_late) {
                     self.coverage.reach(Reached::DiedBeforeItBegan);
                 }
                 if let Err(broken) = self.oracle.check_marks(marks) {
@@ -172,7 +172,7 @@ impl World {
             | Command::PutBudgets(_)
             | Command::GoOn { .. } => {}
             Command::TellMarks(_) => self.coverage.reach(Reached::ToldInParts),
-            Command::MeetEndUser(meet) | Command::MeetEndUserOf(meet, _) => self.watch_meeting(meet),
+            Command::MeetEndUser(meet) | Command::MeetEndUserOf(meet, _) => self.cover_provisioning(meet),
         }
     }
 }

@@ -3,10 +3,10 @@
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
 use crate::model::event_queue::Event;
-use crate::model::node_state::Untold;
+use crate::model::node_state::PendingOverrun;
 use crate::model::request_state::{Request, State};
-use crate::oracles::true_spending::Spot;
-use crate::plans::plan_format::{BudgetPlan, RequestPlan, budget_id, in_unit, node_id, place_of};
+use crate::oracles::true_spending::HoldingKey;
+use crate::plans::plan_format::{BudgetPlan, RequestPlan, budget_id, budget_index, in_unit, node_id};
 use crate::simulation::world_state::World;
 use quorate_domain::{Amount, BudgetId, MonoTime, NanoUsd, Tokens, Unit, WindowId};
 use quorate_ledger::Reserve;
@@ -27,37 +27,37 @@ fn charged(unit: Unit, tokens: u64) -> u64 {
 }
 
 impl World {
-    pub(crate) fn arrives(&mut self, number: usize) {
-        if self.meets_first(number) {
+    pub(crate) fn on_arrival(&mut self, number: usize) {
+        if self.waits_for_provisioning(number) {
             return;
         }
         let plan = self.plan.requests[number].clone();
         self.touched.insert(plan.node);
         let node = &self.nodes[plan.node];
-        let knows_all = plan.path.iter().all(|place| node.replica.budget(budget_id(*place)).is_some());
-        let serves = node.is_up && !node.is_paused && node.drains.is_none() && knows_all;
+        let knows_all = plan.path.iter().all(|index| node.replica.budget(budget_id(*index)).is_some());
+        let serves = node.is_up && !node.is_paused && node.drain_downtime_us.is_none() && knows_all;
         let Some(wallet) = node.wallet.clone().filter(|_| serves) else {
             self.requests[number].state = State::Failed;
             return;
         };
-        self.requests[number].life = node.life;
+        self.requests[number].boot = node.boot;
         let path: Vec<Charge> = plan
             .path
             .iter()
-            .map(|place| {
-                let budget = &self.plan.budgets[*place];
-                Charge { budget: budget_id(*place), unit: budget.unit, reserve: budget.reserve }
+            .map(|index| {
+                let budget = &self.plan.budgets[*index];
+                Charge { budget: budget_id(*index), unit: budget.unit, reserve: budget.reserve }
             })
             .collect();
         let now = self.mono(plan.node);
         if let Ok(reservation) = wallet.reserve(&path, need(&plan), now) {
             self.coverage.reach(Reached::AdmittedLocally);
             self.local += 1;
-            self.runs(number, reservation);
+            self.dispatch(number, reservation);
         } else if !wallet.is_open() {
             self.requests[number].state = State::Failed;
         } else if plan.may_overspend && self.is_cut_off(plan.node) {
-            self.overspends(number, &wallet, &path);
+            self.overspend(number, &wallet, &path);
         } else {
             // The journal is this node's own: who waits for it alone is decided on here.
             let is_covered = |charge: &Charge| {
@@ -68,60 +68,60 @@ impl World {
             let deadline = MonoTime::from_micros(now.micros() + plan.patience_us);
             let id = wallet.queue(path.into(), need(&plan), now, deadline);
             let request = &mut self.requests[number];
-            (request.state, request.id, request.deadline) = (State::Waits, id, deadline);
-            self.nodes[plan.node].tickets.insert(id, number);
+            (request.state, request.id, request.deadline) = (State::Queued, id, deadline);
+            self.nodes[plan.node].queued.insert(id, number);
             if let Some(after) = plan.leaves_after_us {
-                self.after(after, Event::Leaves(number));
+                self.after(after, Event::ClientLeaves(number));
             }
-            self.sample();
+            self.sample_unreserved();
         }
-        self.look(plan.node);
+        self.run_worker(plan.node);
     }
 
-    pub(crate) fn leaves(&mut self, number: usize) {
-        let place = self.plan.requests[number].node;
-        let Request { state, id, life, .. } = self.requests[number];
-        if state == State::Waits && self.nodes[place].life == life {
-            self.requests[number].state = State::Left;
-            self.nodes[place].tickets.remove(&id);
-            let _was_there = self.nodes[place].wallet.as_ref().is_some_and(|wallet| wallet.leave(id));
-            self.look(place);
+    pub(crate) fn on_disconnect(&mut self, number: usize) {
+        let index = self.plan.requests[number].node;
+        let Request { state, id, boot, .. } = self.requests[number];
+        if state == State::Queued && self.nodes[index].boot == boot {
+            self.requests[number].state = State::Disconnected;
+            self.nodes[index].queued.remove(&id);
+            let _was_there = self.nodes[index].wallet.as_ref().is_some_and(|wallet| wallet.leave(id));
+            self.run_worker(index);
         }
     }
 
-    pub(crate) fn runs(&mut self, number: usize, mut reservation: Reservation) {
-        let place = self.plan.requests[number].node;
-        let Some(session) = self.nodes[place].session() else { return };
+    pub(crate) fn dispatch(&mut self, number: usize, mut reservation: Reservation) {
+        let index = self.plan.requests[number].node;
+        let Some(session) = self.nodes[index].session() else { return };
         let least = reservation.least(Unit::Tokens).map(Amount::get);
         if let Some(cut_to) = least.filter(|least| *least < self.plan.requests[number].bound) {
             reservation.shrink(&cost(cut_to));
             self.requests[number].cut_to = Some(cut_to);
             self.coverage.reach(Reached::CutShort);
         }
-        if !self.requests[number].goes_on_regardless {
+        if !self.requests[number].is_overspending {
             self.check_taken(number, &reservation);
         }
         for (budget, window, amount) in reservation.taken() {
-            let spot = (budget, window, session);
+            let key = (budget, window, session);
             if let Some(found) = self.log.ledger.budget(budget) {
-                self.oracle.keep_allowing(budget, window, found);
+                self.oracle.pin_limit(budget, window, found);
                 if found.next().is_some_and(|next| next.window().id == window) {
                     self.coverage.reach(Reached::SpentUnasked);
                     let earlier = (budget, found.current().window().id, session);
-                    if self.oracle.truth(earlier).in_flight > 0 {
+                    if self.oracle.spending(earlier).in_flight > 0 {
                         self.coverage.reach(Reached::TurnedInFlight);
                     }
                 }
             }
             self.check_has_begun(number, window);
-            self.oracle.reserved(spot, amount.get());
+            self.oracle.reserved(key, amount.get());
             let reserved = self.rates.reserved(budget, self.log.ledger.time());
-            self.requests[number].spots.push((spot, amount.get()));
+            self.requests[number].holdings.push((key, amount.get()));
             self.requests[number].reserved.insert(budget, reserved);
         }
-        self.requests[number].state = State::Runs;
+        self.requests[number].state = State::Running;
         self.requests[number].reservation = Some(reservation);
-        self.after(self.plan.requests[number].takes_us, Event::Bills(number));
+        self.after(self.plan.requests[number].takes_us, Event::ProviderBills(number));
     }
 
     /// I15: nothing is reserved of a window that has not begun by log time.
@@ -139,9 +139,9 @@ impl World {
         let most = |budget: &BudgetPlan| {
             self.requests[number].cut_to.map_or(u64::MAX, |cut_to| in_unit(budget.unit, cut_to))
         };
-        let least = |place: &usize| {
-            let budget = &self.plan.budgets[*place];
-            (budget_id(*place), budget.least_of(plan).min(most(budget)))
+        let least = |index: &usize| {
+            let budget = &self.plan.budgets[*index];
+            (budget_id(*index), budget.min_reservation(plan).min(most(budget)))
         };
         let path: Vec<(BudgetId, u64)> = plan.path.iter().map(least).collect();
         let taken: Vec<(BudgetId, u64)> =
@@ -159,90 +159,97 @@ impl World {
     }
 
     /// The provider has done its work, whatever became of the node.
-    pub(crate) fn bills(&mut self, number: usize) {
+    pub(crate) fn on_bill(&mut self, number: usize) {
         let plan = self.plan.requests[number].clone();
         if plan.actual.is_none() {
             self.coverage.reach(Reached::UsageMissing);
         }
-        for (spot, amount) in self.requests[number].spots.clone() {
-            let budget = &self.plan.budgets[place_of(spot.0)];
-            let spent = charged(budget.unit, self.actual(number));
+        for (key, amount) in self.requests[number].holdings.clone() {
+            let budget = &self.plan.budgets[budget_index(key.0)];
+            let spent = charged(budget.unit, self.billed_tokens(number));
             if spent > amount {
                 self.coverage.reach(match budget.reserve {
                     Reserve::Bound => Reached::Overrun,
                     Reserve::Estimate => Reached::BeyondEstimate,
                 });
             }
-            self.oracle.settled(spot, amount, spent);
+            self.oracle.settled(key, amount, spent);
             let (within, beyond) = (spent.min(amount), spent.saturating_sub(amount));
-            let reserved = self.requests[number].reserved.get(&spot.0).copied().unwrap_or_default();
-            self.rates.billed(spot.0, reserved, (within, beyond));
-            let current = self.log.ledger.budget(spot.0).map(|budget| budget.current().window().id);
-            if current.is_some_and(|current| current != spot.1) {
+            let reserved = self.requests[number].reserved.get(&key.0).copied().unwrap_or_default();
+            self.rates.billed(key.0, reserved, (within, beyond));
+            let current = self.log.ledger.budget(key.0).map(|budget| budget.current().window().id);
+            if current.is_some_and(|current| current != key.1) {
                 self.coverage.reach(Reached::SettledLate);
             }
         }
-        let actual = self.actual(number);
+        let actual = self.billed_tokens(number);
         self.billed_overspend(number, actual);
         self.requests[number].state = State::Billed;
         if self.nodes[plan.node].is_paused {
-            self.nodes[plan.node].late.push(number);
+            self.nodes[plan.node].billed_while_paused.push(number);
         } else {
             self.settle(number);
-            self.look(plan.node);
+            self.run_worker(plan.node);
         }
     }
 
     /// What the provider bills: within the limit it was told, but for one that pays no heed to limits. One that does not say is
     /// taken to bill all of it.
-    fn actual(&self, number: usize) -> u64 {
+    fn billed_tokens(&self, number: usize) -> u64 {
         let plan = &self.plan.requests[number];
-        let told = self.requests[number].cut_to.unwrap_or(plan.bound);
-        let Some(actual) = plan.actual else { return told };
-        if actual > plan.bound { actual } else { actual.min(told) }
+        let limit = self.requests[number].cut_to.unwrap_or(plan.bound);
+        let Some(actual) = plan.actual else { return limit };
+        if actual > plan.bound { actual } else { actual.min(limit) }
     }
 
     pub(crate) fn settle(&mut self, number: usize) {
-        let actual = self.actual(number);
+        let actual = self.billed_tokens(number);
         let plan = &self.plan.requests[number];
         let Some(reservation) = self.requests[number].reservation.take() else { return };
-        let beyond = |(spot, reserved): &(Spot, u64)| {
-            let place = place_of(spot.0);
-            let spent = charged(self.plan.budgets[place].unit, actual);
-            (spent > *reserved).then(|| (*spot, spent - reserved))
+        let beyond = |(key, reserved): &(HoldingKey, u64)| {
+            let index = budget_index(key.0);
+            let spent = charged(self.plan.budgets[index].unit, actual);
+            (spent > *reserved).then(|| (*key, spent - reserved))
         };
-        let amounts: Vec<(Spot, u64)> = self.requests[number].spots.iter().filter_map(beyond).collect();
+        let amounts: Vec<(HoldingKey, u64)> =
+            self.requests[number].holdings.iter().filter_map(beyond).collect();
         let overrun = reservation.settle(&cost(actual));
-        let place = plan.node;
+        let index = plan.node;
         if !amounts.is_empty()
-            && let Some(wallet) = self.nodes[place].wallet.clone()
+            && let Some(wallet) = self.nodes[index].wallet.clone()
         {
-            self.nodes[place].untold.push(Untold { overrun, booked: amounts, owed: Vec::new() });
-            self.record_overruns(place, &wallet);
+            self.nodes[index].pending_overruns.push(PendingOverrun {
+                overrun,
+                booked: amounts,
+                owed: Vec::new(),
+            });
+            self.record_overruns(index, &wallet);
         }
-        self.tell_overruns(place);
+        self.finish_durable_overruns(index);
     }
 
     /// Has the journal hold what nobody has heard of yet; what it never will, since the session is over, is owed.
-    pub(crate) fn record_overruns(&mut self, place: usize, wallet: &Wallet) {
-        for untold in &mut self.nodes[place].untold {
-            for (budget, amount) in wallet.record_or_owe(&mut untold.overrun) {
-                untold.booked.retain(|(spot, _)| spot.0 != budget);
-                untold.owed.push((budget, amount.get()));
-                self.overspending.may_be_told(node_id(place), budget, amount.get());
+    pub(crate) fn record_overruns(&mut self, index: usize, wallet: &Wallet) {
+        for pending in &mut self.nodes[index].pending_overruns {
+            for (budget, amount) in wallet.record_or_owe(&mut pending.overrun) {
+                pending.booked.retain(|(key, _)| key.0 != budget);
+                pending.owed.push((budget, amount.get()));
+                self.overspending.allow_session_excess(node_id(index), budget, amount.get());
             }
         }
     }
 
     /// Clients hear of the end of requests whose overrun is in the journal.
-    pub(crate) fn tell_overruns(&mut self, place: usize) {
-        let node = node_id(place);
-        for told in self.nodes[place].untold.extract_if(.., |untold| untold.overrun.is_durable()) {
-            for (spot, amount) in told.booked {
-                self.oracle.heard_of_overrun(spot, amount);
+    pub(crate) fn finish_durable_overruns(&mut self, index: usize) {
+        let node = node_id(index);
+        for finished in
+            self.nodes[index].pending_overruns.extract_if(.., |pending| pending.overrun.is_durable())
+        {
+            for (key, amount) in finished.booked {
+                self.oracle.overrun_delivered(key, amount);
             }
-            for (budget, amount) in told.owed {
-                self.overspending.heard_of(node, budget, amount);
+            for (budget, amount) in finished.owed {
+                self.overspending.require_reported(node, budget, amount);
             }
         }
     }

@@ -1,16 +1,16 @@
 //! The state of a run, its clocks and its random network.
 
-use crate::checkers::needless_waiting::Promptness;
-use crate::checkers::queue_fairness::Lines;
+use crate::checkers::needless_waiting::NeedlessWaitChecker;
+use crate::checkers::queue_fairness::FairnessChecker;
 use crate::coverage_states::Reached;
 use crate::harness::seed_campaign::Violation;
 use crate::harness::state_coverage::Coverage;
-use crate::model::event_queue::{Event, Queue};
+use crate::model::event_queue::{Event, EventQueue};
 use crate::model::node_state::Node;
 use crate::model::request_state::Request;
-use crate::oracles::rate_limit_admissions::Rates;
-use crate::oracles::true_overspend::Overspending;
-use crate::oracles::true_spending::Oracle;
+use crate::oracles::rate_limit_admissions::RateLimitOracle;
+use crate::oracles::true_overspend::OverspendOracle;
+use crate::oracles::true_spending::SpendingOracle;
 use crate::plans::plan_format::Plan;
 use quorate_domain::{LogTime, MonoTime};
 use quorate_ledger::{Command, Ledger};
@@ -31,30 +31,30 @@ pub(crate) struct Log {
 pub(crate) struct World {
     pub(crate) plan: Plan,
     pub(crate) now: u64,
-    pub(crate) draw: ChaCha8Rng,
-    pub(crate) queue: Queue,
+    pub(crate) rng: ChaCha8Rng,
+    pub(crate) queue: EventQueue,
     pub(crate) log: Log,
     pub(crate) nodes: Vec<Node>,
     pub(crate) requests: Vec<Request>,
-    pub(crate) oracle: Oracle,
+    pub(crate) oracle: SpendingOracle,
     pub(crate) coverage: Coverage<Reached>,
     pub(crate) trace: DefaultHasher,
     /// A buffer for the encoding of the current event.
     pub(crate) encoded_event: Vec<u8>,
     pub(crate) story: Option<Vec<String>>,
-    pub(crate) lines: Lines,
-    pub(crate) promptness: Promptness,
-    pub(crate) rates: Rates,
-    pub(crate) overspending: Overspending,
+    pub(crate) fairness: FairnessChecker,
+    pub(crate) wait_checker: NeedlessWaitChecker,
+    pub(crate) rates: RateLimitOracle,
+    pub(crate) overspending: OverspendOracle,
     /// Nodes to which something happened since they were judged.
     pub(crate) touched: BTreeSet<usize>,
     /// Nodes with somebody in line, when that was looked at last.
-    pub(crate) in_line: BTreeSet<usize>,
-    pub(crate) judged: Judged,
+    pub(crate) with_queue: BTreeSet<usize>,
+    pub(crate) checked: CheckedVersions,
     /// How often a node has written its journal.
     pub(crate) journals_written: u64,
     /// Nothing goes wrong in it.
-    pub(crate) is_calm: bool,
+    pub(crate) is_fault_free: bool,
     /// What requests cost, as the ledger is told: reports and wishes.
     pub(crate) items: u64,
     pub(crate) local: u64,
@@ -63,15 +63,15 @@ pub(crate) struct World {
 
 /// Up to where things were judged.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Judged {
+pub(crate) struct CheckedVersions {
     pub(crate) entries: usize,
-    pub(crate) truths: u64,
+    pub(crate) spending: u64,
     pub(crate) journals: u64,
 }
 
 impl World {
-    pub(crate) fn new(plan: Plan, tells: bool) -> Self {
-        let draw = ChaCha8Rng::seed_from_u64(plan.seed ^ 0x51_0D_0C);
+    pub(crate) fn new(plan: Plan, with_story: bool) -> Self {
+        let rng = ChaCha8Rng::seed_from_u64(plan.seed ^ 0x51_0D_0C);
         let log = Log {
             ledger: Ledger::default(),
             entries: Vec::new(),
@@ -81,29 +81,29 @@ impl World {
         };
         let nodes = (0..plan.nodes).map(Node::new).collect();
         let requests = plan.requests.iter().map(|_| Request::default()).collect();
-        let is_calm = plan.is_calm();
+        let is_fault_free = plan.is_fault_free();
         Self {
             plan,
             now: 1,
-            draw,
-            queue: Queue::default(),
+            rng,
+            queue: EventQueue::default(),
             log,
             nodes,
             requests,
-            oracle: Oracle::default(),
+            oracle: SpendingOracle::default(),
             coverage: Coverage::default(),
             trace: DefaultHasher::new(),
             encoded_event: Vec::new(),
-            story: tells.then(Vec::new),
-            lines: Lines::default(),
-            promptness: Promptness::default(),
-            rates: Rates::default(),
-            overspending: Overspending::default(),
+            story: with_story.then(Vec::new),
+            fairness: FairnessChecker::default(),
+            wait_checker: NeedlessWaitChecker::default(),
+            rates: RateLimitOracle::default(),
+            overspending: OverspendOracle::default(),
             touched: BTreeSet::new(),
-            in_line: BTreeSet::new(),
-            judged: Judged::default(),
+            with_queue: BTreeSet::new(),
+            checked: CheckedVersions::default(),
             journals_written: 0,
-            is_calm,
+            is_fault_free,
             items: 0,
             local: 0,
             violation: None,
@@ -111,19 +111,19 @@ impl World {
     }
 
     /// What a node's own clock shows now.
-    pub(crate) fn mono(&self, place: usize) -> MonoTime {
-        MonoTime::from_micros(self.plan.clock(place).shows_at(self.now))
+    pub(crate) fn mono(&self, index: usize) -> MonoTime {
+        MonoTime::from_micros(self.plan.clock(index).local_time(self.now))
     }
 
     pub(crate) fn at(&mut self, at: u64, event: Event) {
-        self.queue.put(at.max(self.now), event);
+        self.queue.push(at.max(self.now), event);
     }
 
     pub(crate) fn after(&mut self, delay: u64, event: Event) {
         self.at(self.now + delay, event);
     }
 
-    pub(crate) fn tell(&mut self, line: impl FnOnce() -> String) {
+    pub(crate) fn log_story(&mut self, line: impl FnOnce() -> String) {
         if let Some(story) = &mut self.story {
             let line = format!("{}   {}", self.now, line());
             story.push(line);
@@ -132,16 +132,16 @@ impl World {
 
     /// How long a message takes; now and then a hundred times as long.
     pub(crate) fn message_delay(&mut self) -> u64 {
-        let is_late = self.draw.random_range(0..1_000) < self.plan.timing.late;
-        let delay = self.draw.random_range(1..=self.plan.timing.message_us);
+        let is_late = self.rng.random_range(0..1_000) < self.plan.timing.late;
+        let delay = self.rng.random_range(1..=self.plan.timing.message_us);
         if is_late { delay * 100 } else { delay }
     }
 
     pub(crate) fn is_lost(&mut self) -> bool {
-        self.draw.random_range(0..1_000) < self.plan.timing.lost
+        self.rng.random_range(0..1_000) < self.plan.timing.lost
     }
 
-    pub(crate) fn is_doubled(&mut self) -> bool {
-        self.draw.random_range(0..1_000) < self.plan.timing.doubled
+    pub(crate) fn is_duplicated(&mut self) -> bool {
+        self.rng.random_range(0..1_000) < self.plan.timing.doubled
     }
 }
