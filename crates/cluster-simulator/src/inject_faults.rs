@@ -3,9 +3,9 @@
 use crate::cluster::node_lifecycle::JOURNAL;
 use crate::cluster::shared_state::{World, node_id};
 use crate::coverage_states::Reached;
-use crate::random_plan::{Fault, What, Who};
-use crate::simulated_host::crash_trigger::Moment;
-use crate::simulated_host::faulty_network::Death;
+use crate::random_plan::{Fault, FaultKind, FaultTarget};
+use crate::simulated_host::crash_trigger::CrashPoint;
+use crate::simulated_host::faulty_network::CrashKind;
 use crate::simulated_time::millis;
 use quorate_gateway::replica::Replica;
 use quorate_membership::{Ask, By, Command, Outcome, Plan, Report};
@@ -16,315 +16,322 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How long an operator waits for an answer.
-const OPERATOR_LIMIT: Duration = Duration::from_secs(5);
+const OPERATOR_TIMEOUT: Duration = Duration::from_secs(5);
 
-type Ways = BTreeSet<(usize, usize)>;
+type Links = BTreeSet<(usize, usize)>;
 
-fn between(one: &[usize], other: &[usize]) -> Ways {
+fn between(one: &[usize], other: &[usize]) -> Links {
     let pairs = one.iter().flat_map(|one| other.iter().map(move |other| (*one, *other)));
     pairs.flat_map(|(one, other)| [(one, other), (other, one)]).collect()
 }
 
 impl World {
     /// Lets everything of the plan go wrong, each at its time.
-    pub(crate) async fn do_harm(self: Arc<Self>) {
-        let begun = self.at();
+    pub(crate) async fn inject_faults(self: Arc<Self>) {
+        let start = self.at();
         for fault in self.plan.faults.clone() {
-            let due = begun + Duration::from_millis(fault.at_ms);
+            let due = start + Duration::from_millis(fault.at_ms);
             tokio::time::sleep(due.saturating_sub(self.at())).await;
             self.story.tell(|| format!("{:?} for {} ms", fault.what, fault.for_ms));
-            self.spawn(self.clone().harm(fault));
+            self.spawn(self.clone().inject(fault));
         }
     }
 
-    async fn harm(self: Arc<Self>, fault: Fault) {
+    async fn inject(self: Arc<Self>, fault: Fault) {
         let span = Duration::from_millis(fault.for_ms);
         match fault.what {
-            What::Kill(who) => self.die(who, Death::Killed, span).await,
-            What::Vanish(who) => self.die(who, Death::Vanished, span).await,
-            What::CutOff(who) => self.part(self.around(who, true, true), span).await,
-            What::Deafen(who) => self.part(self.around(who, true, false), span).await,
-            What::Mute(who) => self.part(self.around(who, false, true), span).await,
-            What::OneWay(from, to) => self.part(Ways::from([(from, to)]), span).await,
-            What::Pair(one, other) => self.part(Ways::from([(one, other), (other, one)]), span).await,
-            What::Split(at) => {
-                self.part(between(&self.places(0..at), &self.places(at..usize::MAX)), span).await;
+            FaultKind::Kill(target) => self.kill(target, CrashKind::Killed, span).await,
+            FaultKind::Vanish(target) => self.kill(target, CrashKind::Vanished, span).await,
+            FaultKind::CutOff(target) => self.partition(self.links_of(target, true, true), span).await,
+            FaultKind::Deafen(target) => self.partition(self.links_of(target, true, false), span).await,
+            FaultKind::Mute(target) => self.partition(self.links_of(target, false, true), span).await,
+            FaultKind::OneWay(from, to) => self.partition(Links::from([(from, to)]), span).await,
+            FaultKind::Pair(one, other) => {
+                self.partition(Links::from([(one, other), (other, one)]), span).await;
             }
-            What::Bridge(who) => self.part(self.camps(who), span).await,
-            What::Pause(who) => self.pause(who, span).await,
-            What::Jump(who, by_ms) => self.jump(who, by_ms),
-            What::Reset(one, other) => {
-                self.hub.reset(one, other);
+            FaultKind::Split(at) => {
+                self.partition(between(&self.indices(0..at), &self.indices(at..usize::MAX)), span).await;
+            }
+            FaultKind::Bridge(target) => self.partition(self.links_across(target), span).await,
+            FaultKind::Pause(target) => self.pause(target, span).await,
+            FaultKind::Jump(target, by_ms) => self.jump(target, by_ms),
+            FaultKind::Reset(one, other) => {
+                self.network.reset(one, other);
                 self.reach(Reached::ConnectionBroke);
             }
-            What::Shake(place) => self.shake(place, span).await,
-            What::RollBack(who) => self.roll_back(who, span).await,
-            What::Copy(who) => self.copy(who, span).await,
-            What::SlowDisk(who, up_to_us) => self.slow_down(who, up_to_us, span).await,
-            What::Trip(who, moment) => self.trip((who, moment), span).await,
-            What::Contest => self.contest(span).await,
-            What::Transfer => self.transfer().await,
-            What::Drain(who) => {
-                if let Some(place) = self.place_of(who) {
-                    self.drain(place, span).await;
+            FaultKind::Shake(index) => self.reset_repeatedly(index, span).await,
+            FaultKind::RollBack(target) => self.roll_back(target, span).await,
+            FaultKind::Copy(target) => self.start_from_copy(target, span).await,
+            FaultKind::SlowDisk(target, up_to_us) => self.slow_down(target, up_to_us, span).await,
+            FaultKind::Trip(target, point) => self.crash_at_point((target, point), span).await,
+            FaultKind::Contest => self.contest_election(span).await,
+            FaultKind::Transfer => self.transfer().await,
+            FaultKind::Drain(target) => {
+                if let Some(index) = self.resolve_target(target) {
+                    self.drain(index, span).await;
                 }
             }
-            What::Expire(who) => {
-                if let Some(place) = self.place_of(who) {
-                    self.expire(place).await;
+            FaultKind::Expire(target) => {
+                if let Some(index) = self.resolve_target(target) {
+                    self.expire(index).await;
                 }
             }
-            What::Join => self.join().await,
-            What::Remove(place) => self.remove(place).await,
+            FaultKind::Join => self.join().await,
+            FaultKind::Remove(index) => self.remove(index).await,
         }
     }
 
-    async fn die(self: &Arc<Self>, who: Who, death: Death, span: Duration) {
-        let Some(place) = self.place_of(who) else { return };
-        if self.leader() == Some(place) {
+    async fn kill(self: &Arc<Self>, target: FaultTarget, kind: CrashKind, span: Duration) {
+        let Some(index) = self.resolve_target(target) else { return };
+        if self.leader() == Some(index) {
             self.reach(Reached::LeaderCrashed);
         }
-        if death == Death::Vanished {
+        if kind == CrashKind::Vanished {
             self.reach(Reached::Vanished);
         }
-        self.fall((place, death), span).await;
+        self.crash_and_restart((index, kind), span).await;
     }
 
     /// It dies, and comes back after a while.
-    async fn fall(self: &Arc<Self>, (place, death): (usize, Death), span: Duration) {
-        self.end(place, death);
+    async fn crash_and_restart(self: &Arc<Self>, (index, kind): (usize, CrashKind), span: Duration) {
+        self.crash(index, kind);
         tokio::time::sleep(span).await;
-        if !self.seats[place].now.lock().is_out {
-            self.boot(place);
+        if !self.machines[index].state.lock().is_out {
+            self.boot(index);
         }
     }
 
-    async fn trip(self: &Arc<Self>, (who, moment): (Who, Moment), span: Duration) {
-        let Some(place) = self.place_of(who) else { return };
+    async fn crash_at_point(self: &Arc<Self>, (target, point): (FaultTarget, CrashPoint), span: Duration) {
+        let Some(index) = self.resolve_target(target) else { return };
         // A moment within a sync comes only where syncs take their time.
-        let slowness = &self.seats[place].platter.slowness_us;
-        slowness.store(self.chance.within(10_000..200_000).max(self.plan.sync_us), Ordering::Relaxed);
-        let is_tripped = self.is_tripped((place, moment), span).await;
-        slowness.store(self.plan.sync_us, Ordering::Relaxed);
-        if is_tripped {
-            self.reach(match moment {
-                Moment::AnsweredUnsynced => Reached::DiedAnswering,
-                Moment::SpentUnsynced => Reached::DiedSpending,
-                Moment::LogUntold | Moment::JournalUntold => Reached::DiedUntold,
+        let max_sync = &self.machines[index].storage.max_sync_us;
+        max_sync.store(self.rng.within(10_000..200_000).max(self.plan.sync_us), Ordering::Relaxed);
+        let has_fired = self.await_crash_point((index, point), span).await;
+        max_sync.store(self.plan.sync_us, Ordering::Relaxed);
+        if has_fired {
+            self.reach(match point {
+                CrashPoint::AnsweredUnsynced => Reached::DiedAnswering,
+                CrashPoint::SpentUnsynced => Reached::DiedSpending,
+                CrashPoint::LogUntold | CrashPoint::JournalUntold => Reached::DiedUntold,
             });
-            let death = if self.chance.per_mille(800) { Death::Killed } else { Death::Vanished };
-            let away = self.chance.micros(5_000..1_500_000);
-            self.fall((place, death), away).await;
+            let kind = if self.rng.per_mille(800) { CrashKind::Killed } else { CrashKind::Vanished };
+            let downtime = self.rng.micros(5_000..1_500_000);
+            self.crash_and_restart((index, kind), downtime).await;
         }
     }
 
     /// Waits for the moment, and until what was said then is there.
-    async fn is_tripped(&self, (place, moment): (usize, Moment), span: Duration) -> bool {
-        let wire = self.seats[place].platter.wire.clone();
+    async fn await_crash_point(&self, (index, point): (usize, CrashPoint), span: Duration) -> bool {
+        let trigger = self.machines[index].storage.trigger.clone();
         if self.is_healed() {
             return false;
         }
-        wire.arm(moment);
-        let is_sprung = tokio::time::timeout(span, wire.sprung()).await.is_ok();
-        wire.disarm();
-        if is_sprung {
-            tokio::time::sleep(self.chance.micros(50..self.plan.latency.usual_us * 3)).await;
+        trigger.arm(point);
+        let has_fired = tokio::time::timeout(span, trigger.fired()).await.is_ok();
+        trigger.disarm();
+        if has_fired {
+            tokio::time::sleep(self.rng.micros(50..self.plan.latency.usual_us * 3)).await;
         }
-        is_sprung && !self.is_healed()
+        has_fired && !self.is_healed()
     }
 
     /// A vote that is forgotten lets both camps win: the order of votes is by term and node.
-    async fn contest(self: &Arc<Self>, span: Duration) {
+    async fn contest_election(self: &Arc<Self>, span: Duration) {
         let Some(voter) = self.leader() else { return };
-        let (until, slowness) = (self.at() + span, self.seats[voter].platter.clone());
-        let mut ways = self.camps(voter);
-        self.hub.cut(&ways);
+        let (until, storage) = (self.at() + span, self.machines[voter].storage.clone());
+        let mut links = self.links_across(voter);
+        self.network.cut(&links);
         // Longer than any of them waits for a leader.
-        self.fall((voter, Death::Killed), self.chance.micros(650_000..1_000_000)).await;
-        for _ in 0..=self.chance.place(4) {
-            slowness.slowness_us.store(self.chance.within(30_000..250_000), Ordering::Relaxed);
+        self.crash_and_restart((voter, CrashKind::Killed), self.rng.micros(650_000..1_000_000)).await;
+        for _ in 0..=self.rng.index(4) {
+            storage.max_sync_us.store(self.rng.within(30_000..250_000), Ordering::Relaxed);
             let left = until.saturating_sub(self.at());
-            if !self.is_tripped((voter, Moment::AnsweredUnsynced), left).await {
+            if !self.await_crash_point((voter, CrashPoint::AnsweredUnsynced), left).await {
                 break;
             }
             self.reach(Reached::VoterDied);
-            slowness.slowness_us.store(self.plan.sync_us, Ordering::Relaxed);
-            self.end(voter, Death::Killed);
-            tokio::time::sleep(self.chance.micros(500..30_000)).await;
+            storage.max_sync_us.store(self.plan.sync_us, Ordering::Relaxed);
+            self.crash(voter, CrashKind::Killed);
+            tokio::time::sleep(self.rng.micros(500..30_000)).await;
             if let Some(elected) = self.leader() {
-                let way = Ways::from([(elected, voter), (voter, elected)]);
-                self.hub.cut(&way);
-                ways.extend(way);
+                let link = Links::from([(elected, voter), (voter, elected)]);
+                self.network.cut(&link);
+                links.extend(link);
             }
             self.boot(voter);
         }
-        slowness.slowness_us.store(self.plan.sync_us, Ordering::Relaxed);
+        storage.max_sync_us.store(self.plan.sync_us, Ordering::Relaxed);
         tokio::time::sleep(until.saturating_sub(self.at())).await;
-        self.hub.heal(&ways);
+        self.network.heal(&links);
     }
 
-    async fn part(&self, ways: Ways, span: Duration) {
-        self.hub.cut(&ways);
+    async fn partition(&self, links: Links, span: Duration) {
+        self.network.cut(&links);
         tokio::time::sleep(span).await;
-        self.hub.heal(&ways);
+        self.network.heal(&links);
     }
 
-    async fn shake(&self, place: usize, span: Duration) {
+    async fn reset_repeatedly(&self, index: usize, span: Duration) {
         let until = self.at() + span;
         while self.at() < until && !self.is_healed() {
-            tokio::time::sleep(self.chance.micros(20_000..400_000)).await;
-            (0..self.seats.len()).for_each(|other| self.hub.reset(place, other));
+            tokio::time::sleep(self.rng.micros(20_000..400_000)).await;
+            (0..self.machines.len()).for_each(|other| self.network.reset(index, other));
         }
     }
 
     /// Only if the cluster has heard of the later journal: of a disk that is a little old, and of which nobody knows, nothing is promised.
-    async fn roll_back(self: &Arc<Self>, who: Who, span: Duration) {
-        let Some(place) = self.place_of(who) else { return };
-        let Some(copied) = self.alive(place).map(|alive| alive.journal.generation()) else { return };
-        let platter = &self.seats[place].platter;
-        let copy = platter.copy(JOURNAL);
+    async fn roll_back(self: &Arc<Self>, target: FaultTarget, span: Duration) {
+        let Some(index) = self.resolve_target(target) else { return };
+        let Some(copied) = self.alive(index).map(|alive| alive.journal.generation()) else { return };
+        let storage = &self.machines[index].storage;
+        let copy = storage.copy_database(JOURNAL);
         tokio::time::sleep(span).await;
-        let heard =
-            self.furthest().map(|other| other.replica.state().ledger.read().journal_of(node_id(place)));
-        if !self.is_healed() && heard.is_some_and(|heard| heard > copied) {
-            self.end(place, Death::Killed);
-            self.judge.lock().lost.insert(node_id(place));
-            platter.put_back(JOURNAL, copy);
-            self.story.tell(|| format!("the journal of node {} is as it was at write {copied}", place + 1));
-            self.boot(place);
+        let ledger_generation =
+            self.furthest().map(|other| other.replica.state().ledger.read().journal_of(node_id(index)));
+        if !self.is_healed() && ledger_generation.is_some_and(|ledger_generation| ledger_generation > copied)
+        {
+            self.crash(index, CrashKind::Killed);
+            self.checker.lock().lost.insert(node_id(index));
+            storage.restore_database(JOURNAL, copy);
+            self.story.tell(|| format!("the journal of node {} is as it was at write {copied}", index + 1));
+            self.boot(index);
         }
     }
 
     /// One at a time: a majority has to write down that it was started elsewhere.
-    async fn copy(self: &Arc<Self>, who: Who, span: Duration) {
-        let Some(place) = self.place_of(who).filter(|place| self.alive(*place).is_some()) else { return };
-        let copy = self.seats[place].platter.copy_all();
+    async fn start_from_copy(self: &Arc<Self>, target: FaultTarget, span: Duration) {
+        let Some(index) = self.resolve_target(target).filter(|index| self.alive(*index).is_some()) else {
+            return;
+        };
+        let copy = self.machines[index].storage.durable_image();
         tokio::time::sleep(span).await;
-        let is_one_there = self.seats.iter().any(|seat| seat.now.lock().newer_disk.is_some());
-        if self.is_healed() || is_one_there || self.alive(place).is_none() {
+        let has_other_copy = self.machines.iter().any(|machine| machine.state.lock().newer_disk.is_some());
+        if self.is_healed() || has_other_copy || self.alive(index).is_none() {
             return;
         }
-        self.end(place, Death::Killed);
-        self.judge.lock().lost.insert(node_id(place));
-        let newer = self.seats[place].platter.exchange(copy);
-        self.seats[place].now.lock().newer_disk = Some(newer);
-        self.story.tell(|| format!("node {} has an old copy of all its files", place + 1));
-        self.boot(place);
+        self.crash(index, CrashKind::Killed);
+        self.checker.lock().lost.insert(node_id(index));
+        let newer = self.machines[index].storage.swap_image(copy);
+        self.machines[index].state.lock().newer_disk = Some(newer);
+        self.story.tell(|| format!("node {} has an old copy of all its files", index + 1));
+        self.boot(index);
     }
 
     /// What is sent to a node, and what it sends.
-    fn around(&self, who: Who, to: bool, from: bool) -> Ways {
-        let Some(place) = self.place_of(who) else { return Ways::new() };
-        let others = || (0..self.seats.len()).filter(|other| *other != place);
-        let mut ways = Ways::new();
-        ways.extend(others().filter(|_| to).map(|other| (other, place)));
-        ways.extend(others().filter(|_| from).map(|other| (place, other)));
-        ways
+    fn links_of(&self, target: FaultTarget, to: bool, from: bool) -> Links {
+        let Some(index) = self.resolve_target(target) else { return Links::new() };
+        let others = || (0..self.machines.len()).filter(|other| *other != index);
+        let mut links = Links::new();
+        links.extend(others().filter(|_| to).map(|other| (other, index)));
+        links.extend(others().filter(|_| from).map(|other| (index, other)));
+        links
     }
 
-    fn places(&self, of: Range<usize>) -> Vec<usize> {
-        (0..self.seats.len()).filter(|place| of.contains(place)).collect()
+    fn indices(&self, of: Range<usize>) -> Vec<usize> {
+        (0..self.machines.len()).filter(|index| of.contains(index)).collect()
     }
 
     /// The ways between two camps that only one node sees both of.
-    fn camps(&self, bridge: usize) -> Ways {
+    fn links_across(&self, bridge: usize) -> Links {
         let others: Vec<_> =
-            self.places(0..usize::MAX).into_iter().filter(|place| *place != bridge).collect();
+            self.indices(0..usize::MAX).into_iter().filter(|index| *index != bridge).collect();
         let (one, other) = others.split_at(self.plan.nodes / 2);
         between(one, other)
     }
 
-    async fn pause(&self, who: Who, span: Duration) {
-        let Some(place) = self.place_of(who) else { return };
+    async fn pause(&self, target: FaultTarget, span: Duration) {
+        let Some(index) = self.resolve_target(target) else { return };
         self.reach(Reached::Paused);
-        self.hub.freeze(place);
+        self.network.freeze(index);
         tokio::time::sleep(span).await;
-        self.hub.thaw(place);
+        self.network.thaw(index);
     }
 
-    fn jump(&self, who: Who, by_ms: i64) {
-        let Some(place) = self.place_of(who) else { return };
+    fn jump(&self, target: FaultTarget, by_ms: i64) {
+        let Some(index) = self.resolve_target(target) else { return };
         if by_ms < 0 {
             self.reach(Reached::ClockJumpedBack);
         }
-        self.seats[place].clock.jump(by_ms);
+        self.machines[index].clock.jump(by_ms);
     }
 
-    async fn slow_down(&self, who: Who, up_to_us: u64, span: Duration) {
-        let Some(place) = self.place_of(who) else { return };
-        let slowness = &self.seats[place].platter.slowness_us;
+    async fn slow_down(&self, target: FaultTarget, up_to_us: u64, span: Duration) {
+        let Some(index) = self.resolve_target(target) else { return };
+        let max_sync = &self.machines[index].storage.max_sync_us;
         self.reach(Reached::DiskSlow);
-        slowness.store(up_to_us, Ordering::Relaxed);
+        max_sync.store(up_to_us, Ordering::Relaxed);
         tokio::time::sleep(span).await;
-        slowness.store(self.plan.sync_us, Ordering::Relaxed);
+        max_sync.store(self.plan.sync_us, Ordering::Relaxed);
     }
 
     async fn transfer(&self) {
-        let Some(alive) = self.leader().and_then(|place| self.alive(place)) else { return };
+        let Some(alive) = self.leader().and_then(|index| self.alive(index)) else { return };
         if alive.replica.transfer_leadership(None).await.is_ok() {
             self.reach(Reached::LeaderTransferred);
         }
     }
 
     async fn join(self: &Arc<Self>) {
-        let place = self.plan.nodes;
-        self.seats[place].now.lock().is_out = false;
-        self.boot(place);
-        while self.alive(place).is_none() {
+        let index = self.plan.nodes;
+        self.machines[index].state.lock().is_out = false;
+        self.boot(index);
+        while self.alive(index).is_none() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         self.reach(Reached::Joined);
     }
 
     /// As an operator does who takes a node for dead.
-    async fn expire(&self, place: usize) {
-        let Some(other) = self.some_alive() else { return };
-        let session = other.replica.state().ledger.read().latest_session(node_id(place));
+    async fn expire(&self, index: usize) {
+        let Some(other) = self.random_alive() else { return };
+        let session = other.replica.state().ledger.read().latest_session(node_id(index));
         let expire = quorate_ledger::Command::ExpireSession { session };
         let expired = other.bridged.propose_ledger(expire, Duration::from_secs(3)).await;
-        self.story.tell(|| format!("session {session} of node {} is ended: {expired:?}", place + 1));
+        self.story.tell(|| format!("session {session} of node {} is ended: {expired:?}", index + 1));
     }
 
     /// As an operator does, by plans: they may refuse it while other nodes are away. Nobody drains nodes here: it is said for this one that it has
     /// drained, and it goes on spending until it is told that it is out, which is worse than any does.
-    async fn remove(&self, place: usize) {
-        let Some(other) = self.all_alive().into_iter().find(|alive| alive.life.node != place) else { return };
-        let (replica, node) = (&*other.bridged, node_id(place));
-        if let Some(drain) = planned(replica, &Ask::Drain(node, None)).await {
+    async fn remove(&self, index: usize) {
+        let Some(other) = self.all_alive().into_iter().find(|alive| alive.process.node != index) else {
+            return;
+        };
+        let (replica, node) = (&*other.bridged, node_id(index));
+        if let Some(drain) = plan_command(replica, &Ask::Drain(node, None)).await {
             let boot = replica.membership().read().get(node).map(|record| record.boot).unwrap_or_default();
             let report = Command::Report { node, boot, report: Report::Drained };
-            let _ = replica.propose_membership(drain, OPERATOR_LIMIT).await;
-            let _ = replica.propose_membership(report, OPERATOR_LIMIT).await;
+            let _ = replica.propose_membership(drain, OPERATOR_TIMEOUT).await;
+            let _ = replica.propose_membership(report, OPERATOR_TIMEOUT).await;
         }
-        let Some(removal) = planned(replica, &Ask::Remove(node)).await else {
-            return self.story.tell(|| format!("node {} may not be removed now", place + 1));
+        let Some(removal) = plan_command(replica, &Ask::Remove(node)).await else {
+            return self.story.tell(|| format!("node {} may not be removed now", index + 1));
         };
         // Planning took its time: whoever is up when everything is well again stays.
         if self.is_healed.load(Ordering::Relaxed) {
             return;
         }
-        if self.leader() == Some(place) {
+        if self.leader() == Some(index) {
             self.reach(Reached::LeaderRemoved);
         }
         // Whether it comes about or not: it is not started again, and nobody waits for it at the end.
-        self.seats[place].now.lock().is_out = true;
-        self.judge.lock().lost.insert(node);
-        let removed = replica.propose_membership(removal, OPERATOR_LIMIT).await;
-        self.story.tell(|| format!("node {} removed after {} ms: {removed:?}", place + 1, millis(self.at())));
+        self.machines[index].state.lock().is_out = true;
+        self.checker.lock().lost.insert(node);
+        let removed = replica.propose_membership(removal, OPERATOR_TIMEOUT).await;
+        self.story.tell(|| format!("node {} removed after {} ms: {removed:?}", index + 1, millis(self.at())));
         if removed == Ok(Outcome::Done) {
             self.reach(Reached::Removed);
         }
-        if self.chance.per_mille(600) {
-            self.expire(place).await;
+        if self.rng.per_mille(600) {
+            self.expire(index).await;
         }
     }
 }
 
 /// What does what an operator asks for, if the plan refuses nothing.
-async fn planned(replica: &dyn Replica, ask: &Ask) -> Option<Command> {
-    let sight = replica.sight(OPERATOR_LIMIT).await.ok()?;
-    replica.read_barrier(OPERATOR_LIMIT).await.ok()?;
-    let plan = Plan::of(&replica.membership().read(), &sight, ask).ok()?;
+async fn plan_command(replica: &dyn Replica, request: &Ask) -> Option<Command> {
+    let view = replica.sight(OPERATOR_TIMEOUT).await.ok()?;
+    replica.read_barrier(OPERATOR_TIMEOUT).await.ok()?;
+    let plan = Plan::of(&replica.membership().read(), &view, request).ok()?;
     let by = By { actor: "operator".to_owned(), reason: None };
     plan.order(by).filter(|_| plan.refusals().next().is_none()).map(Command::Change)
 }

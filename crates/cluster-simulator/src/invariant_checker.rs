@@ -8,17 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Where a reservation was made.
-pub(crate) type Spot = (BudgetId, WindowId, SessionId);
+pub(crate) type HoldingKey = (BudgetId, WindowId, SessionId);
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Truth {
+struct TrueSpending {
     billed: u64,
     in_flight: u64,
     /// Charged in full because nobody heard what it cost.
-    unheard: u64,
+    assumed: u64,
     /// Billed beyond what was reserved; and what of it the client was told.
-    over: u64,
-    told_over: u64,
+    excess: u64,
+    delivered_overrun: u64,
 }
 
 /// A request that waits, and the least that was unreserved of each budget of its path since it came (G2).
@@ -26,7 +26,7 @@ struct Truth {
 pub(crate) struct Wait {
     pub(crate) session: SessionId,
     /// Before that it has patience, by any clock: no last call in line is its own.
-    pub(crate) may_call_at: Duration,
+    pub(crate) last_call_at: Duration,
     /// Those of its path, and what it needs of each.
     pub(crate) budgets: Vec<(BudgetId, u64)>,
     pub(crate) least: BTreeMap<BudgetId, i128>,
@@ -41,8 +41,8 @@ pub(crate) struct Revocation {
 
 /// The judge.
 #[derive(Debug, Default)]
-pub(crate) struct Judge {
-    truths: BTreeMap<Spot, Truth>,
+pub(crate) struct Checker {
+    by_holding: BTreeMap<HoldingKey, TrueSpending>,
     /// The highest limit that was ever set, or may have been.
     pub(crate) allowed: BTreeMap<BudgetId, u64>,
     pub(crate) rates: Rates,
@@ -56,7 +56,7 @@ pub(crate) struct Judge {
     pub(crate) waits: BTreeMap<usize, Wait>,
     pub(crate) revocations: BTreeMap<KeyId, Revocation>,
     /// Digests of the history by index, whoever had it first.
-    histories: BTreeMap<u64, ([u8; 32], usize)>,
+    log_digests: BTreeMap<u64, ([u8; 32], usize)>,
     hashes: BTreeMap<u64, ([u8; 32], usize)>,
     leaders: BTreeSet<(u64, usize)>,
     pub(crate) coverage: Coverage<Reached>,
@@ -65,8 +65,8 @@ pub(crate) struct Judge {
     pub(crate) denied: u64,
 }
 
-impl Judge {
-    pub(crate) fn broken(&mut self, id: &str, what: String) {
+impl Checker {
+    pub(crate) fn violate(&mut self, id: &str, what: String) {
         let id = id.to_owned();
         self.violation.get_or_insert(Violation { id, what });
     }
@@ -76,22 +76,22 @@ impl Judge {
     }
 
     /// A reservation came to nothing.
-    pub(crate) fn released(&mut self, spots: &[(Spot, u64)]) {
-        for (spot, reserved) in spots {
-            self.truths.entry(*spot).or_default().in_flight -= reserved;
+    pub(crate) fn released(&mut self, holdings: &[(HoldingKey, u64)]) {
+        for (key, reserved) in holdings {
+            self.by_holding.entry(*key).or_default().in_flight -= reserved;
         }
     }
 
     /// Somebody holds so much, for which a provider will be asked (G1: it will never be more than is allowed).
-    pub(crate) fn reserved(&mut self, spots: &[(Spot, u64)]) {
-        for ((budget, window, session), amount) in spots {
-            self.truths.entry((*budget, *window, *session)).or_default().in_flight += amount;
-            let of_window = self.truths.iter().filter(|((b, w, _), _)| (b, w) == (budget, window));
-            let taken: u64 = of_window.map(|(_, truth)| truth.billed + truth.in_flight).sum();
+    pub(crate) fn reserved(&mut self, holdings: &[(HoldingKey, u64)]) {
+        for ((budget, window, session), amount) in holdings {
+            self.by_holding.entry((*budget, *window, *session)).or_default().in_flight += amount;
+            let of_window = self.by_holding.iter().filter(|((b, w, _), _)| (b, w) == (budget, window));
+            let taken: u64 = of_window.map(|(_, spending)| spending.billed + spending.in_flight).sum();
             let allowed = self.allowed.get(budget).copied().unwrap_or(u64::MAX);
             if taken > allowed && !self.rates.has(*budget) {
                 let what = format!("{taken} billed and reserved of {allowed}, budget {budget}");
-                self.broken("G1", what);
+                self.violate("G1", what);
             }
         }
     }
@@ -99,53 +99,58 @@ impl Judge {
     /// A provider bills.
     pub(crate) fn billed(
         &mut self,
-        spots: &[(Spot, u64)],
-        (node, reserved_then, actual): (NodeId, &BTreeMap<BudgetId, Reserved>, u64),
+        holdings: &[(HoldingKey, u64)],
+        (node, stamps, actual): (NodeId, &BTreeMap<BudgetId, Reserved>, u64),
     ) {
-        for (spot, reserved) in spots {
-            let then = reserved_then.get(&spot.0).copied().unwrap_or_default();
+        for (key, reserved) in holdings {
+            let then = stamps.get(&key.0).copied().unwrap_or_default();
             let (within, beyond) = (actual.min(*reserved), actual.saturating_sub(*reserved));
-            self.rates.billed(spot.0, then, (within, beyond));
-            let truth = self.truths.entry(*spot).or_default();
-            truth.in_flight -= reserved;
-            truth.billed += actual.min(*reserved);
-            truth.over += actual.saturating_sub(*reserved);
+            self.rates.billed(key.0, then, (within, beyond));
+            let spending = self.by_holding.entry(*key).or_default();
+            spending.in_flight -= reserved;
+            spending.billed += actual.min(*reserved);
+            spending.excess += actual.saturating_sub(*reserved);
             // When its session is over, a node tells of that as overspent.
-            self.overspending.may_be_told(node, spot.0, actual.saturating_sub(*reserved));
+            self.overspending.may_be_told(node, key.0, actual.saturating_sub(*reserved));
         }
     }
 
     /// A request has ended whose provider billed so much.
-    pub(crate) fn told_overrun(&mut self, spots: &[(Spot, u64)], actual: u64) {
-        for (spot, reserved) in spots.iter().filter(|(_, reserved)| *reserved < actual) {
-            self.truths.entry(*spot).or_default().told_over += actual - reserved;
-            let is_by_estimate = self.by_estimate.contains(&spot.0);
+    pub(crate) fn overrun_delivered(&mut self, holdings: &[(HoldingKey, u64)], actual: u64) {
+        for (key, reserved) in holdings.iter().filter(|(_, reserved)| *reserved < actual) {
+            self.by_holding.entry(*key).or_default().delivered_overrun += actual - reserved;
+            let is_by_estimate = self.by_estimate.contains(&key.0);
             self.reach(if is_by_estimate { Reached::BeyondEstimate } else { Reached::Overrun });
         }
     }
 
     /// Nobody will hear what it cost: its node charges the bound.
-    pub(crate) fn unheard(
+    pub(crate) fn charged_in_full(
         &mut self,
-        spots: &[(Spot, u64)],
-        (node, reserved_then): (NodeId, &BTreeMap<BudgetId, Reserved>),
+        holdings: &[(HoldingKey, u64)],
+        (node, stamps): (NodeId, &BTreeMap<BudgetId, Reserved>),
         (bound, actual): (u64, u64),
     ) {
-        for (spot, reserved) in spots {
-            let then = reserved_then.get(&spot.0).copied().unwrap_or_default();
+        for (key, reserved) in holdings {
+            let then = stamps.get(&key.0).copied().unwrap_or_default();
             // Of what goes by estimates the bound is beyond what was reserved, too.
             let beyond = bound.saturating_sub(actual.max(*reserved));
-            self.rates.assumed(spot.0, then, beyond);
-            self.overspending.may_be_told(node, spot.0, beyond);
-            self.truths.entry(*spot).or_default().unheard += reserved.saturating_sub(actual);
+            self.rates.assumed(key.0, then, beyond);
+            self.overspending.may_be_told(node, key.0, beyond);
+            self.by_holding.entry(*key).or_default().assumed += reserved.saturating_sub(actual);
         }
     }
 
     /// For each request that waits: what is unreserved now (G2).
-    pub(crate) fn sample(&mut self, ledger: &Ledger, held_in_line: &BTreeMap<BudgetId, u64>, at: Duration) {
+    pub(crate) fn sample_unreserved(
+        &mut self,
+        ledger: &Ledger,
+        held_by_queued: &BTreeMap<BudgetId, u64>,
+        at: Duration,
+    ) {
         let mut waits = std::mem::take(&mut self.waits);
         let mut known: BTreeMap<BudgetId, i128> = BTreeMap::new();
-        let held = |budget| i128::from(held_in_line.get(&budget).copied().unwrap_or(0));
+        let held = |budget| i128::from(held_by_queued.get(&budget).copied().unwrap_or(0));
         for wait in waits.values_mut() {
             for (budget, need) in &wait.budgets {
                 let unreserved = || self.unreserved(ledger, *budget) - held(*budget);
@@ -153,7 +158,7 @@ impl Judge {
                 let now = left_by_others(
                     ledger,
                     (*budget, *need),
-                    (wait.session, at >= wait.may_call_at),
+                    (wait.session, at >= wait.last_call_at),
                     unreserved,
                 );
                 let least = wait.least.entry(*budget).or_insert(i128::MAX);
@@ -172,19 +177,20 @@ impl Judge {
         let (mut gone, mut held) = (0_i128, 0_u64);
         for (session, holding) in account.holdings() {
             held += holding.used.get();
-            let truth = self.truths.get(&(budget, window, session)).copied().unwrap_or_default();
+            let spending = self.by_holding.get(&(budget, window, session)).copied().unwrap_or_default();
             let served: u64 = holding.served.values().map(|amount| amount.get()).sum();
-            gone += i128::from((truth.billed + truth.in_flight + truth.unheard).max(holding.used.get()));
+            gone +=
+                i128::from((spending.billed + spending.in_flight + spending.assumed).max(holding.used.get()));
             gone += i128::from(served);
         }
         let closed = account.used().get() - held;
-        let over = |((of, in_window, _), truth): (&Spot, &Truth)| {
-            if (*of, *in_window) == (budget, window) { truth.over } else { 0 }
+        let excess = |((of, in_window, _), spending): (&HoldingKey, &TrueSpending)| {
+            if (*of, *in_window) == (budget, window) { spending.excess } else { 0 }
         };
-        let overrun = account.overrun().get().max(self.truths.iter().map(over).sum());
+        let overrun = account.overrun().get().max(self.by_holding.iter().map(excess).sum());
         let beyond = overrun + account.overspend().get();
-        let untold = self.overspending.untold(budget, ledger);
-        i128::from(found.limit_at(ledger.time()).get()) - gone - i128::from(closed + beyond + untold)
+        let unreported = self.overspending.untold(budget, ledger);
+        i128::from(found.limit_at(ledger.time()).get()) - gone - i128::from(closed + beyond + unreported)
     }
 
     /// A request is turned away (G2).
@@ -194,34 +200,36 @@ impl Judge {
             let what = format!(
                 "request {number} was denied {need} of budget {budget}; never less than {least} was unreserved"
             );
-            self.broken("G2", what);
+            self.violate("G2", what);
         }
     }
 
     /// A node lets a request of a key through (G3).
-    pub(crate) fn let_through(&mut self, key: KeyId, at: Duration, bound: Duration) {
+    pub(crate) fn key_admitted(&mut self, key: KeyId, at: Duration, bound: Duration) {
         let Some(revocation) = self.revocations.get(&key).copied() else { return };
         if let Some(returned) = revocation.returned.filter(|returned| at > *returned) {
-            self.broken("G3", format!("key {key} was admitted {:?} after its revocation", at - returned));
+            self.violate("G3", format!("key {key} was admitted {:?} after its revocation", at - returned));
         }
         let Some(committed) = revocation.committed.filter(|committed| at > *committed) else { return };
         self.reach(Reached::RevokedKeyWithinBound);
         if at - committed > bound {
-            self.broken("G3", format!("key {key} was admitted {:?} after the commit", at - committed));
+            self.violate("G3", format!("key {key} was admitted {:?} after the commit", at - committed));
         }
     }
 
     /// What a node has come to, and by which way (I9).
-    pub(crate) fn history(&mut self, node: usize, index: u64, digest: [u8; 32]) {
-        Self::same(&mut self.histories, (node, index, digest)).unwrap_or_else(|what| self.broken("I9", what));
+    pub(crate) fn check_log_digest(&mut self, node: usize, index: u64, digest: [u8; 32]) {
+        Self::check_equal(&mut self.log_digests, (node, index, digest))
+            .unwrap_or_else(|what| self.violate("I9", what));
     }
 
     /// The fingerprint of all of a node's state (I9).
-    pub(crate) fn hash(&mut self, node: usize, index: u64, digest: [u8; 32]) {
-        Self::same(&mut self.hashes, (node, index, digest)).unwrap_or_else(|what| self.broken("I9", what));
+    pub(crate) fn check_state_hash(&mut self, node: usize, index: u64, digest: [u8; 32]) {
+        Self::check_equal(&mut self.hashes, (node, index, digest))
+            .unwrap_or_else(|what| self.violate("I9", what));
     }
 
-    fn same(
+    fn check_equal(
         known: &mut BTreeMap<u64, ([u8; 32], usize)>,
         (node, index, digest): (usize, u64, [u8; 32]),
     ) -> Result<(), String> {
@@ -234,7 +242,7 @@ impl Judge {
 
     /// A node says that it leads. Two may, of one term even: openraft orders votes by term and node. What they decide is held
     /// against each other by I9.
-    pub(crate) fn leads(&mut self, node: usize, term: u64) {
+    pub(crate) fn observe_leader(&mut self, node: usize, term: u64) {
         let is_first = self.leaders.is_empty();
         if self.leaders.insert((term, node)) && !is_first {
             self.reach(Reached::LeaderChanged);
@@ -243,66 +251,73 @@ impl Judge {
 
     /// When everything is over (I3, I5, I6): the ledger says what providers billed, plus what was charged for the dead and for
     /// those of whom nothing was heard.
-    pub(crate) fn close(
+    pub(crate) fn check_at_end(
         &mut self,
         ledger: &Ledger,
         (all, members): (&[NodeId], &BTreeSet<NodeId>),
         loses_nothing: bool,
     ) {
         let overspent = self.overspending.check(ledger, all, |node| self.lost.contains(&node));
-        overspent.unwrap_or_else(|broken| self.broken(&broken.id, broken.what));
+        overspent.unwrap_or_else(|broken| self.violate(&broken.id, broken.what));
         let admitted = self.rates.check(ledger);
-        admitted.unwrap_or_else(|broken| self.broken(&broken.id, broken.what));
+        admitted.unwrap_or_else(|broken| self.violate(&broken.id, broken.what));
         // Of a bucket what was used leaks out.
         for (id, budget) in ledger.budgets().filter(|(_, budget)| budget.spec().kind.refill().is_none()) {
             for account in budget.accounts() {
                 let window = account.window().id;
-                let lives = |life: &Session| life.state == SessionState::Live && members.contains(&life.node);
-                let is_dead = |session| !ledger.session(session).is_some_and(lives);
+                let is_live =
+                    |record: &Session| record.state == SessionState::Live && members.contains(&record.node);
+                let is_dead = |session| !ledger.session(session).is_some_and(is_live);
                 let dead = account.holdings().filter(|(session, _)| is_dead(*session));
                 let in_doubt: u64 = dead.map(|(_, holding)| holding.outstanding().get()).sum();
-                let of_window = || self.truths.iter().filter(|((b, w, _), _)| (*b, *w) == (id, window));
-                let billed: u64 = of_window().map(|(_, truth)| truth.billed + truth.in_flight).sum();
-                let unheard: u64 = of_window().map(|(_, truth)| truth.unheard).sum();
+                let of_window = || self.by_holding.iter().filter(|((b, w, _), _)| (*b, *w) == (id, window));
+                let billed: u64 = of_window().map(|(_, spending)| spending.billed + spending.in_flight).sum();
+                let assumed: u64 = of_window().map(|(_, spending)| spending.assumed).sum();
                 let (used, outstanding) = (account.used().get(), account.outstanding().get());
                 let crash = account.crash_charged().get();
-                let over: u64 = of_window().map(|(_, truth)| truth.over).sum();
-                let told_over: u64 = of_window().map(|(_, truth)| truth.told_over).sum();
+                let excess: u64 = of_window().map(|(_, spending)| spending.excess).sum();
+                let delivered_overrun: u64 =
+                    of_window().map(|(_, spending)| spending.delivered_overrun).sum();
                 let overrun = account.overrun().get();
                 let of = format!("budget {id}, window {window}");
-                if overrun > over || (loses_nothing && told_over > overrun) {
-                    let what =
-                        format!("{of}: {over} billed beyond bounds, {told_over} told, {overrun} overrun");
-                    self.broken("G1", what);
+                if overrun > excess || (loses_nothing && delivered_overrun > overrun) {
+                    let what = format!(
+                        "{of}: {excess} billed beyond bounds, {delivered_overrun} told, {overrun} overrun"
+                    );
+                    self.violate("G1", what);
                 }
                 if outstanding != in_doubt {
-                    self.broken("I5", format!("{of}: {outstanding} outstanding, {in_doubt} in doubt"));
+                    self.violate("I5", format!("{of}: {outstanding} outstanding, {in_doubt} in doubt"));
                 }
                 if billed > used + in_doubt {
-                    self.broken("I3", format!("{of}: {billed} billed, {used} charged, {in_doubt} in doubt"));
+                    self.violate("I3", format!("{of}: {billed} billed, {used} charged, {in_doubt} in doubt"));
                 }
-                if used > billed + unheard + crash {
+                if used > billed + assumed + crash {
                     let what =
-                        format!("{of}: {billed} billed, {unheard} unheard, {crash} crash, {used} charged");
-                    self.broken("I6", what);
+                        format!("{of}: {billed} billed, {assumed} unheard, {crash} crash, {used} charged");
+                    self.violate("I6", what);
                 }
             }
-            self.close_beyond(id, budget);
+            self.check_excess_charges(id, budget);
         }
     }
 
     /// I6: what went beyond grants is charged once, as overrun or as overspent.
-    fn close_beyond(&mut self, id: BudgetId, budget: &Budget) {
+    fn check_excess_charges(&mut self, id: BudgetId, budget: &Budget) {
         let charged = budget.accounts().map(|account| account.overrun().get() + account.overspend().get());
         let charged: u64 = charged.sum();
-        let over: u64 =
-            self.truths.iter().filter(|((of, ..), _)| *of == id).map(|(_, truth)| truth.over).sum();
+        let excess: u64 = self
+            .by_holding
+            .iter()
+            .filter(|((of, ..), _)| *of == id)
+            .map(|(_, spending)| spending.excess)
+            .sum();
         let without_grants = self.overspending.without_grants(id);
-        if charged > over + without_grants {
+        if charged > excess + without_grants {
             let what = format!(
-                "budget {id}: {charged} charged beyond grants, {over} billed beyond bounds, {without_grants} overspent"
+                "budget {id}: {charged} charged beyond grants, {excess} billed beyond bounds, {without_grants} overspent"
             );
-            self.broken("I6", what);
+            self.violate("I6", what);
         }
     }
 }
@@ -313,15 +328,15 @@ impl Judge {
 fn left_by_others(
     ledger: &Ledger,
     (budget, need): (BudgetId, u64),
-    (session, mut may_be_itself): (SessionId, bool),
+    (session, mut may_be_own): (SessionId, bool),
     unreserved: i128,
 ) -> i128 {
     let Some(account) = ledger.budget(budget).map(|found| found.current()) else { return unreserved };
-    let last_calls = account.line().filter(|(_, place)| place.is_last_call);
-    let others = last_calls.filter(|(of, place)| {
-        let is_alike = *of == session && place.need.get() == need;
-        !(is_alike && std::mem::take(&mut may_be_itself))
+    let last_calls = account.line().filter(|(_, queued)| queued.is_last_call);
+    let others = last_calls.filter(|(of, queued)| {
+        let is_alike = *of == session && queued.need.get() == need;
+        !(is_alike && std::mem::take(&mut may_be_own))
     });
     let take = |left: i128, amount: i128| if left < amount { left } else { left - amount };
-    others.map(|(_, place)| i128::from(place.need.get())).fold(unreserved, take)
+    others.map(|(_, queued)| i128::from(queued.need.get())).fold(unreserved, take)
 }

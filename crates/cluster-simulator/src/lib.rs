@@ -1,7 +1,7 @@
 //! The deterministic simulation of whole nodes: openraft, our store, transport, replica and treasurer as they are, on simulated
 //! disks, networks and clocks, in one paused runtime; and a judge that sees what no node sees.
 //!
-//! Start with [`Plan`] (what happens), then [`run`] (how), then `judge` (what must hold). Run it with `make sim-cluster`.
+//! Start with [`Plan`] (what happens), then [`run`] (how), then `checker` (what must hold). Run it with `make sim-cluster`.
 //! What of the real code is not in it, and why: docs/adr/0020-cluster-simulation.md.
 
 mod cluster;

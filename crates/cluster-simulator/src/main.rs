@@ -48,7 +48,7 @@ struct Arguments {
     plan: Option<String>,
     shrinks: bool,
     reports: bool,
-    tells: bool,
+    with_story: bool,
 }
 
 impl Arguments {
@@ -64,7 +64,7 @@ impl Arguments {
             plan: None,
             shrinks: false,
             reports: false,
-            tells: false,
+            with_story: false,
         };
         while let Some(option) = words.next() {
             let mut value = || words.next().ok_or_else(|| format!("{option} needs a value"));
@@ -80,7 +80,7 @@ impl Arguments {
                 "--plan" => arguments.plan = Some(value()?),
                 "--shrink" => arguments.shrinks = true,
                 "--report" => arguments.reports = true,
-                "--story" => arguments.tells = true,
+                "--story" => arguments.with_story = true,
                 _ => return Err(format!("unknown option {option}\n{HELP}").into()),
             }
         }
@@ -104,9 +104,9 @@ fn main() -> ExitCode {
     }
     let done = Arguments::parse(std::env::args().skip(1)).and_then(|arguments| match arguments.plan()? {
         Some(plan) if arguments.shrinks => show(plan, PATIENCE, &arguments).map(|()| ExitCode::FAILURE),
-        Some(plan) if arguments.reports => print_report(&run_watched(&plan, arguments.tells)),
+        Some(plan) if arguments.reports => print_report(&run_watched(&plan, arguments.with_story)),
         Some(plan) => Ok(tell(&plan, &run_watched(&plan, true))),
-        None => judge(&arguments),
+        None => run_campaign(&arguments),
     });
     done.unwrap_or_else(|error| {
         eprintln!("quorate-cluster-simulator: {error}");
@@ -114,13 +114,13 @@ fn main() -> ExitCode {
     })
 }
 
-fn run_watched(plan: &Plan, tells: bool) -> Report {
+fn run_watched(plan: &Plan, with_story: bool) -> Report {
     std::panic::set_hook(Box::new(|panic| {
         if let Ok(mut first) = PANICKED.lock() {
             first.get_or_insert_with(|| panic.to_string());
         }
     }));
-    let mut report = run(plan, tells);
+    let mut report = run(plan, with_story);
     let panicked = PANICKED.lock().ok().and_then(|mut first| first.take());
     if let Some(what) = panicked {
         report.violation.get_or_insert(Violation { id: "panic".to_owned(), what });
@@ -161,7 +161,7 @@ fn tell(plan: &Plan, report: &Report) -> ExitCode {
     }
 }
 
-fn judge(arguments: &Arguments) -> Result<ExitCode, Box<dyn Error>> {
+fn run_campaign(arguments: &Arguments) -> Result<ExitCode, Box<dyn Error>> {
     let campaign = arguments.campaign;
     if !IS_REPEATABLE {
         eprintln!("built without --cfg tokio_unstable: runs cannot be repeated (make sim-cluster sets it)");

@@ -1,7 +1,7 @@
 //! What happens in a run, drawn from its seed: the cluster, its traffic, and what goes wrong.
 
-use crate::random_streams::Chance;
-use crate::simulated_host::crash_trigger::Moment;
+use crate::random_streams::SeededRng;
+use crate::simulated_host::crash_trigger::CrashPoint;
 use crate::simulated_host::faulty_network::Latency;
 use quorate_domain::Refill;
 use quorate_ledger::Reserve;
@@ -76,10 +76,10 @@ pub(crate) enum Provider {
 }
 
 impl Provider {
-    fn draw(chance: &Chance) -> Self {
-        match chance.within(0..1_000) {
+    fn draw(rng: &SeededRng) -> Self {
+        match rng.within(0..1_000) {
             0..20 => Self::LosesUsage,
-            20..40 => Self::Overbills(chance.within(1..100)),
+            20..40 => Self::Overbills(rng.within(1..100)),
             40..50 => Self::Hangs,
             50..60 => Self::IsGone,
             60..80 => Self::BreaksOff,
@@ -112,12 +112,12 @@ impl RequestPlan {
 pub(crate) struct Fault {
     pub(crate) at_ms: u64,
     pub(crate) for_ms: u64,
-    pub(crate) what: What,
+    pub(crate) what: FaultKind,
 }
 
 /// Whom it meets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Who {
+pub(crate) enum FaultTarget {
     Node(usize),
     /// Whoever leads at that moment.
     Leader,
@@ -125,17 +125,17 @@ pub(crate) enum Who {
 
 /// What goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum What {
+pub(crate) enum FaultKind {
     /// The process dies.
-    Kill(Who),
+    Kill(FaultTarget),
     /// The machine is gone.
-    Vanish(Who),
+    Vanish(FaultTarget),
     /// Neither heard nor hearing.
-    CutOff(Who),
+    CutOff(FaultTarget),
     /// What is sent to it is lost.
-    Deafen(Who),
+    Deafen(FaultTarget),
     /// What it sends is lost.
-    Mute(Who),
+    Mute(FaultTarget),
     /// From one to the other nothing gets through.
     OneWay(usize, usize),
     /// Two nodes do not see each other.
@@ -145,51 +145,51 @@ pub(crate) enum What {
     /// The same, but one sees both sides.
     Bridge(usize),
     /// The machine stands still.
-    Pause(Who),
+    Pause(FaultTarget),
     /// Its time of day jumps by so many milliseconds.
-    Jump(Who, i64),
+    Jump(FaultTarget, i64),
     /// The connections between two nodes break.
     Reset(usize, usize),
     /// All its connections break again and again.
     Shake(usize),
     /// Its process dies, and an old copy of its journal is put in place of the journal.
-    RollBack(Who),
+    RollBack(FaultTarget),
     /// Its process dies, and one begins with an old copy of all its files.
-    Copy(Who),
+    Copy(FaultTarget),
     /// Syncs take up to so many microseconds.
-    SlowDisk(Who, u64),
+    SlowDisk(FaultTarget, u64),
     /// The process dies at the next such moment.
-    Trip(Who, Moment),
+    Trip(FaultTarget, CrashPoint),
     /// Two camps that do not see each other both need the vote of whoever leads, who dies again and again while it votes.
     Contest,
     /// Leadership is handed over.
     Transfer,
     /// The process is told to stop, and started again.
-    Drain(Who),
+    Drain(FaultTarget),
     /// Somebody takes a node for dead that is not, and ends its session.
-    Expire(Who),
+    Expire(FaultTarget),
     /// Another node joins.
     Join,
     /// A node is removed for good.
     Remove(usize),
 }
 
-fn bucket(chance: &Chance) -> (Refill, u64, Reserve) {
-    let (refill, capacity) = match chance.place(3) {
-        0 => (Refill::Second, chance.within(100..600)),
-        1 => (Refill::Minute, chance.within(300..3_000)),
-        _ => (Refill::Minute, chance.within(3_000..30_000)),
+fn bucket(rng: &SeededRng) -> (Refill, u64, Reserve) {
+    let (refill, capacity) = match rng.index(3) {
+        0 => (Refill::Second, rng.within(100..600)),
+        1 => (Refill::Minute, rng.within(300..3_000)),
+        _ => (Refill::Minute, rng.within(3_000..30_000)),
     };
-    (refill, capacity, if chance.per_mille(500) { Reserve::Estimate } else { Reserve::Bound })
+    (refill, capacity, if rng.per_mille(500) { Reserve::Estimate } else { Reserve::Bound })
 }
 
 /// A time of day jumps by some minutes, or by hours, forward or back.
 const MINUTES_MS: u64 = 120_000;
 const HOURS_MS: u64 = 10_000_000;
 
-fn jump(chance: &Chance, most_ms: u64) -> i64 {
-    let far = i64::try_from(chance.within(0..most_ms)).unwrap_or(0);
-    if chance.per_mille(500) { far } else { -far }
+fn jump(rng: &SeededRng, most_ms: u64) -> i64 {
+    let far = i64::try_from(rng.within(0..most_ms)).unwrap_or(0);
+    if rng.per_mille(500) { far } else { -far }
 }
 
 impl Listed for Plan {
@@ -215,42 +215,42 @@ impl Plan {
     /// The run of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        let chance = Chance::of(seed, 1);
-        let nodes = [3, 3, 3, 4, 5][chance.place(5)];
-        let runs_ms = chance.within(8_000..16_000);
-        let snapshots = match chance.place(4) {
+        let rng = SeededRng::of(seed, 1);
+        let nodes = [3, 3, 3, 4, 5][rng.index(5)];
+        let runs_ms = rng.within(8_000..16_000);
+        let snapshots = match rng.index(4) {
             0 => (5_000, 1_000),
             1 => (200, 50),
             2 => (60, 10),
             _ => (25, 0),
         };
-        let late = [0, 5, 20][chance.place(3)];
+        let late = [0, 5, 20][rng.index(3)];
         let mut plan = Self {
             seed,
             nodes,
-            latency: Latency { usual_us: [400, 2_000, 10_000][chance.place(3)], late, late_us: 250_000 },
-            sync_us: [300, 2_000, 10_000, 80_000][chance.place(4)],
+            latency: Latency { usual_us: [400, 2_000, 10_000][rng.index(3)], late, late_us: 250_000 },
+            sync_us: [300, 2_000, 10_000, 80_000][rng.index(4)],
             snapshots,
-            ppm: (0..=nodes).map(|_| i64::try_from(chance.within(0..1_900)).unwrap_or(0) - 950).collect(),
-            before_minute_ms: chance.within(6_000..20_000),
+            ppm: (0..=nodes).map(|_| i64::try_from(rng.within(0..1_900)).unwrap_or(0) - 950).collect(),
+            before_minute_ms: rng.within(6_000..20_000),
             runs_ms,
             revoke_ms: runs_ms * 6 / 10,
             limits: [0; 3],
-            permits: chance.within(1..5),
-            bucket: bucket(&chance),
-            open_keys: [1, 2].into_iter().filter(|_| chance.per_mille(400)).collect(),
+            permits: rng.within(1..5),
+            bucket: bucket(&rng),
+            open_keys: [1, 2].into_iter().filter(|_| rng.per_mille(400)).collect(),
             requests: Vec::new(),
             limit_changes: Vec::new(),
             faults: Vec::new(),
         };
-        plan.draw_requests(&chance);
-        plan.draw_faults(&chance);
-        if chance.per_mille(350) {
-            plan.draw_usurpation(&chance);
+        plan.draw_requests(&rng);
+        plan.draw_faults(&rng);
+        if rng.per_mille(350) {
+            plan.draw_leader_isolation(&rng);
         }
         // Last, so that the rest of a seed stays what it was.
-        if chance.per_mille(150) {
-            plan.draw_copy(&chance);
+        if rng.per_mille(150) {
+            plan.draw_copy(&rng);
         }
         plan.faults.sort_by_key(|fault| fault.at_ms);
         plan
@@ -262,103 +262,116 @@ impl Plan {
         Self { requests: Vec::new(), ..self.clone() }
     }
 
-    fn draw_requests(&mut self, chance: &Chance) {
-        let count = chance.within(60..260);
+    fn draw_requests(&mut self, rng: &SeededRng) {
+        let count = rng.within(60..260);
         // As good as can be, or far too low for most.
-        let expected_of = [1, 4][chance.place(2)];
+        let expected_of = [1, 4][rng.index(2)];
         for _ in 0..count {
-            let most = chance.within(10..200);
-            let takes_ms = if chance.per_mille(60) { 3_000 } else { chance.within(1..400) };
+            let most = rng.within(10..200);
+            let takes_ms = if rng.per_mille(60) { 3_000 } else { rng.within(1..400) };
             self.requests.push(RequestPlan {
-                at_ms: chance.within(0..self.runs_ms),
-                node: chance.place(self.nodes),
-                key: chance.place(KEYS),
+                at_ms: rng.within(0..self.runs_ms),
+                node: rng.index(self.nodes),
+                key: rng.index(KEYS),
                 most,
-                least: if chance.per_mille(300) { chance.within(5..most + 1) } else { most },
-                expected: chance.within(1..most.div_ceil(expected_of) + 1),
-                actual: chance.within(1..most + 1),
+                least: if rng.per_mille(300) { rng.within(5..most + 1) } else { most },
+                expected: rng.within(1..most.div_ceil(expected_of) + 1),
+                actual: rng.within(1..most + 1),
                 takes_ms,
-                patience_ms: chance.within(50..2_500),
-                provider: Provider::draw(chance),
+                patience_ms: rng.within(50..2_500),
+                provider: Provider::draw(rng),
             });
         }
         self.requests.sort_by_key(|request| request.at_ms);
         let demand: u64 = self.requests.iter().map(|request| request.actual).sum();
         // Between plenty, and so little that most are turned away.
-        let part = |least, most| (demand * chance.within(least..most) / 1_000).max(50);
+        let part = |least, most| (demand * rng.within(least..most) / 1_000).max(50);
         self.limits = [part(200, 1_300), part(200, 1_300), part(80, 600)];
-        if chance.per_mille(100) {
+        if rng.per_mille(100) {
             // Larger than the whole budget.
-            let request = &mut self.requests[chance.place(usize::try_from(count).unwrap_or(1))];
+            let request = &mut self.requests[rng.index(usize::try_from(count).unwrap_or(1))];
             request.most = self.limits[1] + 1;
             request.least = request.most;
         }
-        for _ in 0..chance.within(0..3) {
-            self.limit_changes.push((chance.within(0..self.runs_ms), part(200, 1_300)));
+        for _ in 0..rng.within(0..3) {
+            self.limit_changes.push((rng.within(0..self.runs_ms), part(200, 1_300)));
         }
         self.limit_changes.sort_unstable();
     }
 
-    fn draw_faults(&mut self, chance: &Chance) {
-        let count = chance.within(1..9);
+    fn draw_faults(&mut self, rng: &SeededRng) {
+        let count = rng.within(1..9);
         for _ in 0..count {
-            let at_ms = chance.within(200..self.runs_ms);
-            let for_ms =
-                if chance.per_mille(200) { chance.within(3_000..8_000) } else { chance.within(100..3_000) };
-            self.faults.push(Fault { at_ms, for_ms, what: self.draw_fault(chance) });
+            let at_ms = rng.within(200..self.runs_ms);
+            let for_ms = if rng.per_mille(200) { rng.within(3_000..8_000) } else { rng.within(100..3_000) };
+            self.faults.push(Fault { at_ms, for_ms, what: self.draw_fault(rng) });
         }
-        if chance.per_mille(150) {
-            self.faults.push(Fault { at_ms: chance.within(200..self.runs_ms), for_ms: 0, what: What::Join });
+        if rng.per_mille(150) {
+            self.faults.push(Fault {
+                at_ms: rng.within(200..self.runs_ms),
+                for_ms: 0,
+                what: FaultKind::Join,
+            });
         }
-        if self.nodes > 3 && chance.per_mille(250) {
-            let what = What::Remove(chance.place(self.nodes));
-            self.faults.push(Fault { at_ms: chance.within(200..self.runs_ms), for_ms: 0, what });
+        if self.nodes > 3 && rng.per_mille(250) {
+            let what = FaultKind::Remove(rng.index(self.nodes));
+            self.faults.push(Fault { at_ms: rng.within(200..self.runs_ms), for_ms: 0, what });
         }
     }
 
-    fn draw_copy(&mut self, chance: &Chance) {
-        let who = if chance.per_mille(400) { Who::Leader } else { Who::Node(chance.place(self.nodes)) };
-        let (at_ms, for_ms) = (chance.within(200..self.runs_ms), chance.within(0..4_000));
-        self.faults.push(Fault { at_ms, for_ms, what: What::Copy(who) });
+    fn draw_copy(&mut self, rng: &SeededRng) {
+        let target =
+            if rng.per_mille(400) { FaultTarget::Leader } else { FaultTarget::Node(rng.index(self.nodes)) };
+        let (at_ms, for_ms) = (rng.within(200..self.runs_ms), rng.within(0..4_000));
+        self.faults.push(Fault { at_ms, for_ms, what: FaultKind::Copy(target) });
     }
 
     /// A leader is out of reach until long after another has taken its place, and keys are revoked meanwhile.
-    fn draw_usurpation(&mut self, chance: &Chance) {
-        let (at_ms, for_ms) = (chance.within(500..self.runs_ms - 3_000), chance.within(3_000..7_000));
-        let leader = Who::Leader;
-        let what = [What::CutOff(leader), What::CutOff(leader), What::Mute(leader), What::Deafen(leader)];
-        self.faults.push(Fault { at_ms, for_ms, what: what[chance.place(4)] });
-        self.revoke_ms = at_ms + chance.within(800..for_ms - 500);
+    fn draw_leader_isolation(&mut self, rng: &SeededRng) {
+        let (at_ms, for_ms) = (rng.within(500..self.runs_ms - 3_000), rng.within(3_000..7_000));
+        let leader = FaultTarget::Leader;
+        let what = [
+            FaultKind::CutOff(leader),
+            FaultKind::CutOff(leader),
+            FaultKind::Mute(leader),
+            FaultKind::Deafen(leader),
+        ];
+        self.faults.push(Fault { at_ms, for_ms, what: what[rng.index(4)] });
+        self.revoke_ms = at_ms + rng.within(800..for_ms - 500);
     }
 
-    fn draw_fault(&self, chance: &Chance) -> What {
-        let node = chance.place(self.nodes);
-        let other = (node + 1 + chance.place(self.nodes - 1)) % self.nodes;
-        let who = if chance.per_mille(400) { Who::Leader } else { Who::Node(node) };
-        let moments =
-            [Moment::AnsweredUnsynced, Moment::SpentUnsynced, Moment::LogUntold, Moment::JournalUntold];
-        match chance.place(32) {
-            0..=3 => What::Kill(who),
-            4 | 5 => What::Vanish(who),
-            6 | 7 => What::CutOff(who),
-            8 => What::Deafen(who),
-            9 => What::Mute(who),
-            10 => What::OneWay(node, other),
-            11 => What::Pair(node, other),
-            12 => What::Split(1 + chance.place(self.nodes - 1)),
-            13 => What::Bridge(node),
-            14 => What::Pause(who),
-            15 => What::Jump(who, jump(chance, MINUTES_MS)),
-            30 | 31 => What::Jump(who, jump(chance, HOURS_MS)),
-            16 => What::Reset(node, other),
-            17 => What::SlowDisk(who, chance.within(20_000..900_000)),
-            18 => What::Transfer,
-            19 => What::Expire(who),
-            20..=23 => What::Trip(who, moments[chance.place(4)]),
-            24 | 25 => What::Contest,
-            26 => What::Shake(node),
-            27 | 28 => What::RollBack(who),
-            _ => What::Drain(who),
+    fn draw_fault(&self, rng: &SeededRng) -> FaultKind {
+        let node = rng.index(self.nodes);
+        let other = (node + 1 + rng.index(self.nodes - 1)) % self.nodes;
+        let target = if rng.per_mille(400) { FaultTarget::Leader } else { FaultTarget::Node(node) };
+        let points = [
+            CrashPoint::AnsweredUnsynced,
+            CrashPoint::SpentUnsynced,
+            CrashPoint::LogUntold,
+            CrashPoint::JournalUntold,
+        ];
+        match rng.index(32) {
+            0..=3 => FaultKind::Kill(target),
+            4 | 5 => FaultKind::Vanish(target),
+            6 | 7 => FaultKind::CutOff(target),
+            8 => FaultKind::Deafen(target),
+            9 => FaultKind::Mute(target),
+            10 => FaultKind::OneWay(node, other),
+            11 => FaultKind::Pair(node, other),
+            12 => FaultKind::Split(1 + rng.index(self.nodes - 1)),
+            13 => FaultKind::Bridge(node),
+            14 => FaultKind::Pause(target),
+            15 => FaultKind::Jump(target, jump(rng, MINUTES_MS)),
+            30 | 31 => FaultKind::Jump(target, jump(rng, HOURS_MS)),
+            16 => FaultKind::Reset(node, other),
+            17 => FaultKind::SlowDisk(target, rng.within(20_000..900_000)),
+            18 => FaultKind::Transfer,
+            19 => FaultKind::Expire(target),
+            20..=23 => FaultKind::Trip(target, points[rng.index(4)]),
+            24 | 25 => FaultKind::Contest,
+            26 => FaultKind::Shake(node),
+            27 | 28 => FaultKind::RollBack(target),
+            _ => FaultKind::Drain(target),
         }
     }
 }

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 /// A stream of lots.
 #[derive(Debug)]
-pub(crate) struct Chance(Mutex<ChaCha8Rng>);
+pub(crate) struct SeededRng(Mutex<ChaCha8Rng>);
 
-impl Chance {
+impl SeededRng {
     /// The stream of this number of a run.
     pub(crate) fn of(seed: u64, stream: u64) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -25,7 +25,7 @@ impl Chance {
     }
 
     /// A place in a list of this length.
-    pub(crate) fn place(&self, length: usize) -> usize {
+    pub(crate) fn index(&self, length: usize) -> usize {
         self.0.lock().random_range(0..length)
     }
 

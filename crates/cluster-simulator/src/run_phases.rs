@@ -1,14 +1,14 @@
 //! One run: a cluster is founded and grown, traffic and harm go on for a while, everything is healed, and the judge closes the books.
 
-use crate::cluster::shared_state::{Alive, World, node_id};
+use crate::cluster::shared_state::{LiveNode, World, node_id};
 use crate::coverage_states::Reached;
-use crate::random_plan::{Fault, KEYS, Plan, RequestPlan, What};
-use crate::simulated_host::faulty_network::Death;
+use crate::random_plan::{Fault, FaultKind, KEYS, Plan, RequestPlan};
+use crate::simulated_host::faulty_network::CrashKind;
 use crate::workloads::admin_operations::{
-    Book, all_owner, apply, is_there, key_text, new_key, new_key_that, new_route, organisation, pepper,
-    permits, put, spec,
+    Registers, apply, budget_exists, key_text, new_key, new_key_with, new_route, organisation, pepper,
+    permits, put, spec, traffic_owner,
 };
-use crate::workloads::client_requests::Ending;
+use crate::workloads::client_requests::RequestResult;
 use quorate_catalog::{
     Change, Command as CatalogCommand, Expected as CatalogExpected, Founding, KeySpec, OrganisationSpec,
     Outcome as CatalogOutcome, Owner, WithoutQuorum,
@@ -25,15 +25,15 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// Longer than anything takes when nothing is wrong: then somebody waits for ever.
-const PATIENCE: Duration = Duration::from_secs(30);
-const WRITE_LIMIT: Duration = Duration::from_secs(5);
-const LOOK: Duration = Duration::from_millis(50);
+const LIVENESS_TIMEOUT: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A request that fits is admitted in this time once all is well.
 const ADMITTED_WITHIN: Duration = Duration::from_secs(5);
 /// The number of a key whose requests spend no budget.
-const KNOCKER: u64 = 60;
+const PROBE_KEY: u64 = 60;
 /// Log time that moves so far at once, or stays so far behind, follows a clock that jumped.
-const FAR: Span = Span::from_millis(1_800_000);
+const CLOCK_JUMP_THRESHOLD: Span = Span::from_millis(1_800_000);
 /// The longest a run takes, in simulated time.
 const RUN_MAX: Duration = Duration::from_secs(300);
 
@@ -65,27 +65,28 @@ pub struct Report {
 /// # Panics
 /// When the runtime cannot be built.
 #[must_use]
-pub fn run(plan: &Plan, tells: bool) -> Report {
+pub fn run(plan: &Plan, with_story: bool) -> Report {
     seed_this_thread(plan.seed ^ 0x5eed);
     let runtime = runtime(plan.seed);
     let (seed, plan) = (plan.seed, plan.clone());
     let report = runtime.block_on(async {
-        let world = Arc::new(World::new(plan, tells));
-        if tokio::time::timeout(RUN_MAX, world.clone().all()).await.is_err() {
-            world.broken("live", "the run does not end".to_owned());
+        let world = Arc::new(World::new(plan, with_story));
+        if tokio::time::timeout(RUN_MAX, world.clone().run_phases()).await.is_err() {
+            world.violate("live", "the run does not end".to_owned());
         }
         let history = world.furthest().and_then(|alive| alive.replica.state().history());
         let entries = history.map_or(0, |history| history.applied);
-        let lost: u64 = world.seats.iter().map(|seat| seat.platter.lost.load(Ordering::Relaxed)).sum();
-        let mut judge = world.judge.lock();
-        judge.coverage.reach_times(Reached::UnsyncedLost, lost);
+        let lost: u64 =
+            world.machines.iter().map(|machine| machine.storage.lost.load(Ordering::Relaxed)).sum();
+        let mut checker = world.checker.lock();
+        checker.coverage.reach_times(Reached::UnsyncedLost, lost);
         Report {
             seed,
-            violation: judge.violation.clone(),
-            coverage: judge.coverage.clone(),
+            violation: checker.violation.clone(),
+            coverage: checker.coverage.clone(),
             digest: world.story.digest(),
-            admitted: judge.admitted,
-            denied: judge.denied,
+            admitted: checker.admitted,
+            denied: checker.denied,
             entries,
             simulated_ms: crate::simulated_time::millis(world.at()),
             story: world.story.lines(),
@@ -98,9 +99,9 @@ pub fn run(plan: &Plan, tells: bool) -> Report {
 
 #[cfg(tokio_unstable)]
 fn runtime(seed: u64) -> tokio::runtime::Runtime {
-    let lots = tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes());
+    let rng_seed = tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes());
     let mut builder = tokio::runtime::Builder::new_current_thread();
-    let built = builder.enable_time().start_paused(true).rng_seed(lots).build();
+    let built = builder.enable_time().start_paused(true).rng_seed(rng_seed).build();
     built.expect("a runtime without I/O needs nothing of the system")
 }
 
@@ -115,7 +116,7 @@ fn runtime(_seed: u64) -> tokio::runtime::Runtime {
 pub const IS_REPEATABLE: bool = cfg!(tokio_unstable);
 
 /// What the run began with.
-struct Begun {
+struct Setup {
     shared: BudgetId,
     /// The keys that will be revoked: one that requests come with, and one that spends nothing.
     revoked: [KeyId; 2],
@@ -123,36 +124,36 @@ struct Begun {
 }
 
 impl World {
-    async fn all(self: Arc<Self>) {
-        let Some(begun) = self.found().await else {
-            return self.broken("live", "the cluster was not founded".to_owned());
+    async fn run_phases(self: Arc<Self>) {
+        let Some(setup) = self.bootstrap().await else {
+            return self.violate("live", "the cluster was not founded".to_owned());
         };
         self.story.tell(|| "the cluster stands".to_owned());
         let until = self.at() + Duration::from_millis(self.plan.runs_ms);
-        self.spawn(self.clone().send_requests(begun.texts.clone()));
-        self.spawn(self.clone().do_harm());
+        self.spawn(self.clone().send_requests(setup.texts.clone()));
+        self.spawn(self.clone().inject_faults());
         let shared = Subject::Organisation(organisation());
-        self.spawn(self.clone().change_limits(begun.shared, shared));
-        let book = self.aside(self.clone().keep_book(until));
+        self.spawn(self.clone().change_limits(setup.shared, shared));
+        let registers = self.spawn_with_result(self.clone().exercise_registers(until));
         let revoke_at = self.at() + Duration::from_millis(self.plan.revoke_ms);
-        let keys = self.aside(self.clone().keep_keys((begun.revoked, revoke_at)));
-        self.spawn(self.clone().knock((key_text(KNOCKER).expose().to_owned(), revoke_at)));
+        let keys = self.spawn_with_result(self.clone().create_and_revoke_keys((setup.revoked, revoke_at)));
+        self.spawn(self.clone().probe_revoked_key((key_text(PROBE_KEY).expose().to_owned(), revoke_at)));
         while self.at() < until {
-            self.look_around();
+            self.observe_ledger();
             if self.is_broken() {
                 return;
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         self.heal().await;
-        let (Ok(book), Ok(keys)) = (book.await, keys.await) else {
-            return self.broken("live", "an operator was never answered".to_owned());
+        let (Ok(registers), Ok(keys)) = (registers.await, keys.await) else {
+            return self.violate("live", "an operator was never answered".to_owned());
         };
-        self.end_well(book, &keys).await;
+        self.check_recovery(registers, &keys).await;
     }
 
     /// Does something aside, and brings back what came of it.
-    fn aside<T: Send + 'static>(
+    fn spawn_with_result<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> oneshot::Receiver<T> {
@@ -162,15 +163,15 @@ impl World {
     }
 
     /// Whether a node is in the table, as one that runs knows.
-    fn is_member(&self, place: usize) -> bool {
+    fn is_member(&self, index: usize) -> bool {
         let known =
-            |alive: &Arc<Alive>| alive.replica.state().membership.read().get(node_id(place)).is_some();
+            |alive: &Arc<LiveNode>| alive.replica.state().membership.read().get(node_id(index)).is_some();
         self.all_alive().iter().any(known)
     }
 
     /// Gives every member a seat at once, an even number too: what matters here begins after that.
-    async fn seat_all(&self) {
-        while let Some(alive) = self.some_alive() {
+    async fn make_all_voters(&self) {
+        while let Some(alive) = self.random_alive() {
             let (expected, voters) = {
                 let table = alive.replica.state().membership.read();
                 (table.revision(), table.iter().map(|(id, _)| id).collect())
@@ -178,28 +179,28 @@ impl World {
             let by = By { actor: "simulator".to_owned(), reason: None };
             let order = Order { expected, by, change: MemberChange::Seat { voters } };
             let command = quorate_membership::Command::Change(order);
-            let seated = alive.bridged.propose_membership(command, WRITE_LIMIT).await;
-            if let Ok(quorate_membership::Outcome::Done) = seated {
+            let outcome = alive.bridged.propose_membership(command, WRITE_TIMEOUT).await;
+            if let Ok(quorate_membership::Outcome::Done) = outcome {
                 return;
             }
         }
     }
 
-    async fn found(self: &Arc<Self>) -> Option<Begun> {
-        for place in 0..self.plan.nodes {
-            self.boot(place);
-            if !self.wait_for(|| self.is_member(place)).await {
+    async fn bootstrap(self: &Arc<Self>) -> Option<Setup> {
+        for index in 0..self.plan.nodes {
+            self.boot(index);
+            if !self.wait_for(|| self.is_member(index)).await {
                 return None;
             }
-            self.seat_all().await;
+            self.make_all_voters().await;
             let votes = || {
                 let all = self.all_alive();
-                let sees = |alive: &Arc<Alive>| {
+                let sees = |alive: &Arc<LiveNode>| {
                     let status = alive.replica.status();
                     status.leader.is_some()
-                        && status.peers.iter().filter(|peer| peer.votes).count() == place + 1
+                        && status.peers.iter().filter(|peer| peer.votes).count() == index + 1
                 };
-                all.len() == place + 1 && all.iter().all(sees)
+                all.len() == index + 1 && all.iter().all(sees)
             };
             if !self.wait_for(votes).await {
                 return None;
@@ -215,22 +216,22 @@ impl World {
         changes.extend(texts.iter().enumerate().map(|(number, text)| {
             let is_open = self.plan.open_keys.contains(&number);
             let without_quorum = if is_open { WithoutQuorum::Open } else { WithoutQuorum::Closed };
-            new_key_that(text, KeySpec { owner: all_owner(), without_quorum, ..KeySpec::default() })
+            new_key_with(text, KeySpec { owner: traffic_owner(), without_quorum, ..KeySpec::default() })
         }));
-        changes.push(new_key(&key_text(KNOCKER), Owner::default()));
+        changes.push(new_key(&key_text(PROBE_KEY), Owner::default()));
         for command in [found, apply(changes)] {
-            let outcome = alive.bridged.propose_catalog(command, WRITE_LIMIT).await.ok()?;
+            let outcome = alive.bridged.propose_catalog(command, WRITE_TIMEOUT).await.ok()?;
             if let CatalogOutcome::Rejected(rejection) = outcome {
-                self.broken("start", rejection.to_string());
+                self.violate("start", rejection.to_string());
                 return None;
             }
         }
-        let [for_ever, by_the_minute, of_each] = self.plan.limits;
+        let [lifetime, per_minute, per_key] = self.plan.limits;
         let all = Subject::Organisation(organisation());
-        let shared = self.put_budget(spec(all.clone(), Kind::Lifetime, for_ever)).await?;
-        self.put_budget(spec(all, Kind::Fixed(Period::Minute), by_the_minute)).await?;
+        let shared = self.put_budget(spec(all.clone(), Kind::Lifetime, lifetime)).await?;
+        self.put_budget(spec(all, Kind::Fixed(Period::Minute), per_minute)).await?;
         for text in &texts[..2] {
-            self.put_budget(spec(Subject::Key(text.id()), Kind::Lifetime, of_each)).await?;
+            self.put_budget(spec(Subject::Key(text.id()), Kind::Lifetime, per_key)).await?;
         }
         let third = Subject::Key(texts[2].id());
         self.put_budget(permits(third.clone(), self.plan.permits)).await?;
@@ -240,36 +241,36 @@ impl World {
         if !self.wait_for(open).await {
             return None;
         }
-        let revoked = [texts[KEYS - 1].id(), key_text(KNOCKER).id()];
+        let revoked = [texts[KEYS - 1].id(), key_text(PROBE_KEY).id()];
         let texts = texts.iter().map(|text| text.expose().to_owned()).collect();
-        Some(Begun { shared, revoked, texts })
+        Some(Setup { shared, revoked, texts })
     }
 
     async fn put_budget(&self, spec: BudgetSpec) -> Option<BudgetId> {
-        let alive = self.some_alive()?;
+        let alive = self.random_alive()?;
         let (unit, reserve, limit) = (spec.unit, spec.reserve, spec.limit.get());
         let command = put(spec, Expected::Absent);
-        let outcome = alive.bridged.propose_ledger(command, WRITE_LIMIT).await.ok()?;
-        if !is_there(&outcome) {
-            self.broken("start", format!("a budget was refused: {outcome:?}"));
+        let outcome = alive.bridged.propose_ledger(command, WRITE_TIMEOUT).await.ok()?;
+        if !budget_exists(&outcome) {
+            self.violate("start", format!("a budget was refused: {outcome:?}"));
         }
         let Outcome::BudgetStored { budget, .. } = outcome else { return None };
-        let mut judge = self.judge.lock();
-        judge.allowed.insert(budget, limit);
+        let mut checker = self.checker.lock();
+        checker.allowed.insert(budget, limit);
         if unit == Unit::Permits {
-            judge.permits.insert(budget);
+            checker.permits.insert(budget);
         }
         if reserve == Reserve::Estimate {
-            judge.by_estimate.insert(budget);
+            checker.by_estimate.insert(budget);
         }
         Some(budget)
     }
 
-    fn look_around(&self) {
-        self.look();
+    fn observe_ledger(&self) {
+        self.observe();
         let Some(furthest) = self.furthest() else { return };
         let ledger = furthest.replica.state().ledger.read();
-        self.look_at_log_time(&ledger);
+        self.cover_log_time(&ledger);
         let mut windows = self.windows.lock();
         for (id, budget) in ledger.budgets() {
             let account = budget.current();
@@ -285,20 +286,20 @@ impl World {
                 self.reach(Reached::WaitedForDebt);
             }
             if let Some(central) = account.central() {
-                self.look_at_round(&ledger, central);
+                self.cover_round(&ledger, central);
             }
         }
     }
 
-    fn look_at_log_time(&self, ledger: &Ledger) {
+    fn cover_log_time(&self, ledger: &Ledger) {
         let now = ledger.time();
         let before = std::mem::replace(&mut *self.log_time.lock(), now);
         // The first look says nothing.
-        if before != LogTime::default() && now.since(before) > FAR {
+        if before != LogTime::default() && now.since(before) > CLOCK_JUMP_THRESHOLD {
             self.reach(Reached::LogTimeLeapt);
         }
-        let leader = self.leader().and_then(|place| self.alive(place));
-        if leader.is_some_and(|leader| now.since(leader.clock.wall()) > FAR) {
+        let leader = self.leader().and_then(|index| self.alive(index));
+        if leader.is_some_and(|leader| now.since(leader.clock.wall()) > CLOCK_JUMP_THRESHOLD) {
             self.reach(Reached::LogTimeStood);
             let mut buckets = ledger.budgets().filter(|(_, budget)| budget.spec().kind.refill().is_some());
             if buckets.any(|(_, bucket)| bucket.current().line_length() > 0) {
@@ -307,9 +308,9 @@ impl World {
         }
     }
 
-    fn look_at_round(&self, ledger: &Ledger, central: &Central) {
+    fn cover_round(&self, ledger: &Ledger, central: &Central) {
         self.reach(Reached::CentralMode);
-        if self.hub.is_cut() {
+        if self.network.is_cut() {
             self.reach(Reached::CentralModeWhileCut);
         }
         if !central.is_under_way() {
@@ -318,12 +319,12 @@ impl World {
         if central.round() != central.since() {
             self.reach(Reached::LaterRound);
         }
-        let sees_few = |node: NodeId| {
-            let place = usize::try_from(node.get() - 1).unwrap_or(usize::MAX);
-            self.hub.reaches(place, self.plan.nodes) + 1 < self.plan.nodes
+        let is_partitioned = |node: NodeId| {
+            let index = usize::try_from(node.get() - 1).unwrap_or(usize::MAX);
+            self.network.reachable_peers(index, self.plan.nodes) + 1 < self.plan.nodes
         };
         let mut asked = central.unanswered().filter_map(|session| ledger.session(session));
-        if asked.any(|session| sees_few(session.node)) {
+        if asked.any(|session| is_partitioned(session.node)) {
             self.reach(Reached::RecallUnanswered);
         }
     }
@@ -331,56 +332,56 @@ impl World {
     async fn wait_for(&self, state: impl Fn() -> bool) -> bool {
         let reached = async {
             while !state() && !self.is_broken() {
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(PATIENCE, reached).await.is_ok()
+        tokio::time::timeout(LIVENESS_TIMEOUT, reached).await.is_ok()
     }
 
     /// Everything is well again: ways are open, machines run, and all that belong to the cluster are up.
     async fn heal(self: &Arc<Self>) {
         self.story.tell(|| "everything is healed".to_owned());
         self.is_healed.store(true, Ordering::Relaxed);
-        for (place, seat) in self.seats.iter().enumerate() {
-            seat.platter.slowness_us.store(self.plan.sync_us, Ordering::Relaxed);
-            seat.platter.wire.disarm();
-            if seat.now.lock().is_out {
-                self.end(place, Death::Killed);
+        for (index, machine) in self.machines.iter().enumerate() {
+            machine.storage.max_sync_us.store(self.plan.sync_us, Ordering::Relaxed);
+            machine.storage.trigger.disarm();
+            if machine.state.lock().is_out {
+                self.crash(index, CrashKind::Killed);
             }
         }
-        self.hub.heal_all();
-        for (place, seat) in self.seats.iter().enumerate() {
-            if !seat.now.lock().is_out {
-                self.boot(place);
+        self.network.heal_all();
+        for (index, machine) in self.machines.iter().enumerate() {
+            if !machine.state.lock().is_out {
+                self.boot(index);
             }
         }
     }
 
     fn members(&self) -> usize {
-        self.seats.iter().filter(|seat| !seat.now.lock().is_out).count()
+        self.machines.iter().filter(|machine| !machine.state.lock().is_out).count()
     }
 
-    fn is_well(&self) -> bool {
+    fn is_healthy(&self) -> bool {
         let all = self.all_alive();
-        let drains = self.seats.iter().any(|seat| seat.now.lock().drains);
-        let serves = |alive: &Arc<Alive>| {
+        let drains = self.machines.iter().any(|machine| machine.state.lock().drains);
+        let serves = |alive: &Arc<LiveNode>| {
             let is_fresh = alive.replica.lease().0.is_fresh(alive.clock.mono());
             alive.replica.status().leader.is_some() && alive.funds.is_open() && is_fresh
         };
         !drains && all.len() == self.members() && all.iter().all(serves)
     }
 
-    async fn end_well(self: &Arc<Self>, mut book: Book, keys: &[KeyId]) {
+    async fn check_recovery(self: &Arc<Self>, mut registers: Registers, keys: &[KeyId]) {
         // What was begun before goes on for a while: late deaths come back, drains end.
-        if !self.wait_for(|| self.is_well()).await {
-            return self.broken("live", format!("not all serve again: {}", self.describe()));
+        if !self.wait_for(|| self.is_healthy()).await {
+            return self.violate("live", format!("not all serve again: {}", self.describe()));
         }
-        self.read_book(&mut book).await;
+        self.read_all_registers(&mut registers).await;
         self.check_keys(keys);
         self.probe().await;
         let idle = || self.all_alive().iter().all(|alive| alive.busy.load(Ordering::Relaxed) == 0);
         if !self.wait_for(idle).await {
-            return self.broken("L2", "a request is never served nor turned away".to_owned());
+            return self.violate("L2", "a request is never served nor turned away".to_owned());
         }
         // Providers may still work for nodes that are gone.
         tokio::time::sleep(Duration::from_secs(4)).await;
@@ -392,7 +393,7 @@ impl World {
             let catalog = alive.replica.state().catalog.read();
             for key in keys {
                 if !catalog.keys().contains_key(key) {
-                    self.broken("linearizable", format!("key {key} was acknowledged and is lost"));
+                    self.violate("linearizable", format!("key {key} was acknowledged and is lost"));
                 }
             }
         }
@@ -401,25 +402,27 @@ impl World {
     /// A request that fits is admitted on every node; at once, but where somebody has ended the node's session: the node hears of
     /// that when it speaks the next time, and whoever made it speak is told to try again.
     async fn probe(self: &Arc<Self>) {
-        let (Some(alive), text) = (self.some_alive(), key_text(50)) else { return };
+        let (Some(alive), text) = (self.random_alive(), key_text(50)) else { return };
         let created =
-            alive.bridged.propose_catalog(apply(vec![new_key(&text, Owner::default())]), WRITE_LIMIT).await;
+            alive.bridged.propose_catalog(apply(vec![new_key(&text, Owner::default())]), WRITE_TIMEOUT).await;
         let subject = Subject::Key(text.id());
         if created.is_err() || self.put_budget(spec(subject, Kind::Lifetime, 10_000)).await.is_none() {
-            return self.broken("live", "nothing can be written after all is healed".to_owned());
+            return self.violate("live", "nothing can be written after all is healed".to_owned());
         }
         let request = RequestPlan::small();
         for (number, alive) in self.all_alive().into_iter().enumerate() {
-            if alive.bridged.read_barrier(WRITE_LIMIT).await.is_err() {
-                self.broken("live", "no read is confirmed after all is healed".to_owned());
+            if alive.bridged.read_barrier(WRITE_TIMEOUT).await.is_err() {
+                self.violate("live", "no read is confirmed after all is healed".to_owned());
             }
             let served = async {
-                while self.serve(&alive, (1_000 + number, &request), text.expose()).await != Ending::Served {
-                    tokio::time::sleep(LOOK).await;
+                while self.serve(&alive, (1_000 + number, &request), text.expose()).await
+                    != RequestResult::Served
+                {
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
             };
             if tokio::time::timeout(ADMITTED_WITHIN, served).await.is_err() {
-                self.broken("live", format!("node {} does not serve what fits", alive.life.node + 1));
+                self.violate("live", format!("node {} does not serve what fits", alive.process.node + 1));
             }
         }
     }
@@ -427,10 +430,10 @@ impl World {
     /// All sessions are closed, and the books compared.
     async fn close(self: &Arc<Self>) {
         let all = self.all_alive();
-        all.iter().for_each(|alive| alive.stop_money.cancel());
-        let closed = || all.iter().all(|alive| alive.money_stopped.is_cancelled());
+        all.iter().for_each(|alive| alive.stop_funds.cancel());
+        let closed = || all.iter().all(|alive| alive.funds_stopped.is_cancelled());
         if !self.wait_for(closed).await {
-            return self.broken("live", "a session is never closed".to_owned());
+            return self.violate("live", "a session is never closed".to_owned());
         }
         let same = || {
             let histories: Vec<_> = all
@@ -440,11 +443,11 @@ impl World {
             histories.windows(2).all(|pair| pair[0] == pair[1])
         };
         if !self.wait_for(same).await {
-            return self.broken("live", "not all apply the same".to_owned());
+            return self.violate("live", "not all apply the same".to_owned());
         }
         for alive in &all {
             let hash = alive.replica.state().hash();
-            self.judge.lock().hash(alive.life.node, hash.applied, hash.sha256);
+            self.checker.lock().check_state_hash(alive.process.node, hash.applied, hash.sha256);
         }
         let Some(furthest) = self.furthest() else { return };
         let ledger = furthest.replica.state().ledger.read();
@@ -452,18 +455,21 @@ impl World {
             self.reach(Reached::OverspendTold);
         }
         if let Err(broken) = ledger.validate() {
-            self.broken(broken.id, broken.what);
+            self.violate(broken.id, broken.what);
         }
         // A node whose removal nobody confirmed is a member, and does not come back either.
         let members = all.iter().map(|alive| alive.replica.node()).collect();
         // What a node that was taken for dead had not reported yet is in doubt with all it held.
         // Restoring an old journal, alone or with all files, erases overrun that was not yet reported.
         let is_loss = |fault: &Fault| {
-            matches!(fault.what, What::Expire(_) | What::RollBack(_) | What::Copy(_) | What::Remove(_))
+            matches!(
+                fault.what,
+                FaultKind::Expire(_) | FaultKind::RollBack(_) | FaultKind::Copy(_) | FaultKind::Remove(_)
+            )
         };
         let loses_nothing = !self.plan.faults.iter().any(is_loss);
-        let all: Vec<_> = (0..self.seats.len()).map(node_id).collect();
-        self.judge.lock().close(&ledger, (&all, &members), loses_nothing);
+        let all: Vec<_> = (0..self.machines.len()).map(node_id).collect();
+        self.checker.lock().check_at_end(&ledger, (&all, &members), loses_nothing);
     }
 
     fn describe(&self) -> String {
@@ -472,7 +478,7 @@ impl World {
             let is_fresh = alive.replica.lease().0.is_fresh(alive.clock.mono());
             format!(
                 "{}: {:?} of {:?} term {} applied {} funds {} fresh {is_fresh}",
-                alive.life.node + 1,
+                alive.process.node + 1,
                 status.role,
                 status.leader,
                 status.term,
@@ -495,7 +501,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_cluster_lives_through_its_run_and_keeps_all_promises() {
+    fn a_cluster_completes_its_run_without_a_violation() {
         let report = run(&Plan::of(1), false);
         assert_eq!(report.violation, None);
         assert!(report.admitted > 0);

@@ -14,8 +14,8 @@ pub(crate) struct Story {
 }
 
 impl Story {
-    pub(crate) fn new(start: Instant, tells: bool) -> Self {
-        Self { start, digest: AtomicU64::new(0), lines: tells.then(Mutex::default) }
+    pub(crate) fn new(start: Instant, with_story: bool) -> Self {
+        Self { start, digest: AtomicU64::new(0), lines: with_story.then(Mutex::default) }
     }
 
     /// Something that belongs to the digest alone.

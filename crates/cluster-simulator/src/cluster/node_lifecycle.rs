@@ -1,12 +1,12 @@
 //! A node: what `quorate serve` builds, but for its servers. The replica, the journal, the treasurer and the ticker are the real
 //! ones, and so is everything below them down to the host.
 
-use crate::cluster::shared_state::{Alive, World};
+use crate::cluster::shared_state::{LiveNode, World};
 use crate::coverage_states::Reached;
 use crate::simulated_host::crashing_disk::NodeDisk;
 use crate::simulated_host::drifting_clock::NodeClock;
-use crate::simulated_host::faulty_network::{Death, address};
-use crate::simulated_host::node_process::Life;
+use crate::simulated_host::faulty_network::{CrashKind, address};
+use crate::simulated_host::node_process::Process;
 use crate::simulated_host::peer_sockets::NodeNetwork;
 use prometheus_client::registry::Registry;
 use quorate_consensus::host::Host;
@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) const JOURNAL: &str = "/node/journal";
 
 /// As long as a node has to return its grants when it is told to stop.
-const RETURN_LIMIT: Duration = Duration::from_secs(5);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Longer than any clock jumps.
 const TOKEN_TTL: Span = Span::from_millis(60 * 24 * 60 * 60 * 1_000);
 /// Between two tries to join.
@@ -38,42 +38,42 @@ const JOIN_PAUSE: Duration = Duration::from_millis(500);
 
 impl World {
     /// Starts what is on a machine.
-    pub(crate) fn boot(self: &Arc<Self>, place: usize) {
-        if self.seats[place].now.lock().life.is_some() {
+    pub(crate) fn boot(self: &Arc<Self>, index: usize) {
+        if self.machines[index].state.lock().process.is_some() {
             return;
         }
-        self.hub.revived(place);
-        let life = Arc::new(Life::new(place, self.hub.clone()));
-        self.seats[place].now.lock().life = Some(life.clone());
-        self.story.tell(|| format!("node {} starts", place + 1));
-        let (world, own) = (self.clone(), life.clone());
-        life.spawn(async move { world.live(own).await });
+        self.network.on_boot(index);
+        let process = Arc::new(Process::new(index, self.network.clone()));
+        self.machines[index].state.lock().process = Some(process.clone());
+        self.story.tell(|| format!("node {} starts", index + 1));
+        let (world, own) = (self.clone(), process.clone());
+        process.spawn(async move { world.run_node(own).await });
     }
 
-    async fn live(self: Arc<Self>, life: Arc<Life>) {
-        let clock: Arc<dyn Clock> = Arc::new(NodeClock::boot(self.seats[life.node].clock.clone()));
-        let disk = NodeDisk::new(self.seats[life.node].platter.clone(), life.clone());
+    async fn run_node(self: Arc<Self>, process: Arc<Process>) {
+        let clock: Arc<dyn Clock> = Arc::new(NodeClock::boot(self.machines[process.node].clock.clone()));
+        let disk = NodeDisk::new(self.machines[process.node].storage.clone(), process.clone());
         let journal_metrics = JournalMetrics::register(&mut Registry::default(), clock.clone());
-        let is_copy = self.is_copy(life.node);
+        let is_copy = self.is_copy(process.node);
         let noted = if is_copy { Journal::note_copied_on(&disk, JOURNAL.as_ref()) } else { Ok(()) };
         let journal = noted.and_then(|()| Journal::open_on(&disk, JOURNAL.as_ref(), journal_metrics));
-        let started = self.start(&life, &clock, &disk).await;
+        let started = self.start(&process, &clock, &disk).await;
         let (journal, (replica, runner)) = match (journal, started) {
             (Ok(journal), Ok(started)) => (journal, started),
-            (Err(error), _) => return self.broken("start", error.to_string()),
-            (_, Err(error)) => return self.broken("start", format!("node {}: {error}", life.node + 1)),
+            (Err(error), _) => return self.violate("start", error.to_string()),
+            (_, Err(error)) => return self.violate("start", format!("node {}: {error}", process.node + 1)),
         };
         let bridged: Arc<dyn quorate_gateway::replica::Replica> = Arc::new(BridgedReplica(replica.clone()));
-        self.look_at_journal(&journal, replica.node());
+        self.cover_journal(&journal, replica.node());
         let bridge = Arc::new(BridgedJournal(journal.clone()));
-        let (funds, treasurer) = Funds::new(bridged.clone(), bridge, clock.clone());
-        funds.keep_tally_in(self.seats[life.node].memory.lock().clone());
+        let (funds, worker) = Funds::new(bridged.clone(), bridge, clock.clone());
+        funds.keep_tally_in(self.machines[process.node].memory.lock().clone());
         let metrics = quorate_gateway::Metrics::new(&mut Registry::default());
         let context = NodeContext::new(bridged.clone(), funds.clone(), clock.clone(), metrics.into());
         let admission = Arc::new(Admission::new(&context));
         let token = CancellationToken::new;
-        let alive = Arc::new(Alive {
-            life: life.clone(),
+        let alive = Arc::new(LiveNode {
+            process: process.clone(),
             replica,
             bridged,
             funds,
@@ -82,43 +82,44 @@ impl World {
             journal,
             clock,
             busy: AtomicUsize::new(0),
-            stop_money: token(),
-            money_stopped: token(),
+            stop_funds: token(),
+            funds_stopped: token(),
             stop_raft: token(),
             raft_stopped: token(),
         });
-        life.spawn(self.clone().run_raft(alive.clone(), runner));
+        process.spawn(self.clone().run_raft(alive.clone(), runner));
         if is_copy {
-            life.spawn(self.clone().settle(alive.clone()));
+            process.spawn(self.clone().adopt_copy(alive.clone()));
         }
-        life.spawn(self.clone().run_money(alive.clone(), treasurer));
-        let beat = keep_time(alive.bridged.clone(), alive.clock.clone(), alive.stop_money.clone());
-        life.spawn(beat);
-        life.spawn(self.clone().watch(alive.clone()));
-        self.story.tell(|| format!("node {} serves as {}", life.node + 1, alive.replica.node()));
-        let mut sitting = self.seats[life.node].now.lock();
-        if sitting.life.as_ref().is_some_and(|current| Arc::ptr_eq(current, &life)) {
-            sitting.alive = Some(alive);
+        process.spawn(self.clone().run_funds(alive.clone(), worker));
+        let ticker = keep_time(alive.bridged.clone(), alive.clock.clone(), alive.stop_funds.clone());
+        process.spawn(ticker);
+        process.spawn(self.clone().check_applied(alive.clone()));
+        self.story.tell(|| format!("node {} serves as {}", process.node + 1, alive.replica.node()));
+        let mut state = self.machines[process.node].state.lock();
+        if state.process.as_ref().is_some_and(|current| Arc::ptr_eq(current, &process)) {
+            state.alive = Some(alive);
         }
     }
 
     /// Resumes if there is something to resume, and joins otherwise, until it succeeds.
     async fn start(
         &self,
-        life: &Arc<Life>,
+        process: &Arc<Process>,
         clock: &Arc<dyn Clock>,
         disk: &NodeDisk,
     ) -> Result<(Replica, Runner), StartError> {
         loop {
-            match self.start_as(life, clock, (disk, Start::Resume)).await {
+            match self.start_as(process, clock, (disk, Start::Resume)).await {
                 Err(StartError::NoIdentity) => {}
                 ended => return ended,
             }
-            let start = if life.node == 0 { Start::Found } else { Start::Join(self.token(life.node).await) };
-            match self.start_as(life, clock, (disk, start)).await {
+            let start =
+                if process.node == 0 { Start::Found } else { Start::Join(self.token(process.node).await) };
+            match self.start_as(process, clock, (disk, start)).await {
                 // A cluster whose own clocks are off rejects every new node until an operator corrects them.
                 Err(StartError::ClockOff { .. }) if self.is_healed.load(Ordering::Relaxed) => {
-                    self.seats.iter().for_each(|seat| seat.clock.correct());
+                    self.machines.iter().for_each(|machine| machine.clock.correct());
                     tokio::time::sleep(JOIN_PAUSE).await;
                 }
                 Err(StartError::NotJoined { .. } | StartError::ClockOff { .. }) => {
@@ -130,41 +131,41 @@ impl World {
     }
 
     /// As an operator does: has any node make a token, and names all others as seeds.
-    async fn token(&self, place: usize) -> JoinToken {
+    async fn token(&self, index: usize) -> JoinToken {
         loop {
-            if let Some(other) = self.some_alive()
+            if let Some(other) = self.random_alive()
                 && let Ok(token) = other.replica.create_token(TOKEN_TTL, 1, "operator".to_owned()).await
             {
-                return JoinToken { seeds: self.seeds(place), ..token };
+                return JoinToken { seeds: self.seeds(index), ..token };
             }
             tokio::time::sleep(JOIN_PAUSE).await;
         }
     }
 
-    fn seeds(&self, place: usize) -> Vec<String> {
-        let others = (0..self.plan.nodes).filter(|other| *other != place);
+    fn seeds(&self, index: usize) -> Vec<String> {
+        let others = (0..self.plan.nodes).filter(|other| *other != index);
         others.map(|other| address(other).to_string()).collect()
     }
 
     async fn start_as(
         &self,
-        life: &Arc<Life>,
+        process: &Arc<Process>,
         clock: &Arc<dyn Clock>,
         (disk, start): (&NodeDisk, Start),
     ) -> Result<(Replica, Runner), StartError> {
-        let network = Arc::new(NodeNetwork(life.clone()));
+        let network = Arc::new(NodeNetwork(process.clone()));
         let host = Host { disk: Arc::new(disk.clone()), network };
         let metrics = Metrics::register(&mut Registry::default(), clock.clone());
         let (every, keep) = self.plan.snapshots;
         let settings = Settings {
             dir: "/node".into(),
-            from_elsewhere: self.is_copy(life.node),
-            listen: address(life.node),
+            from_elsewhere: self.is_copy(process.node),
+            listen: address(process.node),
             advertise: None,
             seeds: Vec::new(),
             name: None,
             zone: None,
-            admin_address: address(life.node).to_string(),
+            admin_address: address(process.node).to_string(),
             certificates: CERTIFICATE_LIFETIME,
             levels: Levels::OURS,
             timings: Timings::default(),
@@ -176,49 +177,50 @@ impl World {
     }
 
     /// Whether an old copy of all its files is on a machine, and nobody has let its node in yet.
-    fn is_copy(&self, place: usize) -> bool {
-        self.seats[place].now.lock().newer_disk.is_some()
+    fn is_copy(&self, index: usize) -> bool {
+        self.machines[index].state.lock().newer_disk.is_some()
     }
 
     /// From now on its files are those of the node.
-    async fn settle(self: Arc<Self>, alive: Arc<Alive>) {
+    async fn adopt_copy(self: Arc<Self>, alive: Arc<LiveNode>) {
         alive.replica.takes_part().await;
-        if self.seats[alive.life.node].now.lock().newer_disk.take().is_some() {
+        if self.machines[alive.process.node].state.lock().newer_disk.take().is_some() {
             self.reach(Reached::OldCopyLetIn);
         }
     }
 
     /// As an operator does who is told that it was an old copy.
-    fn put_newer_back(self: &Arc<Self>, place: usize, copy_boot: BootId) {
-        let Some(newer) = self.seats[place].now.lock().newer_disk.take() else { return };
-        self.end(place, Death::Killed);
-        let copy = self.seats[place].platter.exchange(newer);
-        self.seats[place].now.lock().refused_copy = Some((copy_boot, copy));
-        self.boot(place);
+    fn put_newer_back(self: &Arc<Self>, index: usize, copy_boot: BootId) {
+        let Some(newer) = self.machines[index].state.lock().newer_disk.take() else { return };
+        self.crash(index, CrashKind::Killed);
+        let copy = self.machines[index].storage.swap_image(newer);
+        self.machines[index].state.lock().refused_copy = Some((copy_boot, copy));
+        self.boot(index);
     }
 
     /// Returns whether the cluster registered the start of a copy that had already given up.
     ///
     /// The copy's request can be delayed at a paused leader. Once it commits, the copy is the node's directory.
-    fn has_registered_refused_copy(&self, alive: &Alive) -> bool {
-        let copy_boot = self.seats[alive.life.node].now.lock().refused_copy.as_ref().map(|(boot, _)| *boot);
-        let registered = |other: Arc<Alive>| {
+    fn has_registered_refused_copy(&self, alive: &LiveNode) -> bool {
+        let copy_boot =
+            self.machines[alive.process.node].state.lock().refused_copy.as_ref().map(|(boot, _)| *boot);
+        let registered = |other: Arc<LiveNode>| {
             other.replica.state().membership.read().get(alive.replica.node()).map(|it| it.boot)
         };
         copy_boot.is_some() && self.furthest().and_then(registered) == copy_boot
     }
 
     /// Starts the refused copy again, in place of the newer files.
-    fn put_copy_back(self: &Arc<Self>, place: usize) {
-        let Some((_, copy)) = self.seats[place].now.lock().refused_copy.take() else { return };
-        self.end(place, Death::Killed);
-        let newer = self.seats[place].platter.exchange(copy);
-        self.seats[place].now.lock().newer_disk = Some(newer);
-        self.boot(place);
+    fn put_copy_back(self: &Arc<Self>, index: usize) {
+        let Some((_, copy)) = self.machines[index].state.lock().refused_copy.take() else { return };
+        self.crash(index, CrashKind::Killed);
+        let newer = self.machines[index].storage.swap_image(copy);
+        self.machines[index].state.lock().newer_disk = Some(newer);
+        self.boot(index);
     }
 
     /// What the journal of a node that comes back says, beside what the others know.
-    fn look_at_journal(&self, journal: &Journal, node: NodeId) {
+    fn cover_journal(&self, journal: &Journal, node: NodeId) {
         let (Some(other), Ok(marks)) = (self.furthest(), journal.load()) else { return };
         let ledger = other.replica.state().ledger.read();
         if journal.generation() < ledger.journal_of(node) {
@@ -235,70 +237,70 @@ impl World {
         }
     }
 
-    async fn run_raft(self: Arc<Self>, alive: Arc<Alive>, runner: Runner) {
+    async fn run_raft(self: Arc<Self>, alive: Arc<LiveNode>, runner: Runner) {
         let ended = runner.run(alive.stop_raft.clone()).await;
         alive.raft_stopped.cancel();
-        let node = alive.life.node + 1;
+        let node = alive.process.node + 1;
         match ended {
             Ok(()) => {}
-            Err(error) if !alive.life.lives() => drop(error),
+            Err(error) if !alive.process.is_alive() => drop(error),
             Err(RunError::Expelled(Refusal::Card(Mismatch::Removed(_))))
-                if self.seats[alive.life.node].now.lock().is_out => {}
+                if self.machines[alive.process.node].state.lock().is_out => {}
             Err(RunError::Expelled(Refusal::Card(
                 Mismatch::RolledBack(_) | Mismatch::LostEntries(_) | Mismatch::Cloned(_),
-            ))) if self.is_copy(alive.life.node) => {
+            ))) if self.is_copy(alive.process.node) => {
                 self.reach(Reached::OldCopyRefused);
-                let (world, place, boot) = (self.clone(), alive.life.node, alive.bridged.boot());
-                self.spawn(async move { world.put_newer_back(place, boot) });
+                let (world, index, boot) = (self.clone(), alive.process.node, alive.bridged.boot());
+                self.spawn(async move { world.put_newer_back(index, boot) });
             }
             Err(RunError::Expelled(Refusal::Card(Mismatch::RolledBack(_))))
                 if self.has_registered_refused_copy(&alive) =>
             {
-                let (world, place) = (self.clone(), alive.life.node);
-                self.spawn(async move { world.put_copy_back(place) });
+                let (world, index) = (self.clone(), alive.process.node);
+                self.spawn(async move { world.put_copy_back(index) });
             }
             // openraft may end before anybody has told it.
-            Err(RunError::Raft(_)) if self.seats[alive.life.node].now.lock().is_out => {}
-            Err(error) => self.broken("run", format!("node {node}: {error}")),
+            Err(RunError::Raft(_)) if self.machines[alive.process.node].state.lock().is_out => {}
+            Err(error) => self.violate("run", format!("node {node}: {error}")),
         }
     }
 
-    async fn run_money(self: Arc<Self>, alive: Arc<Alive>, treasurer: FundsWorker) {
-        let ended = treasurer.run(alive.stop_money.clone(), RETURN_LIMIT).await;
-        alive.money_stopped.cancel();
+    async fn run_funds(self: Arc<Self>, alive: Arc<LiveNode>, worker: FundsWorker) {
+        let ended = worker.run(alive.stop_funds.clone(), DRAIN_TIMEOUT).await;
+        alive.funds_stopped.cancel();
         if let Err(error) = ended
-            && alive.life.lives()
+            && alive.process.is_alive()
         {
-            self.broken("run", format!("node {}: {error}", alive.life.node + 1));
+            self.violate("run", format!("node {}: {error}", alive.process.node + 1));
         }
     }
 
     /// Looks at the node whenever it has applied something.
-    async fn watch(self: Arc<Self>, alive: Arc<Alive>) {
+    async fn check_applied(self: Arc<Self>, alive: Arc<LiveNode>) {
         let mut applied = alive.replica.applied();
-        let (place, platter) = (alive.life.node, self.seats[alive.life.node].platter.clone());
-        let mut installed = platter.installed.load(Ordering::Relaxed);
+        let (index, storage) = (alive.process.node, self.machines[alive.process.node].storage.clone());
+        let mut installed = storage.installed.load(Ordering::Relaxed);
         let mut session: Option<SessionId> = None;
         let mut since_hash = 0;
         while applied.changed().await.is_ok() {
-            let index = *applied.borrow_and_update();
+            let log_index = *applied.borrow_and_update();
             let Some(history) = alive.replica.state().history() else { continue };
-            self.story.mix(&[place as u64, index, u64::from(history.sha256[0])]);
-            self.judge.lock().history(place, history.applied, history.sha256);
+            self.story.mix(&[index as u64, log_index, u64::from(history.sha256[0])]);
+            self.checker.lock().check_log_digest(index, history.applied, history.sha256);
             since_hash += 1;
-            if since_hash >= 16 && index.is_multiple_of(4) {
+            if since_hash >= 16 && log_index.is_multiple_of(4) {
                 since_hash = 0;
                 let hash = alive.replica.state().hash();
-                self.judge.lock().hash(place, hash.applied, hash.sha256);
+                self.checker.lock().check_state_hash(index, hash.applied, hash.sha256);
                 if let Err(broken) = alive.replica.state().ledger.read().validate() {
-                    self.broken(broken.id, broken.what);
+                    self.violate(broken.id, broken.what);
                 }
             }
-            let now = platter.installed.load(Ordering::Relaxed);
+            let now = storage.installed.load(Ordering::Relaxed);
             if now > installed {
                 installed = now;
                 self.reach(Reached::SnapshotInstalled);
-                if self.holds_grants(place) {
+                if self.holds_grants(index) {
                     self.reach(Reached::SnapshotInstalledWithGrant);
                 }
             }
@@ -310,17 +312,17 @@ impl World {
                 session = open;
             }
             self.note_revocations(&alive);
-            self.follow_rates();
-            self.look();
+            self.observe_rate_limits();
+            self.observe();
         }
     }
 
     /// A revocation is committed when the first node shows it.
-    fn note_revocations(&self, alive: &Alive) {
+    fn note_revocations(&self, alive: &LiveNode) {
         let at = self.at();
         let catalog = alive.replica.state().catalog.read();
-        let mut judge = self.judge.lock();
-        for (key, revocation) in &mut judge.revocations {
+        let mut checker = self.checker.lock();
+        for (key, revocation) in &mut checker.revocations {
             let is_revoked = || catalog.keys().get(key).is_some_and(|key| key.is_revoked());
             if revocation.committed.is_none() && is_revoked() {
                 revocation.committed = Some(at);
@@ -329,31 +331,31 @@ impl World {
     }
 
     /// Stops a node in order, as SIGTERM does, and starts it again after a while.
-    pub(crate) async fn drain(self: Arc<Self>, place: usize, pause: Duration) {
-        let Some(alive) = self.alive(place) else { return };
-        if std::mem::replace(&mut self.seats[place].now.lock().drains, true) {
+    pub(crate) async fn drain(self: Arc<Self>, index: usize, pause: Duration) {
+        let Some(alive) = self.alive(index) else { return };
+        if std::mem::replace(&mut self.machines[index].state.lock().drains, true) {
             return;
         }
-        self.story.tell(|| format!("node {} drains", place + 1));
+        self.story.tell(|| format!("node {} drains", index + 1));
         let finished = async {
             while alive.busy.load(Ordering::Relaxed) > 0 {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
         // Requests that do not end in time are left to the journal.
-        let _ = tokio::time::timeout(RETURN_LIMIT, finished).await;
-        alive.stop_money.cancel();
-        let _ = tokio::time::timeout(RETURN_LIMIT * 3, alive.money_stopped.cancelled()).await;
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, finished).await;
+        alive.stop_funds.cancel();
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT * 3, alive.funds_stopped.cancelled()).await;
         alive.stop_raft.cancel();
-        let _ = tokio::time::timeout(RETURN_LIMIT, alive.raft_stopped.cancelled()).await;
-        if !alive.life.lives() {
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, alive.raft_stopped.cancelled()).await;
+        if !alive.process.is_alive() {
             return;
         }
-        self.end(place, Death::Killed);
+        self.crash(index, CrashKind::Killed);
         self.reach(Reached::Drained);
         tokio::time::sleep(pause).await;
-        if !self.seats[place].now.lock().is_out {
-            self.boot(place);
+        if !self.machines[index].state.lock().is_out {
+            self.boot(index);
         }
     }
 }

@@ -1,14 +1,14 @@
 //! All there is in a run, and who is alive in it.
 
 use crate::coverage_states::Reached;
-use crate::invariant_checker::Judge;
-use crate::random_plan::{Plan, Who};
-use crate::random_streams::Chance;
-use crate::simulated_host::crash_trigger::Tripwire;
-use crate::simulated_host::crashing_disk::{Image, Platter};
+use crate::invariant_checker::Checker;
+use crate::random_plan::{FaultTarget, Plan};
+use crate::random_streams::SeededRng;
+use crate::simulated_host::crash_trigger::CrashTrigger;
+use crate::simulated_host::crashing_disk::{Image, Storage};
 use crate::simulated_host::drifting_clock::MachineClock;
-use crate::simulated_host::faulty_network::{Death, Hub};
-use crate::simulated_host::node_process::Life;
+use crate::simulated_host::faulty_network::{CrashKind, SimNetwork};
+use crate::simulated_host::node_process::Process;
 use crate::simulated_time::now;
 use crate::story_and_digest::Story;
 use parking_lot::Mutex;
@@ -33,36 +33,36 @@ pub(crate) struct World {
     pub(crate) plan: Plan,
     pub(crate) start: Instant,
     pub(crate) story: Arc<Story>,
-    pub(crate) hub: Arc<Hub>,
-    pub(crate) chance: Chance,
-    pub(crate) judge: Mutex<Judge>,
+    pub(crate) network: Arc<SimNetwork>,
+    pub(crate) rng: SeededRng,
+    pub(crate) checker: Mutex<Checker>,
     /// The windows that were open when somebody looked last, and how many stood in line for them.
     pub(crate) windows: Mutex<BTreeMap<BudgetId, (WindowId, usize)>>,
     /// Log time when somebody looked last.
     pub(crate) log_time: Mutex<LogTime>,
     /// Whether nothing goes wrong any more.
     pub(crate) is_healed: AtomicBool,
-    pub(crate) seats: Vec<Seat>,
+    pub(crate) machines: Vec<Machine>,
     /// What outlives nodes: providers, clients, operators, faults.
     tasks: Mutex<JoinSet<()>>,
 }
 
 /// A machine, and the node on it.
 #[derive(Debug)]
-pub(crate) struct Seat {
-    pub(crate) platter: Arc<Platter>,
+pub(crate) struct Machine {
+    pub(crate) storage: Arc<Storage>,
     pub(crate) clock: Arc<MachineClock>,
     pub(crate) memory: Mutex<Arc<MachineMemory>>,
-    pub(crate) now: Mutex<Sitting>,
+    pub(crate) state: Mutex<MachineState>,
 }
 
 /// What is on a machine now.
 #[derive(Debug, Default)]
-pub(crate) struct Sitting {
+pub(crate) struct MachineState {
     /// The process, from its start on.
-    pub(crate) life: Option<Arc<Life>>,
+    pub(crate) process: Option<Arc<Process>>,
     /// The same once it is a member and serves.
-    pub(crate) alive: Option<Arc<Alive>>,
+    pub(crate) alive: Option<Arc<LiveNode>>,
     /// Whether it is stopping in order.
     pub(crate) drains: bool,
     /// Whether the node was removed for good, or has not joined yet.
@@ -74,35 +74,35 @@ pub(crate) struct Sitting {
 }
 
 impl World {
-    pub(crate) fn new(plan: Plan, tells: bool) -> Self {
+    pub(crate) fn new(plan: Plan, with_story: bool) -> Self {
         let start = now();
-        let story = Arc::new(Story::new(start, tells));
+        let story = Arc::new(Story::new(start, with_story));
         let seed = plan.seed;
-        let wires: Vec<Arc<Tripwire>> = (0..=plan.nodes).map(|_| Arc::default()).collect();
-        let lots = (Chance::of(seed, 2), story.clone());
-        let hub = Arc::new(Hub::new(plan.latency.clone(), lots, wires.clone()));
-        let platter = |place: usize| {
-            Platter::new(Chance::of(seed, 10 + place as u64), plan.sync_us, wires[place].clone())
+        let triggers: Vec<Arc<CrashTrigger>> = (0..=plan.nodes).map(|_| Arc::default()).collect();
+        let network_inputs = (SeededRng::of(seed, 2), story.clone());
+        let network = Arc::new(SimNetwork::new(plan.latency.clone(), network_inputs, triggers.clone()));
+        let storage = |index: usize| {
+            Storage::new(SeededRng::of(seed, 10 + index as u64), plan.sync_us, triggers[index].clone())
         };
-        let seat = |place: usize| Seat {
-            platter: Arc::new(platter(place)),
-            clock: Arc::new(MachineClock::new(start, plan.ppm[place], plan.before_minute_ms)),
+        let machine = |index: usize| Machine {
+            storage: Arc::new(storage(index)),
+            clock: Arc::new(MachineClock::new(start, plan.ppm[index], plan.before_minute_ms)),
             memory: Mutex::default(),
-            now: Mutex::new(Sitting { is_out: place >= plan.nodes, ..Sitting::default() }),
+            state: Mutex::new(MachineState { is_out: index >= plan.nodes, ..MachineState::default() }),
         };
-        let seats = (0..=plan.nodes).map(seat).collect();
-        let chance = Chance::of(seed, 3);
+        let machines = (0..=plan.nodes).map(machine).collect();
+        let rng = SeededRng::of(seed, 3);
         Self {
             plan,
             start,
             story,
-            hub,
-            chance,
-            judge: Mutex::default(),
+            network,
+            rng,
+            checker: Mutex::default(),
             windows: Mutex::default(),
             log_time: Mutex::default(),
             is_healed: AtomicBool::new(false),
-            seats,
+            machines,
             tasks: Mutex::default(),
         }
     }
@@ -117,12 +117,12 @@ impl World {
     }
 
     pub(crate) fn reach(&self, state: Reached) {
-        self.judge.lock().reach(state);
+        self.checker.lock().reach(state);
     }
 
-    pub(crate) fn broken(&self, id: &str, what: String) {
+    pub(crate) fn violate(&self, id: &str, what: String) {
         self.story.tell(|| format!("BROKEN {id}: {what}"));
-        self.judge.lock().broken(id, what);
+        self.checker.lock().violate(id, what);
     }
 
     pub(crate) fn is_healed(&self) -> bool {
@@ -130,27 +130,27 @@ impl World {
     }
 
     pub(crate) fn is_broken(&self) -> bool {
-        self.judge.lock().violation.is_some()
+        self.checker.lock().violation.is_some()
     }
 
     /// The node that serves at a place.
-    pub(crate) fn alive(&self, place: usize) -> Option<Arc<Alive>> {
-        self.seats[place].now.lock().alive.clone()
+    pub(crate) fn alive(&self, index: usize) -> Option<Arc<LiveNode>> {
+        self.machines[index].state.lock().alive.clone()
     }
 
     /// All that serve.
-    pub(crate) fn all_alive(&self) -> Vec<Arc<Alive>> {
-        (0..self.seats.len()).filter_map(|place| self.alive(place)).collect()
+    pub(crate) fn all_alive(&self) -> Vec<Arc<LiveNode>> {
+        (0..self.machines.len()).filter_map(|index| self.alive(index)).collect()
     }
 
     /// Some node that serves, drawn by lot.
-    pub(crate) fn some_alive(&self) -> Option<Arc<Alive>> {
+    pub(crate) fn random_alive(&self) -> Option<Arc<LiveNode>> {
         let all = self.all_alive();
-        (!all.is_empty()).then(|| all[self.chance.place(all.len())].clone())
+        (!all.is_empty()).then(|| all[self.rng.index(all.len())].clone())
     }
 
     /// The one that has applied most.
-    pub(crate) fn furthest(&self) -> Option<Arc<Alive>> {
+    pub(crate) fn furthest(&self) -> Option<Arc<LiveNode>> {
         self.all_alive()
             .into_iter()
             .max_by_key(|alive| alive.replica.state().history().map(|history| history.applied))
@@ -160,7 +160,7 @@ impl World {
     fn leaders(&self) -> Vec<(u64, usize)> {
         let leaders = self.all_alive().into_iter().filter_map(|alive| {
             let status = alive.replica.status();
-            (status.role == Role::Leader).then_some((status.term, alive.life.node))
+            (status.role == Role::Leader).then_some((status.term, alive.process.node))
         });
         let mut leaders: Vec<_> = leaders.collect();
         leaders.sort_unstable();
@@ -169,48 +169,48 @@ impl World {
 
     /// Where whoever leads is; of two, the one of the later term.
     pub(crate) fn leader(&self) -> Option<usize> {
-        self.leaders().pop().map(|(_, place)| place)
+        self.leaders().pop().map(|(_, index)| index)
     }
 
     /// A leader whose place another has taken, and does not know it. In openraft's order of votes two may lead in one term.
-    pub(crate) fn former_leader(&self) -> Option<Arc<Alive>> {
+    pub(crate) fn former_leader(&self) -> Option<Arc<LiveNode>> {
         let leaders = self.leaders();
         (leaders.len() > 1).then(|| self.alive(leaders[0].1)).flatten()
     }
 
     /// One that has heard of the latest term.
-    pub(crate) fn up_to_date(&self) -> Option<Arc<Alive>> {
+    pub(crate) fn up_to_date(&self) -> Option<Arc<LiveNode>> {
         let all = self.all_alive().into_iter();
         all.max_by_key(|alive| (alive.replica.status().term, alive.replica.leader().borrow().is_some()))
     }
 
-    pub(crate) fn place_of(&self, who: Who) -> Option<usize> {
-        match who {
-            Who::Node(place) => Some(place),
-            Who::Leader => self.leader(),
+    pub(crate) fn resolve_target(&self, target: FaultTarget) -> Option<usize> {
+        match target {
+            FaultTarget::Node(index) => Some(index),
+            FaultTarget::Leader => self.leader(),
         }
     }
 
     /// Looks at the cluster: who leads, what is unreserved, how budgets are handed out.
-    pub(crate) fn look(&self) {
+    pub(crate) fn observe(&self) {
         for alive in self.all_alive() {
             let status = alive.replica.status();
             if status.role == Role::Leader {
-                self.judge.lock().leads(alive.life.node, status.term);
+                self.checker.lock().observe_leader(alive.process.node, status.term);
             }
         }
-        self.sample();
+        self.sample_unreserved();
     }
 
     /// Buckets are judged by what the ledger has heard of, as far as anybody knows.
-    pub(crate) fn follow_rates(&self) {
+    pub(crate) fn observe_rate_limits(&self) {
         if let Some(furthest) = self.furthest() {
             let ledger = furthest.replica.state().ledger.read();
-            self.judge.lock().rates.follow(&ledger);
+            self.checker.lock().rates.follow(&ledger);
         }
     }
 
-    pub(crate) fn sample(&self) {
+    pub(crate) fn sample_unreserved(&self) {
         if let Some(furthest) = self.furthest() {
             let mut held: BTreeMap<BudgetId, u64> = BTreeMap::new();
             let wallets = self.all_alive().into_iter().filter_map(|alive| alive.funds.wallet());
@@ -218,14 +218,14 @@ impl World {
                 *held.entry(budget).or_default() += amount.get();
             }
             let ledger = furthest.replica.state().ledger.read();
-            self.judge.lock().sample(&ledger, &held, self.at());
+            self.checker.lock().sample_unreserved(&ledger, &held, self.at());
         }
     }
 
     /// Whether the ledger, as far as anybody knows, has granted the node something it has not reported.
-    pub(crate) fn holds_grants(&self, place: usize) -> bool {
+    pub(crate) fn holds_grants(&self, index: usize) -> bool {
         let Some(furthest) = self.furthest() else { return false };
-        let Some(node) = self.alive(place).map(|alive| alive.replica.node()) else { return false };
+        let Some(node) = self.alive(index).map(|alive| alive.replica.node()) else { return false };
         let ledger = furthest.replica.state().ledger.read();
         let session = ledger.latest_session(node);
         let holds = |account: &quorate_ledger::Account| {
@@ -235,43 +235,43 @@ impl World {
     }
 
     /// Whether a node has overspent something of which the ledger has not heard.
-    fn has_overspent(&self, place: usize) -> bool {
+    fn has_overspent(&self, index: usize) -> bool {
         let Some(furthest) = self.furthest() else { return false };
         let ledger = furthest.replica.state().ledger.read();
-        self.judge.lock().overspending.untold_by(node_id(place), &ledger) > 0
+        self.checker.lock().overspending.untold_by(node_id(index), &ledger) > 0
     }
 
     /// Ends what is on a machine.
-    pub(crate) fn end(&self, place: usize, death: Death) {
-        let life = self.seats[place].now.lock().life.clone();
-        let Some(life) = life.filter(|life| life.lives()) else { return };
-        if self.holds_grants(place) {
+    pub(crate) fn crash(&self, index: usize, kind: CrashKind) {
+        let process = self.machines[index].state.lock().process.clone();
+        let Some(process) = process.filter(|process| process.is_alive()) else { return };
+        if self.holds_grants(index) {
             self.reach(Reached::CrashedWithGrant);
         }
-        if self.has_overspent(place) {
+        if self.has_overspent(index) {
             self.reach(Reached::DiedOverspent);
         }
-        self.story.tell(|| format!("node {} {death:?}", place + 1));
+        self.story.tell(|| format!("node {} {kind:?}", index + 1));
         // The dead process's reservations are dropped later, and must not reach what the next one reads.
-        let left = std::mem::take(&mut *self.seats[place].memory.lock()).load();
-        if let Some(bytes) = left.filter(|_| death == Death::Killed) {
-            self.seats[place].memory.lock().replace(&bytes);
+        let left = std::mem::take(&mut *self.machines[index].memory.lock()).load();
+        if let Some(bytes) = left.filter(|_| kind == CrashKind::Killed) {
+            self.machines[index].memory.lock().replace(&bytes);
         }
-        life.end(death);
-        self.seats[place].platter.crash();
-        let mut sitting = self.seats[place].now.lock();
-        (sitting.alive, sitting.life, sitting.drains) = (None, None, false);
+        process.end(kind);
+        self.machines[index].storage.crash();
+        let mut state = self.machines[index].state.lock();
+        (state.alive, state.process, state.drains) = (None, None, false);
     }
 }
 
 /// The node that a place has in a cluster that grew one by one.
-pub(crate) fn node_id(place: usize) -> NodeId {
-    NodeId::new(place as u64 + 1)
+pub(crate) fn node_id(index: usize) -> NodeId {
+    NodeId::new(index as u64 + 1)
 }
 
 /// A node that serves.
-pub(crate) struct Alive {
-    pub(crate) life: Arc<Life>,
+pub(crate) struct LiveNode {
+    pub(crate) process: Arc<Process>,
     pub(crate) replica: Replica,
     pub(crate) bridged: Arc<dyn quorate_gateway::replica::Replica>,
     pub(crate) funds: Funds,
@@ -281,14 +281,14 @@ pub(crate) struct Alive {
     pub(crate) clock: Arc<dyn Clock>,
     /// Requests under way.
     pub(crate) busy: AtomicUsize,
-    pub(crate) stop_money: CancellationToken,
-    pub(crate) money_stopped: CancellationToken,
+    pub(crate) stop_funds: CancellationToken,
+    pub(crate) funds_stopped: CancellationToken,
     pub(super) stop_raft: CancellationToken,
     pub(super) raft_stopped: CancellationToken,
 }
 
-impl fmt::Debug for Alive {
+impl fmt::Debug for LiveNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Alive").field("node", &self.life.node).finish_non_exhaustive()
+        f.debug_struct("Alive").field("node", &self.process.node).finish_non_exhaustive()
     }
 }

@@ -7,7 +7,7 @@ use tokio::sync::Notify;
 
 /// When a node dies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Moment {
+pub(crate) enum CrashPoint {
     /// It says something to a peer while its log is being synced.
     AnsweredUnsynced,
     /// It sends a request to a provider while its journal is being synced.
@@ -20,34 +20,34 @@ pub(crate) enum Moment {
 
 /// A database of a node, by who writes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Written {
+pub(crate) enum Database {
     Log,
     Journal,
 }
 
-impl Written {
-    pub(crate) fn by(writer: &str) -> Self {
+impl Database {
+    pub(crate) fn of_writer(writer: &str) -> Self {
         if writer == "journal" { Self::Journal } else { Self::Log }
     }
 }
 
 /// Waits for the moment.
 #[derive(Debug, Default)]
-pub(crate) struct Tripwire {
+pub(crate) struct CrashTrigger {
     state: Mutex<State>,
-    sprung: Notify,
+    fired: Notify,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    armed: Option<Moment>,
-    is_log_waiting: bool,
-    is_journal_waiting: bool,
+    armed: Option<CrashPoint>,
+    is_log_pending: bool,
+    is_journal_pending: bool,
 }
 
-impl Tripwire {
-    pub(crate) fn arm(&self, moment: Moment) {
-        self.state.lock().armed = Some(moment);
+impl CrashTrigger {
+    pub(crate) fn arm(&self, point: CrashPoint) {
+        self.state.lock().armed = Some(point);
     }
 
     pub(crate) fn disarm(&self) {
@@ -55,44 +55,44 @@ impl Tripwire {
     }
 
     /// Resolves when the moment has come.
-    pub(crate) async fn sprung(&self) {
-        self.sprung.notified().await;
+    pub(crate) async fn fired(&self) {
+        self.fired.notified().await;
     }
 
     /// Whether something waits for the disk.
-    pub(crate) fn waits(&self, of: Written, waits: bool) {
+    pub(crate) fn set_write_pending(&self, database: Database, is_pending: bool) {
         let mut state = self.state.lock();
-        match of {
-            Written::Log => state.is_log_waiting = waits,
-            Written::Journal => state.is_journal_waiting = waits,
+        match database {
+            Database::Log => state.is_log_pending = is_pending,
+            Database::Journal => state.is_journal_pending = is_pending,
         }
     }
 
     /// The node says something to a peer.
-    pub(crate) fn said(&self) {
-        self.pass(|state| state.is_log_waiting && state.armed == Some(Moment::AnsweredUnsynced));
+    pub(crate) fn on_peer_message(&self) {
+        self.fire_if(|state| state.is_log_pending && state.armed == Some(CrashPoint::AnsweredUnsynced));
     }
 
     /// It sends a request to a provider.
-    pub(crate) fn spent(&self) {
-        self.pass(|state| state.is_journal_waiting && state.armed == Some(Moment::SpentUnsynced));
+    pub(crate) fn on_provider_request(&self) {
+        self.fire_if(|state| state.is_journal_pending && state.armed == Some(CrashPoint::SpentUnsynced));
     }
 
     /// Something is synced. Says whether the node must not live to tell it.
-    pub(crate) fn synced(&self, of: Written) -> bool {
-        let moment = match of {
-            Written::Log => Moment::LogUntold,
-            Written::Journal => Moment::JournalUntold,
+    pub(crate) fn on_sync(&self, database: Database) -> bool {
+        let point = match database {
+            Database::Log => CrashPoint::LogUntold,
+            Database::Journal => CrashPoint::JournalUntold,
         };
-        self.pass(|state| state.armed == Some(moment))
+        self.fire_if(|state| state.armed == Some(point))
     }
 
-    fn pass(&self, is_now: impl FnOnce(&State) -> bool) -> bool {
+    fn fire_if(&self, is_now: impl FnOnce(&State) -> bool) -> bool {
         let mut state = self.state.lock();
         let is_now = is_now(&state);
         if is_now {
             state.armed = None;
-            self.sprung.notify_one();
+            self.fired.notify_one();
         }
         is_now
     }

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 /// Some full minute of some day. A run begins a little before, so that a window ends while requests come.
-const MINUTE_MS: u64 = 1_700_000_100_000;
+const MINUTE_BOUNDARY_MS: u64 = 1_700_000_100_000;
 
 /// A machine's clock: its time of day is wrong by some time that jumps, and both run a little fast or slow.
 #[derive(Debug)]
 pub(crate) struct MachineClock {
     start: Instant,
     /// What the time of day is then.
-    day_ms: u64,
+    start_wall_ms: u64,
     /// Parts in a million by which it runs fast.
     ppm: i64,
     ahead_ms: Mutex<i64>,
@@ -29,7 +29,7 @@ pub(crate) struct NodeClock {
 
 impl MachineClock {
     pub(crate) fn new(start: Instant, ppm: i64, before_minute_ms: u64) -> Self {
-        Self { start, day_ms: MINUTE_MS - before_minute_ms, ppm, ahead_ms: Mutex::new(0) }
+        Self { start, start_wall_ms: MINUTE_BOUNDARY_MS - before_minute_ms, ppm, ahead_ms: Mutex::new(0) }
     }
 
     /// The time of day jumps.
@@ -61,7 +61,7 @@ impl Clock for NodeClock {
     }
 
     fn wall(&self) -> LogTime {
-        let shown = self.machine.day_ms + self.machine.micros(self.machine.start) / 1_000;
+        let shown = self.machine.start_wall_ms + self.machine.micros(self.machine.start) / 1_000;
         LogTime::from_millis(shown.saturating_add_signed(*self.machine.ahead_ms.lock()))
     }
 }

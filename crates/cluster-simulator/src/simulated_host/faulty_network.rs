@@ -1,8 +1,8 @@
 //! The network: streams of bytes that take their time, stand still while a way is cut, and break. As TCP does, it loses and
 //! doubles nothing inside a connection; what was on its way when one breaks is lost, and whoever asked asks again.
 
-use crate::random_streams::Chance;
-use crate::simulated_host::crash_trigger::Tripwire;
+use crate::random_streams::SeededRng;
+use crate::simulated_host::crash_trigger::CrashTrigger;
 use crate::simulated_time::now;
 use crate::story_and_digest::Story;
 use parking_lot::Mutex;
@@ -38,7 +38,7 @@ pub(crate) struct Latency {
 
 /// How a life ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Death {
+pub(crate) enum CrashKind {
     /// The process dies: the machine closes its connections.
     Killed,
     /// The machine is gone: nobody is told anything.
@@ -46,12 +46,12 @@ pub(crate) enum Death {
 }
 
 /// All of the network.
-pub(crate) struct Hub {
+pub(crate) struct SimNetwork {
     latency: Latency,
-    chance: Chance,
+    rng: SeededRng,
     story: Arc<Story>,
     /// Of each node.
-    wires: Vec<Arc<Tripwire>>,
+    triggers: Vec<Arc<CrashTrigger>>,
     state: Mutex<State>,
     changed: Notify,
 }
@@ -81,22 +81,22 @@ fn node_at(address: SocketAddr) -> usize {
     }
 }
 
-impl Hub {
+impl SimNetwork {
     pub(crate) fn new(
         latency: Latency,
-        (chance, story): (Chance, Arc<Story>),
-        wires: Vec<Arc<Tripwire>>,
+        (rng, story): (SeededRng, Arc<Story>),
+        triggers: Vec<Arc<CrashTrigger>>,
     ) -> Self {
-        Self { latency, chance, story, wires, state: Mutex::default(), changed: Notify::new() }
+        Self { latency, rng, story, triggers, state: Mutex::default(), changed: Notify::new() }
     }
 
     /// From now on nothing gets from one to the other.
-    pub(crate) fn cut(&self, ways: &BTreeSet<(usize, usize)>) {
-        self.state.lock().cut.extend(ways.iter().copied());
+    pub(crate) fn cut(&self, links: &BTreeSet<(usize, usize)>) {
+        self.state.lock().cut.extend(links.iter().copied());
     }
 
-    pub(crate) fn heal(&self, ways: &BTreeSet<(usize, usize)>) {
-        self.state.lock().cut.retain(|way| !ways.contains(way));
+    pub(crate) fn heal(&self, links: &BTreeSet<(usize, usize)>) {
+        self.state.lock().cut.retain(|link| !links.contains(link));
         self.wake();
     }
 
@@ -123,30 +123,30 @@ impl Hub {
     }
 
     /// Whether the node can exchange anything with so many of these others.
-    pub(crate) fn reaches(&self, node: usize, nodes: usize) -> usize {
+    pub(crate) fn reachable_peers(&self, node: usize, nodes: usize) -> usize {
         let state = self.state.lock();
         let is_open =
             |other: &usize| !state.cut.contains(&(node, *other)) && !state.cut.contains(&(*other, node));
         (0..nodes).filter(|other| *other != node).filter(is_open).count()
     }
 
-    pub(crate) fn died(&self, node: usize, death: Death) {
+    pub(crate) fn on_crash(&self, node: usize, kind: CrashKind) {
         {
             let mut state = self.state.lock();
             state.listeners.remove(&address(node));
-            match death {
-                Death::Killed => state.vanished.remove(&node),
-                Death::Vanished => state.vanished.insert(node),
+            match kind {
+                CrashKind::Killed => state.vanished.remove(&node),
+                CrashKind::Vanished => state.vanished.insert(node),
             };
             state.frozen.remove(&node);
         }
-        if death == Death::Killed {
+        if kind == CrashKind::Killed {
             self.break_where(|pipe| pipe.from == node || pipe.to == node);
         }
     }
 
     /// The machine is there again. Connections of before are unknown to it.
-    pub(crate) fn revived(&self, node: usize) {
+    pub(crate) fn on_boot(&self, node: usize) {
         self.state.lock().vanished.remove(&node);
         self.break_where(|pipe| pipe.from == node || pipe.to == node);
         self.wake();
@@ -192,14 +192,14 @@ impl Hub {
     }
 
     fn delay(&self) -> Duration {
-        if self.chance.per_mille(self.latency.late) {
-            return self.chance.micros(self.latency.usual_us..self.latency.late_us);
+        if self.rng.per_mille(self.latency.late) {
+            return self.rng.micros(self.latency.usual_us..self.latency.late_us);
         }
-        self.chance.micros(30..self.latency.usual_us)
+        self.rng.micros(30..self.latency.usual_us)
     }
 
     fn pipe(self: &Arc<Self>, from: usize, to: usize) -> Arc<Pipe> {
-        let pipe = Arc::new(Pipe { from, to, hub: self.clone(), state: Mutex::default() });
+        let pipe = Arc::new(Pipe { from, to, network: self.clone(), state: Mutex::default() });
         self.state.lock().pipes.push(Arc::downgrade(&pipe));
         pipe
     }
@@ -218,8 +218,8 @@ impl Hub {
             let is_free = {
                 let state = self.state.lock();
                 let is_cut = state.cut.contains(&(from, at)) || state.cut.contains(&(at, from));
-                let stands = state.frozen.contains(&from) || state.frozen.contains(&at);
-                !is_cut && !stands && !state.vanished.contains(&at)
+                let is_frozen = state.frozen.contains(&from) || state.frozen.contains(&at);
+                !is_cut && !is_frozen && !state.vanished.contains(&at)
             };
             if is_free {
                 break;
@@ -232,13 +232,13 @@ impl Hub {
         let at = node_at(to);
         let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
         let listener = self.state.lock().listeners.get(&to).cloned().ok_or_else(refused)?;
-        let (there, back) = (self.pipe(from, at), self.pipe(at, from));
-        listener.try_send(ends(&back, &there, address(from))).map_err(|_| refused())?;
-        Ok(ends(&there, &back, to))
+        let (outbound, inbound) = (self.pipe(from, at), self.pipe(at, from));
+        listener.try_send(ends(&inbound, &outbound, address(from))).map_err(|_| refused())?;
+        Ok(ends(&outbound, &inbound, to))
     }
 }
 
-impl fmt::Debug for Hub {
+impl fmt::Debug for SimNetwork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Hub").finish_non_exhaustive()
     }
@@ -256,13 +256,13 @@ fn ends(write: &Arc<Pipe>, read: &Arc<Pipe>, peer: SocketAddr) -> Stream {
 struct Pipe {
     from: usize,
     to: usize,
-    hub: Arc<Hub>,
-    state: Mutex<Flow>,
+    network: Arc<SimNetwork>,
+    state: Mutex<PipeState>,
 }
 
 #[derive(Default)]
-struct Flow {
-    pieces: VecDeque<(Instant, Vec<u8>)>,
+struct PipeState {
+    chunks: VecDeque<(Instant, Vec<u8>)>,
     bytes: usize,
     is_closed: bool,
     is_broken: bool,
@@ -294,7 +294,7 @@ impl AsyncRead for ReadEnd {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
-        let is_open = this.pipe.hub.is_open(this.pipe.from, this.pipe.to);
+        let is_open = this.pipe.network.is_open(this.pipe.from, this.pipe.to);
         let mut flow = this.pipe.state.lock();
         if flow.is_broken {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
@@ -303,7 +303,7 @@ impl AsyncRead for ReadEnd {
         if !is_open {
             return Poll::Pending;
         }
-        let Some((at, piece)) = flow.pieces.front_mut() else {
+        let Some((at, chunk)) = flow.chunks.front_mut() else {
             return if flow.is_closed { Poll::Ready(Ok(())) } else { Poll::Pending };
         };
         if *at > now() {
@@ -314,11 +314,11 @@ impl AsyncRead for ReadEnd {
                 return Poll::Pending;
             }
         }
-        let length = piece.len().min(buffer.remaining());
-        buffer.put_slice(&piece[..length]);
-        piece.drain(..length);
-        if piece.is_empty() {
-            flow.pieces.pop_front();
+        let length = chunk.len().min(buffer.remaining());
+        buffer.put_slice(&chunk[..length]);
+        chunk.drain(..length);
+        if chunk.is_empty() {
+            flow.chunks.pop_front();
         }
         flow.bytes -= length;
         if let Some(writer) = flow.writer.take() {
@@ -331,7 +331,7 @@ impl AsyncRead for ReadEnd {
 impl AsyncWrite for WriteEnd {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let Self(pipe) = &*self;
-        let is_frozen = pipe.hub.is_frozen(pipe.from);
+        let is_frozen = pipe.network.is_frozen(pipe.from);
         let mut flow = pipe.state.lock();
         if flow.is_broken || flow.has_reader_left {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
@@ -340,12 +340,12 @@ impl AsyncWrite for WriteEnd {
             flow.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
-        let earliest = flow.pieces.back().map_or_else(now, |(at, _)| *at);
-        let at = earliest.max(now() + pipe.hub.delay());
+        let earliest = flow.chunks.back().map_or_else(now, |(at, _)| *at);
+        let at = earliest.max(now() + pipe.network.delay());
         flow.bytes += bytes.len();
-        flow.pieces.push_back((at, bytes.to_vec()));
-        pipe.hub.wires[pipe.from].said();
-        pipe.hub.story.mix(&[pipe.from as u64, pipe.to as u64, bytes.len() as u64]);
+        flow.chunks.push_back((at, bytes.to_vec()));
+        pipe.network.triggers[pipe.from].on_peer_message();
+        pipe.network.story.mix(&[pipe.from as u64, pipe.to as u64, bytes.len() as u64]);
         if let Some(reader) = flow.reader.take() {
             reader.wake();
         }
@@ -365,14 +365,14 @@ impl AsyncWrite for WriteEnd {
 
 impl Pipe {
     /// A machine that is gone closes nothing.
-    fn can_tell(&self, end: usize) -> bool {
-        !self.hub.state.lock().vanished.contains(&end)
+    fn can_notify_peer(&self, end: usize) -> bool {
+        !self.network.state.lock().vanished.contains(&end)
     }
 }
 
 impl Drop for WriteEnd {
     fn drop(&mut self) {
-        if self.0.can_tell(self.0.from) {
+        if self.0.can_notify_peer(self.0.from) {
             self.0.state.lock().is_closed = true;
             self.0.wake();
         }
@@ -381,7 +381,7 @@ impl Drop for WriteEnd {
 
 impl Drop for ReadEnd {
     fn drop(&mut self) {
-        if self.pipe.can_tell(self.pipe.to) {
+        if self.pipe.can_notify_peer(self.pipe.to) {
             self.pipe.state.lock().has_reader_left = true;
             self.pipe.wake();
         }

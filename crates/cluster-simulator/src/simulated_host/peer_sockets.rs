@@ -1,6 +1,6 @@
 //! Implements the consensus crate's network traits on the simulated network.
 
-use crate::simulated_host::node_process::Life;
+use crate::simulated_host::node_process::Process;
 use quorate_consensus::host::{BoxedFuture, Network, Socket, Stream};
 use std::io;
 use std::net::SocketAddr;
@@ -9,11 +9,11 @@ use tokio::sync::mpsc;
 
 /// The network as one life of one node sees it.
 #[derive(Debug)]
-pub(crate) struct NodeNetwork(pub(crate) Arc<Life>);
+pub(crate) struct NodeNetwork(pub(crate) Arc<Process>);
 
 /// Where one life of one node listens.
 #[derive(Debug)]
-struct Listening {
+struct Listener {
     address: SocketAddr,
     accepted: tokio::sync::Mutex<mpsc::Receiver<Stream>>,
 }
@@ -21,24 +21,24 @@ struct Listening {
 impl Network for NodeNetwork {
     fn listen(&self, address: SocketAddr) -> BoxedFuture<'_, io::Result<Box<dyn Socket>>> {
         Box::pin(async move {
-            let accepted = tokio::sync::Mutex::new(self.0.hub.listen(address));
-            Ok(Box::new(Listening { address, accepted }) as Box<dyn Socket>)
+            let accepted = tokio::sync::Mutex::new(self.0.network.listen(address));
+            Ok(Box::new(Listener { address, accepted }) as Box<dyn Socket>)
         })
     }
 
     fn dial<'a>(&'a self, address: &'a str) -> BoxedFuture<'a, io::Result<Stream>> {
         Box::pin(async move {
             let to = address.parse().map_err(|_| io::Error::from(io::ErrorKind::InvalidInput))?;
-            self.0.hub.handshake(self.0.node, to).await;
-            if !self.0.lives() {
+            self.0.network.handshake(self.0.node, to).await;
+            if !self.0.is_alive() {
                 return std::future::pending().await;
             }
-            self.0.hub.connect(self.0.node, to)
+            self.0.network.connect(self.0.node, to)
         })
     }
 }
 
-impl Socket for Listening {
+impl Socket for Listener {
     fn address(&self) -> io::Result<SocketAddr> {
         Ok(self.address)
     }

@@ -1,6 +1,6 @@
 //! Reserves through the gateway's budget queue, and tells the checker what a key without a quorum may overspend.
 
-use crate::cluster::shared_state::{Alive, World};
+use crate::cluster::shared_state::{LiveNode, World};
 use crate::coverage_states::Reached;
 use crate::random_plan::ROUTE;
 use quorate_domain::{BudgetId, NodeId, Span, Unit};
@@ -11,18 +11,18 @@ use std::time::Duration;
 
 /// What a request may overspend, until its provider bills it. Dropped before, it may be told or not: a node that dies has it in
 /// its journal, whether the request was sent or not.
-pub(crate) struct Foreseen {
+pub(crate) struct PendingOverspend {
     world: Arc<World>,
     node: NodeId,
     amounts: Vec<(BudgetId, u64)>,
 }
 
-impl Foreseen {
-    fn new(world: &Arc<World>, alive: &Alive, amounts: Vec<(BudgetId, u64)>) -> Self {
+impl PendingOverspend {
+    fn new(world: &Arc<World>, alive: &LiveNode, amounts: Vec<(BudgetId, u64)>) -> Self {
         let node = alive.replica.node();
-        let mut judge = world.judge.lock();
-        amounts.iter().for_each(|(budget, amount)| judge.overspending.foreseen(node, *budget, *amount));
-        drop(judge);
+        let mut checker = world.checker.lock();
+        amounts.iter().for_each(|(budget, amount)| checker.overspending.foreseen(node, *budget, *amount));
+        drop(checker);
         Self { world: world.clone(), node, amounts }
     }
 
@@ -30,11 +30,11 @@ impl Foreseen {
     fn without_granted(mut self, reservation: &Reservation) -> Self {
         let is_granted =
             |(budget, _): &mut (BudgetId, u64)| reservation.taken().any(|(of, ..)| of == *budget);
-        let mut judge = self.world.judge.lock();
+        let mut checker = self.world.checker.lock();
         for (budget, amount) in self.amounts.extract_if(.., is_granted) {
-            judge.overspending.never_sent(self.node, budget, amount);
+            checker.overspending.never_sent(self.node, budget, amount);
         }
-        drop(judge);
+        drop(checker);
         self
     }
 
@@ -44,19 +44,19 @@ impl Foreseen {
 
     /// The provider bills so much.
     pub(crate) fn bill(mut self, actual: u64) {
-        let mut judge = self.world.judge.lock();
-        for (budget, foreseen) in std::mem::take(&mut self.amounts) {
-            judge.overspending.billed(self.node, budget, (foreseen, actual));
+        let mut checker = self.world.checker.lock();
+        for (budget, overspend) in std::mem::take(&mut self.amounts) {
+            checker.overspending.billed(self.node, budget, (overspend, actual));
         }
     }
 }
 
-impl Drop for Foreseen {
+impl Drop for PendingOverspend {
     fn drop(&mut self) {
-        let mut judge = self.world.judge.lock();
+        let mut checker = self.world.checker.lock();
         for (budget, amount) in &self.amounts {
-            judge.overspending.never_sent(self.node, *budget, *amount);
-            judge.overspending.may_be_told_unsent(self.node, *budget, *amount);
+            checker.overspending.never_sent(self.node, *budget, *amount);
+            checker.overspending.may_be_told_unsent(self.node, *budget, *amount);
         }
     }
 }
@@ -65,12 +65,12 @@ impl World {
     /// Reserves for a request: from the grants at hand, after queueing, or by overspending.
     pub(crate) async fn reserve(
         self: &Arc<Self>,
-        alive: &Alive,
+        alive: &LiveNode,
         payer: &mut Payer,
         need: &Need,
         timeout: Duration,
-    ) -> Result<(Reservation, Foreseen), NotReserved> {
-        let granted = |reservation| (reservation, Foreseen::new(self, alive, Vec::new()));
+    ) -> Result<(Reservation, PendingOverspend), NotReserved> {
+        let granted = |reservation| (reservation, PendingOverspend::new(self, alive, Vec::new()));
         if let Some(reservation) = alive.queue.try_reserve(payer, need) {
             return Ok(granted(reservation));
         }
@@ -82,12 +82,12 @@ impl World {
         let amounts = payer.budgets.iter().filter(|charge| charge.unit != Unit::Permits);
         let amounts = amounts.map(|charge| (charge.budget, need.most.to_reserve(charge.unit).get()));
         // It is in the journal before it is reserved here.
-        let foreseen = Foreseen::new(self, alive, amounts.collect());
+        let overspend = PendingOverspend::new(self, alive, amounts.collect());
         let reservation = alive.queue.overspend(payer, need).await?;
-        let foreseen = foreseen.without_granted(&reservation);
-        if !foreseen.is_empty() {
+        let overspend = overspend.without_granted(&reservation);
+        if !overspend.is_empty() {
             self.reach(Reached::Overspent);
         }
-        Ok((reservation, foreseen))
+        Ok((reservation, overspend))
     }
 }
