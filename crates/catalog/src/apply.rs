@@ -1,4 +1,7 @@
-//! Applying a command: every change in turn, then the references of all of them; on a refusal, everything back.
+//! Applies a command as one transaction.
+//!
+//! The changes are applied in order, and references are checked after the last one. A rejection rolls back
+//! all of them.
 
 mod access_changes;
 mod tenant_move_effects;
@@ -16,18 +19,20 @@ use std::sync::Arc;
 use track_tenant_moves::Placements;
 
 impl Catalog {
-    /// The most changes of one command, so that a log entry stays small.
+    /// The most changes in one command. The limit keeps log entries small.
     pub const CHANGES_MAX: usize = 1_000;
-    /// The longest time for which the text before a rotation may stay valid: 90 days.
+    /// The longest time for which a key's previous secret may stay valid after a rotation: 90 days.
     pub const OVERLAP_MAX: Span = Span::from_millis(90 * 24 * 60 * 60 * 1_000);
 
-    /// Applies one committed command. Total and deterministic: the same log gives the same catalogue on every node.
-    /// A rejected command leaves the catalogue untouched (invariant C5).
+    /// Applies one committed command.
+    ///
+    /// Every command has a deterministic outcome, so the same log gives the same catalogue on every node. A
+    /// rejected command leaves the catalogue unchanged (invariant C5).
     pub fn apply(&mut self, at: LogTime, command: Command) -> Outcome {
         self.apply_with_transfers(at, command).0
     }
 
-    /// Applies a command like [`Self::apply`]. Also returns what must now happen to the budgets of the subjects that it
+    /// Applies a command like [`Self::apply`], and also returns the budget transfers for the subjects that it
     /// put into another organisation.
     pub fn apply_with_transfers(&mut self, at: LogTime, command: Command) -> (Outcome, BudgetTransfers) {
         let mut transfers = BudgetTransfers::default();
@@ -113,15 +118,15 @@ impl NewKey {
     }
 }
 
-/// A command under way. Ends in [`Attempt::keep`] or [`Attempt::undo`].
+/// A command that is being applied. It ends with [`Attempt::keep`] or [`Attempt::undo`].
 struct Attempt<'a> {
     catalog: &'a mut Catalog,
     at: LogTime,
     revision: Revision,
     touched: Vec<Before>,
-    /// Purges take effect in `keep`, so there is nothing to undo.
+    /// The cache purges. They take effect in [`Self::keep`], so they need no rollback.
     purged: Vec<Option<ObjectId>>,
-    /// So do the changes of the access tables.
+    /// The changes to the access tables, which also take effect in [`Self::keep`].
     access: Vec<AccessChange>,
     placements: Placements,
 }
@@ -246,7 +251,7 @@ impl Attempt<'_> {
     fn create_key(&mut self, new: NewKey) -> Result<(), Rejection> {
         let key = new.id;
         if let Some(existing) = self.catalog.keys.get(&key) {
-            // The same command twice, as after an answer that was lost: the first one counts.
+            // A retry after a lost response repeats the same key, and changes nothing.
             let again =
                 existing.digest == new.digest && existing.role == new.role && existing.spec == new.spec;
             return if again { Ok(()) } else { Err(Rejection::AlreadyExists { object: ObjectId::Key(key) }) };

@@ -1,4 +1,4 @@
-//! The catalogue itself and what is read from it.
+//! The [`Catalog`] and its accessors. The child modules add lookups and checks.
 
 pub(crate) mod authenticate;
 pub(crate) mod budget_subjects;
@@ -44,60 +44,62 @@ pub struct Catalog {
     pub(crate) tenancy: Option<TenancyTables>,
 }
 
-/// What a cluster began with.
+/// The identity and the secret that a cluster was created with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Foundation {
     /// The cluster's id.
     pub cluster: ClusterId,
-    /// When it began.
+    /// The time at which the cluster was created.
     pub at: LogTime,
     pub(crate) pepper: Pepper,
 }
 
 impl Catalog {
-    /// What the cluster began with; `None` before it is founded.
+    /// Returns the cluster's identity, or `None` before the cluster is founded.
     #[must_use]
     pub const fn foundation(&self) -> Option<&Foundation> {
         self.foundation.as_ref()
     }
 
-    /// The number of the last change.
+    /// Returns the revision of the latest change.
     #[must_use]
     pub const fn revision(&self) -> Revision {
         self.revision
     }
 
-    /// The digest by which the catalogue would know a key text; `None` before the cluster is founded.
+    /// Returns the digest of a key's secret, or `None` before the cluster is founded.
     #[must_use]
     pub fn digest(&self, text: &str) -> Option<Digest> {
         self.foundation.as_ref().map(|foundation| foundation.pepper.digest(text))
     }
 
-    /// Keys the digests by which nodes speak of credentials of providers; `None` before the cluster is founded.
+    /// Returns the hash key from which nodes derive shared ids for provider credentials, or `None` before the
+    /// cluster is founded.
     #[must_use]
     pub fn credential_key(&self) -> Option<Secret<[u8; 16]>> {
         self.foundation.as_ref().map(|foundation| Secret::new(foundation.pepper.code(b"credential", &[])))
     }
 
-    /// A provider by name.
+    /// Returns the provider with this name.
     #[must_use]
     pub fn provider(&self, name: &str) -> Option<Arc<Provider>> {
         self.providers.get(name).cloned()
     }
 
-    /// A model by name.
+    /// Returns the model with this name.
     #[must_use]
     pub fn model(&self, name: &str) -> Option<Arc<Model>> {
         self.models.get(name).cloned()
     }
 
-    /// A route by the name that clients use.
+    /// Returns the route with exactly this name.
     #[must_use]
     pub fn route(&self, name: &str) -> Option<Arc<Route>> {
         self.routes.get(name).cloned()
     }
 
-    /// The route for the name that a client asks for: its own, or else that of the longest prefix that has one.
+    /// Returns the route for a requested model name: the route of that name, or else the longest matching
+    /// prefix route.
     #[must_use]
     pub fn route_for(&self, name: &str) -> Option<Arc<Route>> {
         let of_prefix = || {
@@ -109,67 +111,67 @@ impl Catalog {
         route.filter(|route| route.spec.rest_of(name).is_some()).cloned()
     }
 
-    /// An organisation by name.
+    /// Returns the organisation with this name.
     #[must_use]
     pub fn organisation(&self, name: &str) -> Option<Arc<Organisation>> {
         self.organisations.get(name).cloned()
     }
 
-    /// A team by name.
+    /// Returns the team with this name.
     #[must_use]
     pub fn team(&self, name: &str) -> Option<Arc<Team>> {
         self.teams.get(name).cloned()
     }
 
-    /// A user by name.
+    /// Returns the user with this name.
     #[must_use]
     pub fn user(&self, name: &str) -> Option<Arc<User>> {
         self.users.get(name).cloned()
     }
 
-    /// A key by id, revoked ones too.
+    /// Returns the key with this id, even if it is revoked.
     #[must_use]
     pub fn key(&self, id: KeyId) -> Option<Arc<ApiKey>> {
         self.keys.get(&id).cloned()
     }
 
-    /// All providers, by name.
+    /// Returns all providers, by name.
     #[must_use]
     pub const fn providers(&self) -> &BTreeMap<Name, Arc<Provider>> {
         &self.providers
     }
 
-    /// All models, by name.
+    /// Returns all models, by name.
     #[must_use]
     pub const fn models(&self) -> &BTreeMap<Name, Arc<Model>> {
         &self.models
     }
 
-    /// All routes, by name.
+    /// Returns all routes, by name.
     #[must_use]
     pub const fn routes(&self) -> &BTreeMap<Name, Arc<Route>> {
         &self.routes
     }
 
-    /// All organisations, by name.
+    /// Returns all organisations, by name.
     #[must_use]
     pub const fn organisations(&self) -> &BTreeMap<Name, Arc<Organisation>> {
         &self.organisations
     }
 
-    /// All teams, by name.
+    /// Returns all teams, by name.
     #[must_use]
     pub const fn teams(&self) -> &BTreeMap<Name, Arc<Team>> {
         &self.teams
     }
 
-    /// All users, by name.
+    /// Returns all users, by name.
     #[must_use]
     pub const fn users(&self) -> &BTreeMap<Name, Arc<User>> {
         &self.users
     }
 
-    /// All keys, by id, revoked ones too.
+    /// Returns all keys by id, including revoked ones.
     #[must_use]
     pub const fn keys(&self) -> &BTreeMap<KeyId, Arc<ApiKey>> {
         &self.keys.by_id

@@ -1,4 +1,5 @@
-//! What can be asked of the catalogue. Commands are stored in the log: see the ADR on catalogue identity.
+//! The commands that change the catalogue. The log stores them, so [`crate::stored`] limits how they may
+//! change.
 
 pub(crate) mod access_change;
 pub(crate) mod expected_revision;
@@ -12,28 +13,30 @@ use quorate_domain::{ClusterId, KeyId, Name, NodeId, Secret, Span};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Commands to the catalogue.
+/// A command to the catalogue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Begins a cluster. The first command ever; refused afterwards, unless it is the same one again.
+    /// Initialises a cluster. This must be the first command. A later one is rejected, unless it repeats the
+    /// first.
     Found(Founding),
-    /// Changes objects: all of them or none.
+    /// Applies changes atomically.
     Apply(Apply),
-    /// A copy of the catalogue goes on without the original: its revisions leave out so many that none is given a second time.
+    /// Continues from a copy of the catalogue. It skips revisions, so that none that the original assigned is
+    /// reused.
     GoOn {
-        /// The cluster, if it is another one from now on.
+        /// The new cluster id, if the copy becomes another cluster.
         cluster: Option<ClusterId>,
-        /// So many revisions are left out.
+        /// The number of revisions to skip.
         left_out: u64,
     },
 }
 
-/// What a new cluster begins with.
+/// The initial state of a new cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Founding {
-    /// The cluster's own id, freshly drawn.
+    /// The cluster's random id.
     pub cluster: ClusterId,
-    /// Keys the digests of all API keys, freshly drawn.
+    /// The random key for the digests of all API keys.
     pub pepper: Secret<[u8; 32]>,
     /// The id of the first admin key.
     pub admin: KeyId,
@@ -41,19 +44,19 @@ pub struct Founding {
     pub admin_digest: Digest,
 }
 
-/// Changes that belong together, and who wants them. References are checked after the last change, so that their
-/// order does not matter.
+/// A set of changes and their author. References are checked after the last change, so an object may precede
+/// one that it refers to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Apply {
-    /// Who asked.
+    /// The author.
     pub actor: Actor,
-    /// Why, in their words.
+    /// The reason that the author gave.
     pub reason: Option<String>,
-    /// What is to change.
+    /// The changes.
     pub changes: Vec<Change>,
 }
 
-/// Who asked for a change.
+/// The author of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Actor {
@@ -69,137 +72,137 @@ pub enum Actor {
 pub enum Change {
     /// Writes a provider. A credential of `***` keeps the one that is stored.
     PutProvider {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// What it is to be.
+        /// The new settings.
         spec: ProviderSpec,
     },
     /// Deletes a provider that no model names.
     DeleteProvider {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
     },
     /// Writes a model.
     PutModel {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// What it is to be.
+        /// The new settings.
         spec: ModelSpec,
     },
     /// Deletes a model that no route names.
     DeleteModel {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
     },
     /// Writes a route.
     PutRoute {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// What it is to be.
+        /// The new settings.
         spec: RouteSpec,
     },
     /// Deletes a route that no key names.
     DeleteRoute {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
     },
     /// Writes an organisation.
     PutOrganisation {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// What it is to be.
+        /// The new settings.
         spec: OrganisationSpec,
     },
     /// Deletes an organisation that no team, user or key names.
     DeleteOrganisation {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
     },
     /// Writes a team.
     PutTeam {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// What it is to be.
+        /// The new settings.
         spec: TeamSpec,
     },
     /// Deletes a team that no user or key names.
     DeleteTeam {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
     },
     /// Writes a user.
     PutUser {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// What it is to be.
+        /// The new settings.
         spec: UserSpec,
     },
     /// Deletes a user that no key names.
     DeleteUser {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
     },
-    /// Creates a key. The same key once more is no change.
+    /// Creates a key. Repeating it with the same key changes nothing.
     CreateKey(NewKey),
-    /// Writes what people decide about a key.
+    /// Replaces a key's settings.
     UpdateKey {
-        /// Which one.
+        /// The key's id.
         id: KeyId,
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// What it is to be.
+        /// The new settings.
         spec: KeySpec,
     },
-    /// Gives a key a new text. The text before stays valid for a while.
+    /// Gives a key a new secret. The previous secret stays valid for `overlap`.
     RotateKey {
-        /// Which one.
+        /// The key's id.
         id: KeyId,
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// The digest of the new text.
+        /// The digest of the new secret.
         digest: Digest,
-        /// How long the text before stays valid.
+        /// How long the previous secret stays valid.
         overlap: Span,
     },
-    /// Closes a key for ever. A revoked key once more is no change.
+    /// Revokes a key permanently. Revoking it again changes nothing.
     RevokeKey {
-        /// Which one.
+        /// The key's id.
         id: KeyId,
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
     },
     /// Writes a guardrail.
     PutGuardrail {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// What it is to be.
+        /// The new settings.
         #[serde(with = "crate::stored::json")]
         spec: GuardrailSpec,
     },
     /// Deletes a guardrail that is attached to nothing.
     DeleteGuardrail {
-        /// The version meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
     },
     /// Changes the versions or labels of a prompt.
     EditPrompt {
-        /// The revision meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
         /// The change.
         #[serde(with = "crate::stored::json")]
@@ -207,9 +210,9 @@ pub enum Change {
     },
     /// Deletes a prompt with all its versions.
     DeletePrompt {
-        /// The revision meant.
+        /// The revision that the change requires.
         expected: Expected,
-        /// Which one.
+        /// The object's name.
         name: Name,
     },
     /// Invalidates cached responses.
@@ -222,7 +225,7 @@ pub enum Change {
 }
 
 impl Command {
-    /// The lowest cluster level at which it may be written.
+    /// Returns the lowest cluster level at which the command may be written.
     #[must_use]
     pub fn level(&self) -> u32 {
         match self {
@@ -245,7 +248,7 @@ impl From<AccessChange> for Change {
 }
 
 impl Change {
-    /// The lowest cluster level at which it may be written.
+    /// Returns the lowest cluster level at which the change may be written.
     #[must_use]
     pub fn level(&self) -> u32 {
         match self {
@@ -275,7 +278,7 @@ impl Change {
     }
 }
 
-/// What a log calls it: the verb and the object, without what is in it.
+/// Formats the action and the object for logs, without the object's content.
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -310,7 +313,7 @@ impl fmt::Display for Change {
 }
 
 impl Founding {
-    /// The founding of a cluster whose pepper and first admin key were freshly drawn.
+    /// Creates the initial state from a new random pepper and the first admin key.
     #[must_use]
     pub fn new(cluster: ClusterId, pepper: Secret<[u8; 32]>, admin: &ApiKeyText) -> Self {
         let admin_digest = Pepper::new(pepper.clone()).digest(admin.expose());

@@ -1,180 +1,180 @@
-//! What came of a command. A refusal is replicated like any other outcome.
+//! The outcomes of commands. Every replica computes the same one, including a rejection.
 
 use crate::ObjectId;
 use quorate_domain::{ClusterId, KeyId, Name, Revision, Span};
 use serde::{Deserialize, Serialize};
 
-/// What came of a command.
+/// The outcome of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// Every change is in force. What it changed bears this revision; a command that changed nothing gives the
-    /// revision the catalogue had.
+    /// All changes were applied. The changed objects have this revision. If nothing changed, it is the
+    /// catalogue's previous revision.
     Applied {
         /// The revision of the catalogue.
         revision: Revision,
     },
-    /// Nothing has changed.
+    /// The command was rejected and changed nothing.
     Rejected(Rejection),
 }
 
-/// Why the catalogue refused a command.
+/// The reason why the catalogue rejected a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejection {
     /// The first command must be [`crate::Command::Found`].
     #[error("the cluster is not initialised yet")]
     NotFounded,
-    /// A cluster begins once.
+    /// A cluster can be initialised only once.
     #[error("the cluster is already initialised, as {cluster}")]
     AlreadyFounded {
         /// Its id.
         cluster: ClusterId,
     },
-    /// More changes than one command carries.
+    /// The command has too many changes.
     #[error("{count} changes in one command, at most {max} are allowed")]
     TooManyChanges {
-        /// How many there were.
+        /// The number of changes.
         count: u64,
-        /// How many there may be.
+        /// The limit.
         max: u64,
     },
     /// The object to change does not exist.
     #[error("there is no {object}")]
     Missing {
-        /// Which one.
+        /// The object.
         object: ObjectId,
     },
-    /// The object was to be new.
+    /// The object to create already exists.
     #[error("{object} already exists")]
     AlreadyExists {
-        /// Which one.
+        /// The object.
         object: ObjectId,
     },
-    /// Somebody else changed the object first.
+    /// Another command changed the object first.
     #[error("{object} is now at revision {actual}, but the change expected revision {expected}")]
     Changed {
-        /// Which one.
+        /// The object.
         object: ObjectId,
-        /// The version meant.
+        /// The revision that the change required.
         expected: Revision,
-        /// The version there is.
+        /// The object's current revision.
         actual: Revision,
     },
-    /// The object names one that does not exist.
+    /// The object refers to one that does not exist.
     #[error("{object} refers to {missing}, which does not exist{}", provider_hint(object, missing))]
     Dangling {
-        /// Which one.
+        /// The object.
         object: ObjectId,
-        /// What it names.
+        /// The missing object.
         missing: ObjectId,
     },
-    /// The object is named by another one.
+    /// Another object still refers to the one to delete.
     #[error("{object} is still used by {by}")]
     StillUsed {
-        /// Which one.
+        /// The object.
         object: ObjectId,
-        /// The first one found that names it.
+        /// The first referring object that was found.
         by: ObjectId,
     },
-    /// Somebody's team, user and organisation do not agree.
+    /// The team, user and organisation of an owner lead to different organisations.
     #[error("{object} would belong to two organisations, {one} and {other}")]
     TwoOrganisations {
         /// A key or a user.
         object: ObjectId,
-        /// By one way.
+        /// The first organisation.
         one: Name,
-        /// By another.
+        /// The second organisation.
         other: Name,
     },
-    /// More extra headers than a request should carry.
+    /// The provider has too many extra headers.
     #[error("provider {provider} has more than {max} extra headers")]
     TooManyHeaders {
-        /// Which one.
+        /// The provider.
         provider: Name,
-        /// How many it may have.
+        /// The limit.
         max: u64,
     },
-    /// A timeout of nothing lets no request through.
+    /// A timeout or an interval is zero, which would let no request through.
     #[error("provider {provider} has a timeout of zero")]
     NoTime {
-        /// Which one.
+        /// The provider.
         provider: Name,
     },
     /// `***` stands for a stored value, and there is none.
     #[error("provider {provider} has no stored value for the mask *** to keep")]
     NothingBehindMask {
-        /// Which one.
+        /// The provider.
         provider: Name,
     },
-    /// A context that holds nothing, or less than the answer.
+    /// The context window is zero, or smaller than the output limit.
     #[error("model {model} needs context_tokens above zero and not below output_tokens_max")]
     ContextTooSmall {
-        /// Which one.
+        /// The model.
         model: Name,
     },
-    /// No target, or too many.
+    /// The route has no target, or too many targets or fallbacks.
     #[error("route {route} needs 1 to {max} targets")]
     TargetCount {
-        /// Which one.
+        /// The route.
         route: Name,
-        /// How many it may have.
+        /// The limit.
         max: u64,
     },
-    /// The same model twice.
+    /// The route has the same model as two targets.
     #[error("route {route} has model {model} twice")]
     TargetTwice {
-        /// Which one.
+        /// The route.
         route: Name,
         /// The model.
         model: Name,
     },
-    /// Nobody to begin with.
+    /// All weights are zero, so the strategy could choose no first target.
     #[error("route {route} balances requests between targets, but every weight is zero")]
     NoWeight {
-        /// Which one.
+        /// The route.
         route: Name,
     },
-    /// A new key that could never be used.
+    /// The new key has already expired.
     #[error("key {key} has an expiry time that has already passed")]
     ExpiredAtBirth {
-        /// Which one.
+        /// The key.
         key: KeyId,
     },
-    /// A revoked key stays as it is.
+    /// A revoked key cannot be changed.
     #[error("key {key} is revoked")]
     KeyRevoked {
-        /// Which one.
+        /// The key.
         key: KeyId,
     },
-    /// An old secret that stays valid for too long is no rotation.
+    /// The previous secret would stay valid for so long that the rotation would be pointless.
     #[error("an overlap of {} ms is too long, at most {} ms are allowed", .overlap.millis(), .max.millis())]
     OverlapTooLong {
-        /// What was asked.
+        /// The requested overlap.
         overlap: Span,
-        /// What is possible.
+        /// The limit.
         max: Span,
     },
-    /// Nobody could change anything any more.
+    /// The change would leave no permanent admin key to manage the cluster with.
     #[error("key {key} is the last admin key that does not expire")]
     LastAdminKey {
-        /// Which one.
+        /// The key.
         key: KeyId,
     },
-    /// It takes sound, at no price.
+    /// The model has a bound for audio, but no rate for it.
     #[error("model {model} has media_tokens_max.audio and needs price.audio_input")]
     NoPriceOfSound {
-        /// Which one.
+        /// The model.
         model: Name,
     },
-    /// A shadow of no requests, or of more than there are.
+    /// The shadow percentage is 0 or above 100.
     #[error("the shadow percent of route {route} must be 1 to 100")]
     ShadowPercent {
-        /// Which one.
+        /// The route.
         route: Name,
     },
-    /// A guardrail, a prompt or a cache setting breaks a rule.
+    /// The object breaks another rule.
     #[error("{object}: {problem}")]
     Invalid {
-        /// Which one.
+        /// The object.
         object: ObjectId,
         /// The field and the rule.
         problem: String,

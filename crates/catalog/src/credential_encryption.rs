@@ -1,7 +1,8 @@
 //! Encrypts stored credentials with keys that each node is given, and that are never replicated.
 //!
-//! A credential becomes `${encrypted:KEY_ID:DATA}`, where DATA is a nonce and an AES-256-GCM ciphertext in base64. The
-//! nonce is an HMAC of the value, so writing the same value again changes nothing. That reveals only which are equal.
+//! A credential becomes `${encrypted:KEY_ID:DATA}`, where DATA is a nonce and an AES-256-GCM ciphertext in
+//! base64. The nonce is an HMAC of the value, so writing the same value again changes nothing. This reveals
+//! only which values are equal.
 
 use crate::{Catalog, Change, Credential, ProviderSpec, Reference};
 use base64::Engine;
@@ -10,7 +11,7 @@ use quorate_domain::{Name, Secret};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::hmac;
 
-/// A key for credentials.
+/// A key that encrypts credentials.
 #[derive(Clone, Debug)]
 pub struct EncryptionKey {
     id: Name,
@@ -119,7 +120,8 @@ impl Keyring {
         self.key(key)?.decrypt(data).ok_or(KeyringError::Damaged)
     }
 
-    /// Encrypts the credentials among some changes if the catalogue requires it. Call it before they reach the log.
+    /// Encrypts the credentials in the changes, if the catalogue requires it. Call it before the changes
+    /// reach the log.
     ///
     /// # Errors
     /// As for [`Keyring::encrypt`].
@@ -132,7 +134,8 @@ impl Keyring {
         Ok(())
     }
 
-    /// Encrypts a provider's stored values with one key, also those that another has encrypted. Masks stay.
+    /// Encrypts a provider's stored values with one key, including those that another key has encrypted.
+    /// Masks are left unchanged.
     ///
     /// # Errors
     /// A key is missing, or a value is damaged.

@@ -2,5 +2,6 @@
 
 /// The cluster level from which specs may be stored as JSON, and snapshots are made of sections.
 pub const LEVEL_JSON: u32 = 3;
-/// The cluster level from which tenants are more than their names (docs/adr/0058-tenant-identity.md).
+/// The cluster level from which a tenant is distinct from earlier tenants of the same name
+/// (docs/adr/0058-tenant-identity.md).
 pub const LEVEL_TENANCY: u32 = 4;

@@ -1,4 +1,4 @@
-//! Guardrails: what they look for in requests and responses, and what they do about it.
+//! Guardrails: the detectors that screen requests and responses, and their actions.
 
 use crate::{Fraction, Object, ObjectId, Text};
 use quorate_domain::{Name, Span};
@@ -16,56 +16,64 @@ const WORDS_BYTES_MAX: usize = 128 << 10;
 const LABEL_BYTES_MAX: usize = 40;
 const TIMEOUT_MAX: Span = Span::from_millis(60_000);
 
-/// A guardrail as the catalogue keeps it.
+/// A stored guardrail.
 pub type Guardrail = Object<GuardrailSpec>;
 
-/// A guardrail as operators write it. The fields after `applies_to` each belong to some kinds only.
+/// A guardrail screens requests and responses. See `docs/guardrails.md`. Setting a key that belongs to
+/// another kind of guardrail is an error. The external kinds are `webhook`, `presidio`, `openai_moderation`
+/// and `bedrock`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GuardrailSpec {
-    /// Its identity.
+    /// The name by which routes, keys, teams and organisations refer to the guardrail.
     pub name: Name,
-    /// The detector or service.
+    /// The detector or service: `pii`, `secrets`, `words`, `patterns`, `webhook`, `presidio`,
+    /// `openai_moderation` or `bedrock`.
     pub kind: GuardrailKind,
-    /// What happens to a finding.
+    /// The action on a finding: `observe`, `block`, `mask` or `pseudonymize`.
     pub action: GuardrailAction,
-    /// Whether it screens requests, responses or both.
+    /// Whether the guardrail screens requests (`input`), responses (`output`) or `both`.
     #[serde(default)]
     pub applies_to: AppliesTo,
-    /// The kinds of personal data, or the moderation categories. All of them if it is empty.
+    /// The kinds of content to look for. For `pii`, choose from `card`, `iban`, `email`, `phone` and `ip`.
+    /// For `presidio`, list its entity types, and for `openai_moderation` its categories. By default, the
+    /// guardrail looks for all of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entities: Vec<Text>,
-    /// Words and phrases.
+    /// The words and phrases to look for. The kind `words` requires them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub words: Vec<String>,
-    /// Regular expressions.
+    /// The regular expressions to look for. The kind `patterns` requires them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patterns: Vec<String>,
-    /// The name of a match of `words` or `patterns`, in masks and records.
+    /// For the kinds `words` and `patterns`, the name of a match in masks and records. The default is
+    /// `"REDACTED"`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<Text>,
-    /// The provider that has the service's address and credential.
+    /// The provider that has the service's address and credential. The external kinds require it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<Name>,
-    /// The timeout of a call to the service.
+    /// For the external kinds, the timeout of a call to the service. The default is 3000, and the limit is
+    /// 60000.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "timeout_ms")]
     pub timeout: Option<Span>,
-    /// Whether content passes when the service fails.
+    /// For the external kinds, whether content passes when the service fails. The default is `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_open: bool,
-    /// The language of texts, for Presidio.
+    /// For the kind `presidio`, the language of the texts. The default is `"en"`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Name>,
-    /// The lowest score of a finding, for Presidio and OpenAI.
+    /// For the kinds `presidio` and `openai_moderation`, the lowest score that counts as a finding. Without
+    /// it, `presidio` uses 0.4 and `openai_moderation` uses OpenAI's own flags.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub score_min: Option<Fraction>,
-    /// OpenAI's moderation model.
+    /// For the kind `openai_moderation`, the model to call. The default is `"omni-moderation-latest"`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model: Option<Name>,
-    /// The id or ARN of a Bedrock guardrail.
+    /// The id or ARN of the guardrail in Bedrock. The kind `bedrock` requires it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bedrock_id: Option<Name>,
-    /// Its version: a number, or `DRAFT`.
+    /// The version of the guardrail in Bedrock: a number or `"DRAFT"`. The kind `bedrock` requires it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bedrock_version: Option<Name>,
 }
@@ -94,7 +102,7 @@ pub enum GuardrailKind {
     Bedrock,
 }
 
-/// What a guardrail does with a finding.
+/// A guardrail's action on a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum GuardrailAction {
@@ -148,7 +156,8 @@ impl GuardrailSpec {
 
     /// Checks the fields and their sizes.
     ///
-    /// Patterns are compiled before a change is proposed instead, because releases may differ in what compiles.
+    /// Patterns are compiled before a change is proposed instead, because releases may differ in the
+    /// patterns that they accept.
     ///
     /// # Errors
     /// The field that is wrong, and why.

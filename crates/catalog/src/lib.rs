@@ -1,7 +1,11 @@
-//! The replicated configuration: providers, models, routes, tenants, API keys, guardrails, prompts and accounts.
+//! The replicated configuration: providers, models, routes, tenants, API keys, guardrails, prompts and
+//! accounts.
 //!
-//! Pure: commands in, outcomes out; no I/O, no clock, no randomness (a proposer brings drawn bytes along). A
-//! refusal is an outcome and leaves the catalogue untouched. Start with [`Catalog`], then [`Change`].
+//! The crate is pure: [`Catalog::apply`] takes a [`Command`] and returns an [`Outcome`]. It uses no I/O,
+//! clock or randomness, so the proposer of a command supplies any random bytes. A rejection is an outcome
+//! too, and leaves the catalogue unchanged.
+//!
+//! Start with [`Catalog`], then read [`Change`]. [`Catalog::validate`] lists the invariants.
 
 mod apply;
 mod catalog;

@@ -1,4 +1,4 @@
-//! Models: what a provider serves, what it costs, and how large a request can be.
+//! Models: their providers, prices, token limits and capabilities.
 
 pub(crate) mod ability;
 pub(crate) mod published_listing;
@@ -9,76 +9,87 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// A model as the catalogue keeps it. Its revision is the version of its prices.
+/// A stored model. Its revision is also the version of its prices.
 pub type Model = Object<ModelSpec>;
 
-/// The upstream name of a model that stands for all that its provider has.
+/// The upstream name of a model that stands for all models of its provider.
 const ANY: &str = "*";
 
-/// A model as people write it.
+/// A model at a provider. The model catalogue fills in prices and limits, so a listed model needs only
+/// `name`, `provider` and `upstream_model`. See `docs/models.md`. The defaults of a model and its prices
+/// apply only where the catalogue and the vendor's rules give no value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
 #[schemars(rename = "ModelSpec")]
 pub struct ModelSpec {
-    /// Its identity, such as `openai/gpt-4o`. Clients use the names of routes instead.
+    /// The name by which routes refer to the model, such as `openai/gpt-4o`. Clients use the names of routes
+    /// instead.
     pub name: Name,
-    /// Who serves it.
+    /// The provider that serves the model.
     pub provider: Name,
-    /// What the provider calls it; `*`: as the client does, without the prefix of the route.
+    /// The provider's name for the model. `"*"` passes on the name that the client sent, without the route's
+    /// prefix.
     pub upstream_model: Text,
-    /// What its tokens cost, in US dollars per million.
+    /// The model's prices. They are required unless the model catalogue has them.
     #[schemars(with = "Option<crate::price::WrittenPrices>")]
     pub price: Prices,
-    /// The most tokens that prompt and answer may have together.
+    /// The context window: the most tokens of prompt and output together. It is required unless the model
+    /// catalogue has it.
     #[schemars(with = "Option<Tokens>")]
     pub context_tokens: Tokens,
-    /// The most tokens that an answer may have; none for a model that gives no text, as for embeddings.
+    /// The model's true output limit. A request that sets no limit reserves this many tokens. With 0, a
+    /// request under a hard budget must set `max_tokens`.
     #[serde(default)]
     pub output_tokens_max: Tokens,
-    /// What the provider adds to a prompt.
+    /// The tokens that the provider bills in addition to the text of a prompt.
     #[serde(default)]
     pub prompt_overhead: PromptOverhead,
-    /// How it cuts texts into tokens, if that is known: near the end of a budget prompts are then counted.
+    /// The model's tokenizer, `o200k_base` or `cl100k_base`. The gateway uses it to count prompts near the
+    /// end of a budget. A wrong tokenizer lets requests overrun their reservations. See `docs/bounds.md`.
     #[serde(default)]
     pub tokenizer: Option<Tokenizer>,
-    /// The parameter in which it takes the limit of an answer, for clients that state none.
+    /// The request field in which the gateway sends an output limit that it adds: `max_tokens` or
+    /// `max_completion_tokens`. At OpenAI and Azure, the default is `max_completion_tokens`.
     #[serde(default)]
     pub output_limit_parameter: OutputLimitParameter,
-    /// What parts of a prompt that are no text can cost.
+    /// The most tokens that one image, audio clip or file in a prompt can cost.
     #[serde(default)]
     pub media_tokens_max: MediaTokensMax,
-    /// What it takes besides text; all there is, if that is not known.
+    /// The model's capabilities, which routing uses. Choose from `tools`, `images`, `audio`, `files` and
+    /// `json_schema`. By default, the model is assumed to have all of them.
     #[serde(default)]
     pub takes: Option<BTreeSet<Ability>>,
-    /// Where it is, by a name of the operators' own.
+    /// A label of your choice for the model's region. Keys and requests can require it.
     #[serde(default)]
     pub region: Option<Name>,
-    /// Whether it is certain that nothing of a request is kept there.
+    /// Whether the provider stores nothing of a request. Keys and requests can require this.
     #[serde(default)]
     pub zero_retention: bool,
-    /// What it accepts in a request, where that differs from the built-in rules.
+    /// Overrides the built-in rules for the requests that the model accepts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_rules: Option<Box<RequestRules>>,
-    /// What the operator left out, and the catalogue entries that supply it.
+    /// The fields that the operator left out, and the catalogue entries that supply them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub completion: Option<Box<Completion>>,
 }
 
-/// The most tokens that one part of a prompt can cost which is no text; where nothing is said, such a prompt is refused on a hard
-/// budget.
+/// The most tokens that one non-text part of a prompt can cost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MediaTokensMax {
-    /// An image, in the highest resolution. Charged as text, as providers do.
+    /// The most tokens that one image can cost, at the highest resolution. The default is the context window.
     pub image: Option<Tokens>,
-    /// An audio clip, of the greatest length that the model takes. Sound has a price of its own, which must be said too.
+    /// The most tokens that one audio clip can cost, at the greatest length that the model accepts. Setting
+    /// it requires `price.audio_input`. The default is the context window.
     pub audio: Option<Tokens>,
-    /// A file, with all of its pages and whatever sound is in it.
+    /// The most tokens that one file can cost, with all its pages and any audio in it. The default is the
+    /// context window.
     pub file: Option<Tokens>,
 }
 
-/// The parameter that limits an answer. OpenAI's newer models refuse the old one; many compatible servers know no other.
+/// The request field that limits the output. OpenAI's newer models reject `max_tokens`, while many compatible
+/// servers know no other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OutputLimitParameter {
@@ -89,27 +100,29 @@ pub enum OutputLimitParameter {
     MaxCompletionTokens,
 }
 
-/// An encoding of texts as tokens, under the name that `OpenAI` gave it.
+/// A tokenizer, under OpenAI's name for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Tokenizer {
-    /// Of GPT-4o and what came after it.
+    /// The tokenizer of GPT-4o and later models.
     O200kBase,
-    /// Of GPT-4, GPT-3.5 and the embedding models of their time.
+    /// The tokenizer of GPT-4, GPT-3.5 and the embedding models of their time.
     Cl100kBase,
 }
 
-/// Tokens that a provider bills beyond the text of a prompt. Part of the bound of a request: too much is safe.
+/// The tokens that a provider bills in addition to the text of a prompt. They are part of a request's bound,
+/// so a value that is too high is safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct PromptOverhead {
-    /// Once for every request.
+    /// The tokens that the provider bills for each request in addition to its text.
     pub per_request: Tokens,
-    /// Once for every message.
+    /// The tokens that the provider bills for each message in addition to its text.
     pub per_message: Tokens,
 }
 
-/// Three for the request and three or four for a message are what `OpenAI` documents; doubled.
+/// OpenAI documents three tokens for a request and three or four for a message. The defaults are at least
+/// twice that.
 impl Default for PromptOverhead {
     fn default() -> Self {
         Self { per_request: Tokens::new(8), per_message: Tokens::new(8) }
@@ -121,7 +134,7 @@ impl ModelSpec {
         if self.context_tokens == Tokens::ZERO || self.output_tokens_max > self.context_tokens {
             return Err(Rejection::ContextTooSmall { model: self.name.clone() });
         }
-        // As text it would be charged a small part of what it costs.
+        // Without its own rate, audio would be charged as text, which is far below its cost.
         if self.media_tokens_max.audio.is_some() && self.price.audio_input.is_none() {
             return Err(Rejection::NoPriceOfSound { model: self.name.clone() });
         }
@@ -134,7 +147,8 @@ impl ModelSpec {
         self.upstream_model.as_str() == ANY
     }
 
-    /// The same under the name that a client gives it, if that is how the provider calls it.
+    /// Returns a copy of a wildcard model with the client's name as its upstream name. Returns `None` for
+    /// other models, and for an invalid name.
     #[must_use]
     pub fn named(&self, by_client: &str) -> Option<Self> {
         let upstream_model = Text::parse(by_client).ok().filter(|_| self.is_wildcard())?;

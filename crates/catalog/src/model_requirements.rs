@@ -1,45 +1,48 @@
-//! What a request needs of its model besides text, and what models lack for it.
+//! Checks a model against the capabilities, region and data retention that a request requires.
 
 use crate::{Ability, KeySpec, ModelSpec};
 use quorate_domain::Name;
 use std::fmt;
 
-/// What a request needs, by what it holds and by what somebody demands for it.
+/// The requirements that a request's content, its options and its key place on a model.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Needs<'a> {
-    /// What its model must take.
+    /// The required capabilities.
     pub abilities: [Option<Ability>; Ability::ALL.len()],
-    /// Where its model must be: by the key, and by the request itself.
+    /// The regions that the key and the request require, in that order.
     pub regions: [Option<&'a Name>; 2],
-    /// Whether its model must keep nothing.
+    /// Whether the model must retain no request data.
     pub zero_retention: bool,
 }
 
-/// Something that a request needs and a model does not have.
+/// A requirement that a model does not meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lack<'a> {
-    /// It does not take this.
+    /// The model lacks this capability.
     Ability(Ability),
-    /// It is not there, or nobody said where it is.
+    /// The model is in another region, or has no `region`.
     Region(&'a Name),
-    /// It keeps something, or nobody said that it does not.
+    /// The model does not declare `zero_retention`.
     ZeroRetention,
 }
 
 impl<'a> Needs<'a> {
-    /// What every request with the key needs.
+    /// Returns the requirements that apply to every request with this key.
     #[must_use]
     pub fn of_key(key: &'a KeySpec) -> Self {
         Self { regions: [key.region.as_ref(), None], zero_retention: key.zero_retention, ..Self::default() }
     }
 
-    /// Whether any model will do.
+    /// Returns whether there are no requirements.
     #[must_use]
     pub fn are_none(&self) -> bool {
         *self == Self::default()
     }
 
-    /// What the model lacks. One that says nothing of what it takes is believed to take everything; no demand is ever met by silence.
+    /// Returns the requirements that a model does not meet.
+    ///
+    /// A model without `takes` is assumed to have every capability. A region or zero retention must be
+    /// declared explicitly.
     pub fn lacking_in(&self, model: &ModelSpec) -> impl Iterator<Item = Lack<'a>> {
         let takes = move |ability: &Ability| model.takes.as_ref().is_none_or(|takes| takes.contains(ability));
         let abilities = self.abilities.into_iter().flatten().filter(move |ability| !takes(ability));
@@ -49,14 +52,14 @@ impl<'a> Needs<'a> {
         abilities.map(Lack::Ability).chain(regions.map(Lack::Region)).chain(retention)
     }
 
-    /// Whether the model has everything.
+    /// Returns whether the model meets all requirements.
     #[must_use]
     pub fn are_met_by(&self, model: &ModelSpec) -> bool {
         self.lacking_in(model).next().is_none()
     }
 }
 
-/// As people write it who configure models.
+/// Formats the requirement with the words of a model's configuration.
 impl fmt::Display for Lack<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

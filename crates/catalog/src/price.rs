@@ -1,7 +1,7 @@
 //! A model's prices: rates per token class, and everything that changes or adds to them.
 //!
-//! [`Prices::cost`] prices a usage and [`Prices::bound`] the most that a request can use. A field that is
-//! `None` was left out, and may be completed from the model catalogue.
+//! [`Prices::cost`] prices actual usage, and [`Prices::bound`] prices the most that a request can use. A
+//! field that is `None` was left out, and may be completed from the model catalogue.
 
 mod config_input;
 mod context_tiers;

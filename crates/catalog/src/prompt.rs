@@ -9,17 +9,17 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The messages and defaults of one version together.
+/// The size limit for the messages and defaults of one version together.
 const VERSION_BYTES_MAX: usize = 128 << 10;
-/// All versions of a prompt together. Every node holds them in memory.
+/// The size limit for all versions of a prompt together. Every node holds them in memory.
 const PROMPT_BYTES_MAX: usize = 8 << 20;
 const MESSAGES_MAX: usize = 128;
 const VERSIONS_MAX: usize = 1_000;
 const LABELS_MAX: usize = 32;
-/// The earlier targets that a label remembers.
+/// The number of earlier targets that a label remembers.
 const HISTORY_MAX: usize = 16;
 
-/// A prompt as the catalogue keeps it.
+/// A stored prompt.
 pub type Prompt = Object<PromptSpec>;
 
 /// Versions with their shares of the requests.
@@ -29,7 +29,7 @@ pub type Weights = BTreeMap<u32, u32>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PromptSpec {
-    /// Its identity, which clients send as `prompt.id`.
+    /// The name that clients send as `prompt.id`.
     pub name: Name,
     /// A note for operators.
     pub description: Option<Text>,
@@ -55,9 +55,9 @@ pub struct PromptVersion {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PromptMessage {
-    /// Its author.
+    /// The author of the message: `system`, `user` or `assistant`.
     pub role: PromptRole,
-    /// Its text.
+    /// The text of the message, which may contain `{{variables}}`.
     pub content: Template,
 }
 
@@ -74,34 +74,35 @@ pub enum PromptRole {
     Assistant,
 }
 
-/// A movable name for one version, or for several in a trial.
+/// A movable name for one version, or for several weighted versions in an A/B test.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PromptLabel {
-    /// What it points to.
+    /// The versions that the label points to.
     pub versions: Weights,
-    /// What it pointed to before, oldest first.
+    /// The label's earlier targets, oldest first.
     pub history: Vec<Weights>,
 }
 
-/// A prompt as operators write it.
+/// A prompt template. See `docs/prompts.md`. A node's file creates a template only if it is missing, while
+/// `quorate apply` adds a version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PromptDraft {
-    /// The prompt.
+    /// The name that clients send as `prompt.id`.
     pub name: Name,
-    /// Replaces the description, if it is given.
+    /// Free text about the prompt. If it is omitted, an existing description stays.
     #[serde(default)]
     pub description: Option<Text>,
-    /// See [`PromptVersion::messages`].
+    /// The 1 to 128 messages that precede the client's own. Each is a table with `role` and `content`.
     pub messages: Vec<PromptMessage>,
-    /// See [`PromptVersion::defaults`].
+    /// The values of the variables that clients may leave out.
     #[serde(default)]
     pub defaults: BTreeMap<String, String>,
-    /// See [`PromptVersion::model`].
+    /// The model for requests that name none.
     #[serde(default)]
     pub model: Option<Name>,
-    /// The labels to point to this version.
+    /// The labels that will point to this version.
     #[serde(default)]
     pub labels: BTreeSet<Name>,
 }
@@ -114,7 +115,7 @@ pub enum PromptEdit {
     Write(PromptDraft),
     /// Points a label to versions.
     Label(Name, Weights),
-    /// Points a label to what it pointed to before.
+    /// Points a label back to its previous target.
     RollBack(Name),
     /// Deletes a label.
     DeleteLabel(Name),
@@ -176,7 +177,8 @@ impl PromptSpec {
         self.versions.last_key_value().map_or(0, |(number, _)| *number)
     }
 
-    /// Finds the version for a number, a label or `latest`. `draw` chooses among the versions of a trial.
+    /// Finds the version for a number, a label or `latest`. The random number `draw` chooses among a label's
+    /// weighted versions.
     #[must_use]
     pub fn select(&self, selector: Option<&str>, draw: u64) -> Option<(u32, &PromptVersion)> {
         let number = match (self.labels.get(selector.unwrap_or(Self::DEFAULT_LABEL)), selector) {

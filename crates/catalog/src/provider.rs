@@ -1,4 +1,4 @@
-//! Providers: who serves models, where, with which credential, and how long we wait for them.
+//! Providers: their addresses, credentials, timeouts and retry rules.
 
 pub(crate) mod base_url;
 pub(crate) mod cloud_auth;
@@ -12,48 +12,48 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A provider as the catalogue keeps it.
+/// A stored provider.
 pub type Provider = Object<ProviderSpec>;
 
-/// A provider as people write it.
+/// The settings of a provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
 pub struct ProviderSpec {
-    /// Its identity.
+    /// The name by which models refer to the provider.
     pub name: Name,
-    /// Whose API it is, by the name that `quorate_dialect` knows. What it differs in is looked up by each node.
+    /// The vendor, by its name in `quorate_dialect`. Each node looks up the vendor's rules itself.
     #[serde(default)]
     pub vendor: Option<Name>,
-    /// The wire format it speaks.
+    /// The provider's wire format.
     #[serde(default)]
     pub dialect: Dialect,
-    /// Where it is reached.
+    /// The URL to which request paths are appended.
     pub base_url: BaseUrl,
-    /// What authenticates us, in each of our accounts there; none for a provider that asks for nothing.
+    /// The credentials, one for each account at the provider. `None` if the provider needs none.
     #[serde(default)]
     pub credential: Option<CredentialPool>,
-    /// Who vouches for us with it, where the provider does not simply want to see it.
+    /// The cloud authentication method, if the provider does not accept the credential directly.
     #[serde(default)]
     pub auth: Option<Auth>,
-    /// Headers sent along with every request.
+    /// The headers that are added to every request.
     #[serde(default)]
     pub headers: BTreeMap<HeaderName, Credential>,
-    /// How long we wait.
+    /// The timeouts of an attempt.
     #[serde(default)]
     pub timeouts: Timeouts,
-    /// What becomes of a stream whose client has hung up.
+    /// The treatment of a stream after its client has disconnected.
     #[serde(default)]
     pub when_client_leaves: WhenClientLeaves,
-    /// What follows on some of its statuses, where it means something else by them than others do.
+    /// The statuses whose default retry behaviour is overridden for this provider.
     #[serde(default)]
     pub retry: RetryRules,
-    /// How nodes ask whether it is there; none, if they learn that from requests alone.
+    /// The active health check. Without one, nodes learn the provider's health only from requests.
     #[serde(default)]
     pub health_check: Option<HealthCheck>,
     /// Whether to use HTTP/1.1 even if the provider offers HTTP/2.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub http1_only: bool,
-    /// Its private certificate authority, and the certificate that nodes show to it.
+    /// The provider's private certificate authority, and the client certificate that nodes present.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Box<ProviderTls>>,
 }
@@ -62,39 +62,42 @@ pub struct ProviderSpec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProviderTls {
-    /// The authorities, in place of the system's.
+    /// The path of a PEM file with the provider's private certificate authorities, which replace the
+    /// system's. See `docs/providers.md#proxies-and-private-authorities`.
     pub ca_file: Option<Text>,
-    /// A client certificate, followed by its chain.
+    /// The path of a PEM file with a client certificate, followed by its chain.
     pub certificate_file: Option<Text>,
-    /// Its private key, unless the certificate's file has it.
+    /// The path of a PEM file with the client certificate's private key. Omit it if `certificate_file`
+    /// contains the key.
     pub key_file: Option<Text>,
 }
 
-/// Statuses of one provider, by what follows on them.
+/// One provider's retry rules, by HTTP status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RetryRules {
-    /// Another target is tried.
+    /// The statuses after which another target is tried.
     pub elsewhere: BTreeSet<u16>,
-    /// Another target is tried, and in the end the same one again.
+    /// The statuses after which the other targets are tried, and then this one again.
     pub again: BTreeSet<u16>,
-    /// The client is told.
+    /// The statuses that go to the client without a retry.
     pub never: BTreeSet<u16>,
 }
 
-/// What follows on a status.
+/// The retry behaviour for one status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetryRule {
-    /// Another target is tried.
+    /// Tries another target.
     Elsewhere,
-    /// Another target is tried, and in the end the same one again.
+    /// Tries the other targets, and then the same one again.
     Again,
-    /// The client is told.
+    /// Returns the error to the client.
     Never,
 }
 
 impl RetryRules {
-    /// What follows on a status, if there is a rule for it. The most careful one counts.
+    /// Returns the rule for a status, if there is one. If several list the status, the one with the fewest
+    /// retries applies.
     #[must_use]
     pub fn of(&self, status: u16) -> Option<RetryRule> {
         let rules = [
@@ -106,18 +109,20 @@ impl RetryRules {
     }
 }
 
-/// What becomes of a stream whose client has hung up. Written as `"cancel"` or `{"read_on_ms": 10000}`.
+/// The treatment of a stream after its client has disconnected. It is written as `"cancel"` or
+/// `{"read_on_ms": 10000}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WhenClientLeaves {
-    /// The provider is left at once, so that it stops.
+    /// Closes the stream at once, so that the provider stops generating.
     Cancel,
-    /// It is read for its usage, for so long at most.
+    /// Keeps reading for at most this long, to get the stream's usage.
     #[serde(rename = "read_on_ms")]
     ReadOn(Span),
 }
 
-/// Most providers go on and bill the whole answer, whoever listens.
+/// The default keeps reading, because most providers finish and bill the whole response even after a
+/// disconnect.
 impl Default for WhenClientLeaves {
     fn default() -> Self {
         Self::ReadOn(Span::from_millis(10_000))
@@ -127,11 +132,11 @@ impl Default for WhenClientLeaves {
 /// The wire format of a provider.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Dialect {
-    /// The `OpenAI` HTTP API, and what is compatible with it.
+    /// The OpenAI HTTP API, and APIs that are compatible with it.
     #[default]
     #[serde(rename = "openai")]
     OpenAi,
-    /// The Messages API of `Anthropic`.
+    /// Anthropic's Messages API.
     #[serde(rename = "anthropic")]
     Anthropic,
     /// Google's Gemini API.
@@ -145,27 +150,29 @@ pub enum Dialect {
     Cohere,
 }
 
-/// How long a request may wait in each phase. Written in milliseconds.
+/// The timeouts for the phases of an attempt. None of them may be 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Timeouts {
-    /// For the connection, with its TLS handshake.
+    /// The timeout for connecting, including the TLS handshake.
     #[serde(rename = "connect_ms")]
     pub connect: Span,
-    /// From the sent request to the first byte of the answer, and to the first content of a stream.
+    /// The timeout from sending the request until the first byte of the response, or the first content of a
+    /// stream.
     #[serde(rename = "first_byte_ms")]
     pub first_byte: Span,
-    /// Between two pieces of an answer.
+    /// The longest pause between two chunks of a response.
     #[serde(rename = "idle_ms")]
     pub idle: Span,
-    /// For one attempt from beginning to end.
+    /// The timeout for one whole attempt.
     #[serde(rename = "total_ms")]
     pub total: Span,
 }
 
 const HEADERS_MAX: usize = 32;
 
-/// A reasoning model may think for minutes before the first byte; ten minutes are what the official SDKs wait.
+/// A reasoning model may think for minutes before its first byte. The official SDKs wait ten minutes in
+/// total.
 impl Default for Timeouts {
     fn default() -> Self {
         Self {
@@ -184,7 +191,8 @@ impl Timeouts {
 }
 
 impl ProviderSpec {
-    /// The provider as people may see it: stored values are `***`. Putting it back keeps those values.
+    /// Returns the form for display, in which stored values are `***`. Writing that form back keeps the
+    /// stored values.
     #[must_use]
     pub fn masked(&self) -> Self {
         Self {
@@ -209,10 +217,10 @@ impl ProviderSpec {
         Ok(())
     }
 
-    /// Puts the values of the version before in the place of `***`.
+    /// Replaces each `***` with the value from the previous version.
     ///
     /// # Errors
-    /// A mask has no stored value behind it.
+    /// The previous version has no value for a mask.
     pub fn unmasked(mut self, before: Option<&Self>) -> Result<Self, Rejection> {
         let provider = self.name.clone();
         let nothing = || Rejection::NothingBehindMask { provider: provider.clone() };

@@ -12,86 +12,93 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// A route as the catalogue keeps it.
+/// A stored route.
 pub type Route = Object<RouteSpec>;
 
-/// A route as people write it.
+/// A route is a model name that clients use, together with the models that serve it. See `docs/routing.md`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
 #[schemars(rename = "RouteSpec")]
 pub struct RouteSpec {
-    /// The model name that clients ask for.
+    /// The model name that clients send. In a file, a name such as `claude-*` or `*` stands for one route for
+    /// each matching model of the catalogue. Its target is then `PROVIDER/*`.
     pub name: Name,
-    /// Which target comes first.
+    /// The load balancing strategy, which chooses the first target: `ordered`, `weighted`, `least_latency`,
+    /// `least_busy`, `cheapest` or `consistent`.
     #[serde(default)]
     pub strategy: Strategy,
-    /// The models behind the name. After the first choice the others are fallbacks, in this order.
+    /// The 1 to 16 models that serve the route. Each is a model's name or a table. If the first choice fails,
+    /// the other targets are its fallbacks.
     pub targets: Vec<Target>,
-    /// Models for requests that a target does not serve for what they are.
+    /// The models to try when a request is rejected for its length, its content or its cost.
     #[serde(default)]
     pub fallbacks: Fallbacks,
-    /// Whether it is for all names that begin with its own and have no route of their own.
+    /// Whether the route serves all model names that start with `name` and have no route of their own.
     #[serde(default)]
     pub prefix: bool,
-    /// When a target has not begun to answer after so long, the next one is asked as well, and the client has whichever answers first.
+    /// If a target's response has not started after this long, the gateway also calls the next target. The
+    /// client gets the response that starts first. By default, requests are not hedged.
     #[serde(default, rename = "hedge_ms")]
     pub hedge: Option<Span>,
-    /// A model that is tried out with copies of some requests.
+    /// A model that receives copies of some requests, so that you can try it out.
     #[serde(default)]
     pub shadow: Option<Shadow>,
-    /// Whether the gateway adds prompt cache marks to requests that have none.
+    /// Whether the gateway adds prompt cache marks to requests that have none. The default is `false`. See
+    /// `docs/translation.md#prompt-caching`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub auto_cache_marks: bool,
-    /// Whether the bodies of its requests and responses are recorded, except those that ask for zero retention.
+    /// Whether the bodies of the route's requests and responses are recorded. Requests that require zero
+    /// retention are exempt. The default is `false`. See `docs/records.md#bodies`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub record_bodies: bool,
-    /// How its responses are cached, if they are.
+    /// Turns on the response cache for the route. See `docs/cache.md`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache: Option<CachePolicy>,
-    /// The guardrails that screen the requests of all keys.
+    /// The guardrails that screen all of the route's requests. See `docs/guardrails.md`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub guardrails: BTreeSet<Name>,
 }
 
-/// A model that is sent copies of requests. Nobody hears its answers, and no client pays for them.
+/// A model that receives copies of requests. Its responses are discarded, and no client pays for them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Shadow {
-    /// The model.
+    /// The model that receives the copies.
     pub model: Name,
-    /// Of how many requests in a hundred.
+    /// The percentage of requests to copy, from 1 to 100.
     pub percent: u8,
 }
 
-/// Models for requests that another model refused, by its reason. They are tried in this order, in place of the targets that are left.
+/// The fallback models for each reason of rejection. They are tried in order, in place of the remaining
+/// targets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Fallbacks {
-    /// The request was longer than the model's context.
+    /// The models to try when a prompt is too long for a target.
     pub context_window: Vec<Name>,
-    /// The provider's policy forbids what it says.
+    /// The models to try when the provider's content policy rejects a prompt.
     pub content_policy: Vec<Name>,
-    /// A budget of the request does not cover a whole answer of the model: cheaper ones.
+    /// The cheaper models to try when a budget does not cover a full response.
     pub budget: Vec<Name>,
 }
 
-/// How the first target of a request is chosen, among those that are not cooling down.
+/// The strategy that chooses a request's first target, among those that are not cooling down.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Strategy {
-    /// The first one, always.
+    /// Always chooses the first target.
     #[default]
     Ordered,
-    /// By lot, in proportion to the weights.
+    /// Chooses at random, in proportion to the weights.
     Weighted,
-    /// The one that lately took less time to the first content, of two that are drawn.
+    /// Chooses the one of two random targets with the lower recent time to first content.
     LeastLatency,
-    /// The one with the fewest requests in flight from this node, in proportion to the weights.
+    /// Chooses the target with the fewest requests in flight from this node, relative to its weight.
     LeastBusy,
-    /// The one that costs least for the request, by the prices of the models.
+    /// Chooses the target whose prices are lowest for the request.
     Cheapest,
-    /// The same for all requests of a session or an end user, so that they find the provider's cache of their prompts. Users are
-    /// spread in proportion to the weights.
+    /// Chooses the same target for all requests of a session or an end user, so that they hit the provider's
+    /// prompt cache. Users are spread in proportion to the weights.
     Consistent,
 }
 
@@ -99,29 +106,31 @@ pub enum Strategy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Target {
-    /// The model.
+    /// The name of a model, or `PROVIDER/MODEL` for a model from the catalogue.
     pub model: Name,
-    /// Its share, where the strategy knows shares. With zero it is only ever a fallback, but under [`Strategy::Ordered`].
+    /// The target's share of the requests. With 0, the target is only a fallback, unless the strategy is
+    /// `ordered`.
     #[serde(default = "one")]
     pub weight: u32,
-    /// Only for requests that bear one of these tags. For all, if there are none.
+    /// Limits the target to requests that have one of these tags. An empty list allows all requests.
     #[serde(default)]
     pub tags: Tags,
-    /// Only for requests with these headers, each of which says one of these values.
+    /// Limits the target to requests in which each of these headers has one of the listed values.
     #[serde(default)]
     #[schemars(with = "std::collections::BTreeMap<String, Vec<String>>")]
     pub headers: Conditions<PublicHeader>,
-    /// Only for requests with these fields in their bodies, each of which has one of these values.
+    /// Limits the target to requests in which each of these body fields has one of the listed values.
     #[serde(default)]
     #[schemars(with = "std::collections::BTreeMap<String, Vec<String>>")]
     pub fields: Conditions<FieldPath>,
-    /// Up to which difficulty, of 0 to 100, prompts are for it. Harder ones come to it only when no other target answers.
+    /// The highest prompt difficulty that the target is meant for, from 0 to 100. Harder prompts go to the
+    /// other targets first.
     #[serde(default)]
     pub difficulty_max: Option<u8>,
 }
 
 impl Target {
-    /// A target for all requests, with as large a share as any other.
+    /// Creates a target with weight 1 and no conditions.
     #[must_use]
     pub fn new(model: Name) -> Self {
         Self {
@@ -134,7 +143,7 @@ impl Target {
         }
     }
 
-    /// Whether it is for the request: that meets all of its conditions.
+    /// Returns whether the request meets all of the target's conditions.
     pub fn is_for(&self, request: &impl Described) -> bool {
         let mut tags = self.tags.iter().peekable();
         (tags.peek().is_none() || tags.any(|tag| request.bears(tag)))
@@ -148,10 +157,10 @@ const fn one() -> u32 {
 }
 
 impl RouteSpec {
-    /// The most targets of a route: each is one more attempt that a client may have to wait for.
+    /// The most targets of a route. Each target is one more attempt that a client may have to wait for.
     pub const TARGETS_MAX: usize = 16;
 
-    /// A route to one model and no other.
+    /// Creates a route with a single target.
     #[must_use]
     pub fn to(name: Name, model: Name) -> Self {
         Self {
@@ -194,20 +203,21 @@ impl RouteSpec {
         self.cache.as_ref().map_or(Ok(()), CachePolicy::check).map_err(invalid)
     }
 
-    /// What a client asks for beyond the prefix that the route is for; all of it, if it is for one name. `None` if that cannot be the name of a
-    /// model.
+    /// Returns a requested model name without the route's prefix, or unchanged if this is not a prefix route.
+    ///
+    /// Returns `None` if the prefix does not match, or the remainder is not a valid model name.
     #[must_use]
     pub fn rest_of<'a>(&self, asked: &'a str) -> Option<&'a str> {
         if !self.prefix {
             return Some(asked);
         }
         let rest = asked.strip_prefix(self.name.as_str())?;
-        // At some providers it becomes part of an address.
+        // Some providers take the name as part of a URL path.
         (Name::parse(rest).is_ok() && !rest.contains("..")).then_some(rest)
     }
 
-    /// All models that its requests can come to: the targets, and then the fallbacks. Their places in this row are what a request
-    /// goes by.
+    /// Returns the models of the targets and then those of the fallbacks. Routing identifies a model by its
+    /// index in this sequence.
     pub fn models(&self) -> impl Iterator<Item = &Name> {
         let Fallbacks { context_window, content_policy, budget } = &self.fallbacks;
         let targets = self.targets.iter().map(|target| &target.model);

@@ -1,36 +1,43 @@
-//! How specs are stored, so that they can gain fields (docs/adr/0047-growing-formats.md).
+//! The stored format of specs, which lets them gain fields (docs/adr/0047-growing-formats.md).
 //!
-//! Log entries, peer frames, snapshots and backups are positional: a new field would shift every byte after it. So in a
-//! format that is not human-readable, a [`ModelSpec`](crate::ModelSpec), [`ProviderSpec`](crate::ProviderSpec),
-//! [`RouteSpec`](crate::RouteSpec), [`KeySpec`](crate::KeySpec), [`TeamSpec`](crate::TeamSpec), [`UserSpec`](crate::UserSpec) or
+//! Log entries, peer frames, snapshots and backups are positional: a new field would shift every byte after
+//! it. So in a format that is not human-readable, a [`ModelSpec`](crate::ModelSpec),
+//! [`ProviderSpec`](crate::ProviderSpec), [`RouteSpec`](crate::RouteSpec), [`KeySpec`](crate::KeySpec),
+//! [`TeamSpec`](crate::TeamSpec), [`UserSpec`](crate::UserSpec) or
 //! [`OrganisationSpec`](crate::OrganisationSpec) serialises itself in one of two ways:
 //!
-//! - **V1**, the frozen layout of level 1, if the spec comes back from that layout unchanged;
-//! - otherwise an empty text in place of its first field, which no V1 value has, and then its JSON. This needs level 3.
+//! - If the frozen layout of level 1 (**V1**) represents the spec exactly, the spec uses that layout.
+//! - Otherwise it writes an empty string in place of its first field, and then its JSON. No V1 value starts
+//!   with an empty string. This form needs level 3.
 //!
 //! # Adding a field
 //!
-//! 1. Declare it with `#[serde(default, skip_serializing_if = "…")]`. The default must mean what the spec meant without
-//!    the field. Skipping it keeps the JSON of older entries, and so the history digest, the same.
-//! 2. The compiler now points at `from_v1` in `stored/<spec>.rs`: give the field its default there.
-//! 3. Make `level()` return the unreleased level for a spec that uses the field, as `needs_tenancy` does for level 4.
+//! 1. Declare it with `#[serde(default, skip_serializing_if = "…")]`. The default must keep the meaning that
+//!    the spec had without the field. Skipping it leaves the JSON of older entries unchanged, and with it the
+//!    applied-log digest.
+//! 2. The compiler now points at `from_v1` in `stored/<spec>_v1.rs`. Give the field its default there.
+//! 3. Make `level()` return the unreleased level for a spec that uses the field, as `needs_tenancy` does for
+//!    level 4.
 //!
-//! That is all, also for fields of `Prices`, `PromptOverhead` and `MediaTokensMax`; the encoding follows. A new
-//! variant of an enum listed in a `frozen_enum!` needs nothing. Never change a `…V1` type. Other nested types
-//! (`Timeouts`, `Target`, …) are still shared with V1: copy one into the spec's file before changing it.
+//! The same steps cover fields of `Prices`, `PromptOverhead` and `MediaTokensMax`. A new variant of an enum
+//! listed in a `frozen_enum!` needs no further work. Never change a `…V1` type. Other nested types, such as
+//! `Timeouts` and `Target`, are still shared with V1. Copy such a type into the spec's V1 file before you
+//! change it.
 //!
-//! Two rules for the code around a new field:
+//! Two rules apply to the code around a new field:
 //!
-//! - `check()` may reject only values that use it. Otherwise replaying an old log gives other outcomes.
-//! - Code that fills it in without being asked must not do so below cluster level [`LEVEL_JSON`], or a configuration
-//!   that worked before an upgrade is refused until `upgrade finalize`. `without_later_fields()` strips them all.
+//! - `check()` may reject only values that use the field. Otherwise replaying an old log gives other
+//!   outcomes.
+//! - Code that fills the field in automatically must not do so below cluster level [`LEVEL_JSON`]. Otherwise
+//!   a configuration that worked before an upgrade is rejected until `upgrade finalize`.
+//!   `without_later_fields()` strips all such fields.
 //!
 //! # Adding a command or a table
 //!
-//! Append the variant to [`Change`](crate::Change) or [`Command`](crate::Command), give it its level in `level()`, and
-//! add a frozen sample (`crates/consensus/src/codec/tests`). Mark a payload that may grow `#[serde(with =
-//! "crate::stored::json")]`. A new field of [`Catalog`](crate::Catalog) is `#[serde(skip)]`, and is stored as a snapshot
-//! section of its own (`crates/consensus/src/machine/sections.rs`).
+//! Append the variant to [`Change`](crate::Change) or [`Command`](crate::Command), give it its level in
+//! `level()`, and add a frozen sample to the codec tests of `quorate_consensus`. Mark a payload that may grow
+//! with `#[serde(with = "crate::stored::json")]`. A new field of [`Catalog`](crate::Catalog) is
+//! `#[serde(skip)]`, and the state machine of `quorate_consensus` stores it as a snapshot section of its own.
 
 mod key_v1;
 mod model_v1;
@@ -52,13 +59,13 @@ trait Layout: Serialize + DeserializeOwned + PartialEq {
     /// The other fields.
     type Rest: Serialize + DeserializeOwned + Clone;
 
-    /// The value of the first field which says that JSON follows.
+    /// Returns the value of the first field that signals that JSON follows.
     fn marker() -> Self::First;
 
-    /// The fields that V1 has. `None` if one of them holds an enum variant that V1 lacks.
+    /// Returns the fields that V1 has, or `None` if one of them holds an enum variant that V1 lacks.
     fn to_v1(&self) -> Option<(Self::First, Self::Rest)>;
 
-    /// The spec with every later field at its default. `None` if the first field is invalid.
+    /// Creates the spec with every later field at its default. Returns `None` if the first field is invalid.
     fn from_v1(first: Self::First, rest: Self::Rest) -> Option<Self>;
 
     /// Returns whether the spec uses a field of [`LEVEL_TENANCY`].
@@ -66,7 +73,7 @@ trait Layout: Serialize + DeserializeOwned + PartialEq {
         false
     }
 
-    /// The V1 form, if it loses nothing.
+    /// Returns the V1 form if it represents the spec exactly.
     fn exact_v1(&self) -> Option<(Self::First, Self::Rest)> {
         let (first, rest) = self.to_v1()?;
         (Self::from_v1(first.clone(), rest.clone())? == *self).then_some((first, rest))
@@ -105,7 +112,8 @@ impl<'de, T: Layout> Visitor<'de> for Reader<T> {
     }
 }
 
-/// For `#[serde(with)]`: stores a value as JSON text in positional formats, so that its type can gain fields.
+/// A module for `#[serde(with)]` that stores a value as JSON text in positional formats, so that its type can
+/// gain fields.
 pub mod json {
     use serde::de::DeserializeOwned;
     use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
@@ -113,7 +121,7 @@ pub mod json {
     /// Writes the value.
     ///
     /// # Errors
-    /// When the value has no JSON form, or the output fails.
+    /// The value has no JSON form, or the output fails.
     pub fn serialize<T, S>(value: &T, out: S) -> Result<S::Ok, S::Error>
     where
         T: Serialize + DeserializeOwned + PartialEq,
@@ -125,7 +133,7 @@ pub mod json {
     /// Reads the value.
     ///
     /// # Errors
-    /// When the input is not the JSON of such a value.
+    /// The input is not the JSON of such a value.
     pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(input: D) -> Result<T, D::Error> {
         if input.is_human_readable() {
             return T::deserialize(input);
@@ -148,8 +156,8 @@ pub mod json {
     }
 }
 
-/// Implements serde for a spec whose derive has `#[serde(remote = "Self")]`, which turns the derived code into inherent
-/// functions: those serve human-readable formats.
+/// Implements serde for a spec whose derive has `#[serde(remote = "Self")]`. That attribute turns the derived
+/// code into inherent functions, which handle human-readable formats.
 macro_rules! stored_spec {
     ($spec:ty) => {
         impl serde::Serialize for $spec {
@@ -165,7 +173,7 @@ macro_rules! stored_spec {
         }
 
         impl $spec {
-            /// The lowest cluster level at which it can be stored.
+            /// Returns the lowest cluster level at which the spec can be stored.
             #[must_use]
             pub fn level(&self) -> u32 {
                 match self.exact_v1() {
@@ -175,8 +183,8 @@ macro_rules! stored_spec {
                 }
             }
 
-            /// The same with every field that needs level 3 at its default. `None` if it uses an enum variant that needs
-            /// level 3.
+            /// Returns a copy in which every field that V1 lacks has its default. Returns `None` if the spec
+            /// uses an enum variant that V1 lacks.
             #[must_use]
             pub fn without_later_fields(&self) -> Option<Self> {
                 let (first, rest) = self.to_v1()?;

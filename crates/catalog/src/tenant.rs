@@ -6,11 +6,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// An organisation as the catalogue keeps it.
+/// A stored organisation.
 pub type Organisation = Object<OrganisationSpec>;
-/// A team as the catalogue keeps it.
+/// A stored team.
 pub type Team = Object<TeamSpec>;
-/// A user as the catalogue keeps it.
+/// A stored user.
 pub type User = Object<UserSpec>;
 
 /// Declares the spec of a tenant: its name, its own fields, and then the fields that all tenants have.
@@ -23,16 +23,18 @@ macro_rules! tenant_spec {
             /// The name by which other objects refer to it.
             pub name: Name,
             $($(#[$field_attribute])* pub $field: $type,)*
-            /// The name that people see. It may have any characters.
+            /// The name that is shown to people. It may contain any printable characters.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub display_name: Option<Text>,
-            /// The only routes that its keys may use. By default all.
+            /// The only routes that the tenant's keys may use. By default, they may use all routes.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub allowed_models: Option<BTreeSet<Name>>,
-            /// Whether its keys, logins and JWTs are refused.
+            /// Whether the tenant's keys, logins and JWTs are rejected. The default is `false`. See
+            /// `docs/tenants.md#limit-a-tenant`.
             #[serde(default, skip_serializing_if = "std::ops::Not::not")]
             pub disabled: bool,
-            /// The scoped role that disabled it. The server sets this, and leaves it out for an admin.
+            /// The scoped role that disabled the tenant, and that may enable it again. The server sets this,
+            /// and omits it if an admin disabled the tenant.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub disabled_by: Option<Role>,
         }
@@ -66,45 +68,46 @@ macro_rules! tenant_spec {
 }
 
 tenant_spec! {
-    /// An organisation as people write it.
+    /// An organisation is the outermost tenant. It contains teams, users and keys.
     #[schemars(rename = "OrganisationSpec")]
     OrganisationSpec {
-        /// What people want to remember about it.
+        /// Free text about the organisation.
         #[serde(default)]
         description: Option<Text>,
-        /// The guardrails that screen the requests of its keys.
+        /// The guardrails that screen the requests of all the organisation's keys. See `docs/guardrails.md`.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         guardrails: BTreeSet<Name>,
     }
 }
 
 tenant_spec! {
-    /// A team as people write it.
+    /// A team is a tenant that contains users and keys.
     #[schemars(rename = "TeamSpec")]
     TeamSpec {
-        /// The organisation it belongs to, if any.
+        /// The organisation that the team belongs to.
         #[serde(default)]
         organisation: Option<Name>,
-        /// What people want to remember about it.
+        /// Free text about the team.
         #[serde(default)]
         description: Option<Text>,
-        /// The guardrails that screen the requests of its keys.
+        /// The guardrails that screen the requests of all the team's keys. See `docs/guardrails.md`.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         guardrails: BTreeSet<Name>,
     }
 }
 
 tenant_spec! {
-    /// A user as people write it.
+    /// A user is a tenant that owns keys.
     #[schemars(rename = "UserSpec")]
     UserSpec {
-        /// The organisation they belong to, if any.
+        /// The organisation that the user belongs to. For a user in a team, it must be the team's
+        /// organisation.
         #[serde(default)]
         organisation: Option<Name>,
-        /// The team they belong to, if any.
+        /// The team that the user belongs to.
         #[serde(default)]
         team: Option<Name>,
-        /// What people want to remember about them.
+        /// Free text about the user.
         #[serde(default)]
         description: Option<Text>,
     }

@@ -1,4 +1,4 @@
-//! A small founded catalogue, and short ways to write commands. Tests only.
+//! Small catalogues and command builders for tests.
 
 use crate::{
     Actor, ApiKeyText, Apply, BaseUrl, Catalog, Change, Command, Credential, Expected, Founding, KeySpec,
@@ -38,7 +38,8 @@ pub(crate) fn founded() -> Catalog {
     catalog
 }
 
-/// A provider `p`, its model `m`, the route `r`, the organisation `acme` with team `red` and its user `ann`.
+/// Returns a catalogue with the provider `p`, its model `m`, the route `r`, the organisation `acme`, its team
+/// `red` and the team's user `ann`.
 pub(crate) fn furnished() -> Catalog {
     let mut catalog = founded();
     let changes = [

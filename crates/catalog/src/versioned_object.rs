@@ -1,4 +1,4 @@
-//! What every named object has in common: a version, and an id by which errors and referrers are named.
+//! The versioned wrapper of every named object, and the ids by which errors and references name objects.
 
 use quorate_domain::{KeyId, LogTime, Name, Revision};
 use serde::{Deserialize, Serialize};
@@ -9,20 +9,21 @@ use std::sync::Arc;
 /// All objects of one kind.
 pub(crate) type Table<S> = BTreeMap<Name, Arc<Object<S>>>;
 
-/// One version of a named object. A new version is a new `Object`; whoever holds the old one keeps it whole.
+/// One version of a named object. A change creates a new `Object`, so a holder of the old version keeps a
+/// consistent view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Object<S> {
-    /// What people wrote.
+    /// The object's settings.
     pub spec: S,
-    /// The change that wrote this version.
+    /// The revision that wrote this version.
     pub revision: Revision,
-    /// When the object first came to be.
+    /// When the object was created.
     pub created_at: LogTime,
     /// When this version was written.
     pub updated_at: LogTime,
 }
 
-/// Which object of the catalogue. Printed as `provider openai`, `key 17`.
+/// The id of an object in the catalogue. It is displayed as `provider openai` or `key 17`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ObjectId {
@@ -30,7 +31,7 @@ pub enum ObjectId {
     Provider(Name),
     /// A model of a provider.
     Model(Name),
-    /// A public model name.
+    /// A route.
     Route(Name),
     /// An organisation.
     Organisation(Name),

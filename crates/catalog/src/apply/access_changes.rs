@@ -1,7 +1,7 @@
-//! Applies changes of accounts, groups and logins.
+//! Applies changes to accounts, groups and logins.
 //!
-//! A change first writes the keys and users that it affects, which can be undone. The access tables are written only
-//! once the whole command is accepted, so its checks see them as they were before the command.
+//! A change first writes the keys and users that it affects, which can be rolled back. The access tables are
+//! written only once the whole command is accepted, so its checks see them as they were before the command.
 
 use super::Attempt;
 use crate::{
@@ -12,7 +12,7 @@ use quorate_domain::{KeyId, LogTime, Name, Revision};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A further login of the same principal ends the one that expires first.
+/// The most logins of one principal. A further login ends the one that expires first.
 const LOGINS_PER_PRINCIPAL_MAX: usize = 32;
 
 impl Attempt<'_> {
@@ -100,7 +100,7 @@ impl Attempt<'_> {
 
     fn enrol(&mut self, name: &Name, home: &Owner) -> Result<(), Rejection> {
         let old = self.catalog.users.get(name).map(|user| &user.spec);
-        // A move could put existing keys under other budgets, which is for an admin to decide.
+        // A move could put existing keys under other budgets, which only an admin may decide.
         let has_keys = || self.catalog.keys.of_user(name).next().is_some();
         if old.is_some_and(|user| *home == Owner::default() || user.place() != Owner::default() || has_keys())
         {
@@ -116,7 +116,7 @@ impl Attempt<'_> {
         )
     }
 
-    /// Rejects the second of two people who claim one user at the same time.
+    /// Rejects the second of two people that claim one user at the same time.
     fn check_link(&self, user: &Name, link: &Link) -> Result<(), Rejection> {
         let is_free = self.catalog.link(user).is_none_or(|old| old.person == link.person)
             && self.catalog.user_of_person(&link.person).is_none_or(|other| other == user);
@@ -126,8 +126,10 @@ impl Attempt<'_> {
             .ok_or_else(|| Rejection::Invalid { object: ObjectId::User(user.clone()), problem: problem() })
     }
 
-    /// Revokes the user's keys in another organisation than their new one. Disables those in the team that they leave,
-    /// where its admin can enable them again. Tokens decide by themselves which keys of JWTs are used.
+    /// Moves a user, and revokes their keys outside the new organisation.
+    ///
+    /// Their keys in the team that they leave are disabled, so that the team's admin can enable them again.
+    /// Keys for JWTs are not disabled, because each token's claims select the key.
     fn move_user(&mut self, name: &Name, home: &Owner) -> Result<(), Rejection> {
         let missing = || Rejection::Missing { object: ObjectId::User(name.clone()) };
         let user = self.catalog.users.get(name).ok_or_else(missing)?.spec.clone();

@@ -1,4 +1,4 @@
-//! The rules for guardrails, prompts and cache purges.
+//! Tests the commands for guardrails, prompts and cache purges.
 
 use crate::test_fixtures::{apply, create_key, furnished, name, owned_by};
 use crate::{Catalog, Change, Expected, KeySpec, ObjectId, PromptDraft, Rejection, Role};

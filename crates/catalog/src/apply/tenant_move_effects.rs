@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Attempt<'_> {
-    /// Revokes the keys that would follow a user out of the scope of the role that made them, and knows their secrets.
+    /// Revokes the keys that would follow a user out of the scope of the admin that created them. That admin
+    /// knows their secrets.
     pub(super) fn revoke_keys_from_former_admins(&mut self) -> Result<(), Rejection> {
         let catalog = &*self.catalog;
         let is_left_behind = |(subject, before): (&Subject, &Option<Placement>)| {
@@ -45,7 +46,7 @@ impl Attempt<'_> {
         ids.into_iter().try_for_each(|id| self.revoke_key(id, Expected::Any))
     }
 
-    /// Leaves revoked keys with the organisation that they were in, when their team or user is deleted or leaves it.
+    /// Keeps revoked keys in their previous organisation when their team or user is deleted or leaves it.
     pub(super) fn detach_revoked_keys(&mut self) {
         let detached: Vec<_> = (self.placements.before.iter())
             .filter_map(|(subject, before)| {
@@ -58,7 +59,7 @@ impl Attempt<'_> {
         detached.into_iter().for_each(|key| self.write_key(key));
     }
 
-    /// Stores what the accepted command changed, and returns the transfers of budgets.
+    /// Stores the placements after an accepted command, and returns the budget transfers.
     pub(super) fn keep_placements(&mut self) -> BudgetTransfers {
         let (mut transfers, catalog) = (BTreeMap::new(), &mut *self.catalog);
         for (subject, before) in std::mem::take(&mut self.placements.before) {
@@ -100,7 +101,7 @@ impl Attempt<'_> {
     }
 }
 
-/// Returns the part of a revoked key's owner that is still where it was, or `None` if all of it is.
+/// Returns a revoked key's owner without the tenants that were deleted or moved, or `None` if there are none.
 fn remaining_owner(catalog: &Catalog, named: &Owner, before: &Placement) -> Option<Owner> {
     let remains = |subject: Subject| {
         // A tenant that joins its first organisation takes its history along.
@@ -119,7 +120,7 @@ fn remaining_owner(catalog: &Catalog, named: &Owner, before: &Placement) -> Opti
     (kept != before.owner).then_some(kept)
 }
 
-/// Lets a user's next JWT create a key, if the one that stood for it was revoked with its team.
+/// Unlinks a key for JWTs that was revoked with its team, so that the user's next JWT creates a new one.
 fn forget_detached_token_key(catalog: &mut Catalog, subject: &Subject, before: Option<&Placement>) {
     let (Subject::Key(id), Some(before)) = (subject, before) else { return };
     let is_detached =

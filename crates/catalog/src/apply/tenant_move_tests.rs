@@ -1,4 +1,4 @@
-//! Tenants that are deleted, created again and moved, at cluster level 4.
+//! Tests deleting, recreating and moving tenants at cluster level 4.
 
 use crate::test_fixtures::*;
 use crate::{

@@ -1,4 +1,4 @@
-//! Rules of the catalogue, and random commands against its invariants.
+//! Tests the rules for applying commands, and checks the invariants under random commands.
 
 use crate::test_fixtures::{
     ADMIN, apply, at, command, create_key, founded, founding, furnished, key_text, name, owned_by, provider,
@@ -227,7 +227,8 @@ fn a_request_bears_the_tags_of_its_key_and_adds_those_that_it_may() {
         (borne.join(" "), forbidden)
     };
     assert_eq!(with(""), ("tag:prod".to_owned(), None));
-    // In one order, whoever gives them: what takes the same budgets in two orders waits for itself.
+    // The order must not depend on the source of a tag. Requests that reserve the same budgets in different
+    // orders could deadlock.
     assert_eq!(with("batch,prod"), ("tag:batch tag:prod".to_owned(), None));
     assert_eq!(with("batch,others").1.as_deref(), Some("others"));
 }
@@ -448,7 +449,7 @@ fn some_change() -> impl Draw<Value = Change> {
 }
 
 proptest! {
-    /// `apply` of the fixtures checks C1 to C6 after every command, and C5 where it was refused.
+    /// The fixture [`apply`] validates the invariants after every command, and checks C5 after a rejection.
     #[test]
     fn no_sequence_of_commands_breaks_an_invariant(
         commands in proptest::collection::vec(proptest::collection::vec(some_change(), 1..4), 1..40),

@@ -1,17 +1,19 @@
-//! Follows tenants and keys that a command creates, moves or deletes, so that no organisation gets another's data.
+//! Tracks the tenants and keys that a command creates, moves or deletes, so that no organisation gets
+//! another's data.
 //!
-//! All of it begins at cluster level 4, because it would change the outcomes of older log entries.
+//! Tracking starts at cluster level 4, because it would change the outcomes of older log entries.
 
 use crate::{Catalog, Owner};
 use quorate_domain::{LogTime, Span, Subject};
 use std::collections::BTreeMap;
 
-/// What happens to the budgets of a subject that is now in another organisation.
+/// The treatment of the budgets of a subject that is now in another organisation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BudgetTransfer {
-    /// They are deleted, because they belonged to an earlier tenant of its name.
+    /// The budgets are deleted, because they belonged to an earlier tenant of the same name.
     Delete,
-    /// They keep their limits and start from zero, because what was spent belongs to the organisation that it left.
+    /// The budgets keep their limits and restart from zero, because the past spending belongs to the previous
+    /// organisation.
     Restart,
 }
 
@@ -26,13 +28,13 @@ impl BudgetTransfers {
         self.0.is_empty()
     }
 
-    /// Returns what happens to the budgets of a subject.
+    /// Returns the transfer that applies to a subject's budgets.
     #[must_use]
     pub fn of(&self, subject: &Subject) -> Option<BudgetTransfer> {
         match subject {
             Subject::Team(_) | Subject::User(_) | Subject::Key(_) => self.0.get(subject),
             Subject::KeyModel(id, _) => self.0.get(&Subject::Key(*id)),
-            // A new organisation does not learn who the end users of an earlier one were.
+            // A new organisation must not learn the end users of an earlier one with the same name.
             Subject::EndUser(name, _) | Subject::EndUserModel(name, ..) => {
                 self.0.get(&Subject::Organisation(name.clone()))
             }
@@ -48,15 +50,15 @@ impl BudgetTransfers {
     }
 }
 
-/// Where a tenant or a key is.
+/// The position of a tenant or a key in the hierarchy of tenants.
 pub(super) struct Placement {
-    /// Its owner, with what that inherits.
+    /// The owner, including the team and organisation that it inherits.
     pub(super) owner: Owner,
     /// The lineage of its organisation. Empty if it is in none.
     pub(super) organisation: String,
 }
 
-/// Where the subjects that a command affects were before it.
+/// The placements that the affected subjects had before a command.
 pub(super) struct Placements {
     /// `None` for a subject that did not exist.
     pub(super) before: BTreeMap<Subject, Option<Placement>>,
@@ -79,7 +81,8 @@ impl Placements {
         Self { before: BTreeMap::new(), created_at, has_deletion: false }
     }
 
-    /// Remembers where a subject is, and everything in it. Call it before the subject is created or moved.
+    /// Records the placement of a subject and of its users and keys. Call it before the subject is created or
+    /// moved.
     pub(super) fn note(&mut self, catalog: &Catalog, subject: Subject) {
         if catalog.tenancy.is_some() {
             for subject in members(catalog, &subject).into_iter().chain([subject]) {
@@ -88,7 +91,8 @@ impl Placements {
         }
     }
 
-    /// The same before a tenant is deleted. A later tenant of its name is then created at a later time.
+    /// Records the placements before a tenant is deleted, and advances `created_at`. A later tenant of the
+    /// same name therefore has a later creation time.
     pub(super) fn note_deletion(&mut self, catalog: &Catalog, tenant: Subject) {
         if catalog.tenancy.is_some() && !std::mem::replace(&mut self.has_deletion, true) {
             self.created_at = self.created_at.plus(Span::from_millis(1));

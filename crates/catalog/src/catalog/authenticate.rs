@@ -1,34 +1,35 @@
-//! From the text of an API key to the key: the first step of every request.
+//! Authenticates the secret of an API key. This is the first step of every request.
 
 use crate::{ApiKey, Catalog, Digest, Login};
 use quorate_domain::{KeyId, LogTime};
 use std::sync::Arc;
 
-/// Why a text opens nothing. For metrics and the audit; the caller is told the same in every case.
+/// The reason why a secret was rejected. It is for metrics and the audit log. The client gets the same error
+/// in every case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
 pub enum AuthenticationFailure {
-    /// No key has that shape, or its checksum is wrong.
+    /// The text does not have the format of a key, or its checksum is wrong.
     #[error("malformed key")]
     Malformed,
     /// No key has that id.
     #[error("unknown key")]
     Unknown,
-    /// The key exists, but the secret is not its secret.
+    /// The key exists, but the secret does not match.
     #[error("wrong secret")]
     WrongSecret,
-    /// The right text of a key that was revoked.
+    /// The secret matches a revoked key.
     #[error("revoked key")]
     Revoked,
-    /// The right text of a key whose time is over.
+    /// The secret matches an expired key.
     #[error("expired key")]
     Expired,
-    /// The right text of a key that is disabled.
+    /// The secret matches a disabled key.
     #[error("disabled key")]
     Disabled,
 }
 
 impl AuthenticationFailure {
-    /// Whether a text that opens nothing here may open something for a replica that knows more.
+    /// Returns whether a more recent replica might accept the secret that this one rejected.
     #[must_use]
     pub const fn may_have_changed(self) -> bool {
         match self {
@@ -39,13 +40,13 @@ impl AuthenticationFailure {
 }
 
 impl Catalog {
-    /// The key that a text opens now. Costs the same hashing whatever the result.
+    /// Returns the usable key that has this secret. The hashing costs the same whether or not the key exists.
     ///
     /// # Errors
-    /// When the text opens no key; which of the reasons it was must not reach the caller.
+    /// No usable key has this secret. The reason must not reach the client.
     pub fn authenticate(&self, text: &str, now: LogTime) -> Result<Arc<ApiKey>, AuthenticationFailure> {
         self.foundation.as_ref().ok_or(AuthenticationFailure::Unknown)?;
-        // The digest comes before the look-up, so that the time taken does not tell which ids exist.
+        // Hash before the lookup, so that the timing does not reveal which ids exist.
         let (id, digest) = self.identify(text).ok_or(AuthenticationFailure::Malformed)?;
         self.key_with_digest(id, digest, now)
     }
@@ -70,13 +71,14 @@ impl Catalog {
     /// Checks the state of a key, of its owners, and of the creators that it depends on.
     ///
     /// # Errors
-    /// The key is revoked, expired or disabled. One that an owner or a creator stops counts as disabled.
+    /// The key is revoked, expired or disabled. A key that an owner or a creator stops counts as disabled.
     pub fn check_usable(&self, key: &ApiKey, now: LogTime) -> Result<(), AuthenticationFailure> {
         key.check_usable(now)?;
         self.stopped_by(key, now).map_or(Ok(()), |_| Err(AuthenticationFailure::Disabled))
     }
 
-    /// Returns the login whose token has this id and digest, unless it has ended. Its principal still needs checking.
+    /// Returns the login whose token has this id and digest, unless it has ended. The caller must still check
+    /// its principal.
     #[must_use]
     pub fn login(&self, id: KeyId, digest: Digest, now: LogTime) -> Option<&Arc<Login>> {
         self.access

@@ -1,62 +1,67 @@
-//! What a request says of whose budgets it spends, besides whose key it carries.
+//! Lists the subjects whose budgets apply to a request or to a provider.
 
 use crate::{ApiKey, Catalog, KeySpec};
 use quorate_domain::{EndUserId, Name, Subject, Tags};
 use std::collections::BTreeSet;
 use std::num::NonZeroU8;
 
-/// What a request says of whose budgets it spends. It can only put the request under further budgets.
+/// The route, tags and end user of a request. They can only add budgets to those of the request's key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// The route it asks for.
+    /// The requested route.
     pub route: Name,
-    /// Tags it gives itself.
+    /// The tags that the request adds.
     pub tags: Tags,
-    /// The end user it is for.
+    /// The request's end user.
     pub end_user: EndUser,
 }
 
-/// Whom a request says it is for.
+/// The end user that a request names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EndUser {
-    /// It does not say.
+    /// The request names none.
     Unsaid,
-    /// It says something that is no end user's id.
+    /// The request names one, but the id is invalid.
     Unusable,
-    /// This one.
+    /// The request names this end user.
     Is(EndUserId),
 }
 
 impl Claim {
-    /// The first tag that a request with this key may not give itself: it would spend what is others'.
+    /// Returns the first tag of the request that its key does not allow. Such a tag would spend another
+    /// client's budget.
     #[must_use]
     pub fn forbidden_tag(&self, key: &KeySpec) -> Option<&Name> {
         self.tags.iter().find(|tag| !key.request_tags.contains(tag) && !key.tags.contains(tag))
     }
 }
 
-/// Returns whether an organisation can have end users. With a slash in its name, its subjects would be ambiguous.
+/// Returns whether an organisation can have end users. With a slash in its name, their subjects would be
+/// ambiguous.
 fn has_end_users(organisation: &Name) -> bool {
     !organisation.as_str().contains('/')
 }
 
 impl Catalog {
-    /// The tags of the key and those of the request, each once; whoever gives them, in one order: requests that take the same
-    /// budgets in different orders would wait for each other.
+    /// Returns the tags of the key and of the request, sorted and without duplicates.
+    ///
+    /// The order is fixed, because requests that reserve the same budgets in different orders could deadlock.
     fn tags_of(key: &KeySpec, claim: &Claim) -> impl Iterator<Item = Subject> {
         let tags: BTreeSet<Name> = key.tags.iter().chain(claim.tags.iter()).cloned().collect();
         tags.into_iter().map(Subject::Tag)
     }
 
-    /// The organisation whose end users requests with this key are for.
+    /// Returns the organisation that owns the end users of this key's requests.
     #[must_use]
     pub fn serves_end_users_of<'a>(&'a self, key: &'a ApiKey) -> Option<&'a Name> {
         let organisation = self.organisations_of(&key.spec.owner).next();
         organisation.filter(|name| has_end_users(name))
     }
 
-    /// Those whose budgets a request with this key spends: the key, by itself and on the route, its user, team and
-    /// organisation, its tags, and its end user by itself and on the route.
+    /// Returns the subjects whose budgets a request spends.
+    ///
+    /// They are, in order: the key, the key on this route, its user, team and organisation, the tags, the end
+    /// user, and the end user on this route.
     #[must_use]
     pub fn subjects_of(&self, key: &ApiKey, claim: &Claim) -> Vec<Subject> {
         let tenants = self.tenants_of(&key.spec.owner);
@@ -77,11 +82,11 @@ impl Catalog {
         subjects
     }
 
-    /// Whether there is somebody whom a budget for this subject would limit.
+    /// Returns whether the objects that a subject names exist.
     #[must_use]
     pub fn has_subject(&self, subject: &Subject) -> bool {
         match subject {
-            // Of an organisation's end users nobody has a list.
+            // The catalogue has no list of end users, so only their organisation is checked.
             Subject::Organisation(name) | Subject::EndUser(name, _) | Subject::EndUserDefault(name) => {
                 self.organisations.contains_key(name)
             }
@@ -91,7 +96,7 @@ impl Catalog {
             Subject::Team(name) => self.teams.contains_key(name),
             Subject::User(name) => self.users.contains_key(name),
             Subject::Key(id) => self.keys.contains_key(id),
-            // A tag is there as soon as somebody names it.
+            // A tag needs no declaration.
             Subject::Tag(_) => true,
             Subject::Provider(name) => self.providers.contains_key(name),
             Subject::Credential(provider, _) => self.subjects_at(provider).contains(subject),
@@ -100,7 +105,8 @@ impl Catalog {
         }
     }
 
-    /// All whose budgets limit what is asked of a provider: itself, its models and its credentials.
+    /// Returns the subjects whose budgets limit calls to a provider: its models, its credentials and the
+    /// provider itself.
     #[must_use]
     pub fn subjects_at(&self, provider: &Name) -> Vec<Subject> {
         let models = self.models.values().filter(|model| model.spec.provider == *provider);

@@ -4,7 +4,8 @@ use crate::{ApiKey, Catalog, ObjectId};
 use quorate_domain::{KeyId, Name, Revision};
 use serde::{Deserialize, Serialize};
 
-/// The request that produced a cached response. A later purge of its route or of any owner invalidates it.
+/// The request that produced a cached response. A later purge of its route, its key or any owner invalidates
+/// the response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CacheOrigin {
     revision: Revision,

@@ -1,23 +1,32 @@
-//! What is true of every catalogue, after every command.
+//! Checks the invariants that hold for every catalogue after every command.
 
 use crate::{Catalog, ObjectId};
 use quorate_domain::{Name, Revision};
 
-/// An invariant that does not hold: a fault in this program, never in a command.
+/// A violated invariant. It indicates a bug in this program, never a bad command.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invariant {id} is broken: {what}")]
 pub struct BrokenInvariant {
-    /// The invariant's id in `docs/INVARIANTS.md`.
+    /// The invariant's id, as listed at [`Catalog::validate`].
     pub id: &'static str,
-    /// What is wrong, and with which object.
+    /// A description of the violation and of the object.
     pub what: String,
 }
 
 impl Catalog {
-    /// Checks everything. Takes time in proportion to the catalogue: for tests, simulation and after a restore.
+    /// Checks the invariants of the whole catalogue.
+    ///
+    /// - C1: Every reference names an object that exists.
+    /// - C2: Every user and key is in at most one organisation. A violation is reported as C1.
+    /// - C3: No object has a later revision than the catalogue.
+    /// - C4: A founded cluster has a usable admin key that does not expire.
+    /// - C6: Every object is stored under its own name or id.
+    ///
+    /// [`Self::apply`] keeps C5: a rejected command changes nothing. The check takes time in proportion to
+    /// the catalogue, so it is meant for tests, simulations and restores.
     ///
     /// # Errors
-    /// The first invariant that does not hold.
+    /// Returns the first invariant that does not hold.
     pub fn validate(&self) -> Result<(), BrokenInvariant> {
         let broken = |id, what: String| Err(BrokenInvariant { id, what });
         for object in self.ids() {
@@ -67,7 +76,7 @@ impl Catalog {
             .chain(content)
     }
 
-    /// The place of an object that is not kept under its own name.
+    /// Returns the table key of an object that is not stored under its own name or id.
     fn misfiled(&self) -> Option<String> {
         let mut names = (self.providers.iter().map(|(name, o)| (name, &o.spec.name)))
             .chain(self.models.iter().map(|(name, o)| (name, &o.spec.name)))

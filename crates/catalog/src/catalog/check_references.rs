@@ -1,11 +1,13 @@
-//! The references between objects: that what is named exists, and that everybody is in one organisation.
+//! Checks that references between objects resolve, that each user and key is in at most one organisation, and
+//! that an admin key remains.
 
 use super::generic_table_and_undo::Before;
 use crate::{ApiKey, Catalog, KeySpec, ObjectId, Owner, Rejection};
 use quorate_domain::{KeyId, Name};
 
 impl Catalog {
-    /// Checks what a new key would name, except for its user, who may be created with it.
+    /// Checks the references of a key before it is created. Its user is exempt, because it may be created
+    /// with the key.
     ///
     /// # Errors
     /// An object is missing, or the key would be in two organisations.
@@ -16,7 +18,7 @@ impl Catalog {
         }
     }
 
-    /// Checks an object that a command touched: what it names now, and those that name it.
+    /// Checks an object that a command changed: its own references, and the objects that refer to it.
     pub(crate) fn check_touched(&self, before: &Before) -> Result<(), Rejection> {
         let id = before.id();
         if self.exists(&id) {
@@ -50,7 +52,8 @@ impl Catalog {
         }
     }
 
-    /// Checks what an object names (invariant C1) and where it belongs (invariant C2).
+    /// Checks that an object's references exist (invariant C1), and that it is in at most one organisation
+    /// (invariant C2).
     pub(crate) fn check_object(&self, id: &ObjectId) -> Result<(), Rejection> {
         if let Some(missing) = self.references_of(id).into_iter().find(|named| !self.exists(named)) {
             return Err(Rejection::Dangling { object: id.clone(), missing });
@@ -58,7 +61,7 @@ impl Catalog {
         self.check_place(id)
     }
 
-    /// Whether anybody could still change the catalogue in a hundred years (invariant C4).
+    /// Returns whether a usable admin key without an expiry time exists (invariant C4).
     pub(crate) fn has_lasting_admin(&self) -> bool {
         self.keys.values().any(|key| key.is_lasting_admin() && self.disabled_owner(key).is_none())
     }
@@ -72,7 +75,7 @@ impl Catalog {
         last.map_or(Ok(()), |key| Err(Rejection::LastAdminKey { key: key.id }))
     }
 
-    /// Returns what a key names. From level 4, a revoked key keeps only its owners.
+    /// Returns the objects that a key refers to. From level 4, a revoked key refers only to its owners.
     fn key_references<'a>(&self, key: &'a ApiKey) -> Box<dyn Iterator<Item = ObjectId> + 'a> {
         if key.is_revoked() && self.tenancy.is_some() {
             Box::new(key.spec.owner.references())
@@ -81,7 +84,7 @@ impl Catalog {
         }
     }
 
-    /// All objects, in no meaningful order.
+    /// Returns the ids of all objects, in no meaningful order.
     pub(crate) fn ids(&self) -> impl Iterator<Item = ObjectId> + '_ {
         let providers = self.providers.keys().cloned().map(ObjectId::Provider);
         let models = self.models.keys().cloned().map(ObjectId::Model);
@@ -154,12 +157,12 @@ impl Catalog {
         }
     }
 
-    /// Checks those who belong to a team or a user that moved to another organisation.
+    /// Checks that the members of a team or user that has moved are still in at most one organisation.
     fn check_members(&self, moved: bool, id: &ObjectId) -> Result<(), Rejection> {
         if !moved {
             return Ok(());
         }
-        // A key names its user, and the user a team: the members of a team are two steps away.
+        // A key can belong to a team through its user, so check two levels of referrers.
         for member in self.referrers_of(id) {
             self.check_place(&member)?;
             self.referrers_of(&member).try_for_each(|key| self.check_place(&key))?;
@@ -168,7 +171,7 @@ impl Catalog {
     }
 
     fn referrers_of<'a>(&'a self, id: &'a ObjectId) -> Box<dyn Iterator<Item = ObjectId> + 'a> {
-        // Only keys name a user, and nothing names a key.
+        // Only keys refer to a user, and nothing refers to a key.
         if let ObjectId::User(name) = id {
             Box::new(self.keys.of_user(name).map(|key| ObjectId::Key(key.id)))
         } else if matches!(id, ObjectId::Key(_)) {
@@ -198,7 +201,7 @@ impl Catalog {
             .chain(guardrails.map(|(name, _)| ObjectId::Guardrail(name.clone())))
     }
 
-    /// Checks that all ways lead to one organisation.
+    /// Checks that all owners of a user or key lead to the same organisation (invariant C2).
     fn check_place(&self, id: &ObjectId) -> Result<(), Rejection> {
         let place = match id {
             ObjectId::User(name) => self.users.get(name).map(|user| user.spec.place()),

@@ -1,4 +1,5 @@
-//! What the kinds of named objects have in common, so that putting and deleting is written once.
+//! Generic access to the table of each kind of object, so that writing, deleting and undoing are implemented
+//! once.
 
 use crate::versioned_object::Table;
 use crate::{
@@ -9,7 +10,7 @@ use quorate_domain::{KeyId, Name, Subject};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A kind of named object.
+/// The settings of one kind of named object.
 pub(crate) trait Spec: Clone + PartialEq {
     fn name(&self) -> &Name;
     fn id(name: Name) -> ObjectId;
@@ -17,23 +18,23 @@ pub(crate) trait Spec: Clone + PartialEq {
     fn table_mut(catalog: &mut Catalog) -> &mut Table<Self>;
     fn before(name: Name, object: Option<Arc<Object<Self>>>) -> Before;
 
-    /// The rules that need nothing but the object itself.
+    /// Checks the rules that depend only on the object itself.
     fn check(&self) -> Result<(), Rejection> {
         Ok(())
     }
 
-    /// The object with what it keeps of the version before.
+    /// Prepares the spec for storage, which may take values from the previous version.
     fn keeping(self, _before: Option<&Self>) -> Result<Self, Rejection> {
         Ok(self)
     }
 
-    /// For a tenant, returns its subject and the tenants that it names above itself.
+    /// For a tenant, returns its subject and the parent tenants that it names.
     fn as_tenant(&self) -> Option<(Subject, Owner)> {
         None
     }
 }
 
-/// An object as it was before a command touched it: what undoing the command puts back.
+/// The version of an object before a command changed it. A rollback restores it.
 pub(crate) enum Before {
     Provider(Name, Option<Arc<Object<ProviderSpec>>>),
     Model(Name, Option<Arc<Object<ModelSpec>>>),
@@ -47,7 +48,7 @@ pub(crate) enum Before {
 }
 
 impl Before {
-    /// Which object it was.
+    /// Returns the object's id.
     pub(crate) fn id(&self) -> ObjectId {
         match self {
             Self::Provider(name, _) => ObjectId::Provider(name.clone()),
@@ -62,7 +63,7 @@ impl Before {
         }
     }
 
-    /// Puts the object back.
+    /// Restores the object, or removes it if it did not exist.
     pub(crate) fn restore(self, catalog: &mut Catalog) {
         match self {
             Self::Provider(name, object) => put_back(&mut catalog.providers, name, object),
@@ -85,7 +86,7 @@ fn put_back<K: Ord, V>(table: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
     };
 }
 
-/// The parts of [`Spec`] that are the same for every kind, and after them those that are not.
+/// Implements [`Spec`] for one kind of object. Further arguments override the trait's default methods.
 macro_rules! spec {
     ($spec:ty, $variant:ident, $($table:ident).+ $(, $own:item)*) => {
         impl Spec for $spec {
@@ -142,7 +143,7 @@ spec!(
     }
 );
 
-/// The same for a tenant, with the function that returns the tenants above it.
+/// Implements [`Spec`] for a tenant. The last argument is the function that returns its parent tenants.
 macro_rules! tenant {
     ($spec:ty, $variant:ident, $table:ident, $place:expr) => {
         spec!(

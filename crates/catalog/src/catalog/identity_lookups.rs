@@ -4,7 +4,7 @@ use crate::{Catalog, Link, OlderData, Person};
 use quorate_domain::{LogTime, Name, Subject};
 
 impl Catalog {
-    /// Returns the user that a name at the identity provider stands for, who may not exist yet.
+    /// Returns the user for a name at the identity provider. That user may not exist yet.
     #[must_use]
     pub fn user_for_login<'a>(&'a self, login_name: &'a Name) -> &'a Name {
         let exact = || self.users.contains_key(login_name).then_some(login_name);
@@ -42,7 +42,8 @@ impl Catalog {
         self.tenancy.iter().flat_map(|tables| tables.external_ids.values()).any(|it| it == user)
     }
 
-    /// Returns the lineage of the organisation that a deleted subject was in. It is empty for one that was in none.
+    /// Returns the lineage of the organisation that a deleted subject was in. It is empty for one that was in
+    /// none.
     #[must_use]
     pub fn former_organisation(&self, subject: &Subject) -> Option<&str> {
         self.tenancy.as_ref()?.former_organisations.get(&subject.to_string()).map(String::as_str)

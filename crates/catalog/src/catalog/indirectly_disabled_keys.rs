@@ -4,7 +4,7 @@ use crate::{ApiKey, Catalog, Creator, CreatorId, Owner, Role, Tenants};
 use quorate_domain::{LogTime, Subject};
 
 impl Catalog {
-    /// Returns the key and then each key that it depends on. The chain has a limit, so that a cycle ends too.
+    /// Returns the key and then each key that it depends on. The length is limited, so that a cycle ends too.
     pub fn creator_chain<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = &'a ApiKey> {
         let parent = |key: &&'a ApiKey| match key.depends_on()?.id {
             CreatorId::Key(id) => self.keys.get(&id).map(|it| &**it),

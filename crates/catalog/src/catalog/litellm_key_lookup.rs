@@ -1,4 +1,5 @@
-//! Keys that LiteLLM issued. It stores only their SHA-256, so that is what the pepper is applied to.
+//! Identifies keys that were imported from LiteLLM. LiteLLM stores only a key's SHA-256, so the pepper is
+//! applied to that hash.
 
 use crate::{ApiKeyText, Catalog, Digest};
 use quorate_domain::KeyId;
@@ -7,7 +8,8 @@ use std::fmt::Write as _;
 
 const LENGTH_MAX: usize = 512;
 
-/// Returns the SHA-256 of a key that starts with `sk-`, in hex. A hash itself never starts so.
+/// Returns the SHA-256 of a key that starts with `sk-`, in hex. A hash never has that prefix, so it cannot be
+/// used as a key.
 #[must_use]
 pub fn imported_key_hash(text: &str) -> Option<String> {
     let bytes = (text.starts_with("sk-") && text.len() <= LENGTH_MAX).then(|| Sha256::digest(text))?;
@@ -19,7 +21,8 @@ pub fn imported_key_hash(text: &str) -> Option<String> {
 impl Catalog {
     /// Returns the id and digest of the imported key with this hash, whether it exists or not.
     ///
-    /// The id comes from the digest, so a lookup needs no index, and an id cannot confirm a guess at a weak key.
+    /// The id comes from the digest, so a lookup needs no index, and an id cannot confirm a guess at a weak
+    /// key.
     #[must_use]
     pub fn identify_hash(&self, hex: &str) -> Option<(KeyId, Digest)> {
         let is_hash = hex.len() == 64 && hex.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -27,7 +30,7 @@ impl Catalog {
         Some((ApiKeyText::draw_id(digest.first_word()), digest))
     }
 
-    /// Returns the id and digest of our own or an imported key, whether it exists or not.
+    /// Returns the id and digest of a native or an imported key, whether it exists or not.
     #[must_use]
     pub fn identify(&self, text: &str) -> Option<(KeyId, Digest)> {
         match ApiKeyText::id_in(text) {

@@ -30,7 +30,8 @@ impl Catalog {
         Tenants { organisation: organisation.and_then(|name| self.organisations.get(name)), team, user }
     }
 
-    /// Returns the owner that a subject belongs to. Tags, providers and models belong to the cluster, and have none.
+    /// Returns the owner that a subject belongs to. Tags, providers and models belong to the cluster, and
+    /// have none.
     #[must_use]
     pub fn owner_of(&self, subject: &Subject) -> Option<Owner> {
         let none = Owner::default();
@@ -75,7 +76,8 @@ impl Catalog {
         owner.team.as_ref().or_else(of_user)
     }
 
-    /// The organisation by every way there is: the owner's own, the team's, the user's, and the user's team's.
+    /// Returns every organisation that an owner leads to: its own, its team's, its user's and that of its
+    /// user's team.
     pub(crate) fn organisations_of<'a>(&'a self, owner: &'a Owner) -> impl Iterator<Item = &'a Name> {
         let of_team = |team: &Name| self.teams.get(team).and_then(|team| team.spec.organisation.as_ref());
         let user = owner.user.as_ref().and_then(|name| self.users.get(name)).map(|user| &user.spec);
@@ -124,10 +126,11 @@ impl<'a> Tenants<'a> {
         team.chain(self.organisation.into_iter().flat_map(|it| &it.spec.guardrails))
     }
 
-    /// Returns a text that stands for exactly these tenants, such as `org:acme#17 team:search#52`.
+    /// Returns the lineage: a text that identifies exactly these tenants, such as `org:acme#17
+    /// team:search#52`.
     ///
-    /// The numbers are the times of creation, which tell a tenant from an earlier one of its name. Sealed ids depend
-    /// on this text, so it is a stored format.
+    /// The numbers are creation times, which distinguish a tenant from an earlier one of the same name.
+    /// Sealed ids depend on this text, so it is a stored format.
     #[must_use]
     pub fn lineage(self) -> String {
         fn part<S>(kind: &str, name: &Name, tenant: &Object<S>) -> String {

@@ -1,45 +1,47 @@
-//! Deposits: what providers keep for clients — responses, files, batches — and the ids by which clients ask for it.
+//! Seals the ids of the responses, files and batches that providers store for clients.
 //!
-//! There is no table of them. The id that a client has is *sealed*: it says which provider keeps the thing under which id, and bears a code that only
-//! this cluster can make, and only for the client's owner. So every node can serve it, and nobody else's key opens it.
+//! The catalogue has no table of these objects. A sealed id holds the provider, the provider's own id, and a
+//! MAC that binds both to the key's owner. Only this cluster can compute the MAC. Every node can therefore
+//! resolve the id, and no key of another owner can use it.
 
 use crate::value::base62;
 use crate::{ApiKey, Catalog, Tenants};
 use quorate_domain::Name;
 
-/// Something that a provider keeps for a client.
+/// A reference to an object that a provider stores for a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deposit {
-    /// What it is.
+    /// The kind of object.
     pub kind: DepositKind,
-    /// Who keeps it.
+    /// The provider that stores it.
     pub provider: Name,
-    /// What the provider calls it.
+    /// The provider's id for it.
     pub id: String,
 }
 
-/// What providers keep.
+/// The kind of object that a provider stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DepositKind {
-    /// A response, as it was given.
+    /// A stored response.
     Response,
     /// A file.
     File,
-    /// A file of requests that were looked at, and may be sent together.
+    /// A file of requests that the gateway has checked, and that may be the input of a batch.
     Requests,
-    /// Requests that were sent together, and what became of them.
+    /// A batch of requests.
     Batch,
 }
 
-/// Digits of the code: 128 bits.
+/// The number of base 62 digits in the 128-bit MAC.
 const CODE_DIGITS: usize = 22;
-/// Stands between the parts of an id; nothing else does.
+/// The separator between the parts of an id. An escaped part never contains it.
 const BETWEEN: &str = "__";
-/// No text of a key begins so: what is hashed for the one is never taken for the other.
+/// The domain separator of the MAC. No key's secret starts with it, so a MAC is never mistaken for a key's
+/// digest.
 const DOMAIN: &[u8] = b"deposit";
 
 impl DepositKind {
-    /// What ids begin with, as the provider's own do: some clients look at it.
+    /// Returns the prefix of sealed ids. It imitates the provider's own, because some clients check it.
     const fn prefix(self) -> &'static str {
         match self {
             Self::Response => "resp_",
@@ -51,7 +53,7 @@ impl DepositKind {
 }
 
 impl Catalog {
-    /// The id of a deposit for whoever owns the key; `None` before the cluster is founded.
+    /// Returns the sealed id of an object for the key's owner, or `None` before the cluster is founded.
     #[must_use]
     pub fn seal(&self, deposit: &Deposit, key: &ApiKey) -> Option<String> {
         self.seal_for(deposit, &self.deposit_owners(key).next()?)
@@ -67,7 +69,7 @@ impl Catalog {
         Some(sealed)
     }
 
-    /// What has this id; `None` if it is none of ours, or of a deposit that is not for the owner of this key.
+    /// Verifies and decodes a sealed id. Returns `None` unless this cluster sealed it for the key's owner.
     #[must_use]
     pub fn open(&self, sealed: &str, key: &ApiKey) -> Option<Deposit> {
         let kinds = [DepositKind::Response, DepositKind::Requests, DepositKind::File, DepositKind::Batch];
@@ -76,36 +78,39 @@ impl Catalog {
             let (provider, id) = rest.strip_prefix(BETWEEN)?.split_once(BETWEEN)?;
             let deposit =
                 Deposit { kind, provider: Name::parse(&unescape(provider)?).ok()?, id: unescape(id)? };
-            // All of it: the same deposit could be spelled in other ways.
+            // Compare the whole id and not only the MAC, because other spellings decode to the same object.
             let is_own = (self.deposit_owners(key).filter_map(|owner| self.seal_for(&deposit, &owner)))
                 .any(|own| subtle::ConstantTimeEq::ct_eq(own.as_bytes(), sealed.as_bytes()).into());
             is_own.then_some(deposit)
         })
     }
 
-    /// Returns the key that authenticates the reasoning tokens of a model at a provider. Only this cluster can make
-    /// it. Returns `None` before the cluster is founded.
+    /// Returns the key that authenticates the reasoning tokens of a model at a provider. Only this cluster
+    /// can make it. Returns `None` before the cluster is founded.
     #[must_use]
     pub fn reasoning_key(&self, provider: &Name, upstream_model: &str) -> Option<[u8; 16]> {
         let parts = [provider.as_str().as_bytes(), upstream_model.as_bytes()];
         Some(self.foundation.as_ref()?.pepper.code(b"reasoning", &parts))
     }
 
-    /// By what the owner of a key is known where a provider shows what it keeps to everybody: only this cluster can make it.
+    /// Returns the tag that identifies a key's owner in a provider account that all clients share. Only this
+    /// cluster can compute it.
     #[must_use]
     pub fn mark_of(&self, key: &ApiKey) -> Option<String> {
         self.marks_of(key).next()
     }
 
-    /// Returns the mark of a key's new deposits, and then those of the earlier deposits that are still its owner's.
+    /// Returns the tag for a key's new objects, followed by the tags of earlier objects that its owner still
+    /// owns.
     pub fn marks_of<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = String> + 'a {
         self.deposit_owners(key).filter_map(|owner| self.code(&[b"mark", owner.as_bytes()]))
     }
 
-    /// Returns the owner of a key's new deposits, and then the same tenant as it was before it had a parent.
+    /// Returns the owner of a key's new objects, followed by the same tenant as it was before it had a
+    /// parent.
     ///
-    /// The owner is a lineage, so a tenant that is recreated or moved does not get these deposits. Before level 4 it was
-    /// the bare name, which an heir keeps for as long as it stays in its place.
+    /// The owner is a lineage, so a tenant that is recreated or moved does not get these objects. Before
+    /// level 4, the owner was the bare name. A tenant in `heirs` keeps that name as long as it does not move.
     fn deposit_owners<'a>(&'a self, key: &'a ApiKey) -> impl Iterator<Item = String> + 'a {
         let all = self.tenants_of(&key.spec.owner);
         let own = if key.spec.owner.team.is_some() { Tenants { user: None, ..all } } else { all };
@@ -140,7 +145,10 @@ impl Catalog {
     }
 }
 
-/// To whom the deposits of a key belong: its team, so that keys can be replaced and services work together; else the narrowest there is.
+/// Returns the bare name of the owner of a key's objects.
+///
+/// The owner is the key's team, so that keys can be replaced and services can share objects. Without a team,
+/// it is the user, the organisation or the key itself, in that order.
 fn owner_name(key: &ApiKey) -> String {
     let owner = &key.spec.owner;
     match (&owner.team, &owner.user, &owner.organisation) {
@@ -151,7 +159,8 @@ fn owner_name(key: &ApiKey) -> String {
     }
 }
 
-/// Letters, digits, dots and hyphens stay; of everything else the bytes are written as `_` and two digits. So it can stand in any address.
+/// Escapes text for use in a URL. Every byte but a letter, digit, dot or hyphen becomes `_` and two hex
+/// digits.
 fn escape(text: &str, into: &mut String) {
     const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
     for byte in text.bytes() {
@@ -190,7 +199,7 @@ mod tests {
         Deposit { kind, provider: "eu/openai".parse().unwrap(), id: id.to_owned() }
     }
 
-    /// A catalogue, and keys that say so of their owner.
+    /// Returns a catalogue and one key for each spec. Only the returned keys have the specs' owners.
     fn with_keys<const N: usize>(specs: [KeySpec; N]) -> (Catalog, [ApiKey; N]) {
         let mut catalog = founded();
         for (id, spec) in (5..).zip(&specs) {

@@ -1,4 +1,5 @@
-//! Creates the tables of cluster level 4. The audit log tells which names were reused before, and who created which key.
+//! Creates the tables of cluster level 4. The audit log shows which names were reused, and the creator of
+//! each key.
 
 use crate::{ApiKey, Catalog, Creator, CreatorId, KeySpec, Owner, TenancyTables, Tenants};
 use quorate_domain::{KeyId, LogTime, Name, Span, Subject};
@@ -6,7 +7,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Stands for an organisation that cannot be told. No lineage equals it.
+/// A placeholder for an organisation that cannot be determined. No lineage equals it.
 const UNKNOWN: &str = "unknown";
 
 /// An entry of the audit log.
@@ -14,17 +15,18 @@ const UNKNOWN: &str = "unknown";
 pub struct PastChange<'a> {
     /// When it was committed.
     pub at: LogTime,
-    /// Who asked, such as `key:17`.
+    /// The author, such as `key:17`.
     pub actor: &'a str,
-    /// What was done, such as `delete`.
+    /// The action, such as `delete`.
     pub action: &'a str,
-    /// What it was done to, such as `team search`.
+    /// The object, such as `team search`.
     pub object: &'a str,
-    /// The changed fields before, as JSON.
+    /// The previous values of the changed fields, as JSON.
     pub before: &'a str,
 }
 
-/// When each tenant or key was last deleted, or last left another organisation than its present one.
+/// The times at which each tenant or key was last deleted, and last left an organisation other than its
+/// present one.
 #[derive(Debug, Default)]
 pub struct Departures {
     deleted: BTreeMap<Subject, LogTime>,
@@ -93,7 +95,8 @@ impl Catalog {
                 departures.moved.insert(subject, change.at);
             }
         } else if self.has_subject(&subject) {
-            // Totals have the organisation's name, which tells the two apart if both had different ones.
+            // Totals include the organisation's name, which distinguishes the two tenants if their
+            // organisations differ.
             if former.is_empty() || former == UNKNOWN || former == present {
                 tables.reused_names.insert(subject.to_string());
             }
@@ -133,7 +136,7 @@ impl Catalog {
 }
 
 impl Departures {
-    /// Returns the time before which a subject's name may have stood for something of another owner.
+    /// Returns the time before which a subject's name may have belonged to another owner.
     #[must_use]
     pub fn last_of(&self, catalog: &Catalog, subject: &Subject) -> Option<LogTime> {
         let Owner { team, user, .. } = catalog.complete_owner(&catalog.owner_of(subject)?);

@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AccessChange {
-    /// Ties a name at the identity provider to a user, and creates the user and the account if they are missing.
+    /// Ties a name at the identity provider to a user, and creates the user and the account if they are
+    /// missing.
     Enrol {
         /// The name at the identity provider.
         login_name: Name,
@@ -31,8 +32,8 @@ pub enum AccessChange {
     },
     /// Deactivates an account, revokes its keys, and removes its SCIM attributes and memberships.
     DeleteProfile(Name),
-    /// Deactivates an account, which disables its keys and ends its logins. Or activates it, which enables those keys.
-    /// The role `scim` cannot undo an admin's deactivation.
+    /// Deactivates an account, which disables its keys and ends its logins, or activates it, which enables
+    /// those keys. The role `scim` cannot undo an admin's deactivation.
     SetActive(Name, bool, Role),
     /// Creates the key for a user's JWTs. Rejected if one with these settings exists.
     CreateTokenKey(Name, Box<NewKey>),
@@ -70,17 +71,19 @@ pub enum AccessChange {
         user: Name,
         /// The link, or `None` to remove it.
         link: Option<Link>,
-        /// Whether it may replace a link of this user or of this person to another. Otherwise that is rejected.
+        /// Whether the link may replace another link of this user or this person. Otherwise such a change is
+        /// rejected.
         replaces: bool,
     },
-    /// Moves a user out of their team or organisation, ends their logins, and stops their keys that name what they leave.
+    /// Moves a user to another team or organisation and ends their logins. Their keys in another organisation
+    /// are revoked, and those in the team that they leave are disabled.
     Move {
         /// The user.
         user: Name,
         /// Their new team and organisation.
         home: Owner,
     },
-    /// Makes a key depend on a caller who has learned its secret.
+    /// Makes a key depend on a caller that has learned its secret.
     SetCreator(KeyId, Creator),
 }
 

@@ -4,21 +4,21 @@ use crate::{ObjectId, Rejection};
 use quorate_domain::Revision;
 use serde::{Deserialize, Serialize};
 
-/// Which version of an object a change is meant for.
+/// The version of an object that a change requires.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Expected {
-    /// Whatever is there, or nothing.
+    /// Any version. The object may also be missing.
     #[default]
     Any,
-    /// Nothing: the object is to be new.
+    /// The object must not exist.
     Absent,
-    /// This version and no other.
+    /// Exactly this revision.
     Revision(Revision),
 }
 
 impl Expected {
-    /// Whether the version that is there is the one meant.
+    /// Checks that the object's `actual` revision meets this precondition.
     pub(crate) fn check(self, object: ObjectId, actual: Option<Revision>) -> Result<(), Rejection> {
         match (self, actual) {
             (Self::Any, _) | (Self::Absent, None) => Ok(()),

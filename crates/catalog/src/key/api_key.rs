@@ -1,4 +1,4 @@
-//! API keys: whose they are, what they open, and for how long.
+//! API keys: their owners, permissions and lifetimes.
 
 use crate::{BoundPolicy, Creator, Digest, ObjectId, Role, Text, guardrail};
 use quorate_domain::{AddressRange, KeyId, LogTime, Name, Revision, Tags};
@@ -7,23 +7,25 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// An API key as the catalogue keeps it: its secret is known by digest only. A key is never deleted, so that its
-/// id is never given again and what it spent keeps its name.
+/// A stored API key. The catalogue keeps only a digest of its secret.
+///
+/// A key is never deleted, so that its id is never reused and its past spending can still be attributed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiKey {
-    /// Its identity.
+    /// The key's id.
     pub id: KeyId,
-    /// What it is for.
+    /// The key's role.
     pub role: Role,
-    /// What people wrote.
+    /// The key's settings.
     pub spec: KeySpec,
-    /// Where it is in its life.
+    /// Whether the key is active, being rotated or revoked.
     pub state: KeyState,
-    /// The digest of the text that is valid now.
+    /// The digest of the current secret.
     pub digest: Digest,
-    /// The most that any of its versions let nodes do without a quorum: one that is cut off may go by an old version.
+    /// The most permissive [`WithoutQuorum`] setting of any version of the key. A partitioned node may still
+    /// use an old version.
     pub loosest: WithoutQuorum,
-    /// The change that wrote this version.
+    /// The revision that wrote this version.
     pub revision: Revision,
     /// When the key was created.
     pub created_at: LogTime,
@@ -31,35 +33,35 @@ pub struct ApiKey {
     pub updated_at: LogTime,
 }
 
-/// What people decide about a key.
+/// The settings of an API key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, remote = "Self")] // To add a field, see `crate::stored`.
 pub struct KeySpec {
-    /// What people call it.
+    /// A name for display.
     pub label: Option<Text>,
-    /// Whose budgets it spends.
+    /// The tenants whose budgets the key spends.
     pub owner: Owner,
-    /// Which routes it may use.
+    /// The routes that the key may use.
     pub allowed_models: AllowedModels,
-    /// When it ceases to be valid, in milliseconds of log time.
+    /// The log time at which the key expires.
     pub expires_at: Option<LogTime>,
-    /// What becomes of its requests on a node that does not know whether it was revoked.
+    /// How a node treats the key's requests when it cannot tell whether the key was revoked.
     pub without_quorum: WithoutQuorum,
-    /// What becomes of its open streams when it is revoked.
+    /// How a revocation affects the key's open streams.
     pub on_revocation: OnRevocation,
-    /// Tags that all its requests bear.
+    /// The tags of all the key's requests.
     pub tags: Tags,
-    /// Tags that its requests may give themselves, besides.
+    /// The further tags that a request may add.
     pub request_tags: Tags,
-    /// Whether its requests must say whose they are in the end.
+    /// Whether each request must name its end user.
     pub end_user: EndUserPolicy,
-    /// Providers that it may ask whatever it likes, with this cluster's credentials.
+    /// The providers to which the key may send any request, with the cluster's credentials.
     pub passthrough: BTreeSet<Name>,
-    /// The only region whose models may have its requests.
+    /// If set, the key may use only models in this region.
     pub region: Option<Name>,
-    /// Whether only models may have its requests that keep nothing.
+    /// Whether the key may use only models that retain no request data.
     pub zero_retention: bool,
-    /// How its requests are bounded where they do not show what they can cost.
+    /// The settings that bound the cost of a request whose body does not show it.
     #[serde(skip_serializing_if = "BoundPolicy::is_default")]
     pub bounds: BoundPolicy,
     /// Whether the bodies of its requests and responses are recorded. `zero_retention` overrides it.
@@ -71,10 +73,11 @@ pub struct KeySpec {
     /// Whether its role may also read the bodies of requests.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub read_bodies: bool,
-    /// The role that disabled it, or `scim` for the deactivation of its user. An update of the key keeps this.
+    /// The role that disabled it, or `scim` for the deactivation of its user. An update of the key keeps
+    /// this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disabled_by: Option<Role>,
-    /// The client addresses from which it works. If there are none, it works from all.
+    /// The client addresses that may use the key. An empty set allows all.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub allowed_addresses: BTreeSet<AddressRange>,
     /// The scoped key or the person that created it. An update of the key keeps this.
@@ -82,41 +85,42 @@ pub struct KeySpec {
     pub created_by: Option<Box<Creator>>,
 }
 
-/// Whether requests must name the end user they are for.
+/// Whether a request must name its end user.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum EndUserPolicy {
-    /// Those that name none are limited by no budget of end users.
+    /// A request may name no end user. No end-user budget then applies to it.
     #[default]
     Optional,
-    /// Those that name none are refused.
+    /// A request that names no end user is rejected.
     Required,
 }
 
-/// What becomes of a key's requests on a node whose lease has ended: one that has not heard from a majority for longer
-/// than the revocation bound.
+/// The treatment of a key's requests on a node whose lease has ended. Such a node has had no contact with a
+/// majority for longer than the revocation bound.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WithoutQuorum {
-    /// They are refused until the node knows.
+    /// The node rejects the requests until it has a lease again.
     #[default]
     Closed,
-    /// They go on as far as grants cover them, and no further: the amounts stay exact. There is no bound on how long the
-    /// key is admitted after its revocation.
+    /// The node serves the requests only as far as its grants cover them, so amounts stay exact. It may admit
+    /// the key for an unbounded time after a revocation.
     GrantOnly,
-    /// They go on, whatever it costs: what no grant covers is *overspent*, and told when a majority is reached again. There is
-    /// no bound on how long the key is admitted after its revocation either.
+    /// The node serves the requests at any cost. Spending that no grant covers is overspend, which the node
+    /// reports when it reaches a majority again. It may admit the key for an unbounded time after a
+    /// revocation.
     Open,
 }
 
-/// What becomes of a key's open streams when it is revoked.
+/// The effect of a revocation on a key's open streams.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OnRevocation {
-    /// They go on to their end.
+    /// The streams run to their end.
     #[default]
     FinishStreams,
-    /// They end with an error within the revocation bound.
+    /// The streams end with an error within the revocation bound.
     CutStreams,
 }
 
@@ -124,41 +128,41 @@ pub enum OnRevocation {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Owner {
-    /// The organisation; else the one of the team or the user.
+    /// The organisation. If it is unset, that of the team or the user applies.
     pub organisation: Option<Name>,
-    /// The team; else the one of the user.
+    /// The team. If it is unset, the user's team applies.
     pub team: Option<Name>,
     /// The user.
     pub user: Option<Name>,
 }
 
-/// Which routes a key may use.
+/// The routes that a key may use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AllowedModels {
-    /// Every route, those of the future too.
+    /// Every route, including those created later.
     #[default]
     All,
-    /// These routes and no other.
+    /// Only these routes.
     Only(BTreeSet<Name>),
 }
 
-/// Where a key is in its life.
+/// The lifecycle state of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeyState {
-    /// One text opens it.
+    /// Only the current secret is valid.
     Active,
-    /// The text before opens it as well, for a while.
+    /// The previous secret is also valid, for a limited time.
     Rotating {
-        /// The digest of the text before.
+        /// The digest of the previous secret.
         old: Digest,
-        /// The first instant at which the text before is no longer valid.
+        /// The first instant at which the previous secret is invalid.
         until: LogTime,
     },
-    /// Nothing opens it any more, for ever.
+    /// The key is permanently invalid.
     Revoked {
-        /// Since when.
+        /// The time of the revocation.
         at: LogTime,
     },
 }
@@ -166,18 +170,18 @@ pub enum KeyState {
 /// A new API key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewKey {
-    /// Its id, drawn by the proposer ([`crate::ApiKeyText::draw_id`]).
+    /// The random id that the proposer generated with [`crate::ApiKeyText::draw_id`].
     pub id: KeyId,
-    /// What it is for.
+    /// The key's role.
     pub role: Role,
-    /// What people decide about it.
+    /// The key's settings.
     pub spec: KeySpec,
-    /// The digest of its text.
+    /// The digest of the key's secret.
     pub digest: Digest,
 }
 
 impl AllowedModels {
-    /// Whether the route may be used.
+    /// Returns whether the route is allowed.
     #[must_use]
     pub fn contains(&self, route: &str) -> bool {
         match self {
@@ -204,31 +208,34 @@ impl Owner {
 }
 
 impl ApiKey {
-    /// Whether the key was revoked.
+    /// Returns whether the key is revoked.
     #[must_use]
     pub const fn is_revoked(&self) -> bool {
         matches!(self.state, KeyState::Revoked { .. })
     }
 
-    /// Whether the key's own time is over.
+    /// Returns whether the key has expired at `now`.
     #[must_use]
     pub fn has_expired_at(&self, now: LogTime) -> bool {
         self.spec.expires_at.is_some_and(|end| now >= end)
     }
 
-    /// Whether time alone can end it, or one of the texts that open it.
+    /// Returns whether the passing of time can invalidate the key or its previous secret.
     #[must_use]
     pub const fn ends_by_itself(&self) -> bool {
         self.spec.expires_at.is_some() || matches!(self.state, KeyState::Rotating { .. })
     }
 
-    /// Whether a node that is cut off may go on admitting it, whatever it says now, when its lease has ended. An admin key changes nothing there.
+    /// Returns whether a partitioned node may still admit the key after its lease has ended.
+    ///
+    /// Every version of the key counts, not only the current one. This is false for keys of the admin API,
+    /// because such a node cannot commit changes.
     #[must_use]
     pub fn may_go_on_without_quorum(&self) -> bool {
         self.role == Role::Client && self.loosest != WithoutQuorum::Closed
     }
 
-    /// An admin key that nothing but a revocation ends.
+    /// Returns whether this is a usable admin key without an expiry time.
     pub(crate) fn is_lasting_admin(&self) -> bool {
         self.role == Role::Admin
             && !self.is_revoked()
@@ -236,7 +243,8 @@ impl ApiKey {
             && self.spec.disabled_by.is_none()
     }
 
-    /// Whether the digest is that of a text that opens the key. Takes as long for a wrong one as for a right one.
+    /// Returns whether the digest belongs to a secret that is valid at `now`. A mismatch takes as long as a
+    /// match.
     pub(crate) fn is_opened_by(&self, digest: Digest, now: LogTime) -> bool {
         let current = self.digest == digest;
         let before = match self.state {
@@ -246,7 +254,8 @@ impl ApiKey {
         current | before
     }
 
-    /// Returns the creator whose end also ends this key. Client keys, and the keys that an admin made, have none.
+    /// Returns the creator whose loss of access also stops this key. Client keys and keys that an admin
+    /// created have none.
     #[must_use]
     pub fn depends_on(&self) -> Option<&Creator> {
         self.spec.created_by.as_deref().filter(|it| self.role != Role::Client && it.role.is_delegated())
@@ -278,7 +287,7 @@ impl Role {
     /// Checks that a key's owner gives the role exactly one scope.
     ///
     /// # Errors
-    /// The message says what the role needs.
+    /// The message names the requirement that the key does not meet.
     pub fn check(self, spec: &KeySpec) -> Result<(), String> {
         let (has_organisation, has_team) = (spec.owner.organisation.is_some(), spec.owner.team.is_some());
         let problem = match self {

@@ -1,27 +1,31 @@
-//! How a key's requests are bounded where the request alone does not show what it can cost.
+//! A key's settings for bounding the cost of a request whose body does not show it.
 
 use quorate_domain::{NanoUsd, Tokens};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU32;
 
-/// A key's settings for bounds. They matter only for requests under a budget of tokens or money.
+/// A key's settings for cost bounds. They matter only for requests under a budget of tokens or money.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct BoundPolicy {
-    /// What happens to a request with a top-level field that is not part of its API.
+    /// How the gateway treats a request with an unknown top-level field. With `pass`, the field is assumed to
+    /// cost no more than its bytes. With `refuse`, the request counts as having no bound.
     pub unknown_fields: UnknownFields,
-    /// The call limit that is added to a hosted tool for which the client sets none.
+    /// The call limit that the gateway adds to a hosted tool if the client sets none. It must be at least 1.
     pub hosted_tool_calls: NonZeroU32,
-    /// The most tokens that one result of a hosted tool is assumed to add. Default: the context window.
+    /// The most tokens that one result of a hosted tool is assumed to add. The default is the model's context
+    /// window.
     pub hosted_tool_result_tokens: Option<Tokens>,
-    /// What is reserved for features without a bound. Default: such requests are refused.
+    /// The amounts to reserve for a request whose cost has no bound. Without an allowance, such a request is
+    /// rejected.
     pub allowance: Option<Allowance>,
-    /// How many large requests share what is left of a budget. With 1, a request may reserve all of it.
+    /// The number of large requests that share the remainder of a budget. With 1, a single request may
+    /// reserve all of it. See `docs/bounds.md#fair-shares`.
     pub parallel_requests: NonZeroU32,
 }
 
-/// What happens to a request with a field that the gateway does not know.
+/// The treatment of a request with a field that the gateway does not know.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum UnknownFields {
@@ -36,16 +40,16 @@ pub enum UnknownFields {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Allowance {
-    /// Reserved on budgets of money. Written as US dollars: `"0.50"`.
+    /// The US dollars to reserve on budgets of money, such as `"0.50"`. The default is 0.
     #[serde(with = "dollars")]
     #[schemars(with = "String")]
     pub usd: NanoUsd,
-    /// Reserved on budgets of tokens.
+    /// The tokens to reserve on budgets of tokens.
     pub tokens: Tokens,
 }
 
 impl BoundPolicy {
-    /// Eight calls are what Claude Code allows its searches. Ten shares leave room for eight parallel agents.
+    /// Claude Code allows its searches eight calls. Ten shares leave room for eight parallel agents.
     const DEFAULT: Self = Self {
         unknown_fields: UnknownFields::Pass,
         hosted_tool_calls: NonZeroU32::new(8).expect("eight is not zero"),

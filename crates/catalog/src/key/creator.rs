@@ -1,4 +1,5 @@
-//! The creators of keys. A key with a role that a scoped role created lasts only as long as that creator's access.
+//! The creator of a key. If a scoped role creates a key for the admin API, that key works only while its
+//! creator has access.
 
 use crate::Role;
 use quorate_domain::{KeyId, Name, Subject};
@@ -25,7 +26,7 @@ pub enum CreatorId {
 }
 
 impl Creator {
-    /// The most creators that a key can depend on, each through the next.
+    /// The longest chain of creators that a key can depend on.
     pub const CHAIN_MAX: usize = 16;
 
     /// Returns the key or the user as a subject.

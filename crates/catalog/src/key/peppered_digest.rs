@@ -1,4 +1,4 @@
-//! The cluster's pepper, and the keyed digests by which API keys are known without being kept.
+//! The cluster's pepper, and the keyed digests that identify API keys without storing their secrets.
 
 use hmac::{Hmac, KeyInit, Mac};
 use quorate_domain::Secret;
@@ -7,8 +7,9 @@ use sha2::Sha256;
 use std::fmt;
 use subtle::ConstantTimeEq;
 
-/// Keys the digests of one cluster, so that a stolen digest cannot be tried against a guess. Kept ready keyed:
-/// a digest costs the hashing of one key text and nothing else.
+/// The HMAC key for one cluster's digests. Without it, a stolen digest cannot be tested against a guess.
+///
+/// The HMAC state is precomputed, so a digest costs only the hashing of the secret.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(from = "Secret<[u8; 32]>", into = "Secret<[u8; 32]>")]
 pub struct Pepper {
@@ -16,20 +17,20 @@ pub struct Pepper {
     keyed: Hmac<Sha256>,
 }
 
-/// HMAC-SHA256 of a whole key text under the pepper. Compared in constant time, never printed.
+/// The HMAC-SHA256 of a key's full text under the pepper. It is compared in constant time and never printed.
 #[derive(Clone, Copy, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Digest([u8; 32]);
 
 impl Pepper {
-    /// A pepper of 256 freshly drawn random bits.
+    /// Creates a pepper from 256 random bits.
     #[must_use]
     pub fn new(drawn: Secret<[u8; 32]>) -> Self {
         let keyed = Hmac::new_from_slice(drawn.expose()).expect("HMAC takes a key of any length");
         Self { drawn, keyed }
     }
 
-    /// The digest of a key text.
+    /// Returns the digest of a key's text.
     #[must_use]
     pub fn digest(&self, text: &str) -> Digest {
         let mut mac = self.keyed.clone();
@@ -37,7 +38,7 @@ impl Pepper {
         Digest(mac.finalize().into_bytes().into())
     }
 
-    /// A code of 128 bits for these parts, in this order, which nobody else can make. `domain` says what it is for.
+    /// Returns a 128-bit MAC of the parts, in their order. `domain` separates the uses of the MAC.
     #[must_use]
     pub(crate) fn code(&self, domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {
         let mut mac = self.keyed.clone();
@@ -106,7 +107,7 @@ mod tests {
         assert_ne!(one.digest("qk_a"), two.digest("qk_a"));
     }
 
-    /// RFC 4231, test case 1, with the key padded by zeroes to 32 bytes (HMAC pads it so anyway).
+    /// Uses test case 1 of RFC 4231. The key is padded with zeroes to 32 bytes, as HMAC would pad it anyway.
     #[test]
     fn the_digest_is_hmac_sha256() {
         let mut key = [0; 32];

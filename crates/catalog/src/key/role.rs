@@ -1,11 +1,11 @@
-//! The roles of keys. `quorate_access` says what each may do.
+//! The roles of keys. `quorate_access` defines their permissions.
 
 use crate::format_level::LEVEL_JSON;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What a key is for. Every role but `client` is for the admin API.
+/// The role of a key. Every role but `client` is for the admin API.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {

@@ -1,6 +1,7 @@
-//! The text of an API key: `qk_` + id (8 digits) + `_` + secret (43 digits) + checksum (6 digits), in base 62.
+//! The format of an API key's secret: `qk_` + id (8 digits) + `_` + secret (43 digits) + checksum (6 digits),
+//! in base 62.
 //!
-//! Always 61 bytes, so that a scanner finds leaked keys and a wrong paste is told apart offline.
+//! A key always has 61 bytes, so that scanners can find leaked keys and a bad paste can be detected offline.
 
 use crate::value::base62;
 use quorate_domain::{KeyId, Secret};
@@ -12,23 +13,23 @@ const SECRET_AT: usize = ID_AT + ID_DIGITS + 1;
 const CHECKSUM_AT: usize = SECRET_AT + 43;
 const CHECKSUM_DIGITS: usize = 6;
 const LENGTH: usize = CHECKSUM_AT + CHECKSUM_DIGITS;
-/// 62^8: ids below it have eight digits in a key, and are exact in every JSON reader.
+/// 62^8. An id below it fits in eight digits, and every JSON parser represents it exactly.
 const ID_END: u64 = 218_340_105_584_896;
 
-/// The whole text of a key: shown once, kept nowhere.
+/// The full text of an API key. It is shown once and never stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiKeyText {
     id: KeyId,
     text: Secret<String>,
 }
 
-/// The text is not shaped like a key, or its checksum is wrong.
+/// The error for a text that does not have the format of a key, or whose checksum is wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not an API key: it begins with qk_ and has 61 letters and digits, the last six being a checksum")]
 pub struct MalformedKey;
 
 impl ApiKeyText {
-    /// Makes a key of an id and 256 freshly drawn random bits.
+    /// Creates a key from an id and 256 new random bits.
     #[must_use]
     pub fn mint(id: KeyId, drawn: &[u8; 32]) -> Self {
         let mut text = String::with_capacity(LENGTH);
@@ -41,25 +42,26 @@ impl ApiKeyText {
         Self { id, text: Secret::new(text) }
     }
 
-    /// Reads a key that was minted before, as from a configuration file.
+    /// Parses an existing key, such as one from a configuration file.
     ///
     /// # Errors
-    /// When the text is not a key.
+    /// The text is not a key.
     pub fn parse(text: &str) -> Result<Self, MalformedKey> {
         let id = Self::id_in(text)?;
         Ok(Self { id, text: Secret::new(text.to_owned()) })
     }
 
-    /// An id for a new key, of freshly drawn random bits. The catalogue refuses one that is taken: draw again.
+    /// Derives the id of a new key from random bits. The catalogue rejects an id that is in use, and the
+    /// caller must then try another.
     #[must_use]
     pub const fn draw_id(drawn: u64) -> KeyId {
         KeyId::new(1 + drawn % (ID_END - 1))
     }
 
-    /// The id in the text of a key.
+    /// Checks the format of a key and returns its id.
     ///
     /// # Errors
-    /// When the text is not a key.
+    /// The text is not a key.
     pub fn id_in(text: &str) -> Result<KeyId, MalformedKey> {
         let bytes = text.as_bytes();
         let shaped = bytes.len() == LENGTH
@@ -72,13 +74,13 @@ impl ApiKeyText {
         base62::parse(&bytes[ID_AT..ID_AT + ID_DIGITS]).map(KeyId::new).ok_or(MalformedKey)
     }
 
-    /// The id of the key.
+    /// Returns the key's id.
     #[must_use]
     pub const fn id(&self) -> KeyId {
         self.id
     }
 
-    /// The text itself, for the one who asked for the key.
+    /// Returns the secret text. Only the caller that requested the key may see it.
     #[must_use]
     pub fn expose(&self) -> &str {
         self.text.expose()

@@ -3,23 +3,23 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Something that not every model takes.
+/// A capability that only some models have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Ability {
-    /// Functions that it may ask to be called.
+    /// Tool calls.
     Tools,
-    /// Pictures in a prompt.
+    /// Images in a prompt.
     Images,
-    /// Sound in a prompt.
+    /// Audio in a prompt.
     Audio,
     /// Files in a prompt.
     Files,
-    /// A schema that its answer must follow.
+    /// Output that follows a JSON Schema.
     JsonSchema,
 }
 
 impl Ability {
-    /// Each of them.
+    /// Every capability.
     pub const ALL: [Self; 5] = [Self::Tools, Self::Images, Self::Audio, Self::Files, Self::JsonSchema];
 }

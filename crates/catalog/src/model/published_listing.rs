@@ -28,7 +28,7 @@ pub struct Listing {
     /// The output limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub output_tokens_max: Option<Tokens>,
-    /// What the model is known to accept besides text. It may accept more.
+    /// The capabilities that the model is known to have besides text. It may have more.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub capabilities: BTreeSet<Ability>,
     /// Whether the vendor has withdrawn the model, or has announced that it will.
@@ -79,11 +79,12 @@ impl Listing {
     }
 }
 
-/// The facts about a model's completion that its other fields cannot express.
+/// The information about completing a model from the catalogue that its other fields cannot express.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Completion {
-    /// The required fields that the operator left out. Their stored values are not used while a listing applies.
+    /// The required fields that the operator left out. Their stored values are not used while a listing
+    /// applies.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub left_out: BTreeSet<RequiredField>,
     /// Whether the operator wrote `output_limit_parameter = "max_tokens"`, which is also its default.

@@ -6,39 +6,43 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Deref;
 
-/// The rates for prompts longer than `above`.
-///
-/// A rate that is left out rises in the same proportion as `input`, or as `output` for output tokens.
+/// The rates for prompts that are longer than a threshold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ContextTier {
-    /// The longest prompt that this tier does not apply to. Cached tokens count.
+    /// The threshold of the tier. A request with more prompt tokens than this is charged wholly at this tier.
+    /// Cached tokens count towards it.
     pub above: Tokens,
-    /// Prompt tokens.
+    /// The rate for prompt tokens in this tier.
     #[serde(with = "usd_per_million")]
     #[schemars(with = "String")]
     pub input: PicoUsdPerToken,
-    /// Output tokens.
+    /// The rate for output tokens in this tier.
     #[serde(with = "usd_per_million")]
     #[schemars(with = "String")]
     pub output: PicoUsdPerToken,
-    /// Prompt tokens read from the cache.
+    /// The rate for cache reads in this tier. The default is the base rate, raised in the same proportion as
+    /// `input`.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub cached_input: Option<PicoUsdPerToken>,
-    /// Prompt tokens written to the cache.
+    /// The rate for cache writes in this tier. The default is the base rate, raised in the same proportion as
+    /// `input`.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub cache_write: Option<PicoUsdPerToken>,
-    /// Prompt tokens written to the cache for an hour.
+    /// The rate for one-hour cache writes in this tier. The default is the base rate, raised in the same
+    /// proportion as `input`.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub cache_write_1h: Option<PicoUsdPerToken>,
-    /// Reasoning tokens.
+    /// The rate for reasoning tokens in this tier. The default is the base rate, raised in the same
+    /// proportion as `output`.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub reasoning: Option<PicoUsdPerToken>,
-    /// Audio tokens of the prompt.
+    /// The rate for audio in the prompt in this tier. The default is the base rate, raised in the same
+    /// proportion as `input`.
     #[serde(default, with = "usd_per_million::optional", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub audio_input: Option<PicoUsdPerToken>,
@@ -65,7 +69,7 @@ impl ContextTier {
     }
 }
 
-/// A model's context tiers, in ascending order. Dereferences to a slice.
+/// A model's context tiers, in ascending order of their thresholds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Vec<ContextTier>", into = "Vec<ContextTier>")]
 pub struct ContextTiers {

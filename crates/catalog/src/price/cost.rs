@@ -80,7 +80,7 @@ pub struct Priced {
 }
 
 impl Prices {
-    /// Computes what a usage costs.
+    /// Computes the cost of a usage.
     #[must_use]
     pub fn cost(&self, usage: &BillableUsage) -> Priced {
         let mut bill = Bill::new(self, usage.service_tier, Some(usage.region));

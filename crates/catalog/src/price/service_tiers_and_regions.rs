@@ -103,19 +103,19 @@ impl<'de> Deserialize<'de> for ServiceTierPrice {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ServiceTierPrices {
-    /// Batches. Assumed if left out: 1.
+    /// The price multiplier for batches. If it is unknown, 1 is assumed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub batch: Option<ServiceTierPrice>,
-    /// Flex. Assumed if left out: 1.
+    /// The price multiplier for the flex tier. If it is unknown, 1 is assumed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub flex: Option<ServiceTierPrice>,
-    /// Priority. Assumed if left out: 3.
+    /// The price multiplier for the priority tier. If it is unknown, 3 is assumed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<ServiceTierPrice>,
-    /// Fast. Assumed if left out: 6.
+    /// The price multiplier for the fast tier. If it is unknown, 6 is assumed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fast: Option<ServiceTierPrice>,
-    /// Ultrafast. Assumed if left out: 6.
+    /// The price multiplier for the ultrafast tier. If it is unknown, 6 is assumed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ultrafast: Option<ServiceTierPrice>,
 }
@@ -153,13 +153,16 @@ impl ServiceTierPrices {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegionPrices {
-    /// A response that names the United States. Assumed if left out: 1.1.
+    /// The price multiplier for a response that names the United States as its region. If it is unknown, at
+    /// least 1.1 is assumed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub us: Option<Multiplier>,
-    /// A response that names the European Union. Assumed if left out: 1.1.
+    /// The price multiplier for a response that names the European Union as its region. If it is unknown, at
+    /// least 1.1 is assumed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub eu: Option<Multiplier>,
-    /// A response that names no region: the surcharge of a regional endpoint. Default: 1.
+    /// The price multiplier for a response that names no region. Use it for the surcharge of a regional
+    /// address. The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<Multiplier>,
 }

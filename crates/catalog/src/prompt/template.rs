@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 const NAME_BYTES_MAX: usize = 64;
 
-/// A valid template. `\{{` stands for two literal braces.
+/// A text with `{{variables}}`. `\{{` stands for two literal braces.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct Template(String);

@@ -1,42 +1,42 @@
-//! Where a provider is reached: an http or https URL without user, query or fragment.
+//! A provider's base URL: http or https, without user information, query or fragment.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// A URL to which request paths are appended. Has no final slash.
+/// A URL to which request paths are appended. It has no final slash.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct BaseUrl(Arc<str>);
 
 const LENGTH_MAX: usize = 1_024;
 
-/// Why a text is no base URL.
+/// The error for an invalid base URL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BaseUrlError {
-    /// Neither http nor https.
+    /// The scheme is neither http nor https.
     #[error("{0:?} does not begin with http:// or https://")]
     Scheme(String),
-    /// A credential in a URL would be printed with it.
+    /// The URL has a user or password, which would be printed with it.
     #[error("a base URL must not hold a user or password: write the credential as ${{env:NAME}}")]
     UserInfo,
-    /// Request paths are appended, so nothing may follow the path.
+    /// The URL has a query or a fragment, so no request path could be appended.
     #[error("{0:?} has a query or a fragment: a base URL ends with its path")]
     Query(String),
-    /// The host is missing or the port is no number.
+    /// The host is missing or invalid, or the port is not a number from 1 to 65535.
     #[error("{0:?} has no host, or a port that is not a number from 1 to 65535")]
     Host(String),
-    /// A space, a control character, a letter outside ASCII, or too long.
+    /// The URL is too long, or has a forbidden character such as a space or a non-ASCII letter.
     #[error("{0:?} is not a URL of at most 1024 visible ASCII characters")]
     Characters(String),
 }
 
 impl BaseUrl {
-    /// Reads a base URL; final slashes are dropped.
+    /// Parses a base URL and drops its final slashes.
     ///
     /// # Errors
-    /// When the text breaks a rule above.
+    /// See [`BaseUrlError`].
     pub fn parse(text: &str) -> Result<Self, BaseUrlError> {
         let shown = || text.chars().take(LENGTH_MAX).collect::<String>();
         let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
@@ -59,14 +59,14 @@ impl BaseUrl {
         Ok(Self(text.trim_end_matches('/').into()))
     }
 
-    /// The URL without a final slash.
+    /// Returns the URL without a final slash.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// `host`, `host:port`, `[v6]` or `[v6]:port`.
+/// Returns whether the text has the form `host`, `host:port`, `[v6]` or `[v6]:port`.
 fn is_authority(text: &str) -> bool {
     if let Some(rest) = text.strip_prefix('[') {
         let Some((address, port)) = rest.split_once(']') else { return false };

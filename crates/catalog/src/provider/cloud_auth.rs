@@ -1,5 +1,7 @@
-//! How a provider is told who we are, where its credential is not simply what it wants to see. No part of it is a secret: that is the
-//! provider's credential, or is found by each node where it runs.
+//! Cloud authentication, for providers that do not accept a credential directly.
+//!
+//! These settings hold no secret. The secret is the provider's credential, or each node finds one in its
+//! environment.
 
 use crate::Text;
 use quorate_domain::Name;
@@ -8,70 +10,74 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// Who vouches for us. Written as `"google"`, `{"aws": {"region": "eu-west-1"}}` or `{"entra": {}}`.
+/// A cloud authentication method. It is written as `"google"`, `{"aws": {"region": "eu-west-1"}}` or
+/// `{"entra": {}}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Auth {
-    /// Requests are signed with keys of AWS. The credential is `ID:SECRET`; without one each node looks for its own.
+    /// Signs requests with AWS keys. The credential is `ID:SECRET`. Without one, each node looks for its own
+    /// keys.
     Aws(AwsAuth),
-    /// Google gives out tokens. The credential is what a credential file says; without one each node looks for its own.
+    /// Gets tokens from Google. The credential is the content of a credential file. Without one, each node
+    /// looks for its own.
     Google,
-    /// Microsoft Entra gives out tokens. The credential is an application's secret; without one each node looks for its own.
+    /// Gets tokens from Microsoft Entra. The credential is an application's secret. Without one, each node
+    /// looks for its own.
     Entra(EntraAuth),
 }
 
-/// What signatures of AWS are good for, and in which role.
+/// The settings for signing requests to AWS.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AwsAuth {
-    /// Where the provider is.
+    /// The AWS region for which requests are signed.
     pub region: AwsWord,
-    /// The service that is asked.
+    /// The AWS service for which requests are signed.
     #[serde(default = "AwsWord::bedrock")]
     pub service: AwsWord,
-    /// The role that is assumed.
+    /// A role that nodes assume before they sign requests.
     #[serde(default)]
     pub role: Option<AwsRole>,
 }
 
-/// A role of AWS.
+/// An AWS role to assume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AwsRole {
-    /// Its ARN.
+    /// The ARN of the role.
     pub arn: Text,
-    /// What its owner wants to be told by those who assume it.
+    /// The external id that the role requires, if it requires one.
     #[serde(default)]
     pub external_id: Option<Text>,
 }
 
-/// Who we are in Microsoft Entra. What is missing is as the environment of each node says.
+/// The identity in Microsoft Entra that nodes get tokens for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct EntraAuth {
-    /// The directory.
+    /// The directory. By default, each node reads it from its environment.
     pub tenant: Option<Name>,
-    /// The application, or the identity of the machine.
+    /// The application or managed identity. By default, each node reads it from its environment.
     pub client_id: Option<Name>,
-    /// What tokens are good for; models of Azure, if it is missing.
+    /// The scope of the token. The default is the scope for Azure's models.
     pub scope: Option<Text>,
 }
 
-/// A word by which AWS knows a region or a service: 1 to 64 lower-case letters, digits and hyphens.
+/// The name of an AWS region or service: 1 to 64 lower-case letters, digits and hyphens.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct AwsWord(Arc<str>);
 
-/// Why a text is no such word.
+/// The error for an invalid AWS region or service name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not an AWS region or service name, such as eu-west-1 or bedrock")]
 pub struct AwsWordError(String);
 
 impl AwsWord {
-    /// Reads a word.
+    /// Parses a region or service name.
     ///
     /// # Errors
-    /// When it breaks the rule above.
+    /// The text is empty, too long, or has other characters.
     pub fn parse(text: &str) -> Result<Self, AwsWordError> {
         const LENGTH_MAX: usize = 64;
         let is_known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
@@ -85,7 +91,7 @@ impl AwsWord {
         Self("bedrock".into())
     }
 
-    /// The word itself.
+    /// Returns the name.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

@@ -1,28 +1,30 @@
-//! A value that opens a provider: stored in the catalogue, or a reference that each node resolves for itself.
+//! A provider's credential: a value stored in the catalogue, or a reference that each node resolves.
 
 use quorate_domain::{Name, Secret};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A provider's key, or the value of an extra header. Written as one text: `${env:NAME}` and `${file:/path}` are
-/// references, anything else is the value itself.
+/// A provider's API key, or the value of an extra header.
+///
+/// It is written as one string. `${env:NAME}` and `${file:/path}` are references, and a string that does not
+/// start with `${` is the value itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Credential {
-    /// Each node looks the value up where it runs; the catalogue never sees it.
+    /// A reference that each node resolves locally. The catalogue never holds the plain value.
     Reference(Reference),
-    /// The value, kept in the catalogue. Shown to people as `***`.
+    /// A value stored in the catalogue. It is displayed as `***`.
     Stored(Secret<String>),
 }
 
-/// Where a node finds a value.
+/// The source from which a node reads a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reference {
-    /// In this environment variable.
+    /// An environment variable.
     Environment(String),
-    /// In this file, without its final line break.
+    /// A file, without its final line break.
     File(String),
-    /// In this text, which the node's [`Keyring`](crate::Keyring) decrypts. Shown to people as `***`.
+    /// A ciphertext that the node's [`Keyring`](crate::Keyring) decrypts. It is displayed as `***`.
     Encrypted {
         /// The id of the key.
         key: Name,
@@ -31,13 +33,13 @@ pub enum Reference {
     },
 }
 
-/// Why a text is no credential. Never repeats the text: it may be a secret.
+/// The error for an invalid credential. It never includes the text, which may be a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CredentialError {
-    /// `${…}` of an unknown kind.
+    /// The text starts with `${` but is not a valid reference.
     #[error("a reference is written ${{env:NAME}} or ${{file:/absolute/path}}")]
     Reference,
-    /// Not what a header can carry.
+    /// The text is empty, too long, or not valid in a header.
     #[error(
         "a credential must be 1 to 4096 visible ASCII characters; put a longer one in a file and refer to \
          it as ${{file:/path}}"
@@ -49,10 +51,10 @@ const LENGTH_MAX: usize = 4_096;
 const MASK: &str = "***";
 
 impl Credential {
-    /// Reads a credential.
+    /// Parses a credential.
     ///
     /// # Errors
-    /// When it is a reference of unknown form, or no text that a header can carry.
+    /// See [`CredentialError`].
     pub fn parse(text: &str) -> Result<Self, CredentialError> {
         let printable = text.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ');
         let length_max = if text.starts_with("${encrypted:") { 2 * LENGTH_MAX } else { LENGTH_MAX };
@@ -77,18 +79,19 @@ impl Credential {
         if let Self::Reference(Reference::Encrypted { key, .. }) = self { Some(key) } else { None }
     }
 
-    /// What people may see: a reference as it is, a stored value as `***`.
+    /// Returns the form for display: a stored value becomes `***`, and a reference to a variable or file is
+    /// unchanged.
     #[must_use]
     pub fn masked(&self) -> Self {
         self.masked_as("")
     }
 
-    /// The same for one of several, which this number tells from the others.
+    /// Masks a member of a pool. `number` follows the mask, to distinguish it from the other members.
     pub(crate) fn masked_as(&self, number: impl fmt::Display) -> Self {
         if self.is_in_catalog() { Self::Stored(Secret::new(format!("{MASK}{number}"))) } else { self.clone() }
     }
 
-    /// Whether this is only what [`Credential::masked`] shows: "the value that is there already".
+    /// Returns whether this is the mask from [`Credential::masked`], which means "keep the stored value".
     pub(crate) fn is_mask(&self) -> bool {
         match self {
             Self::Reference(_) => false,
@@ -96,7 +99,7 @@ impl Credential {
         }
     }
 
-    /// Which one of several this stands for, from 1 on, if it is only what people see of it.
+    /// Returns the position in a pool, from 1, that this mask stands for. Returns `None` if it is not a mask.
     pub(crate) fn masks(&self) -> Option<usize> {
         match self {
             Self::Reference(_) => None,

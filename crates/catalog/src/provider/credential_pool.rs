@@ -1,4 +1,4 @@
-//! The credentials of a provider: one, or several that its requests are spread over.
+//! A provider's pool of credentials, over which its requests are spread.
 
 use crate::{Credential, CredentialError};
 use serde::de::value::SeqAccessDeserializer;
@@ -6,11 +6,11 @@ use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
-/// What opens a provider: 1 to 32 credentials. People write one as a text, several as a list of texts.
+/// A provider's 1 to 32 credentials. One is written as a string, and several as a list of strings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CredentialPool(Vec<Credential>);
 
-/// Why these credentials are no pool.
+/// The error for a pool that is empty or too large.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a provider must have 1 to {LENGTH_MAX} credentials")]
 pub struct CredentialPoolError;
@@ -18,10 +18,10 @@ pub struct CredentialPoolError;
 const LENGTH_MAX: usize = 32;
 
 impl CredentialPool {
-    /// A pool of these.
+    /// Creates a pool.
     ///
     /// # Errors
-    /// There are none, or too many.
+    /// There are no credentials, or too many.
     pub fn new(credentials: Vec<Credential>) -> Result<Self, CredentialPoolError> {
         if (1..=LENGTH_MAX).contains(&credentials.len()) {
             Ok(Self(credentials))
@@ -30,7 +30,7 @@ impl CredentialPool {
         }
     }
 
-    /// All of them, the first one first.
+    /// Returns the credentials in their configured order.
     pub fn iter(&self) -> impl Iterator<Item = &Credential> {
         self.0.iter()
     }
@@ -39,7 +39,8 @@ impl CredentialPool {
         self.0.iter_mut()
     }
 
-    /// What people may see. Of several, stored values are numbered: `***2` is the second.
+    /// Returns the form for display. In a pool of several, masks are numbered: `***2` is the second
+    /// credential.
     #[must_use]
     pub fn masked(&self) -> Self {
         match self.0.as_slice() {
@@ -48,7 +49,8 @@ impl CredentialPool {
         }
     }
 
-    /// Puts the values of the pool before in the place of their masks; `None` if one of them was not there.
+    /// Replaces each mask with the credential that it stands for in the previous pool. Returns `None` if one
+    /// is missing there.
     pub(crate) fn unmasked(self, before: Option<&Self>) -> Option<Self> {
         let unmasked = |credential: Credential| match credential.masks() {
             Some(number) => before?.0.get(number.checked_sub(1)?).cloned(),
@@ -64,7 +66,7 @@ impl From<Credential> for CredentialPool {
     }
 }
 
-/// One is a text, as long as people read it; for machines it is always a list.
+/// Writes a single credential as a string in human-readable formats. Binary formats always get a list.
 impl Serialize for CredentialPool {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
         match self.0.as_slice() {
@@ -85,7 +87,7 @@ impl<'de> Deserialize<'de> for CredentialPool {
     }
 }
 
-/// A text, or a list of texts.
+/// A visitor that accepts a string or a list of strings.
 struct Written;
 
 impl<'de> Visitor<'de> for Written {

@@ -1,4 +1,4 @@
-//! How nodes ask a provider whether it is there, without waiting for a client's request to fail.
+//! The settings of active health checks, which detect a failing provider before a client's request does.
 
 use quorate_domain::Span;
 use schemars::JsonSchema;
@@ -6,21 +6,21 @@ use serde::{Deserialize, Serialize};
 
 const PATH_LENGTH_MAX: usize = 256;
 
-/// A `GET` that each node sends to a provider again and again. Times are written in milliseconds.
+/// A `GET` request that each node sends to a provider periodically.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct HealthCheck {
-    /// What is asked for.
+    /// The path to request. It is relative to `base_url`, or to its host if it starts with `/`.
     pub path: CheckPath,
-    /// From the beginning of one check to that of the next.
+    /// The time from the start of one check to the start of the next.
     #[serde(rename = "interval_ms")]
     pub interval: Span,
-    /// How long the status of the answer may take.
+    /// How long a check waits for the status of the response.
     #[serde(rename = "timeout_ms")]
     pub timeout: Span,
 }
 
-/// Nearly every vendor lists its models, and bills nothing for it.
+/// The default path is `models`, because nearly every vendor lists its models free of charge.
 impl Default for HealthCheck {
     fn default() -> Self {
         Self {
@@ -31,12 +31,13 @@ impl Default for HealthCheck {
     }
 }
 
-/// A path below a provider's base URL or, after a slash, below its host. It cannot lead to another host, which would get the credential.
+/// A path relative to a provider's base URL, or to its host if the path starts with a slash. It cannot lead
+/// to another host, which would receive the credential.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct CheckPath(String);
 
-/// Why a text is no path of a health check.
+/// The error for an invalid health check path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "a health check path must be up to {PATH_LENGTH_MAX} characters of A-Z a-z 0-9 . _ - and single \

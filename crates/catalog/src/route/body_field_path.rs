@@ -1,20 +1,22 @@
-//! Where a field stands in the body of a request, as people write it: `metadata.team`.
+//! The path of a field in a request body, such as `metadata.team`.
 
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The names of a field and of the objects around it, from the outermost on, with dots between them. `metadata` holds no objects: what
-/// stands after it is one name, which may have dots.
+/// The names of a field and its enclosing objects, outermost first and separated by dots.
+///
+/// `metadata` holds no objects, so the rest of a path that starts with it is one name, which may contain
+/// dots.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct FieldPath(Arc<str>);
 
 const LENGTH_MAX: usize = 128;
-/// Deeper ones stand in lists, where nobody could name them.
+/// The most names in a path. Deeper fields are inside arrays, which a path cannot address.
 const NAMES_MAX: usize = 4;
 const METADATA: &str = "metadata";
 
-/// A text that names no field.
+/// The error for an invalid field path.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} is not a field path: use up to {NAMES_MAX} names separated by dots, in at most {LENGTH_MAX} bytes"
@@ -22,10 +24,10 @@ const METADATA: &str = "metadata";
 pub struct FieldPathError(String);
 
 impl FieldPath {
-    /// Reads a path.
+    /// Parses a path.
     ///
     /// # Errors
-    /// When it is too long or too deep, or one of its names is empty or has control characters.
+    /// The path is too long or too deep, or one of its names is empty or has control characters.
     pub fn parse(text: &str) -> Result<Self, FieldPathError> {
         let path = Self(text.into());
         let is_good = text.len() <= LENGTH_MAX
@@ -34,7 +36,7 @@ impl FieldPath {
         if is_good { Ok(path) } else { Err(FieldPathError(text.chars().take(LENGTH_MAX).collect())) }
     }
 
-    /// The names, from the outermost on.
+    /// Returns the names, outermost first.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         let (first, rest) =
             self.0.split_once('.').map_or((&*self.0, None), |(first, rest)| (first, Some(rest)));

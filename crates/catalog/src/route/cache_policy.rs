@@ -8,20 +8,22 @@ use serde::{Deserialize, Serialize};
 const TTL_MAX: Span = Span::from_millis(365 * 86_400_000);
 const WAIT_MAX: Span = Span::from_millis(600_000);
 
-/// How the responses of a route are cached.
+/// The settings of a route's response cache.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CachePolicy {
-    /// How long a response is served from the cache.
+    /// How long a response is kept in the cache. It must be above 0 and at most a year.
     #[serde(rename = "ttl_ms")]
     pub ttl: Span,
-    /// The clients that share responses.
+    /// The clients that share cached responses: those of one `key`, one `team` or one `organisation`.
     #[serde(default)]
     pub scope: CacheScope,
-    /// How long a request waits for an identical one that is in flight.
+    /// How long a request waits for an identical one that is in flight. With 0, it does not wait. The
+    /// limit is 600000.
     #[serde(default = "default_wait", rename = "wait_ms")]
     pub wait: Span,
-    /// Whether and how similar questions share a response.
+    /// Turns on the semantic cache, in which similar questions share a response. See
+    /// `docs/cache.md#semantic-cache`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub semantic: Option<SemanticPolicy>,
 }
@@ -46,19 +48,20 @@ pub enum CacheScope {
 pub struct SemanticPolicy {
     /// The route that embeds questions.
     pub embedding_route: Name,
-    /// The share of requests that may get a wrong response. Excludes `threshold`.
+    /// The share of questions that may get a wrong response, written as `0.01` or `"1%"`. It must be above 0
+    /// and at most 0.25. The default is 1%.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_error_rate: Option<Fraction>,
-    /// The cosine similarity from which a response is served, in place of a learned rule.
+    /// A fixed cosine similarity from which a cached response is served. Set it in place of `max_error_rate`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threshold: Option<Fraction>,
-    /// The cosine similarity below which a learned rule does not consider a response.
+    /// The lowest cosine similarity at which the learned rule considers a cached question.
     #[serde(default = "default_similarity_min")]
     pub similarity_min: Fraction,
     /// The route that decides whether two responses agree. Without one, their texts must be equal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub judge_route: Option<Name>,
-    /// Whether hits are only reported, and every request still goes to a provider.
+    /// Whether the semantic cache only reports its hits, without serving them.
     #[serde(default)]
     pub shadow: bool,
 }

@@ -1,4 +1,4 @@
-//! Which requests a target is for: by their tags, their headers and the fields of their bodies.
+//! Conditions that limit a target to requests with certain tags, headers or body fields.
 
 use crate::{FieldPath, PublicHeader, Text};
 use quorate_domain::Name;
@@ -6,40 +6,42 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What requests must say in some places: in each of them one of a few values. Without any, all requests meet them.
+/// The allowed values for each of some headers or body fields. An empty set of conditions matches every
+/// request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "BTreeMap<K, BTreeSet<Text>>", into = "BTreeMap<K, BTreeSet<Text>>")]
 pub struct Conditions<K: Ord + Clone>(BTreeMap<K, BTreeSet<Text>>);
 
-/// The most places that one target looks at, and the most values for each: every request may have to be compared with all of them.
+/// The limits on conditions and on values for each. Every request may have to be compared with all of them.
 const CONDITIONS_MAX: usize = 8;
 const VALUES_MAX: usize = 32;
 
-/// Why these are no conditions.
+/// The error for invalid conditions.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConditionsError {
-    /// More than a request is compared with.
+    /// There are too many conditions.
     #[error("{0} conditions; at most {CONDITIONS_MAX} are allowed")]
     TooMany(usize),
-    /// No request could meet one without values, and too many would take too long.
+    /// A condition has no values and could never match, or has so many that matching would be slow.
     #[error("a condition with {0} values: use 1 to {VALUES_MAX}")]
     Values(usize),
 }
 
-/// A request as targets see it.
+/// The attributes of a request that a target's conditions test.
 pub trait Described {
-    /// Whether it bears the tag.
+    /// Returns whether the request has the tag.
     fn bears(&self, tag: &Name) -> bool;
 
-    /// What a header says that stands there once.
+    /// Returns the value of a header that occurs exactly once.
     fn header(&self, name: &PublicHeader) -> Option<&str>;
 
-    /// The text, number or truth value of a field of its body.
+    /// Returns a string, number or boolean field of the body as text.
     fn field(&self, path: &FieldPath) -> Option<Cow<'_, str>>;
 }
 
 impl<K: Ord + Clone> Conditions<K> {
-    /// Whether a request meets all of them that says so in these places.
+    /// Returns whether a request meets all conditions. `said` returns the request's value for a header or
+    /// field.
     pub fn are_met<V: AsRef<str>>(&self, said: impl Fn(&K) -> Option<V>) -> bool {
         self.0.iter().all(|(place, values)| said(place).is_some_and(|value| values.contains(value.as_ref())))
     }
@@ -77,7 +79,7 @@ mod tests {
     use crate::Target;
     use serde_json::{Value, json};
 
-    /// With the tag `eu`, the header `x-plan: gold` and `metadata.team` in its body.
+    /// A request with the tag `eu`, the header `x-plan: gold` and the body field `metadata.team`.
     struct Request;
 
     impl Described for Request {

@@ -1,4 +1,5 @@
-//! The tables of accounts, groups and logins, and the id of the encryption key. Snapshots store them as one section.
+//! The tables of accounts, groups and logins, and the id of the encryption key. Snapshots store them as one
+//! section.
 
 use crate::{Creator, CreatorId, Digest, KeySpec, Object, Role, Text};
 use quorate_domain::{KeyId, LogTime, Name};
@@ -8,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-/// The part of the catalogue that decides who may log in. It needs cluster level 3.
+/// The tables that control logins. They need cluster level 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessTables {
     /// The accounts, by their user's name. They outlive the user, so that a deactivation is never forgotten.
     #[serde(with = "crate::stored::json")]
     pub accounts: BTreeMap<Name, Arc<Object<Account>>>,
-    /// The user for each name at the identity provider. A person who is renamed there has several.
+    /// The user for each name at the identity provider. A person who is renamed there has several names.
     pub login_names: BTreeMap<Name, Name>,
     /// The SCIM groups, by id.
     #[serde(with = "crate::stored::json")]
@@ -31,7 +32,8 @@ pub struct AccessTables {
 /// A user as the identity provider knows them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
-    /// The role that deactivated it. While there is one, the user's keys, logins and tokens are refused.
+    /// The role that deactivated the account. While it is set, the user's keys, logins and tokens are
+    /// rejected.
     pub deactivated_by: Option<Role>,
     /// The SCIM attributes, if SCIM manages the account.
     pub profile: Option<Map<String, Value>>,
@@ -50,24 +52,27 @@ pub struct Group {
     pub members: BTreeSet<Name>,
 }
 
-/// A login to the console or the command line. Its token has the form of a key, and opens only the admin API.
+/// A login to the console or the command line. Its token has the form of a key, and is valid only for the
+/// admin API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
     /// The digest of its token.
     pub digest: Digest,
-    /// Who logged in.
+    /// The caller that logged in.
     pub principal: Principal,
-    /// When it ends.
+    /// The time at which the login expires.
     pub expires_at: LogTime,
-    /// If set, the token is that of a link. It can only be exchanged for another, before this time.
+    /// If set, the token belongs to a login link. It can only be exchanged for another token, before this
+    /// time.
     pub redeem_by: Option<LogTime>,
 }
 
-/// Who calls the admin API.
+/// A caller of the admin API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Principal {
-    /// The holder of a key, with the digest of the secret that was shown. A rotation therefore ends a login too.
+    /// The holder of a key, with the digest of the secret that it presented. A rotation therefore ends a
+    /// login too.
     Key(KeyId, Digest),
     /// A user of single sign-on, with the groups in their token.
     User(Name, BTreeSet<String>),
@@ -121,7 +126,7 @@ impl AccessTables {
     }
 }
 
-/// The actor in the audit log, such as `key:17` or `user:ann@example.com`.
+/// Formats the actor for the audit log, such as `key:17` or `user:ann@example.com`.
 impl fmt::Display for Principal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,4 +1,4 @@
-//! The tables of guardrails, prompts and cache purges. Snapshots store them as a section of their own.
+//! The tables of guardrails, prompts and cache purges. Snapshots store them as one section.
 
 use crate::versioned_object::Table;
 use crate::{GuardrailSpec, ObjectId, PromptSpec};
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// The revision of the latest purge of each route or owner. `None` stands for the whole cache.
 pub(crate) type Purges = BTreeMap<Option<ObjectId>, Revision>;
 
-/// The part of the catalogue that needs cluster level 3.
+/// The guardrails, prompts and cache purges. They need cluster level 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ContentTables {
     #[serde(with = "crate::stored::json")]

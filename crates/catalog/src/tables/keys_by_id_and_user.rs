@@ -1,4 +1,4 @@
-//! All keys by id, and an index by user, so that a change of one user need not read every key.
+//! The table of API keys, with an index by user so that a change to one user need not scan every key.
 
 use crate::ApiKey;
 use quorate_domain::{KeyId, Name};
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// It is stored as the map by id.
+/// All keys and their index. Only the map by id is serialised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct KeyTable {
     pub(crate) by_id: BTreeMap<KeyId, Arc<ApiKey>>,

@@ -1,29 +1,30 @@
-//! The tables of cluster level 4, which keep tenants and people apart when names are reused. Snapshots store them as one
-//! section (docs/adr/0058-tenant-identity.md).
+//! The tables of cluster level 4, which keep tenants and people apart when names are reused. Snapshots store
+//! them as one section (docs/adr/0058-tenant-identity.md).
 
 use quorate_domain::{LogTime, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The part of the catalogue that needs cluster level 4. It exists from the entry that reaches that level.
+/// The tables that need cluster level 4. They exist from the log entry that reaches that level.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TenancyTables {
     /// When the cluster reached the level.
     pub(crate) since: LogTime,
-    /// The earliest `created_at` of a new tenant. It exceeds that of every deleted one, even if log time stands still.
+    /// The earliest `created_at` of a new tenant. It exceeds that of every deleted tenant, even if log time
+    /// stands still.
     pub(crate) created_at_min: LogTime,
-    /// The organisation that a subject's budgets belong to, while the subject is deleted or in no organisation. Keys
-    /// are subjects, and values are lineages.
+    /// The organisation that a subject's budgets belong to, while the subject is deleted or in no
+    /// organisation. Keys are subjects, and values are lineages.
     pub(crate) former_organisations: BTreeMap<String, String>,
-    /// The lineages that own what was stored at providers under a bare name, before this level.
+    /// The lineages that own the objects which providers stored under a bare tenant name before this level.
     pub(crate) heirs: Arc<BTreeSet<String>>,
     /// The subjects whose spend totals from before this level may include an earlier tenant of their name.
     pub(crate) reused_names: BTreeSet<String>,
     /// The person behind each user of single sign-on.
     pub(crate) links: BTreeMap<Name, Arc<Link>>,
-    /// The same the other way round, by [`Person::key`].
+    /// The user of each person, by [`Person::key`]. This is the inverse of `links`.
     pub(crate) people: BTreeMap<String, Name>,
     /// The user for each SCIM `externalId`, in lower case. An entry outlives its profile.
     pub(crate) external_ids: BTreeMap<String, Name>,
@@ -53,14 +54,16 @@ pub struct Link {
     pub issued_at: LogTime,
 }
 
-/// How much of the data from before level 4, which names its owner only by name, is a tenant's own.
+/// The share of the data from before level 4 that belongs to a tenant. That data identifies its owner only by
+/// name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OlderData {
     /// None: the tenant was created later.
     None,
-    /// What was written since its creation. A total that began earlier may include another tenant.
+    /// Only the data written since the tenant's creation. A total that began earlier may include another
+    /// tenant.
     AfterCreation,
-    /// Also the totals of the hour and the day of its creation.
+    /// All data, including the totals of the hour and the day of the tenant's creation.
     All,
 }
 
@@ -71,8 +74,10 @@ impl Person {
 }
 
 impl Link {
-    /// Returns whether a SCIM `externalId` is certainly another person's: another id of the kind that Entra, Okta or Auth0
-    /// use as subjects. Any other value may be a nickname, or come from another directory.
+    /// Returns whether a SCIM `externalId` certainly belongs to another person.
+    ///
+    /// That is so if it differs from the subject, and both have the form that Entra, Okta or Auth0 use for
+    /// subjects. Any other value may be a nickname, or come from another directory.
     #[must_use]
     pub fn contradicts(&self, external_id: &str) -> bool {
         let is_guid = |id: &str| id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
@@ -84,7 +89,7 @@ impl Link {
         are_alike && !ids[0].eq_ignore_ascii_case(ids[1])
     }
 
-    /// Returns the person's username, if it is an address and not this one.
+    /// Returns the person's username if it is an email address other than `name`.
     #[must_use]
     pub fn other_username(&self, name: &Name) -> Option<&Name> {
         self.username.as_ref().filter(|it| *it != name && it.as_str().contains('@'))

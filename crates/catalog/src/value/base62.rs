@@ -1,9 +1,10 @@
-//! Numbers in `0–9 A–Z a–z`, fixed width, most significant first: what may stand in a URL, a header and a shell.
+//! Fixed-width base 62 numbers, with the most significant digit first. The digits `0–9 A–Z a–z` are safe in
+//! URLs, headers and shells.
 
 const ALPHABET: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const BASE: u64 = 62;
 
-/// Appends the number in exactly `width` digits; what does not fit is cut off at the top.
+/// Appends the number in exactly `width` digits. Higher digits that do not fit are dropped.
 pub(crate) fn push(out: &mut String, number: u64, width: usize) {
     let digits = std::iter::successors(Some(number), |rest| Some(rest / BASE));
     let reversed: Vec<u8> = digits.take(width).map(digit_of).collect();
@@ -17,12 +18,11 @@ pub(crate) fn push_256(out: &mut String, bytes: &[u8; 32]) {
     out.extend(reversed.iter().rev().map(|byte| char::from(*byte)));
 }
 
-/// Reads a number; `None` where a byte is no digit or 64 bits are not enough.
+/// Parses a number. Returns `None` if a byte is not a digit or the value exceeds 64 bits.
 pub(crate) fn parse(digits: &[u8]) -> Option<u64> {
     digits.iter().try_fold(0_u64, |number, byte| number.checked_mul(BASE)?.checked_add(value_of(*byte)?))
 }
 
-/// Whether the byte is a digit.
 pub(crate) const fn is_digit(byte: u8) -> bool {
     byte.is_ascii_alphanumeric()
 }
@@ -40,7 +40,7 @@ fn value_of(digit: u8) -> Option<u64> {
     }
 }
 
-/// Divides a big-endian number by the base, in place, and gives back the rest.
+/// Divides a big-endian number by the base in place, and returns the remainder.
 fn divide(number: &mut [u8; 32]) -> u64 {
     number.iter_mut().fold(0, |rest, byte| {
         let dividend = rest * 256 + u64::from(*byte);

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 const ONE: u32 = 1_000_000;
 
-/// A share, a similarity or a score, in millionths. Written as `0.01`, `"0.01"` or `"1%"`.
+/// A number from 0 to 1, written as `0.01`, `"0.01"` or `"1%"`. It is stored in millionths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Written", into = "f64")]
 pub struct Fraction(u32);

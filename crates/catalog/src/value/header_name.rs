@@ -1,16 +1,19 @@
-//! Names of headers: those sent to a provider besides its own, and those of requests that a route may look at.
+//! Validated header names: extra headers for a provider, and request headers that a route's conditions may
+//! test.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// A header name in lower case. Headers that belong to the connection or to the gateway cannot be named.
+/// A header name in lower case. It cannot be a header that belongs to the connection or that the gateway
+/// sets.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct HeaderName(Arc<str>);
 
 const LENGTH_MAX: usize = 128;
-/// Set by the HTTP client or hop by hop (RFC 9110 §7.6.1); a provider object that set them could split requests.
+/// Headers that the HTTP client sets, or that are hop-by-hop (RFC 9110 §7.6.1). Overriding them could split
+/// requests.
 const RESERVED: [&str; 12] = [
     "connection",
     "content-encoding",
@@ -26,22 +29,22 @@ const RESERVED: [&str; 12] = [
     "upgrade",
 ];
 
-/// Why a text is no name for an extra header.
+/// The error for an invalid name of an extra header.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderNameError {
-    /// Not a token of RFC 9110.
+    /// The name is too long, or is not a token of RFC 9110.
     #[error("{0:?} is not a header name")]
     NotAToken(String),
-    /// Set by the gateway itself.
+    /// The gateway sets this header itself.
     #[error("header {0} is set by the gateway itself")]
     Reserved(String),
 }
 
 impl HeaderName {
-    /// Reads a header name and puts it in lower case.
+    /// Parses a header name and converts it to lower case.
     ///
     /// # Errors
-    /// When it is no header name, or one that the gateway sets itself.
+    /// See [`HeaderNameError`].
     pub fn parse(text: &str) -> Result<Self, HeaderNameError> {
         let lower = text.to_ascii_lowercase();
         let token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
@@ -54,21 +57,23 @@ impl HeaderName {
         Ok(Self(lower.into()))
     }
 
-    /// The name in lower case.
+    /// Returns the name in lower case.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// The name of a header that a route may look at. None that carries a secret: what it is compared with stands in the catalogue for
-/// everybody to read who may see routes.
+/// The name of a header that a route's conditions may test.
+///
+/// Headers that may carry a secret are excluded, because any reader of the route can see the values that it
+/// compares with.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct PublicHeader(HeaderName);
 
-/// Some of this is in the name of every header that is known to carry a secret: `authorization`, `x-api-key`, `x-amz-security-token`. Browsers
-/// have their keys in the last one.
+/// The name of every header that is known to carry a secret contains one of these. Examples are
+/// `authorization`, `x-api-key` and `x-amz-security-token`. Browsers send their keys in the last entry.
 const SECRET_WORDS: [&str; 10] = [
     "auth",
     "cookie",
@@ -82,22 +87,22 @@ const SECRET_WORDS: [&str; 10] = [
     "sec-websocket-protocol",
 ];
 
-/// Why a route may not look at a header.
+/// The error for a header that a condition may not test.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PublicHeaderError {
-    /// It is no header, or one that belongs to the connection.
+    /// The name is invalid or reserved.
     #[error(transparent)]
     Name(#[from] HeaderNameError),
-    /// By its name it may carry a secret.
+    /// The name suggests that the header carries a secret.
     #[error("header {0} may carry a secret, so a condition cannot use it")]
     Secret(String),
 }
 
 impl PublicHeader {
-    /// Reads a header name and puts it in lower case.
+    /// Parses a header name and converts it to lower case.
     ///
     /// # Errors
-    /// When it is no header name, or that of a header that may carry a secret.
+    /// See [`PublicHeaderError`].
     pub fn parse(text: &str) -> Result<Self, PublicHeaderError> {
         let name = HeaderName::parse(text)?;
         if SECRET_WORDS.iter().any(|word| name.as_str().contains(word)) {
@@ -106,7 +111,7 @@ impl PublicHeader {
         Ok(Self(name))
     }
 
-    /// The name in lower case.
+    /// Returns the name in lower case.
     #[must_use]
     pub fn as_str(&self) -> &str {
         self.0.as_str()

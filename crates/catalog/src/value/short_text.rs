@@ -1,4 +1,4 @@
-//! A short text written by a person or chosen by a provider: a label, a description, an upstream model name.
+//! A short single-line text, such as a label, a description or an upstream model name.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,29 +6,29 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 
-/// 1 to 256 bytes without control characters, so that it can be shown in a table and in a log as it is.
+/// A text of 1 to 256 bytes without control characters, which tables and logs can show unescaped.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct Text(Arc<str>);
 
 const LENGTH_MAX: usize = 256;
 
-/// Why a text is refused.
+/// The error for an invalid text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TextError {
-    /// Empty, or longer than 256 bytes.
+    /// The text is empty, or longer than 256 bytes.
     #[error("a text of {0} bytes: use 1 to 256")]
     Length(usize),
-    /// A line break, a tab or another control character.
+    /// The text has a line break, a tab or another control character.
     #[error("{0:?} has a control character")]
     Control(String),
 }
 
 impl Text {
-    /// Reads a text.
+    /// Parses a text.
     ///
     /// # Errors
-    /// When it is empty, too long or has control characters.
+    /// See [`TextError`].
     pub fn parse(text: &str) -> Result<Self, TextError> {
         if text.is_empty() || text.len() > LENGTH_MAX {
             return Err(TextError::Length(text.len()));
@@ -39,7 +39,7 @@ impl Text {
         Ok(Self(text.into()))
     }
 
-    /// The text itself.
+    /// Returns the text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

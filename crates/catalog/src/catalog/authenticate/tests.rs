@@ -1,4 +1,4 @@
-//! Rules of authentication.
+//! Tests authentication with valid, wrong, expired, revoked and rotated secrets.
 
 use super::AuthenticationFailure as Failure;
 use crate::test_fixtures::{apply, at, create_key, founded, key_text, owned_by, revoke_key, rotate_key};
