@@ -6,7 +6,9 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 /// Declares [`RequestRules`] with every field optional, and omitted from JSON when it is unset.
 macro_rules! request_rules {
     ($($(#[$doc:meta])+ $field:ident: $kind:ty,)+) => {
-        /// Facts about the requests that a model accepts. An unset field is taken from a more general rule.
+        /// The rules for the requests that a model accepts. A key that you set overrides the built-in rule, and
+        /// every other key keeps its built-in value. See `docs/translation.md#override-a-models-rules`.
+        // In the built-in table, an unset field is taken from a more general rule.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(default, deny_unknown_fields)]
         pub struct RequestRules {
@@ -18,47 +20,56 @@ macro_rules! request_rules {
 }
 
 request_rules! {
-    /// Which of OpenAI's APIs serves the model.
+    /// For a model in OpenAI's dialect, the API that serves it: `chat`, `responses`, `responses_for_tools` or
+    /// `responses_for_tools_with_effort`.
     api: OpenAiApi,
-    /// The sampling parameters that it takes.
+    /// The sampling parameters that the model accepts. Choose from `temperature`, `top_p`, `top_k`,
+    /// `frequency_penalty`, `presence_penalty` and `logit_bias`.
     sampling: Vec<SamplingParameter>,
-    /// The sampling parameters that it still takes while it thinks.
+    /// The sampling parameters that the model still accepts while it thinks. The choices are those of
+    /// `sampling`.
     sampling_while_thinking: Vec<SamplingParameter>,
-    /// Whether it takes `temperature` and `top_p` in one request.
+    /// Whether the model accepts `temperature` and `top_p` in one request.
     temperature_with_top_p: bool,
-    /// The ways to control its thinking, the preferred one first. Empty if there is none.
+    /// The ways to control the model's thinking, with the preferred one first. Choose from `adaptive`,
+    /// `budget` and `level`. An empty list means that there is none.
     thinking: Vec<ThinkingControl>,
-    /// When it thinks.
+    /// When the model thinks: `on_request`, `by_default` or `always`.
     thinks: Thinks,
-    /// The effort levels that it takes.
+    /// The effort levels that the model accepts. Choose from `minimal`, `low`, `medium`, `high`, `xhigh` and
+    /// `max`.
     efforts: Vec<Effort>,
-    /// Its smallest thinking budget, in tokens.
+    /// The smallest thinking budget that the model accepts, in tokens.
     thinking_budget_min: u64,
-    /// Its largest thinking budget, in tokens.
+    /// The largest thinking budget that the model accepts, in tokens.
     thinking_budget_max: u64,
-    /// Whether its Responses API returns summaries of its reasoning. OpenAI's does so only to verified accounts.
+    /// Whether the model's Responses API returns summaries of its reasoning. OpenAI returns them only to
+    /// verified accounts.
     reasoning_summaries: bool,
-    /// What it does with its earlier reasoning in a conversation.
+    /// How the model treats its earlier reasoning in a conversation: `rejected`, `unused`, `reasoning_only`,
+    /// `claude_signatures`, `reasoning_content`, `reasoning_content_required` or
+    /// `reasoning_details_required`.
     reasoning_history: ReasoningHistory,
-    /// Whether a request can force it to call a tool.
+    /// Whether a request can force the model to call a tool.
     forced_tool: bool,
-    /// The JSON Schema keywords that it rejects where a schema is enforced.
+    /// The JSON Schema keywords that the model rejects in an enforced schema.
     rejected_schema_keywords: Vec<String>,
-    /// What it requires of objects where a schema is enforced.
+    /// The form that the model requires of objects in an enforced schema: `any`, `closed` or
+    /// `closed_and_required`.
     schema_objects: SchemaObjects,
-    /// Whether it takes a JSON response format beside tools.
+    /// Whether the model accepts a JSON response format together with tools.
     json_with_tools: bool,
-    /// The kinds of media that it reads.
+    /// The kinds of media that the model reads. Choose from `image`, `audio` and `file`.
     media: Vec<MediaKind>,
-    /// The prefixes of the `anthropic-beta` names that it takes.
+    /// The prefixes of the `anthropic-beta` names that the model accepts.
     betas: Vec<String>,
     /// The most inputs in one embeddings request.
     embedding_inputs_max: u32,
-    /// The form of a tool's name.
+    /// The form that a tool's name must have. It replaces the whole built-in pattern.
     tool_name: IdentifierPattern,
-    /// The form of a tool call's id.
+    /// The form that a tool call's id must have. It replaces the whole built-in pattern.
     call_id: IdentifierPattern,
-    /// The most stop sequences.
+    /// The most stop sequences in one request.
     stop_sequences_max: u32,
     /// Whether a stop sequence may consist of whitespace alone.
     blank_stop_sequences: bool,
@@ -70,11 +81,11 @@ request_rules! {
     user_after_tool: bool,
     /// Whether a tool result may hold images and files.
     media_in_tool_results: bool,
-    /// Whether it takes `cache_control` marks.
+    /// Whether the model accepts `cache_control` marks.
     cache_marks: bool,
-    /// Whether its provider runs a web search tool.
+    /// Whether the model's provider runs a web search tool.
     web_search: bool,
-    /// Whether its provider reads the billing line at the start of Claude Code's system prompt.
+    /// Whether the model's provider reads the billing line at the start of Claude Code's system prompt.
     billing_line: bool,
 }
 
@@ -200,13 +211,13 @@ pub enum MediaKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IdentifierPattern {
-    /// The other characters that are allowed. If it is unset, all are.
+    /// The characters that are allowed besides letters and digits. By default, all are allowed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub punctuation: Option<String>,
-    /// The least length.
+    /// The shortest allowed length.
     #[serde(default)]
     pub length_min: u16,
-    /// The greatest length, at least 9.
+    /// The longest allowed length. It must be at least 9.
     #[serde(deserialize_with = "length_max")]
     pub length_max: u16,
     /// Whether the first character must be a letter or an underscore.

@@ -14,57 +14,89 @@ pub(crate) const LIMIT_MAX: Amount = Amount::new((1 << 62) - 1);
 /// The largest `end_users_max`. Each end user's budget takes a few kilobytes on every node.
 const END_USERS_LIMIT: u32 = 1_000_000;
 
-/// A budget without a subject, as embedded in a new key.
+/// A budget of one key. It has no subject, because it applies to that key.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewBudget {
+    /// The unit of the limit: `usd`, `tokens`, `requests`, or `permits` for concurrent requests. It is
+    /// required unless the text of `limit` sets it.
     #[serde(deserialize_with = "enum_names::parse_unit")]
     #[schemars(with = "enum_names::UnitName")]
     unit: Unit,
+    /// The period after which the budget starts again: `lifetime`, `minute`, `hour`, `day`, `week` or
+    /// `month`. The default is `lifetime`, which is the only window for permits.
     #[serde(default, deserialize_with = "enum_names::parse_window")]
     #[schemars(with = "enum_names::WindowName", skip_serializing_if = "Option::is_none")]
     window: Option<Period>,
+    /// Makes the budget a rate limit that refills within a `second`, `minute`, `hour` or `day`. Set it
+    /// instead of `window`.
     #[serde(default, deserialize_with = "enum_names::parse_refill")]
     #[schemars(with = "enum_names::RefillName", skip_serializing_if = "Option::is_none")]
     bucket: Option<Refill>,
+    /// The IANA time zone of the window, such as `Europe/Berlin`. The default is `UTC`.
     #[serde(default)]
     time_zone: Option<String>,
+    /// The first day of a `week` window. The default is `monday`.
     #[serde(default, deserialize_with = "enum_names::parse_weekday")]
     #[schemars(with = "enum_names::WeekdayName", skip_serializing_if = "Option::is_none")]
     week_starts: Option<Weekday>,
+    /// The limit, in the budget's unit. A text such as `"$50/month"` also sets the unit and the window.
     limit: AmountInput,
+    /// For a lifetime budget, the rule for settling the grants of a dead node. The default is `{ rule =
+    /// "never" }`. The rules `as_spent` and `as_reported_may_overspend` also take `after_ms`, the time to
+    /// wait after the node died.
     #[serde(default)]
     auto_resolve: Option<enum_names::AutoResolveRule>,
+    /// The amount that a request reserves. The default, `bound`, reserves the most that it can use. With
+    /// `estimate`, a token rate limit reserves the expected usage instead. See `docs/quotas.md#estimates`.
     #[serde(default, deserialize_with = "enum_names::parse_reserve")]
     #[schemars(with = "enum_names::ReserveName", skip_serializing_if = "Option::is_none")]
     reserve: Option<Reserve>,
 }
 
-/// A budget as written in a request or a configuration file.
+/// A budget, a rate limit or a concurrency limit. See `docs/budgets.md` and `docs/quotas.md`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BudgetInput {
+    /// The subject that the limit applies to, such as `team:NAME`. See
+    /// `docs/budgets.md#who-a-limit-applies-to`.
     subject: String,
+    /// The unit of the limit: `usd`, `tokens`, `requests`, or `permits` for concurrent requests. It is
+    /// required unless the text of `limit` sets it.
     #[serde(deserialize_with = "enum_names::parse_unit")]
     #[schemars(with = "enum_names::UnitName")]
     unit: Unit,
+    /// The period after which the budget starts again: `lifetime`, `minute`, `hour`, `day`, `week` or
+    /// `month`. The default is `lifetime`, which is the only window for permits.
     #[serde(default, deserialize_with = "enum_names::parse_window")]
     #[schemars(with = "enum_names::WindowName", skip_serializing_if = "Option::is_none")]
     window: Option<Period>,
+    /// Makes the budget a rate limit that refills within a `second`, `minute`, `hour` or `day`. Set it
+    /// instead of `window`.
     #[serde(default, deserialize_with = "enum_names::parse_refill")]
     #[schemars(with = "enum_names::RefillName", skip_serializing_if = "Option::is_none")]
     bucket: Option<Refill>,
+    /// The IANA time zone of the window, such as `Europe/Berlin`. The default is `UTC`.
     #[serde(default)]
     time_zone: Option<String>,
+    /// The first day of a `week` window. The default is `monday`.
     #[serde(default, deserialize_with = "enum_names::parse_weekday")]
     #[schemars(with = "enum_names::WeekdayName", skip_serializing_if = "Option::is_none")]
     week_starts: Option<Weekday>,
+    /// The limit, in the budget's unit. A text such as `"$50/month"` also sets the unit and the window.
     limit: AmountInput,
+    /// For a lifetime budget, the rule for settling the grants of a dead node. The default is `{ rule =
+    /// "never" }`. The rules `as_spent` and `as_reported_may_overspend` also take `after_ms`, the time to
+    /// wait after the node died.
     #[serde(default)]
     auto_resolve: Option<enum_names::AutoResolveRule>,
+    /// The amount that a request reserves. The default, `bound`, reserves the most that it can use. With
+    /// `estimate`, a token rate limit reserves the expected usage instead. See `docs/quotas.md#estimates`.
     #[serde(default, deserialize_with = "enum_names::parse_reserve")]
     #[schemars(with = "enum_names::ReserveName", skip_serializing_if = "Option::is_none")]
     reserve: Option<Reserve>,
+    /// For the subject `end-user:ORG/*`, the most end users that can have this budget at a time. The default
+    /// is 10000, and the limit is 1000000.
     #[serde(default)]
     end_users_max: Option<u32>,
 }

@@ -20,35 +20,55 @@ use std::collections::BTreeMap;
 #[schemars(with = "ProviderInput")]
 pub(crate) struct ResolvedProvider(pub(crate) ProviderSpec);
 
-/// A provider as written in a request or a configuration file.
+/// A provider is a service that serves models. See `docs/providers.md`, and `docs/routing.md` for timeouts,
+/// retries and health checks.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProviderInput {
+    /// The name by which models and guardrails refer to the provider.
     name: Name,
+    /// A name from `quorate vendors`. The vendor supplies `base_url` and `dialect`.
     #[serde(default)]
     vendor: Option<Name>,
+    /// The provider's API format: `openai`, `anthropic`, `gemini`, `bedrock` or `cohere`. The default is the
+    /// vendor's, or `openai` without a vendor.
     #[serde(default)]
     dialect: Option<Dialect>,
+    /// The URL of the provider's API. The default is the vendor's. It is required without a vendor, or if the
+    /// vendor has no fixed address.
     #[serde(default)]
     base_url: Option<BaseUrl>,
+    /// The provider's API key, or a list of up to 32 keys. If a key is a reference, each node resolves it
+    /// when it needs the value.
     #[serde(default)]
     #[schemars(with = "Value", extend("type" = ["string", "array", "null"], "items" = { "type": "string" }))]
     credential: Option<CredentialPool>,
+    /// The cloud authentication method: `"google"`, `{ aws = { … } }` or `{ entra = { … } }`.
     #[serde(default)]
     auth: Option<Auth>,
+    /// Up to 32 headers that are added to every request. Their values may be references.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, String>")]
     headers: BTreeMap<HeaderName, Credential>,
+    /// The timeouts for the phases of an attempt.
     #[serde(default)]
     timeouts: Timeouts,
+    /// How the gateway treats a stream after its client disconnects. With `{ read_on_ms = N }`, it reads the
+    /// stream for that long to get its usage. With `"cancel"`, it closes the stream at once. See
+    /// `docs/charging.md`.
     #[serde(default)]
     when_client_leaves: WhenClientLeaves,
+    /// The HTTP statuses for which this provider needs other retry rules than the usual ones.
     #[serde(default)]
     retry: RetryRules,
+    /// Turns on active health checks, which each node sends. `{}` turns them on with the defaults.
     #[serde(default)]
     health_check: Option<HealthCheck>,
+    /// Whether to use HTTP/1.1 even if the provider offers HTTP/2.
     #[serde(default)]
     http1_only: bool,
+    /// The provider's private certificate authorities, and a client certificate. The files must exist on each
+    /// node.
     #[serde(default)]
     tls: Option<Box<ProviderTls>>,
 }

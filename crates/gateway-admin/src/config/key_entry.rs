@@ -12,38 +12,66 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use std::fmt;
 
-/// One of `[[keys]]`. It has exactly one of `secret`, `sha256` and `id`.
+/// A virtual key for clients. Each has exactly one of `secret`, `sha256` and `id`. See `docs/budgets.md`, and
+/// `docs/bounds.md` for the settings under `bounds`.
 #[derive(Clone, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[expect(missing_docs, reason = "`KeySpec` describes the other fields")]
 pub struct KeyEntry {
+    /// A name for the key that is shown to people.
     pub label: String,
-    /// In a file, a reference to the key. In a request, the key itself.
+    /// The key's secret: one from `quorate key mint`, or one that starts with `sk-`. A file must refer to it
+    /// as `${env:NAME}` or `${file:PATH}`, and a literal secret there is rejected. It is required unless
+    /// `sha256` or `id` is set.
+    // In a request to the admin API, this is the secret itself.
     pub secret: String,
-    /// LiteLLM's hash of an `sk-` key.
+    /// LiteLLM's hash of an `sk-` key, in place of `secret`. See `docs/litellm.md`.
     pub sha256: Option<String>,
-    /// A key that already exists.
+    /// The id of an existing key, in place of `secret`. It is for `quorate apply`.
     pub id: Option<u64>,
+    /// The organisation that owns the key. The key spends the budgets of its user, team and organisation.
     pub organisation: Option<Name>,
+    /// The team that owns the key. The key spends the team's budgets.
     pub team: Option<Name>,
+    /// The user that owns the key. The key spends the user's budgets.
     pub user: Option<Name>,
+    /// The routes that the key may use. By default, it may use all routes.
     pub allowed_models: Option<Vec<Name>>,
+    /// The time at which the key stops working. By default, it does not expire.
     pub expires_at: Option<String>,
-    /// Without it, an existing key stays enabled or disabled.
+    /// Whether the key is disabled. If this is omitted, an existing key stays enabled or disabled.
     pub disabled: Option<bool>,
+    /// Whether a node that has lost its quorum still serves the key. With `closed`, it does not. With
+    /// `grant_only`, it serves as far as its grants cover, and with `open` it may overspend. See
+    /// `docs/budgets.md#serve-without-a-quorum`.
     pub without_quorum: WithoutQuorum,
+    /// How revoking the key affects its open streams. With `finish_streams`, they run to their end. With
+    /// `cut_streams`, they end with an error.
     pub on_revocation: OnRevocation,
+    /// The tags of all the key's requests. The budgets of the subject `tag:NAME` apply to requests with that
+    /// tag.
     pub tags: Tags,
+    /// The tags that a request may add in the header `x-quorate-tags`.
     pub request_tags: Tags,
+    /// Whether naming an end user is `optional` or `required` for each request.
     pub end_user: EndUserPolicy,
+    /// The providers to which the key may send any request, with your credentials.
     pub passthrough: Vec<Name>,
+    /// Limits the key to models with this `region`.
     pub region: Option<Name>,
+    /// Whether the key may use only models with `zero_retention`. The bodies of its requests are then never
+    /// recorded.
     pub zero_retention: bool,
+    /// The settings that bound the cost of a request whose body does not show it. See `docs/bounds.md`.
     pub bounds: BoundPolicy,
+    /// Whether the bodies of the key's requests and responses are recorded. See `docs/records.md#bodies`.
     pub record_bodies: bool,
+    /// The guardrails that screen all of the key's requests. See `docs/guardrails.md`.
     pub guardrails: Vec<Name>,
+    /// The only client addresses and ranges from which the key works. An empty list allows all addresses. See
+    /// `docs/tenants.md#limit-a-key-to-addresses`.
     pub allowed_addresses: Vec<AddressRange>,
-    /// The key's own limits.
+    /// The key's own limits. Each is a text such as `"$50/month"`, or a table like those of `[[budgets]]`
+    /// without `subject` and `end_users_max`.
     pub budgets: Vec<NewBudget>,
 }
 
