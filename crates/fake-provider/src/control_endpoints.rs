@@ -4,7 +4,7 @@
 //! `GET /_last_request/headers`, `GET|DELETE /_rejections` (those of strict mode, oldest first).
 
 use crate::http_reply::{self, Reply};
-use crate::server::Shared;
+use crate::shared_state::Shared;
 use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::{Map, Value, json};
 

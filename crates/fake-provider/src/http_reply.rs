@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full};
-use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
+use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER};
 use hyper::{Response, StatusCode};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::io;
 
 /// Any body this provider sends.
@@ -45,4 +45,18 @@ pub(crate) fn with_header(mut reply: Reply, name: &'static str, value: &str) -> 
         reply.headers_mut().insert(HeaderName::from_static(name), value);
     }
     reply
+}
+
+/// Copies the `retry-after` header of `original`, if it has one.
+pub(crate) fn with_retry_after(mut reply: Reply, original: &Reply) -> Reply {
+    if let Some(after) = original.headers().get(RETRY_AFTER) {
+        reply.headers_mut().insert(RETRY_AFTER, after.clone());
+    }
+    reply
+}
+
+/// Encodes a server-sent event that has its type both as its name and in its data.
+pub(crate) fn event(kind: &str, mut data: Value) -> String {
+    data["type"] = json!(kind);
+    format!("event: {kind}\ndata: {data}\n\n")
 }

@@ -4,7 +4,7 @@ mod session;
 
 use crate::concurrency_stats::Inside;
 use crate::http_reply::{self, Reply};
-use crate::server::Shared;
+use crate::shared_state::Shared;
 use futures_util::{SinkExt, StreamExt};
 use hyper::header::{CONNECTION, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, UPGRADE};
 use hyper::http::request::Parts;

@@ -7,21 +7,18 @@ use crate::apis::bedrock::{self, ConverseRequest};
 use crate::apis::cloud_embeddings::Embedder;
 use crate::apis::cohere;
 use crate::apis::gemini::{self, EmbedRequest, GenerateRequest};
-use crate::apis::openai_chat::{self, ChatRequest, Generation};
+use crate::apis::openai_chat::{self, ChatRequest};
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::apis::responses_and_transcripts::{self, ResponsesRequest};
 use crate::behaviour::{Behaviour, OnDisconnect};
-use crate::benchmark_responses::Instant;
-use crate::bill::{self, Bill, OpenEntry};
-use crate::concurrency_stats::{Inside, Stats};
-use crate::control_endpoints;
+use crate::bill::{self, OpenEntry};
+use crate::concurrency_stats::Inside;
+use crate::generation::Generation;
 use crate::http_reply::{self, Reply};
-use crate::prompt;
 use crate::realtime::{self, Talk};
-use crate::seeded_text;
-use crate::stored_objects::{self, Kept};
-use crate::strict_rejections::Rejected;
+use crate::shared_state::Shared;
 use crate::strict_response::Accepted;
+use crate::{control_endpoints, generated_response, prompt, seeded_text, stored_objects};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -29,15 +26,14 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{HeaderMap, Request, StatusCode};
 use hyper_util::rt::TokioIo;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
-use std::collections::HashMap;
 use std::convert::Infallible;
 use std::future::{Future, pending};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -50,53 +46,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 /// The provider. It lives as long as the future that [`FakeProvider::bind`] returns.
 #[derive(Debug)]
 pub struct FakeProvider;
-
-/// What all requests share.
-#[derive(Debug)]
-pub(crate) struct Shared {
-    pub(crate) start: Behaviour,
-    behaviour: RwLock<Arc<Behaviour>>,
-    pub(crate) bill: Bill,
-    pub(crate) stats: Arc<Stats>,
-    pub(crate) instant: Instant,
-    kept: Kept,
-    pub(crate) last_request: Mutex<(HeaderMap, Bytes)>,
-    pub(crate) rejections: Mutex<Vec<Rejected>>,
-    /// How many requests strict mode has accepted.
-    accepted: AtomicU64,
-    /// How many requests could have failed: the position in the seed's sequence.
-    draws: AtomicU64,
-    /// How often each prompt has failed that was to fail first; by its model and its texts.
-    failed: Mutex<HashMap<(String, Vec<String>), u64>>,
-}
-
-impl Shared {
-    fn new(start: Behaviour) -> Self {
-        Self {
-            behaviour: RwLock::new(Arc::new(start.clone())),
-            bill: Bill::default(),
-            stats: Arc::default(),
-            instant: Instant::new(start.seed),
-            kept: Kept::default(),
-            last_request: Mutex::default(),
-            rejections: Mutex::default(),
-            accepted: AtomicU64::new(0),
-            draws: AtomicU64::new(0),
-            failed: Mutex::default(),
-            start,
-        }
-    }
-
-    /// The behaviour now.
-    pub(crate) fn behaviour(&self) -> Arc<Behaviour> {
-        Arc::clone(&self.behaviour.read())
-    }
-
-    /// Changes the behaviour for the requests to come.
-    pub(crate) fn set_behaviour(&self, behaviour: Behaviour) {
-        *self.behaviour.write() = Arc::new(behaviour);
-    }
-}
 
 impl FakeProvider {
     /// Binds an address (port 0 for any) and returns the real one and what must be run to serve it. Dropping the
@@ -320,7 +269,7 @@ impl Call<'_> {
         let stops = is_stream && generation.behaviour.on_disconnect == OnDisconnect::Stop;
         entry.owe_on_disconnect(if stops { 0 } else { generation.completion_tokens() });
         wait(&generation.behaviour).await;
-        openai_chat::answer(is_stream, generation, encoded, entry, self.inside)
+        generated_response::answer(is_stream, generation, encoded, entry, self.inside)
     }
 
     async fn respond(self, body: &[u8]) -> Result<Reply, Box<Reply>> {

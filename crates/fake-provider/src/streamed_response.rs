@@ -1,14 +1,10 @@
 //! The answer as a stream of events, billed chunk by chunk as it is generated.
 
-use crate::apis::anthropic;
-use crate::apis::bedrock;
-use crate::apis::cohere;
-use crate::apis::gemini;
-use crate::apis::openai_chat::{Generation, Words};
-use crate::apis::responses_and_transcripts;
+use crate::apis::{anthropic, bedrock, cohere, gemini, responses_and_transcripts};
 use crate::behaviour::OnDisconnect;
 use crate::bill::{OpenEntry, Outcome};
 use crate::concurrency_stats::Inside;
+use crate::generation::{Generation, Words};
 use crate::http_reply::Body;
 use crate::seeded_text;
 use crate::strict_response::Encoded;

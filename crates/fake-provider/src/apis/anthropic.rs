@@ -1,13 +1,11 @@
 //! `/v1/messages`: the same answers as for chat completions, in Anthropic's words.
 
 use crate::apis::bedrock::stop_reason;
-use crate::apis::openai_chat::{Generation, Words};
 use crate::behaviour::Behaviour;
-use crate::http_reply::{self, Reply};
-use crate::prompt;
-use crate::seeded_text;
+use crate::generation::{Generation, Words};
+use crate::http_reply::{self, Reply, event};
+use crate::{prompt, seeded_text};
 use hyper::StatusCode;
-use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -50,19 +48,12 @@ impl MessagesRequest {
 
     /// What will be generated for this request.
     pub(crate) fn generation(&self, behaviour: Behaviour) -> Generation {
-        let limit = if behaviour.ignores_max_tokens { u64::MAX } else { self.max_tokens.unwrap_or(0) };
+        let limit = Some(self.max_tokens.unwrap_or(0));
         let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
         Generation {
-            model: self.model.clone(),
-            prompt_tokens: texts + tools,
-            tokens: limit.min(behaviour.completion_tokens),
-            clipped: limit < behaviour.completion_tokens,
-            choices: 1,
-            include_usage: true,
             calls: self.called(),
-            words: Words::Anthropic,
-            behaviour,
+            ..Generation::new(&self.model, texts + tools, limit, Words::Anthropic, behaviour)
         }
     }
 
@@ -140,11 +131,6 @@ pub(crate) fn ended() -> String {
     event("message_stop", json!({}))
 }
 
-fn event(kind: &str, mut value: Value) -> String {
-    value["type"] = json!(kind);
-    format!("event: {kind}\ndata: {value}\n\n")
-}
-
 /// The same refusal in Anthropic's words.
 pub(crate) fn refusal(refused: &Reply) -> Reply {
     let status = refused.status();
@@ -156,9 +142,5 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
         _ => "invalid_request_error",
     };
     let body = json!({"type": "error", "error": {"type": kind, "message": "simulated failure of the fake provider"}});
-    let mut told = http_reply::json(status, &body);
-    if let Some(after) = refused.headers().get(RETRY_AFTER) {
-        told.headers_mut().insert(RETRY_AFTER, after.clone());
-    }
-    told
+    http_reply::with_retry_after(http_reply::json(status, &body), refused)
 }

@@ -1,13 +1,11 @@
 //! `/v1/model/MODEL/converse` and `/converse-stream`: the same answers in the words of Amazon Bedrock, whose streams are messages of bytes. It refuses
 //! what that refuses in conversations with tools.
 
-use crate::apis::openai_chat::{Generation, Words};
 use crate::behaviour::Behaviour;
+use crate::generation::{Generation, Words};
 use crate::http_reply::{self, Reply};
-use crate::prompt;
-use crate::seeded_text;
+use crate::{prompt, seeded_text};
 use hyper::StatusCode;
-use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -73,21 +71,12 @@ impl ConverseRequest {
     /// What will be generated for this request.
     pub(crate) fn generation(&self, model: &str, behaviour: Behaviour) -> Generation {
         let limit = self.inference_config["maxTokens"].as_u64();
-        let limit = limit.filter(|_| !behaviour.ignores_max_tokens).unwrap_or(u64::MAX);
         let tools =
             if self.tool_config.is_null() { 0 } else { prompt::tokens(&self.tool_config.to_string()) };
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
-        Generation {
-            model: model.to_owned(),
-            prompt_tokens: texts + tools,
-            tokens: limit.min(behaviour.completion_tokens),
-            clipped: limit < behaviour.completion_tokens,
-            choices: 1,
-            include_usage: true,
-            calls: self.called(),
-            words: Words::Bedrock { thinks: self.additional_model_request_fields.get("thinking").is_some() },
-            behaviour,
-        }
+        let format =
+            Words::Bedrock { thinks: self.additional_model_request_fields.get("thinking").is_some() };
+        Generation { calls: self.called(), ..Generation::new(model, texts + tools, limit, format, behaviour) }
     }
 
     fn called(&self) -> Vec<String> {
@@ -213,11 +202,7 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
         status if status.is_server_error() => (status, "ServiceUnavailableException"),
         status => (status, "ValidationException"),
     };
-    let mut told = told(status, kind, "simulated failure of the fake provider");
-    if let Some(after) = refused.headers().get(RETRY_AFTER) {
-        told.headers_mut().insert(RETRY_AFTER, after.clone());
-    }
-    told
+    http_reply::with_retry_after(told(status, kind, "simulated failure of the fake provider"), refused)
 }
 
 /// The refusal of a conversation that is at fault.

@@ -1,12 +1,10 @@
 //! `/v1/chat`, `/v1/embed` and `/v1/rerank`: the same answers in Cohere's words, which tell what was read besides what is billed.
 
-use crate::apis::openai_chat::{Generation, Words};
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour::Behaviour;
-use crate::http_reply::{self, Reply};
-use crate::prompt;
-use crate::seeded_text;
-use hyper::header::RETRY_AFTER;
+use crate::generation::{Generation, Words};
+use crate::http_reply::{self, Reply, event};
+use crate::{prompt, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -39,20 +37,12 @@ impl ChatRequest {
 
     /// What will be generated for this request.
     pub(crate) fn generation(&self, behaviour: Behaviour) -> Generation {
-        let limit = self.max_tokens.filter(|_| !behaviour.ignores_max_tokens).unwrap_or(u64::MAX);
         let tools: u64 = self.tools.iter().map(|tool| prompt::tokens(&tool.to_string())).sum();
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
         let must_call = self.tool_choice.as_deref() == Some("REQUIRED");
         Generation {
-            model: self.model.clone(),
-            prompt_tokens: texts + tools,
-            tokens: limit.min(behaviour.completion_tokens),
-            clipped: limit < behaviour.completion_tokens,
-            choices: 1,
-            include_usage: true,
             calls: prompt::called(&self.tools, "/function/name", must_call, None),
-            words: Words::Cohere,
-            behaviour,
+            ..Generation::new(&self.model, texts + tools, self.max_tokens, Words::Cohere, behaviour)
         }
     }
 }
@@ -118,11 +108,6 @@ pub(crate) fn ended(generation: &Generation) -> String {
     events + &event("message-end", json!({"delta": delta})) + "data: [DONE]\n\n"
 }
 
-fn event(kind: &str, mut value: Value) -> String {
-    value["type"] = json!(kind);
-    format!("event: {kind}\ndata: {value}\n\n")
-}
-
 /// Texts to embed.
 #[derive(Debug, Deserialize)]
 pub(crate) struct EmbedRequest {
@@ -170,9 +155,5 @@ impl RerankRequest {
 /// The same refusal in Cohere's words.
 pub(crate) fn refusal(refused: &Reply) -> Reply {
     let body = json!({"id": "x", "message": "simulated failure of the fake provider"});
-    let mut told = http_reply::json(refused.status(), &body);
-    if let Some(after) = refused.headers().get(RETRY_AFTER) {
-        told.headers_mut().insert(RETRY_AFTER, after.clone());
-    }
-    told
+    http_reply::with_retry_after(http_reply::json(refused.status(), &body), refused)
 }

@@ -1,11 +1,10 @@
 //! `/v1/models/MODEL:METHOD`: the same answers in the words of Google's Gemini API. It refuses what that refuses in conversations with tools.
 
-use crate::apis::openai_chat::{Generation, Words};
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour::Behaviour;
+use crate::generation::{Generation, Words};
 use crate::http_reply::{self, Reply};
-use crate::prompt;
-use crate::seeded_text;
+use crate::{prompt, seeded_text};
 use hyper::StatusCode;
 use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
@@ -64,20 +63,10 @@ impl GenerateRequest {
     /// What will be generated for this request.
     pub(crate) fn generation(&self, model: &str, behaviour: Behaviour) -> Generation {
         let limit = self.generation_config["maxOutputTokens"].as_u64();
-        let limit = limit.filter(|_| !behaviour.ignores_max_tokens).unwrap_or(u64::MAX);
         let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
-        Generation {
-            model: model.to_owned(),
-            prompt_tokens: texts + tools,
-            tokens: limit.min(behaviour.completion_tokens),
-            clipped: limit < behaviour.completion_tokens,
-            choices: 1,
-            include_usage: true,
-            calls: self.called(),
-            words: Words::Gemini { thinks: self.generation_config.get("thinkingConfig").is_some() },
-            behaviour,
-        }
+        let format = Words::Gemini { thinks: self.generation_config.get("thinkingConfig").is_some() };
+        Generation { calls: self.called(), ..Generation::new(model, texts + tools, limit, format, behaviour) }
     }
 
     /// The tools that the answer calls: all of which it may, if it must.

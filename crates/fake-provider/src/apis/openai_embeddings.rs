@@ -1,7 +1,6 @@
 //! `/v1/embeddings`: a vector for each input, the same for the same input.
 
-use crate::prompt;
-use crate::seeded_text;
+use crate::{prompt, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -1,9 +1,9 @@
 //! OpenAI's newer APIs: responses and transcripts, whole and as events of their own.
 
-use crate::apis::openai_chat::{Generation, Words};
 use crate::behaviour::Behaviour;
-use crate::prompt;
-use crate::seeded_text;
+use crate::generation::{Generation, Words};
+use crate::http_reply::event;
+use crate::{prompt, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -30,19 +30,9 @@ impl ResponsesRequest {
 
     /// What will be generated for this request, which goes on with so many tokens of before.
     pub(crate) fn generation(&self, behaviour: Behaviour, before: u64) -> Generation {
-        let limit = if behaviour.ignores_max_tokens { None } else { self.max_output_tokens };
-        let wanted = behaviour.completion_tokens;
-        Generation {
-            model: self.model.clone(),
-            prompt_tokens: before + self.texts().iter().map(|text| prompt::tokens(text)).sum::<u64>(),
-            tokens: limit.map_or(wanted, |limit| limit.min(wanted)),
-            clipped: limit.is_some_and(|limit| limit < wanted),
-            choices: 1,
-            include_usage: true,
-            calls: Vec::new(),
-            words: Words::Responses { previous: self.previous_response_id.clone() },
-            behaviour,
-        }
+        let prompt_tokens = before + self.texts().iter().map(|text| prompt::tokens(text)).sum::<u64>();
+        let format = Words::Responses { previous: self.previous_response_id.clone() };
+        Generation::new(&self.model, prompt_tokens, self.max_output_tokens, format, behaviour)
     }
 }
 
@@ -145,9 +135,4 @@ pub(crate) fn ended(generation: &Generation, id: &str) -> String {
     }
     let kind = if generation.clipped { "response.incomplete" } else { "response.completed" };
     event(kind, json!({"response": whole, "sequence_number": 1_000}))
-}
-
-fn event(kind: &str, mut value: Value) -> String {
-    value["type"] = json!(kind);
-    format!("event: {kind}\ndata: {value}\n\n")
 }

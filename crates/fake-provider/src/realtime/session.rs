@@ -4,8 +4,7 @@
 
 use crate::behaviour::{Behaviour, UsageReport};
 use crate::bill::{OpenEntry, Outcome};
-use crate::prompt;
-use crate::seeded_text;
+use crate::{prompt, seeded_text};
 use serde_json::{Value, json};
 use std::sync::Arc;
 

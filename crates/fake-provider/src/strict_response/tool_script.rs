@@ -2,7 +2,7 @@
 
 use super::Accepted;
 use super::tool_calls::{Choice, Tool, ToolCall};
-use crate::apis::openai_chat::Generation;
+use crate::generation::Generation;
 use crate::strict::json_accessors::{field, list, text};
 use serde_json::{Map, Value, json};
 

@@ -1,0 +1,73 @@
+//! Builds the HTTP response for a generation, and bills it if it is not streamed.
+
+use crate::apis::{anthropic, bedrock, cohere, gemini, openai_chat, responses_and_transcripts};
+use crate::bill::{OpenEntry, Outcome};
+use crate::concurrency_stats::Inside;
+use crate::generation::{Generation, Words};
+use crate::http_reply::{self, Body, Reply};
+use crate::streamed_response;
+use crate::strict_response::Encoded;
+use bytes::Bytes;
+use futures_util::StreamExt;
+use http_body_util::{BodyExt, StreamBody};
+use hyper::StatusCode;
+use hyper::body::Frame;
+use std::io;
+
+/// Writes the answer, whole or as a stream. Strict mode passes its own encoding.
+pub(crate) fn answer(
+    is_stream: bool,
+    generation: Generation,
+    encoded: Option<Encoded>,
+    entry: OpenEntry,
+    inside: Inside,
+) -> Reply {
+    let request_id = entry.request_id().to_owned();
+    let reply = if is_stream {
+        let media_type = generation.words.stream_type();
+        let body = streamed_response::body(generation, encoded, entry, inside);
+        http_reply::with_header(
+            http_reply::reply(StatusCode::OK, media_type, body),
+            "cache-control",
+            "no-cache",
+        )
+    } else {
+        http_reply::reply(StatusCode::OK, "application/json", whole(&generation, encoded, entry))
+    };
+    http_reply::with_header(reply, "x-request-id", &request_id)
+}
+
+fn whole(generation: &Generation, encoded: Option<Encoded>, mut entry: OpenEntry) -> Body {
+    entry.generate(generation.completion_tokens());
+    let lenient = || match &generation.words {
+        Words::OpenAi => openai_chat::completion(generation, entry.request_id()),
+        Words::Anthropic => anthropic::message(generation, entry.request_id()),
+        Words::Gemini { .. } => gemini::whole(generation, entry.request_id()),
+        Words::Bedrock { .. } => bedrock::whole(generation, entry.request_id()),
+        Words::Cohere => cohere::whole(generation, entry.request_id()),
+        Words::Responses { .. } | Words::Transcript { .. } => {
+            responses_and_transcripts::whole(generation, entry.request_id())
+        }
+    };
+    let answer = encoded.map_or_else(lenient, |encoded| encoded.buffered);
+    let answer = Bytes::from(answer.to_string());
+    if generation.behaviour.cut_after_chunks.is_some() {
+        entry.close(Outcome::Cut);
+        return cut_in_the_middle(&answer);
+    }
+    entry.close(Outcome::Finished);
+    http_reply::whole(answer)
+}
+
+/// The first half, then a broken connection.
+fn cut_in_the_middle(answer: &Bytes) -> Body {
+    let half = answer.slice(..answer.len() / 2);
+    let broken = async {
+        // hyper throws away what it has not written yet when a body fails; waiting once makes it write.
+        tokio::task::yield_now().await;
+        Err(io::Error::other("simulated disconnect"))
+    };
+    let frames =
+        futures_util::stream::iter([Ok(Frame::data(half))]).chain(futures_util::stream::once(broken));
+    StreamBody::new(frames).boxed_unsync()
+}

@@ -1,0 +1,144 @@
+//! The plan of a response, which every API encodes: its token counts, tool calls and reported usage.
+
+use crate::behaviour::{Behaviour, UsageReport};
+use serde_json::{Value, json};
+
+/// In whose words an answer is given.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Words {
+    OpenAi,
+    Anthropic,
+    /// Perhaps with its thoughts.
+    Gemini {
+        thinks: bool,
+    },
+    /// Likewise.
+    Bedrock {
+        thinks: bool,
+    },
+    Cohere,
+    /// As a response, after another one.
+    Responses {
+        previous: Option<String>,
+    },
+    /// As what is written down of a sound, which may be billed by its length.
+    Transcript {
+        by_length: bool,
+    },
+}
+
+impl Words {
+    /// The media type of a stream.
+    pub(crate) const fn stream_type(&self) -> &'static str {
+        match self {
+            Self::OpenAi | Self::Anthropic | Self::Gemini { .. } | Self::Cohere => "text/event-stream",
+            Self::Responses { .. } | Self::Transcript { .. } => "text/event-stream",
+            Self::Bedrock { .. } => "application/vnd.amazon.eventstream",
+        }
+    }
+}
+
+/// An answer before it is written.
+#[derive(Debug)]
+pub(crate) struct Generation {
+    pub(crate) model: String,
+    pub(crate) prompt_tokens: u64,
+    /// Tokens of each choice.
+    pub(crate) tokens: u64,
+    /// Whether the request's limit ended it.
+    pub(crate) clipped: bool,
+    pub(crate) choices: u64,
+    /// Whether a stream ends with a chunk that says its usage.
+    pub(crate) include_usage: bool,
+    /// The tools that it calls.
+    pub(crate) calls: Vec<String>,
+    pub(crate) words: Words,
+    pub(crate) behaviour: Behaviour,
+}
+
+impl Generation {
+    /// Plans one choice without tool calls. `limit` is the request's output limit, if it has one.
+    pub(crate) fn new(
+        model: &str,
+        prompt_tokens: u64,
+        limit: Option<u64>,
+        words: Words,
+        behaviour: Behaviour,
+    ) -> Self {
+        let limit = limit.filter(|_| !behaviour.ignores_max_tokens).unwrap_or(u64::MAX);
+        Self {
+            model: model.to_owned(),
+            prompt_tokens,
+            tokens: limit.min(behaviour.completion_tokens),
+            clipped: limit < behaviour.completion_tokens,
+            choices: 1,
+            include_usage: true,
+            calls: Vec::new(),
+            words,
+            behaviour,
+        }
+    }
+
+    /// What is billed besides the prompt.
+    pub(crate) const fn completion_tokens(&self) -> u64 {
+        self.tokens * self.choices
+    }
+
+    /// Why it ended, in OpenAI's words.
+    pub(crate) const fn finish_reason(&self) -> &'static str {
+        match (self.clipped, self.calls.is_empty()) {
+            (true, _) => "length",
+            (false, false) => "tool_calls",
+            (false, true) => "stop",
+        }
+    }
+
+    /// The calls of tools as OpenAI and Cohere write them: each as a stream begins it, and its arguments.
+    pub(crate) fn function_calls(&self) -> impl Iterator<Item = (Value, String)> {
+        self.calls.iter().map(|name| {
+            let function = json!({"name": name, "arguments": ""});
+            let begun = json!({"id": format!("{name}_x1"), "type": "function", "function": function});
+            (begun, json!({"of": name}).to_string())
+        })
+    }
+
+    /// The same in one piece.
+    pub(crate) fn whole_function_calls(&self) -> Vec<Value> {
+        let whole = |(mut call, arguments): (Value, String)| {
+            call["function"]["arguments"] = json!(arguments);
+            call
+        };
+        self.function_calls().map(whole).collect()
+    }
+
+    /// What the answer claims; nothing if it is told to keep silent.
+    pub(crate) fn usage(&self) -> Option<Value> {
+        let (prompt, completion, details) = match self.behaviour.usage {
+            UsageReport::Right => (self.prompt_tokens, self.completion_tokens(), None),
+            UsageReport::Missing => return None,
+            UsageReport::Lie {
+                prompt_tokens,
+                completion_tokens,
+                audio_prompt_tokens: sound,
+                cache_write_tokens: written,
+            } => {
+                let details = json!({"audio_tokens": sound, "cache_write_tokens": written});
+                (prompt_tokens, completion_tokens, (sound.max(written) > 0).then_some(details))
+            }
+        };
+        let total = prompt.saturating_add(completion);
+        let mut usage =
+            json!({"prompt_tokens": prompt, "completion_tokens": completion, "total_tokens": total});
+        if let Some(details) = details {
+            usage["prompt_tokens_details"] = details;
+        }
+        Some(usage)
+    }
+
+    /// Writes into an answer or a chunk which tier served it.
+    pub(crate) fn tell_tier(&self, answer: &mut Value) {
+        if let Some(tier) = &self.behaviour.service_tier {
+            answer["service_tier"] = json!(tier);
+        }
+    }
+}
