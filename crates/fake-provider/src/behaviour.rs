@@ -1,58 +1,59 @@
-//! What the provider does with a request: settable at start, at run time, by a request's header and by its prompt.
+//! The fake provider's settings. They can be set at start, at run time, in a request's header and in its
+//! prompt.
 
 use crate::strict::Vendor;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// Everything that can be set. As JSON every field may be left out.
+/// The settings that decide how the provider responds. Every field is optional in JSON.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Behaviour {
-    /// Two providers with the same seed and the same requests answer the same.
+    /// The random seed. Two providers with the same seed give the same responses to the same requests.
     pub seed: u64,
-    /// Answers at once with bytes rendered beforehand and keeps totals only: for benchmarks. Faults do not apply.
+    /// Benchmark mode: responds at once with pre-rendered bytes, and keeps only totals. Faults do not apply.
     pub instant: bool,
-    /// The models that exist; with none listed, every model does.
+    /// The models that exist. If the list is empty, every model does.
     pub models: Vec<String>,
-    /// The only key that is let in; with none set, every key is.
+    /// The only API key that is accepted. If it is unset, every key is.
     pub accepts_key: Option<String>,
-    /// The status that all other keys are told.
+    /// The status of the response to any other key.
     pub other_keys_status: u16,
-    /// The time before the first byte of an answer.
+    /// The delay before the first byte of a response.
     pub latency_ms: u64,
-    /// The time before each further chunk of a stream.
+    /// The delay before each further chunk of a stream.
     pub chunk_delay_ms: u64,
-    /// How many chunks with text a stream has.
+    /// The number of text chunks in a stream.
     pub chunks: u64,
-    /// How many tokens an answer has, unless the request's limit is lower.
+    /// The number of tokens in a response, unless the request's limit is lower.
     pub completion_tokens: u64,
-    /// Generates `completion_tokens` whatever the request's limit is.
+    /// Generates `completion_tokens` regardless of the request's limit.
     pub ignores_max_tokens: bool,
-    /// The share of requests that fail, from 0 to 1. Which ones is decided by the seed.
+    /// The share of requests that fail, from 0 to 1. The seed decides which.
     pub error_rate: f64,
-    /// How often each prompt fails before it is answered: for clients that try again.
+    /// The number of times that each prompt fails before it succeeds, for testing retries.
     pub fails_first: u64,
     /// The status of a failure.
     pub error_status: u16,
     /// The code in the body of a failure.
     pub error_code: String,
-    /// The `retry-after` of a failure, and of what other keys are told, in seconds.
+    /// The `retry-after` of a failure or a rejected key, in seconds.
     pub retry_after_s: Option<u64>,
-    /// Takes the request and never answers.
+    /// Accepts the request and never responds.
     pub hang: bool,
-    /// A stream says nothing more after this many chunks, but stays open.
+    /// A stream sends no more content after this many chunks, but stays open.
     pub stall_after_chunks: Option<u64>,
-    /// A stream that stalls says so often that it is there, in comments; never, if 0.
+    /// The interval between the keep-alive comments of a stalled stream. With 0, it sends none.
     pub keep_alive_ms: u64,
-    /// The connection breaks after this many chunks; an answer in one piece breaks in its middle.
+    /// The connection breaks after this many chunks. A buffered response breaks in the middle.
     pub cut_after_chunks: Option<u64>,
-    /// What the answer says about tokens. The bill always says the truth.
+    /// The usage that responses report. The bill always has the true numbers.
     pub usage: UsageReport,
-    /// The tier that answers say served them; with none set, they say nothing of it.
+    /// The service tier that responses report. If it is unset, they omit the field.
     pub service_tier: Option<String>,
-    /// What becomes of a stream whose client has left.
+    /// The reaction to a client that disconnects during a stream.
     pub on_disconnect: OnDisconnect,
-    /// Rejects what the real vendor rejects, serves its URL forms, and returns reasoning and call ids as it does.
+    /// Imitates the real vendor: its validation, URL forms, reasoning and call ids.
     pub strict: bool,
     /// The vendor that strict mode imitates. If unset, it follows from the URL or else from the model's name.
     pub vendor: Option<Vendor>,
@@ -71,7 +72,8 @@ pub struct ScriptStep {
     /// An object, or a text for a custom tool. A function gets a text as its first parameter.
     #[serde(default)]
     pub arguments: Value,
-    /// Text that the JSON of the call's result must contain. Otherwise the loop ends with a text that says so.
+    /// Text that the JSON of the call's result must contain. Otherwise the loop ends with a text that says
+    /// so.
     #[serde(default)]
     pub expect: Option<String>,
 }
@@ -109,44 +111,44 @@ impl Default for Behaviour {
     }
 }
 
-/// What an answer says about its tokens.
+/// The token usage that a response reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UsageReport {
-    /// What was billed.
+    /// The billed usage.
     Right,
-    /// Nothing.
+    /// No usage.
     Missing,
-    /// These numbers.
+    /// These numbers, regardless of the bill.
     Lie {
-        /// Claimed tokens of the prompt.
+        /// The reported prompt tokens.
         prompt_tokens: u64,
-        /// Claimed tokens of the answer.
+        /// The reported completion tokens.
         completion_tokens: u64,
-        /// How many of the prompt's are claimed to be sound.
+        /// The number of prompt tokens that are reported as audio.
         #[serde(default)]
         audio_prompt_tokens: u64,
-        /// How many of the prompt's are claimed to have been written into the cache.
+        /// The number of prompt tokens that are reported as cache writes.
         #[serde(default)]
         cache_write_tokens: u64,
     },
 }
 
-/// What becomes of a stream whose client has left.
+/// The reaction to a client that disconnects during a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnDisconnect {
-    /// Generation stops; what was generated is billed.
+    /// Generation stops, and the tokens generated so far are billed.
     Stop,
-    /// Generation goes on unseen; the whole answer is billed.
+    /// Generation continues, and the whole response is billed.
     Finish,
 }
 
 impl Behaviour {
-    /// This behaviour with the fields that `changes` names replaced.
+    /// Returns a copy with the fields in `changes` replaced.
     ///
     /// # Errors
-    /// Says which field is unknown or has the wrong type.
+    /// `changes` is not an object, or one of its fields is unknown or has the wrong type.
     pub fn with(&self, changes: &Value) -> Result<Self, serde_json::Error> {
         let mut whole = serde_json::to_value(self)?;
         let (Value::Object(fields), Value::Object(changes)) = (&mut whole, changes) else {

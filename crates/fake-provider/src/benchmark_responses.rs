@@ -1,4 +1,4 @@
-//! Answers rendered beforehand, for benchmarks: no parsing, no faults, totals instead of a bill.
+//! Pre-rendered responses for benchmarks. They skip parsing and faults, and keep totals instead of a bill.
 
 use crate::bill::Totals;
 use crate::http_reply::{self, Reply};
@@ -14,10 +14,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 const PROMPT_TOKENS: u64 = 75;
 const COMPLETION_TOKENS: u64 = 30;
-/// As many as the published benchmarks of other gateways stream.
+/// The same number of chunks as in the published benchmarks of other gateways.
 const CHUNKS: u64 = 30;
 
-/// The answers, and how often each was given.
+/// The pre-rendered responses and the number of requests served.
 #[derive(Debug)]
 pub(crate) struct Instant {
     whole: Bytes,
@@ -26,12 +26,12 @@ pub(crate) struct Instant {
 }
 
 impl Instant {
-    /// Renders the answers.
+    /// Renders the responses.
     pub(crate) fn new(seed: u64) -> Self {
         Self { whole: whole_answer(seed), events: events(seed), requests: AtomicU64::new(0) }
     }
 
-    /// Answers a chat request by its bytes: a stream if it asks for one.
+    /// Responds to a chat request, with a stream if its bytes ask for one.
     pub(crate) fn answer(&self, request: &[u8]) -> Reply {
         self.requests.fetch_add(1, Ordering::Relaxed);
         if !wants_stream(request) {
@@ -41,7 +41,8 @@ impl Instant {
                 http_reply::whole(self.whole.clone()),
             );
         }
-        // One write for each event, as a provider's are: hyper joins what is ready at the same time.
+        // Yielding gives each event its own write, as at a real provider. hyper merges frames that are ready
+        // together.
         let frames = stream::iter(self.events.clone()).then(|event| async {
             tokio::task::yield_now().await;
             Ok(Frame::data(event))
@@ -49,7 +50,7 @@ impl Instant {
         http_reply::reply(StatusCode::OK, "text/event-stream", StreamBody::new(frames).boxed_unsync())
     }
 
-    /// What all answers add up to.
+    /// Returns the totals of all responses so far.
     pub(crate) fn totals(&self) -> Totals {
         let requests = self.requests.load(Ordering::Relaxed);
         Totals {

@@ -1,4 +1,4 @@
-//! The provider's own account of what it generated, in the order in which requests came.
+//! The provider's own record of the tokens that it generated, in the order in which requests arrived.
 
 use crate::clock;
 use hyper::HeaderMap;
@@ -7,50 +7,50 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Headers of this family are kept with the entry and totalled.
+/// Headers with this prefix are stored with an entry, and totalled by value.
 const LABEL_PREFIX: &str = "x-quorate-";
 
-/// One request that was let in.
+/// One billed request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// `x-request-id` of the request, or a number of the provider's own.
+    /// The request's `x-request-id`, or else an id that the provider generates.
     pub request_id: String,
-    /// The bearer token the request came with.
+    /// The request's API key.
     pub key: String,
-    /// The model asked for.
+    /// The requested model.
     pub model: String,
     /// Tokens of the prompt.
     pub prompt_tokens: u64,
     /// Tokens generated so far.
     pub completion_tokens: u64,
-    /// How it ended.
+    /// The state of the request.
     pub outcome: Outcome,
-    /// When it came, in milliseconds since 1970.
+    /// The start time, in milliseconds since 1970.
     pub started_at: u64,
-    /// When it ended.
+    /// The end time, in milliseconds since 1970.
     pub ended_at: Option<u64>,
     /// The `x-quorate-*` headers of the request.
     pub labels: BTreeMap<String, String>,
 }
 
-/// How a request ended.
+/// The way in which a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
-    /// It has not.
+    /// The request is still running.
     Open,
     /// The last byte was handed to the connection.
     Finished,
     /// The provider broke the connection.
     Cut,
-    /// The client left.
+    /// The client disconnected.
     Disconnected,
 }
 
-/// What some entries add up to.
+/// The sums over some entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
-    /// How many entries.
+    /// The number of entries.
     pub requests: u64,
     /// Tokens of their prompts.
     pub prompt_tokens: u64,
@@ -66,14 +66,14 @@ impl Totals {
     }
 }
 
-/// The bill as it is shown.
+/// The response to `GET /_bill`.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Statement {
     entries: Vec<Entry>,
     totals: Totals,
     by_key: BTreeMap<String, Totals>,
     by_model: BTreeMap<String, Totals>,
-    /// Header name, then value.
+    /// Totals by header name, and then by value.
     by_label: BTreeMap<String, BTreeMap<String, Totals>>,
 }
 
@@ -83,15 +83,16 @@ pub(crate) struct Bill(Arc<Mutex<Book>>);
 
 #[derive(Debug, Default)]
 struct Book {
-    /// Set anew by every clearing, so that an open entry of before changes nothing after.
+    /// The number of times that the bill was cleared. An entry that was opened before a clearing cannot
+    /// change the bill after it.
     volume: u64,
-    /// Requests seen ever, for ids of our own.
+    /// The number of entries ever opened, for generating ids.
     seen: u64,
     entries: Vec<Entry>,
 }
 
 impl Bill {
-    /// Opens an entry; the prompt is billed from here on.
+    /// Opens an entry, which bills the prompt.
     pub(crate) fn open(&self, headers: &HeaderMap, model: &str, prompt_tokens: u64) -> OpenEntry {
         let mut book = self.0.lock();
         book.seen += 1;
@@ -111,7 +112,7 @@ impl Bill {
         OpenEntry { bill: self.clone(), volume, index, request_id, ending: Some(Ending::default()) }
     }
 
-    /// All of it.
+    /// Returns all entries with their totals.
     pub(crate) fn statement(&self) -> Statement {
         let mut statement = Statement { entries: self.0.lock().entries.clone(), ..Statement::default() };
         for entry in &statement.entries {
@@ -131,7 +132,7 @@ impl Bill {
         statement
     }
 
-    /// Starts anew.
+    /// Removes all entries.
     pub(crate) fn clear(&self) {
         let mut book = self.0.lock();
         book.volume += 1;
@@ -139,25 +140,25 @@ impl Bill {
     }
 }
 
-/// An entry that is being written. Dropping it means that the client has left.
+/// The entry of a running request. Dropping it without [`OpenEntry::close`] records a disconnect.
 #[derive(Debug)]
 pub(crate) struct OpenEntry {
     bill: Bill,
     volume: u64,
     index: usize,
     request_id: String,
-    /// What a client that leaves owes; `None` once the entry is closed.
+    /// The charge if the client disconnects. It is `None` once the entry is closed.
     ending: Option<Ending>,
 }
 
-/// What is still to come if the client leaves.
+/// The tokens that are still generated after a disconnect.
 #[derive(Debug, Default)]
 struct Ending {
     unseen_tokens: u64,
 }
 
 impl OpenEntry {
-    /// The id on the bill.
+    /// Returns the entry's request id.
     pub(crate) fn request_id(&self) -> &str {
         &self.request_id
     }
@@ -167,7 +168,7 @@ impl OpenEntry {
         self.change(|entry| entry.completion_tokens += tokens);
     }
 
-    /// Says how many tokens will be generated, and billed, even if the client leaves now.
+    /// Sets the number of further tokens that are billed if the client disconnects now.
     pub(crate) fn owe_on_disconnect(&mut self, tokens: u64) {
         self.ending = Some(Ending { unseen_tokens: tokens });
     }
@@ -204,7 +205,7 @@ impl Drop for OpenEntry {
     }
 }
 
-/// The key of a request, wherever it stands; empty if it has none.
+/// Returns a request's API key from any vendor's header, or an empty string if it has none.
 pub(crate) fn bearer(headers: &HeaderMap) -> String {
     let keys = ["authorization", "x-api-key", "x-goog-api-key"];
     let authorization = keys.iter().find_map(|name| text(headers, name)).unwrap_or_default();

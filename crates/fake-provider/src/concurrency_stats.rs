@@ -1,4 +1,4 @@
-//! How many requests are inside now, and how many there were at most.
+//! Counts requests: the total, the number running now, and the peak of that number.
 
 use serde::Serialize;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ pub(crate) struct Stats {
     requests: AtomicU64,
 }
 
-/// Counts as they are shown.
+/// The response to `GET /_stats`.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Counts {
     concurrent: u64,
@@ -20,12 +20,12 @@ pub(crate) struct Counts {
     requests: u64,
 }
 
-/// One request that is inside, until this is dropped.
+/// A guard that counts one request as running until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Inside(Arc<Stats>);
 
 impl Stats {
-    /// Counts a request in.
+    /// Counts a new request.
     pub(crate) fn enter(self: &Arc<Self>) -> Inside {
         self.requests.fetch_add(1, Ordering::Relaxed);
         let concurrent = self.concurrent.fetch_add(1, Ordering::Relaxed) + 1;
@@ -33,7 +33,7 @@ impl Stats {
         Inside(Arc::clone(self))
     }
 
-    /// The counts now.
+    /// Returns the current counts.
     pub(crate) fn counts(&self) -> Counts {
         Counts {
             concurrent: self.concurrent.load(Ordering::Relaxed),

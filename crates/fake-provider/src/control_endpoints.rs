@@ -1,14 +1,14 @@
-//! The paths that tests use: behaviour, bill, counts, and the last request as it came.
+//! The endpoints through which tests set the behaviour, and read the bill, the counts and the last request.
 //!
-//! `GET|POST|DELETE /_control`, `GET|DELETE /_bill`, `GET /_stats`, `GET /_last_request` (its bytes),
-//! `GET /_last_request/headers`, `GET|DELETE /_rejections` (those of strict mode, oldest first).
+//! `GET|POST|DELETE /_control`, `GET|DELETE /_bill`, `GET /_stats`, `GET /_last_request` (its bytes), `GET
+//! /_last_request/headers`, `GET|DELETE /_rejections` (those of strict mode, oldest first).
 
 use crate::http_reply::{self, Reply};
 use crate::shared_state::Shared;
 use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::{Map, Value, json};
 
-/// Answers a request to a control path.
+/// Handles a request to a control endpoint.
 pub(crate) fn answer(shared: &Shared, method: &Method, path: &str, body: &[u8]) -> Reply {
     match (method.as_str(), path) {
         ("GET", "/_control") => http_reply::json(StatusCode::OK, &*shared.behaviour()),
@@ -57,7 +57,7 @@ fn bill(shared: &Shared) -> Reply {
     http_reply::json(StatusCode::OK, &statement)
 }
 
-/// A header that was sent twice shows both values, as RFC 9110 joins them.
+/// Converts headers to JSON. The values of a repeated header are joined as in RFC 9110.
 fn headers(headers: &HeaderMap) -> Map<String, Value> {
     let joined = |name| {
         let values = headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()));

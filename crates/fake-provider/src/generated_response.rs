@@ -14,7 +14,7 @@ use hyper::StatusCode;
 use hyper::body::Frame;
 use std::io;
 
-/// Writes the answer, whole or as a stream. Strict mode passes its own encoding.
+/// Builds a buffered or streamed response. Strict mode passes its own encoding in `encoded`.
 pub(crate) fn answer(
     is_stream: bool,
     generation: Generation,
@@ -59,11 +59,11 @@ fn whole(generation: &Generation, encoded: Option<Encoded>, mut entry: OpenEntry
     http_reply::whole(answer)
 }
 
-/// The first half, then a broken connection.
+/// Returns a body that sends the first half and then breaks the connection.
 fn cut_in_the_middle(answer: &Bytes) -> Body {
     let half = answer.slice(..answer.len() / 2);
     let broken = async {
-        // hyper throws away what it has not written yet when a body fails; waiting once makes it write.
+        // hyper discards unwritten data when a body fails. Yielding once makes it write first.
         tokio::task::yield_now().await;
         Err(io::Error::other("simulated disconnect"))
     };

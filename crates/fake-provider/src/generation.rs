@@ -3,32 +3,32 @@
 use crate::behaviour::{Behaviour, UsageReport};
 use serde_json::{Value, json};
 
-/// In whose words an answer is given.
+/// The API format of a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Words {
     OpenAi,
     Anthropic,
-    /// Perhaps with its thoughts.
+    /// Gemini's, with reasoning if `thinks` is set.
     Gemini {
         thinks: bool,
     },
-    /// Likewise.
+    /// Converse, with reasoning if `thinks` is set.
     Bedrock {
         thinks: bool,
     },
     Cohere,
-    /// As a response, after another one.
+    /// The Responses API, with the id of the previous response.
     Responses {
         previous: Option<String>,
     },
-    /// As what is written down of a sound, which may be billed by its length.
+    /// A transcript, which is billed by duration if `by_length` is set.
     Transcript {
         by_length: bool,
     },
 }
 
 impl Words {
-    /// The media type of a stream.
+    /// Returns the media type of a stream.
     pub(crate) const fn stream_type(&self) -> &'static str {
         match self {
             Self::OpenAi | Self::Anthropic | Self::Gemini { .. } | Self::Cohere => "text/event-stream",
@@ -38,19 +38,19 @@ impl Words {
     }
 }
 
-/// An answer before it is written.
+/// A planned response, before it is encoded.
 #[derive(Debug)]
 pub(crate) struct Generation {
     pub(crate) model: String,
     pub(crate) prompt_tokens: u64,
     /// Tokens of each choice.
     pub(crate) tokens: u64,
-    /// Whether the request's limit ended it.
+    /// Whether the request's limit cut it short.
     pub(crate) clipped: bool,
     pub(crate) choices: u64,
-    /// Whether a stream ends with a chunk that says its usage.
+    /// Whether a stream ends with a usage chunk.
     pub(crate) include_usage: bool,
-    /// The tools that it calls.
+    /// The names of the tools that it calls.
     pub(crate) calls: Vec<String>,
     pub(crate) words: Words,
     pub(crate) behaviour: Behaviour,
@@ -79,12 +79,12 @@ impl Generation {
         }
     }
 
-    /// What is billed besides the prompt.
+    /// Returns the billed output tokens of all choices.
     pub(crate) const fn completion_tokens(&self) -> u64 {
         self.tokens * self.choices
     }
 
-    /// Why it ended, in OpenAI's words.
+    /// Returns OpenAI's `finish_reason`.
     pub(crate) const fn finish_reason(&self) -> &'static str {
         match (self.clipped, self.calls.is_empty()) {
             (true, _) => "length",
@@ -93,7 +93,8 @@ impl Generation {
         }
     }
 
-    /// The calls of tools as OpenAI and Cohere write them: each as a stream begins it, and its arguments.
+    /// Returns each tool call in the shape that OpenAI and Cohere stream: its opening delta and its
+    /// arguments.
     pub(crate) fn function_calls(&self) -> impl Iterator<Item = (Value, String)> {
         self.calls.iter().map(|name| {
             let function = json!({"name": name, "arguments": ""});
@@ -102,7 +103,7 @@ impl Generation {
         })
     }
 
-    /// The same in one piece.
+    /// Returns the complete tool calls, for a buffered response.
     pub(crate) fn whole_function_calls(&self) -> Vec<Value> {
         let whole = |(mut call, arguments): (Value, String)| {
             call["function"]["arguments"] = json!(arguments);
@@ -111,7 +112,7 @@ impl Generation {
         self.function_calls().map(whole).collect()
     }
 
-    /// What the answer claims; nothing if it is told to keep silent.
+    /// Returns the usage to report in OpenAI's shape, or `None` for [`UsageReport::Missing`].
     pub(crate) fn usage(&self) -> Option<Value> {
         let (prompt, completion, details) = match self.behaviour.usage {
             UsageReport::Right => (self.prompt_tokens, self.completion_tokens(), None),
@@ -135,7 +136,7 @@ impl Generation {
         Some(usage)
     }
 
-    /// Writes into an answer or a chunk which tier served it.
+    /// Adds the configured service tier to a response or chunk.
     pub(crate) fn tell_tier(&self, answer: &mut Value) {
         if let Some(tier) = &self.behaviour.service_tier {
             answer["service_tier"] = json!(tier);

@@ -1,4 +1,4 @@
-//! Answers as they go onto the wire.
+//! Builds HTTP responses and server-sent events.
 
 use bytes::Bytes;
 use http_body_util::combinators::UnsyncBoxBody;
@@ -11,15 +11,15 @@ use std::io;
 
 /// Any body this provider sends.
 pub(crate) type Body = UnsyncBoxBody<Bytes, io::Error>;
-/// An answer.
+/// An HTTP response.
 pub(crate) type Reply = Response<Body>;
 
-/// A body in one piece.
+/// Returns a body of one chunk.
 pub(crate) fn whole(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
 }
 
-/// An answer with a body of a type.
+/// Returns a response with a status, content type and body.
 pub(crate) fn reply(status: StatusCode, content_type: &'static str, body: Body) -> Reply {
     let mut reply = Response::new(body);
     *reply.status_mut() = status;
@@ -27,19 +27,19 @@ pub(crate) fn reply(status: StatusCode, content_type: &'static str, body: Body) 
     reply
 }
 
-/// An answer in JSON.
+/// Returns a JSON response.
 pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Reply {
     let text = serde_json::to_vec(value).expect("our own values have text keys");
     reply(status, "application/json", whole(text))
 }
 
-/// A refusal in the shape of OpenAI's.
+/// Returns an error response in OpenAI's format.
 pub(crate) fn refusal(status: StatusCode, code: &str, message: &str) -> Reply {
     let kind = if status.is_server_error() { "server_error" } else { "invalid_request_error" };
     json(status, &json!({"error": {"message": message, "type": kind, "param": null, "code": code}}))
 }
 
-/// The reply with one more header; a value that cannot be sent is left out.
+/// Sets a header, unless its value is not legal.
 pub(crate) fn with_header(mut reply: Reply, name: &'static str, value: &str) -> Reply {
     if let Ok(value) = HeaderValue::from_str(value) {
         reply.headers_mut().insert(HeaderName::from_static(name), value);

@@ -1,11 +1,20 @@
-//! An LLM provider for demos and tests: OpenAI-compatible, with settable faults and a bill of its own.
+//! A fake LLM provider for demos and tests, with configurable faults and its own bill.
 //!
-//! Its bill is the truth that budgets are held against: it counts what was generated, whatever was delivered, and
-//! whatever its answers claim. Start with [`FakeProvider::bind`] and [`Behaviour`]; the control paths are in
-//! `control.rs`. One process serves one address; tests that need several providers start several.
+//! Tests check budgets against the bill. It counts the tokens that were generated, regardless of delivery and
+//! of the usage that responses report. Start with [`FakeProvider::bind`] and [`Behaviour`]. One process
+//! serves one address, so a test that needs several providers starts several.
 //!
-//! With [`Behaviour::strict`] it rejects what real vendors reject (see [`strict`]), signs its reasoning, and can
-//! lead an agent through a [`Behaviour::script`].
+//! With [`Behaviour::strict`] it rejects the requests that real vendors reject (see [`strict`]), signs its
+//! reasoning, and can lead an agent through a [`Behaviour::script`].
+//!
+//! | Job | Modules |
+//! |---|---|
+//! | Route requests | `server`, `shared_state`, `vendor_urls` |
+//! | Imitate each API | `apis`, `realtime`, `stored_objects` |
+//! | Generate responses | `generation`, `generated_response`, `streamed_response`, `benchmark_responses` |
+//! | Strict mode | `strict` (the rules), `strict_rejections`, `strict_response` |
+//! | Serve tests | `control_endpoints`, `behaviour`, `bill`, `concurrency_stats` |
+//! | Shared parts | `prompt`, `seeded_text`, `http_reply`, `clock` |
 
 mod apis;
 mod behaviour;

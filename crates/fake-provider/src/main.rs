@@ -1,5 +1,5 @@
-//! `quorate-fake-provider [--listen ADDRESS] [--behaviour JSON] [--strict] [--ready-file FILE]`: the provider as a
-//! process.
+//! `quorate-fake-provider [--listen ADDRESS] [--behaviour JSON] [--strict] [--ready-file FILE]`: the provider
+//! as a process.
 //!
 //! Prints `{"url": "http://…"}` once it serves, and writes the same to the file.
 #![expect(
@@ -18,7 +18,7 @@ use std::process::ExitCode;
 const USAGE: &str =
     "usage: quorate-fake-provider [--listen ADDRESS] [--behaviour JSON] [--strict] [--ready-file FILE]";
 
-/// What the command line says.
+/// The parsed command line.
 struct Arguments {
     listen: SocketAddr,
     behaviour: Behaviour,
@@ -51,7 +51,7 @@ impl Arguments {
     }
 }
 
-// One thread: what is measured is the gateway, and a fake that wakes fewer cores disturbs less.
+// One thread wakes fewer cores, and so disturbs the measurement of the gateway less.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     match run().await {
@@ -75,7 +75,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Whoever waits for the file never sees half of it.
+/// Writes through a rename, so that a process that waits for the file never reads half of it.
 fn write_at_once(file: &Path, text: &str) -> std::io::Result<()> {
     let scratch = file.with_extension("writing");
     fs::write(&scratch, text)?;

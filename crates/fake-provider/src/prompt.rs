@@ -1,13 +1,14 @@
-//! How many tokens a prompt has, and what it asks of the provider itself.
+//! Reads prompts: their texts, token counts, tool calls and embedded changes to the behaviour.
 
 use serde_json::Value;
 
 /// A prompt may carry changes to the behaviour: `[[fake {"chunks": 3}]]`.
 const DIRECTIVE: (&str, &str) = ("[[fake ", "]]");
-/// Tokens are counted as one for this many bytes, so that they never exceed the bytes.
+/// One token is counted per this many bytes, so that tokens never exceed bytes.
 const BYTES_PER_TOKEN: u64 = 4;
 
-/// All texts of a request in order: message contents in either form, tool declarations, inputs.
+/// Returns all strings in `value` in order, descending into arrays and the fields `content`, `parts` and
+/// `text`.
 pub(crate) fn texts(value: &Value) -> Vec<String> {
     match value {
         Value::String(text) => vec![text.clone()],
@@ -19,7 +20,8 @@ pub(crate) fn texts(value: &Value) -> Vec<String> {
     }
 }
 
-/// The tools that an answer calls: all that are offered, if it must call any, or the only one that it must. `name` says where they have their names.
+/// Returns the tools to call: the one named `only`, or else all offered tools if `must` is set. `name` is the
+/// JSON pointer to a tool's name.
 pub(crate) fn called<'a>(
     offered: impl IntoIterator<Item = &'a Value>,
     name: &str,
@@ -30,7 +32,8 @@ pub(crate) fn called<'a>(
     names.filter(|name| only.map_or(must, |only| only == *name)).map(str::to_owned).collect()
 }
 
-/// What OpenAI and Cohere refuse: calls of tools whose results do not follow at once, and results of no call.
+/// Returns the error for a tool call whose result does not follow at once, or for a result without a call.
+/// OpenAI and Cohere reject both.
 pub(crate) fn unanswered(messages: &Value) -> Option<&'static str> {
     let mut called: Vec<&Value> = Vec::new();
     for message in messages.as_array().into_iter().flatten() {
@@ -50,7 +53,7 @@ pub(crate) fn unanswered(messages: &Value) -> Option<&'static str> {
     (!called.is_empty()).then_some(fault)
 }
 
-/// The tokens of a text: deterministic, at least one if there is a byte, never more than bytes.
+/// Counts the tokens of a text. A text that is not empty has at least one, and never more than it has bytes.
 pub(crate) fn tokens(text: &str) -> u64 {
     u64::try_from(text.len()).unwrap_or(u64::MAX).div_ceil(BYTES_PER_TOKEN)
 }
@@ -60,7 +63,7 @@ pub(crate) fn has_directive(body: &[u8]) -> bool {
     memchr::memmem::find(body, DIRECTIVE.0.as_bytes()).is_some()
 }
 
-/// The changes that a prompt carries, if it carries any.
+/// Returns the first valid directive in a prompt.
 pub(crate) fn directive(texts: &[String]) -> Option<Value> {
     texts.iter().find_map(|text| {
         let (_, rest) = text.split_once(DIRECTIVE.0)?;

@@ -1,4 +1,4 @@
-//! `/v1/realtime`: a conversation over a WebSocket. `session` decides what is said, this file says it.
+//! The WebSocket of `/v1/realtime`. This file does the I/O, and `session` decides which events to send.
 
 mod session;
 
@@ -19,23 +19,23 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role};
 
-/// A conversation that is about to begin.
+/// An accepted WebSocket handshake, whose session starts after the upgrade.
 #[derive(Debug)]
 pub(crate) struct Talk {
     upgrade: OnUpgrade,
     headers: HeaderMap,
     model: String,
-    /// Counts it as inside.
+    /// Counts the session as a running request.
     _inside: Inside,
 }
 
-/// The model that the address asks for.
+/// Returns the `model` parameter of a URL's query.
 pub(crate) fn model(address: &Uri) -> String {
     let query = address.query().unwrap_or_default();
     query.split('&').find_map(|pair| pair.strip_prefix("model=")).unwrap_or_default().to_owned()
 }
 
-/// Answers the wish for a WebSocket.
+/// Responds to a WebSocket handshake. If it is accepted, `pending` receives the session to run.
 pub(crate) fn begin(head: &Parts, upgrade: OnUpgrade, inside: Inside, talk: &Mutex<Option<Talk>>) -> Reply {
     let Some(key) = head.headers.get(SEC_WEBSOCKET_KEY) else {
         return http_reply::refusal(
@@ -54,7 +54,7 @@ pub(crate) fn begin(head: &Parts, upgrade: OnUpgrade, inside: Inside, talk: &Mut
 }
 
 impl Talk {
-    /// Talks until one side has hung up.
+    /// Runs the session until either side closes the connection.
     pub(crate) async fn run(self, shared: &Shared) {
         let Ok(upgraded) = self.upgrade.await else { return };
         let mut socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, None).await;
@@ -82,7 +82,7 @@ impl Talk {
     }
 }
 
-/// Whether anybody is there to hear it.
+/// Sends the events. Returns `false` if the client has disconnected.
 async fn say(socket: &mut WebSocketStream<TokioIo<Upgraded>>, events: Vec<Value>) -> bool {
     for event in events {
         if socket.send(Message::text(event.to_string())).await.is_err() {

@@ -1,17 +1,17 @@
-//! Words for answers: the same for the same seed.
+//! Deterministic words and random numbers, derived from a seed.
 
 const WORDS: &[&str] = &[
     "amber", "birch", "cedar", "delta", "ember", "flint", "grove", "heron", "inlet", "juniper", "kelp",
     "larch", "maple", "north", "ocean", "pine",
 ];
 
-/// As many words as tokens, from the `from`-th on, each followed by a space.
+/// Returns one word per token, starting at position `from`. A space follows each word.
 pub(crate) fn words(seed: u64, from: u64, tokens: u64) -> String {
     let word = |position| WORDS[usize::try_from(draw(seed, position) % 16).unwrap_or_default()];
     (from..from + tokens).flat_map(|position| [word(position), " "]).collect()
 }
 
-/// A number that depends on seed and position alone (splitmix64).
+/// Returns a random number that depends only on the seed and the position (splitmix64).
 pub(crate) const fn draw(seed: u64, position: u64) -> u64 {
     let mut z = seed.wrapping_add(position.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -19,7 +19,7 @@ pub(crate) const fn draw(seed: u64, position: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// Whether the drawn number falls into this share, from 0 to 1.
+/// Returns whether a random number lies in the lowest `share` of its range. `share` is between 0 and 1.
 #[expect(clippy::cast_precision_loss, reason = "a share needs no more than the 53 bits that stay")]
 pub(crate) fn falls_into(share: f64, drawn: u64) -> bool {
     ((drawn >> 11) as f64) < share * (1_u64 << 53) as f64

@@ -1,4 +1,4 @@
-//! Accepts connections and takes each request from its bytes to its answer.
+//! Accepts connections, routes each request to its API, and applies the configured faults.
 
 mod strict_mode;
 
@@ -40,7 +40,7 @@ use tokio::task::JoinSet;
 
 /// A request may carry changes to the behaviour in this header, as JSON.
 const BEHAVIOUR_HEADER: &str = "x-fake-behaviour";
-/// When accepting fails (no file descriptors left), waiting lets connections end.
+/// The pause after a failed accept. If file descriptors have run out, it gives connections time to end.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
 /// The provider. It lives as long as the future that [`FakeProvider::bind`] returns.
@@ -48,8 +48,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 pub struct FakeProvider;
 
 impl FakeProvider {
-    /// Binds an address (port 0 for any) and returns the real one and what must be run to serve it. Dropping the
-    /// future closes every connection.
+    /// Binds `address`, whose port may be 0. Returns the bound address and the future that serves it.
+    /// Dropping the future closes every connection.
     ///
     /// # Errors
     /// The address cannot be bound.
@@ -77,12 +77,12 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
 }
 
 async fn serve(socket: TcpStream, shared: Arc<Shared>) {
-    // Without it a chunk would wait for the acknowledgement of the one before.
+    // Otherwise Nagle's algorithm would hold a chunk until the previous one is acknowledged.
     let _ = socket.set_nodelay(true);
     let (shared, talk) = (&*shared, &Mutex::default());
     let service =
         service_fn(move |request| async move { Ok::<_, Infallible>(answer(shared, request, talk).await) });
-    // A connection that breaks is the client's business; the bill has noted it.
+    // A broken connection needs no handling here, because the bill has recorded it.
     let _ = http1::Builder::new().serve_connection(TokioIo::new(socket), service).with_upgrades().await;
     let begun: Option<Talk> = talk.lock().take();
     if let Some(talk) = begun {
@@ -90,7 +90,7 @@ async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     }
 }
 
-/// Answers a request. One that wants a WebSocket leaves in `talk` what is to be done once it is there.
+/// Handles a request. A WebSocket handshake leaves its session in `session`, to be run after the upgrade.
 async fn answer(shared: &Shared, mut request: Request<Incoming>, talk: &Mutex<Option<Talk>>) -> Reply {
     let upgrade = hyper::upgrade::on(&mut request);
     let (head, body) = request.into_parts();
@@ -163,7 +163,7 @@ async fn answer(shared: &Shared, mut request: Request<Incoming>, talk: &Mutex<Op
     }
 }
 
-/// A refusal as the API at this path has it.
+/// Converts an error response to Cohere's, Gemini's or Bedrock's format if the path is one of theirs.
 fn in_words_of(path: &str, refused: Reply) -> Reply {
     match path {
         "/v1/chat" | "/v1/embed" | "/v1/rerank" => cohere::refusal(&refused),
@@ -327,7 +327,8 @@ impl Call<'_> {
         http_reply::json(StatusCode::OK, &file)
     }
 
-    /// Answers all requests of a file at once: this provider has time. They are billed before it says so, which may be late or never.
+    /// Runs all requests of a batch at once. They are billed before the response, which the behaviour may
+    /// delay or withhold.
     async fn batch(&self, body: &[u8]) -> Result<Reply, Box<Reply>> {
         let mut batch: Value = parse(body)?;
         let input = self.shared.kept.content(batch["input_file_id"].as_str().unwrap_or_default());
@@ -350,7 +351,7 @@ impl Call<'_> {
         Ok(http_reply::json(StatusCode::OK, &batch))
     }
 
-    /// Bills the request in a line, and gives its answer.
+    /// Bills the request in one line of a batch, and returns its response body.
     fn line_of_batch(&self, line: &Value) -> Result<Value, Box<Reply>> {
         let body = line["body"].to_string().into_bytes();
         let bill = |model: &str, prompt_tokens, completion_tokens| {
@@ -392,7 +393,7 @@ impl Call<'_> {
         Ok(embedder.reply(&request, &answer))
     }
 
-    /// The id on the bill, and the answer.
+    /// Bills an embeddings request, and returns its request id and response body.
     async fn embed(self, request: &EmbeddingsRequest) -> Result<(String, Value), Box<Reply>> {
         let behaviour = self.admit(&request.model, &request.texts())?;
         let entry: OpenEntry = self.shared.bill.open(self.headers, &request.model, request.prompt_tokens());
@@ -402,7 +403,8 @@ impl Call<'_> {
         Ok((request_id, request.answer(behaviour.seed)))
     }
 
-    /// The behaviour for this request, unless it is to fail or asks for a model that does not exist.
+    /// Returns the behaviour for this request. Fails if the model does not exist or a simulated failure is
+    /// due.
     fn admit(&self, model: &str, texts: &[String]) -> Result<Behaviour, Box<Reply>> {
         let behaviour = self.adjusted(texts)?;
         if !behaviour.models.is_empty() && !behaviour.models.iter().any(|known| known == model) {
@@ -428,7 +430,7 @@ impl Call<'_> {
         *n_failed <= behaviour.fails_first
     }
 
-    /// The behaviour with the changes of the header, then those of the prompt.
+    /// Returns the behaviour with the header's changes applied, and then the prompt's.
     fn adjusted(&self, texts: &[String]) -> Result<Behaviour, Box<Reply>> {
         let header = self
             .headers
@@ -452,7 +454,7 @@ fn unreadable(error: &serde_json::Error) -> Box<Reply> {
     Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", &error.to_string()))
 }
 
-/// Refuses a conversation that is at fault.
+/// Turns a conversation's error, if there is one, into a 400.
 fn at_fault(fault: Option<&str>) -> Result<(), Box<Reply>> {
     let refused = |fault| Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", fault));
     fault.map(refused).map_or(Ok(()), Err)

@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-/// What all requests share.
+/// The state that all requests share.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) start: Behaviour,
@@ -24,11 +24,11 @@ pub(crate) struct Shared {
     pub(crate) kept: Kept,
     pub(crate) last_request: Mutex<(HeaderMap, Bytes)>,
     pub(crate) rejections: Mutex<Vec<Rejected>>,
-    /// How many requests strict mode has accepted.
+    /// The number of requests that strict mode has accepted.
     pub(crate) accepted: AtomicU64,
-    /// How many requests could have failed: the position in the seed's sequence.
+    /// The number of random draws for `error_rate`, which is the position in the seed's sequence.
     pub(crate) draws: AtomicU64,
-    /// How often each prompt has failed that was to fail first; by its model and its texts.
+    /// The number of tries of each prompt for `fails_first`, by model and texts.
     pub(crate) failed: Mutex<HashMap<(String, Vec<String>), u64>>,
 }
 
@@ -49,12 +49,12 @@ impl Shared {
         }
     }
 
-    /// The behaviour now.
+    /// Returns the current behaviour.
     pub(crate) fn behaviour(&self) -> Arc<Behaviour> {
         Arc::clone(&self.behaviour.read())
     }
 
-    /// Changes the behaviour for the requests to come.
+    /// Replaces the behaviour for later requests.
     pub(crate) fn set_behaviour(&self, behaviour: Behaviour) {
         *self.behaviour.write() = Arc::new(behaviour);
     }

@@ -1,4 +1,5 @@
-//! What the provider keeps for its one account: responses, files and batches. Whoever has the key sees everything.
+//! The responses, files and batches that the provider stores. It has one account, so every accepted key sees
+//! all of them.
 
 use crate::http_reply::{self, Reply};
 use bytes::Bytes;
@@ -7,7 +8,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Everything that is kept, by its id.
+/// The stored objects, by id.
 #[derive(Debug, Default)]
 pub(crate) struct Kept(Mutex<BTreeMap<String, Thing>>);
 
@@ -18,13 +19,13 @@ struct Thing {
 }
 
 impl Kept {
-    /// Keeps something under its own id. `content` is what a file holds, or what was said before a response.
+    /// Stores an object under its `id` field. `content` is a file's bytes or a response's input.
     pub(crate) fn keep(&self, shown: Value, content: Bytes) {
         let id = shown["id"].as_str().unwrap_or_default().to_owned();
         self.0.lock().insert(id, Thing { shown, content });
     }
 
-    /// Keeps a file that was sent.
+    /// Stores a file, and returns its file object.
     pub(crate) fn keep_file(&self, filename: &str, purpose: &str, content: Bytes) -> Value {
         let id = format!("file-{}", self.0.lock().len() + 1);
         let shown = json!({
@@ -35,17 +36,18 @@ impl Kept {
         shown
     }
 
-    /// What a file holds.
+    /// Returns the content of a stored file.
     pub(crate) fn content(&self, id: &str) -> Option<Bytes> {
         self.0.lock().get(id).map(|thing| thing.content.clone())
     }
 
-    /// The tokens of a response and of all before it; nothing if there is none of that id.
+    /// Returns the total tokens of a stored response, which include its history. Returns `None` for an
+    /// unknown id.
     pub(crate) fn tokens_of(&self, id: &str) -> Option<u64> {
         self.0.lock().get(id)?.shown["usage"]["total_tokens"].as_u64()
     }
 
-    /// Answers what is asked about something that is kept; `None` if the path is for none of it.
+    /// Handles a request to list, read or delete stored objects. Returns `None` for any other path.
     pub(crate) fn answer(&self, method: &str, path: &str, query: &str) -> Option<Reply> {
         let path = path.strip_prefix("/v1/")?;
         let (collection, rest) = path.split_once('/').unwrap_or((path, ""));
@@ -84,7 +86,7 @@ impl Kept {
         })
     }
 
-    /// Two at a time, so that there are several pages.
+    /// Lists two objects per page, so that tests meet pagination.
     fn list(&self, collection: &str, query: &str) -> Reply {
         let things = self.0.lock();
         let after = query.split('&').find_map(|part| part.strip_prefix("after="));
@@ -99,7 +101,7 @@ impl Kept {
     }
 }
 
-/// The parts of a form: name, file name, content.
+/// Parses a multipart form into the name, file name and content of each part.
 pub(crate) fn form(body: &Bytes) -> Vec<(String, String, Bytes)> {
     let text = String::from_utf8_lossy(&body[..body.len().min(200)]).into_owned();
     let Some((boundary, _)) = text.split_once("\r\n") else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! The answer as a stream of events, billed chunk by chunk as it is generated.
+//! Streams a response, bills each chunk as it is generated, and simulates stalls and broken connections.
 
 use crate::apis::{anthropic, bedrock, cohere, gemini, responses_and_transcripts};
 use crate::behaviour::OnDisconnect;
@@ -17,7 +17,7 @@ use std::future::pending;
 use std::io;
 use std::time::Duration;
 
-/// The body of a streamed answer.
+/// Returns the body of a streamed response.
 pub(crate) fn body(
     generation: Generation,
     encoded: Option<Encoded>,
@@ -33,21 +33,22 @@ pub(crate) fn body(
     StreamBody::new(frames).boxed_unsync()
 }
 
-/// A stream on its way.
+/// The state of a running stream.
 struct Stream {
     generation: Generation,
     /// The events of strict mode, which replace those that are encoded here.
     encoded: Option<Encoded>,
     id: String,
     next: Next,
-    /// `None` once the end is told: nobody who has heard it finds the request inside.
+    /// Released before the last event is sent, so that a client that has read it never finds the request
+    /// still counted.
     inside: Option<Inside>,
 }
 
-/// What a stream says next.
+/// The next event of a stream.
 #[derive(Clone, Copy)]
 enum Next {
-    /// The chunk of this number.
+    /// The text chunk with this index.
     Chunk(u64),
     Finish,
     Usage,
@@ -56,7 +57,7 @@ enum Next {
 }
 
 impl Stream {
-    /// The next event; nothing after the end. The entry is closed with the last one.
+    /// Returns the next event, or `None` after the end. The last event closes the entry.
     async fn step(&mut self, entry: &mut Option<OpenEntry>) -> Option<io::Result<Bytes>> {
         if self.stalls() {
             return Some(Ok(self.keep_alive().await));
@@ -94,7 +95,7 @@ impl Stream {
         Some(Ok(event))
     }
 
-    /// The last event.
+    /// Closes the entry, and returns the last event.
     fn end(&mut self, entry: &mut Option<OpenEntry>) -> Option<Bytes> {
         self.next = Next::Nothing;
         entry.take()?.close(Outcome::Finished);
@@ -114,7 +115,7 @@ impl Stream {
         })
     }
 
-    /// The id on the bill.
+    /// Returns the request id on the bill.
     fn own_id(&self) -> &str {
         self.id.strip_prefix("chatcmpl-").unwrap_or(&self.id)
     }
@@ -123,7 +124,7 @@ impl Stream {
         self.generation.behaviour.chunks.max(1)
     }
 
-    /// Whether the stream has come to where it stalls.
+    /// Returns whether the stream has reached the chunk at which it stalls.
     fn stalls(&self) -> bool {
         let at = match self.next {
             Next::Chunk(number) => Some(number),
@@ -133,7 +134,7 @@ impl Stream {
         at.is_some() && self.generation.behaviour.stall_after_chunks == at
     }
 
-    /// The next sign of a stream that says nothing else, if it gives any.
+    /// Waits and returns a keep-alive comment. Never returns if keep-alives are off.
     async fn keep_alive(&self) -> Bytes {
         match self.generation.behaviour.keep_alive_ms {
             0 => pending().await,
@@ -142,11 +143,11 @@ impl Stream {
         Bytes::from_static(b": keep-alive\n\n")
     }
 
-    /// Whether the connection breaks before this chunk.
+    /// Returns whether the connection breaks before this chunk.
     async fn breaks_at(&self, chunk: u64) -> bool {
         let breaks = self.generation.behaviour.cut_after_chunks == Some(chunk);
         if breaks {
-            // hyper throws away what it has not written yet when a body fails; waiting once makes it write.
+            // hyper discards unwritten data when a body fails. Yielding once makes it write first.
             tokio::task::yield_now().await;
         }
         breaks
@@ -233,7 +234,8 @@ impl Stream {
         events.concat().into()
     }
 
-    /// One event. As with OpenAI, `usage` is there, mostly null, only if the request asked for it.
+    /// Encodes one chat completion chunk. As at OpenAI, it has `usage` only if the request asked for it, and
+    /// that is null except in the usage chunk.
     fn event(&self, choices: &Value, usage: &Value) -> Bytes {
         let mut chunk = json!({
             "id": self.id, "object": "chat.completion.chunk", "created": 1_700_000_000,

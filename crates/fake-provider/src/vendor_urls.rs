@@ -2,7 +2,7 @@
 
 use crate::strict::{Api, Vendor};
 
-/// What a request's path says.
+/// The operation, vendor and model that a request's path names.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Endpoint {
     /// The provider's own path for the same operation.

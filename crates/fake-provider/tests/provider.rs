@@ -1,4 +1,4 @@
-//! The provider over real connections: what it answers, what it breaks, and what it bills for it.
+//! The fake provider over real connections: its responses, its faults and its bill.
 
 use quorate_fake_provider::{Behaviour, FakeProvider};
 use serde_json::{Value, json};
@@ -34,7 +34,7 @@ impl Running {
         socket
     }
 
-    /// The whole answer as it came, head included.
+    /// Returns the raw response, including its head.
     async fn call(&self, method: &str, path: &str, body: &str) -> String {
         let mut answer = Vec::new();
         self.send(method, path, body).await.read_to_end(&mut answer).await.expect("it answers");
@@ -120,7 +120,7 @@ async fn a_cut_stream_has_no_end_and_is_billed_as_far_as_it_went() {
     let provider = Running::start(Behaviour { cut_after_chunks: Some(2), ..Behaviour::default() }).await;
     let mut answer = Vec::new();
     let mut socket = provider.send("POST", CHAT, &chat(&json!({"stream": true}))).await;
-    // Whether a break shows as an error or as an early end is the machine's choice.
+    // The operating system decides whether a broken connection shows as an error or as an early end.
     let _ = socket.read_to_end(&mut answer).await;
     let answer = String::from_utf8_lossy(&answer).into_owned();
     assert_eq!((answer.matches("data: ").count(), answer.contains("[DONE]")), (2, false));

@@ -1,4 +1,4 @@
-//! `/v1/messages`: the same answers as for chat completions, in Anthropic's words.
+//! Anthropic's `/v1/messages`: the request, the buffered response, the stream events and the errors.
 
 use crate::apis::bedrock::stop_reason;
 use crate::behaviour::Behaviour;
@@ -9,12 +9,12 @@ use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The part of a request that matters here.
+/// The fields of a Messages request that the fake provider reads.
 #[derive(Debug, Deserialize)]
 pub(crate) struct MessagesRequest {
     pub(crate) model: String,
     messages: Value,
-    /// Without it tokens can be counted, but none are generated.
+    /// Required for generating, but not for counting tokens.
     pub(crate) max_tokens: Option<u64>,
     #[serde(default)]
     system: Value,
@@ -27,12 +27,12 @@ pub(crate) struct MessagesRequest {
 }
 
 impl MessagesRequest {
-    /// What the system says, and the texts of the messages.
+    /// Returns the texts of the system prompt and the messages.
     pub(crate) fn texts(&self) -> Vec<String> {
         [prompt::texts(&self.system), prompt::texts(&self.messages)].concat()
     }
 
-    /// What is wrong with the calls of tools and their results.
+    /// Returns the error for tool calls and results that do not pair up.
     pub(crate) fn fault(&self) -> Option<&'static str> {
         let mut called = Vec::new();
         for message in self.messages.as_array().into_iter().flatten() {
@@ -46,7 +46,7 @@ impl MessagesRequest {
         (!called.is_empty()).then_some("a conversation cannot end with `tool_use`")
     }
 
-    /// What will be generated for this request.
+    /// Plans the response to this request.
     pub(crate) fn generation(&self, behaviour: Behaviour) -> Generation {
         let limit = Some(self.max_tokens.unwrap_or(0));
         let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
@@ -68,17 +68,17 @@ fn ids<'a>(message: &'a Value, kind: &str, id: &str) -> Vec<&'a Value> {
     blocks.filter(|block| block["type"] == kind).map(|block| &block[id]).collect()
 }
 
-/// Our names for tokens, and OpenAI's.
+/// Anthropic's usage fields, each with OpenAI's name for it.
 const USAGE: [(&str, &str); 2] = [("input_tokens", "prompt_tokens"), ("output_tokens", "completion_tokens")];
 
-/// What the answer claims, or a part of it.
+/// Returns the fields `names` of the reported usage.
 fn usage(generation: &Generation, names: &[(&str, &str)]) -> Value {
     let claimed = generation.usage().unwrap_or_default();
     let claims = names.iter().filter_map(|(own, name)| Some(((*own).to_owned(), claimed.get(name)?.clone())));
     Value::Object(claims.collect())
 }
 
-/// The whole answer.
+/// Returns the body of a buffered response.
 pub(crate) fn message(generation: &Generation, id: &str) -> Value {
     let words = seeded_text::words(generation.behaviour.seed, 0, generation.tokens);
     let mut content = vec![json!({"type": "text", "text": words})];
@@ -94,7 +94,7 @@ fn call(name: &str, input: &Value) -> Value {
     json!({"type": "tool_use", "id": format!("toolu_{name}"), "name": name, "input": input})
 }
 
-/// The events before the first text.
+/// Encodes the events before the first text.
 pub(crate) fn begun(generation: &Generation, id: &str) -> String {
     let usage = usage(generation, &USAGE[..1]);
     let message = json!({
@@ -106,12 +106,12 @@ pub(crate) fn begun(generation: &Generation, id: &str) -> String {
         + &event("ping", json!({}))
 }
 
-/// The event that brings some text.
+/// Encodes the event for one chunk of text.
 pub(crate) fn grown(words: &str) -> String {
     event("content_block_delta", json!({"index": 0, "delta": {"type": "text_delta", "text": words}}))
 }
 
-/// The events after the last text: the calls of tools, and why it ends.
+/// Encodes the events after the last text: the tool calls, the stop reason and the usage.
 pub(crate) fn finished(generation: &Generation) -> String {
     let usage = usage(generation, &USAGE);
     let delta = json!({"stop_reason": stop_reason(generation), "stop_sequence": null});
@@ -126,12 +126,12 @@ pub(crate) fn finished(generation: &Generation) -> String {
     events + &event("message_delta", json!({"delta": delta, "usage": usage}))
 }
 
-/// The last event.
+/// Encodes the last event.
 pub(crate) fn ended() -> String {
     event("message_stop", json!({}))
 }
 
-/// The same refusal in Anthropic's words.
+/// Converts an error response to Anthropic's format.
 pub(crate) fn refusal(refused: &Reply) -> Reply {
     let status = refused.status();
     let kind = match status {

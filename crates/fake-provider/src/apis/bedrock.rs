@@ -1,5 +1,6 @@
-//! `/v1/model/MODEL/converse` and `/converse-stream`: the same answers in the words of Amazon Bedrock, whose streams are messages of bytes. It refuses
-//! what that refuses in conversations with tools.
+//! Amazon Bedrock's `/v1/model/MODEL/converse` and `/converse-stream`, whose streams are binary messages.
+//!
+//! It rejects the tool conversations that Bedrock rejects.
 
 use crate::behaviour::Behaviour;
 use crate::generation::{Generation, Words};
@@ -9,10 +10,11 @@ use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// What a model signs its thoughts with.
+/// The signature of every reasoning block.
 const SIGNATURE: &str = "c2lnbmVk";
 
-/// The model, and whether a stream is wanted, if a path has them. Of what is escaped in it, models have colons alone.
+/// Returns the model in a Converse path, and whether the path asks for a stream. Only `%3A` is decoded,
+/// because a colon is the only character of a model id that needs escaping.
 pub(crate) fn asked(path: &str) -> Option<(String, bool)> {
     let (model, method) = path.strip_prefix("/v1/model/")?.split_once('/')?;
     let is_stream = match method {
@@ -23,7 +25,7 @@ pub(crate) fn asked(path: &str) -> Option<(String, bool)> {
     Some((model.replace("%3A", ":"), is_stream))
 }
 
-/// The part of a request that matters here.
+/// The fields of a Converse request that the fake provider reads.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ConverseRequest {
@@ -39,12 +41,12 @@ pub(crate) struct ConverseRequest {
 }
 
 impl ConverseRequest {
-    /// What the system says, and the texts of the messages.
+    /// Returns the texts of the system prompt and the messages.
     pub(crate) fn texts(&self) -> Vec<String> {
         [prompt::texts(&self.system), self.messages.iter().flat_map(prompt::texts).collect()].concat()
     }
 
-    /// What is wrong with the conversation.
+    /// Returns Bedrock's error for unpaired tool calls, a missing `toolConfig` or an invalid signature.
     pub(crate) fn fault(&self) -> Option<&'static str> {
         let mut called = Vec::new();
         for message in &self.messages {
@@ -68,7 +70,7 @@ impl ConverseRequest {
         None
     }
 
-    /// What will be generated for this request.
+    /// Plans the response to this request.
     pub(crate) fn generation(&self, model: &str, behaviour: Behaviour) -> Generation {
         let limit = self.inference_config["maxTokens"].as_u64();
         let tools =
@@ -94,13 +96,13 @@ fn ids<'a>(message: &'a Value, kind: &'a str) -> Vec<&'a Value> {
     blocks(message, kind).map(|block| &block["toolUseId"]).collect()
 }
 
-/// How many tokens of an answer are thoughts: those that a stream brings first.
+/// Returns the number of reasoning tokens. If the model thinks, they fill the first chunk of a stream.
 fn thoughts(generation: &Generation) -> u64 {
     let thinks = matches!(generation.words, Words::Bedrock { thinks: true });
     if thinks { generation.tokens / generation.behaviour.chunks.max(1) } else { 0 }
 }
 
-/// Why it ended, in Amazon's words, which are Anthropic's.
+/// Returns the stop reason, which Bedrock and Anthropic spell alike.
 pub(crate) const fn stop_reason(generation: &Generation) -> &'static str {
     match (generation.clipped, generation.calls.is_empty()) {
         (true, _) => "max_tokens",
@@ -117,7 +119,7 @@ fn usage(generation: &Generation) -> Value {
     })
 }
 
-/// The whole answer.
+/// Returns the body of a buffered response.
 pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
     let (seed, thoughts) = (generation.behaviour.seed, thoughts(generation));
     let mut content = Vec::new();
@@ -139,7 +141,7 @@ pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
     answer
 }
 
-/// What a stream brings of the answer, from one token to another.
+/// Encodes the stream messages for the tokens `from..to`.
 pub(crate) fn grown(generation: &Generation, from: u64, to: u64) -> Vec<u8> {
     let words = seeded_text::words(generation.behaviour.seed, from, to - from);
     let begun = if from == 0 { event("messageStart", &json!({"role": "assistant"})) } else { Vec::new() };
@@ -155,7 +157,7 @@ pub(crate) fn grown(generation: &Generation, from: u64, to: u64) -> Vec<u8> {
     [begun, said].concat()
 }
 
-/// The last messages: the calls of tools, why it ends, and what it cost.
+/// Encodes the last messages: the tool calls, the stop reason and the usage.
 pub(crate) fn ended(generation: &Generation, id: &str) -> Vec<u8> {
     let mut messages = event("contentBlockStop", &json!({"contentBlockIndex": 1}));
     for (index, name) in (2_u64..).zip(&generation.calls) {
@@ -173,7 +175,8 @@ pub(crate) fn ended(generation: &Generation, id: &str) -> Vec<u8> {
     messages
 }
 
-/// A message: its lengths and their checksum, its headers, what it says, and a checksum of all.
+/// Encodes an AWS event stream message: the lengths and their checksum, the headers, the payload, and a
+/// checksum of everything before it.
 pub(crate) fn event(name: &str, said: &Value) -> Vec<u8> {
     let headers = [(":event-type", name), (":content-type", "application/json"), (":message-type", "event")];
     let mut written = Vec::new();
@@ -193,7 +196,7 @@ fn size(text: &str) -> u8 {
     u8::try_from(text.len()).unwrap_or(u8::MAX)
 }
 
-/// The same refusal in Amazon's words.
+/// Converts an error response to Bedrock's format.
 pub(crate) fn refusal(refused: &Reply) -> Reply {
     let (status, kind) = match refused.status() {
         StatusCode::UNAUTHORIZED => (StatusCode::FORBIDDEN, "AccessDeniedException"),
@@ -205,7 +208,7 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
     http_reply::with_retry_after(told(status, kind, "simulated failure of the fake provider"), refused)
 }
 
-/// The refusal of a conversation that is at fault.
+/// Returns a 400 in Bedrock's format.
 pub(crate) fn at_fault(fault: &str) -> Reply {
     told(StatusCode::BAD_REQUEST, "ValidationException", fault)
 }

@@ -1,4 +1,4 @@
-//! Embeddings as clouds have them: `:predict` of Vertex AI, and `/invoke` of Bedrock for Titan and Cohere.
+//! The clouds' embedding APIs: Vertex AI's `:predict`, and Bedrock's `/invoke` for Titan and Cohere.
 
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::http_reply::{self, Reply};
@@ -6,7 +6,7 @@ use crate::prompt;
 use hyper::StatusCode;
 use serde_json::{Value, json};
 
-/// Whose words a request has.
+/// The format of a cloud's embedding request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Embedder {
     Vertex,
@@ -15,7 +15,7 @@ pub(crate) enum Embedder {
 }
 
 impl Embedder {
-    /// The one at a path, and its model.
+    /// Returns the format and the model that a path names.
     pub(crate) fn asked(path: &str) -> Option<(Self, String)> {
         if let Some(call) = path.strip_prefix("/v1/models/") {
             return Some((Self::Vertex, call.strip_suffix(":predict")?.to_owned()));
@@ -24,7 +24,7 @@ impl Embedder {
         Some((if model.contains("titan") { Self::Titan } else { Self::Cohere }, model))
     }
 
-    /// A request in OpenAI's words.
+    /// Converts a request to OpenAI's format.
     pub(crate) fn request(self, model: &str, said: &Value) -> Result<EmbeddingsRequest, serde_json::Error> {
         let (input, dimensions) = match self {
             Self::Vertex => (&said["instances"], &said["parameters"]["outputDimensionality"]),
@@ -36,7 +36,7 @@ impl Embedder {
         )
     }
 
-    /// An answer in its own words.
+    /// Converts a response from OpenAI's format.
     pub(crate) fn reply(self, request: &EmbeddingsRequest, answer: &Value) -> Reply {
         let vectors: Vec<_> =
             answer["data"].as_array().into_iter().flatten().map(|each| &each["embedding"]).collect();

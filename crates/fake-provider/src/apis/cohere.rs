@@ -1,4 +1,4 @@
-//! `/v1/chat`, `/v1/embed` and `/v1/rerank`: the same answers in Cohere's words, which tell what was read besides what is billed.
+//! Cohere's `/v1/chat`, `/v1/embed` and `/v1/rerank`. Chat usage reports both processed and billed tokens.
 
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour::Behaviour;
@@ -8,10 +8,10 @@ use crate::{prompt, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// Tokens that are written around each prompt, and not billed.
+/// The tokens of the template around each prompt, which are reported but not billed.
 const UNBILLED: u64 = 700;
 
-/// The part of a request that matters here.
+/// The fields of a chat request that the fake provider reads.
 #[derive(Debug, Deserialize)]
 pub(crate) struct ChatRequest {
     pub(crate) model: String,
@@ -25,17 +25,17 @@ pub(crate) struct ChatRequest {
 }
 
 impl ChatRequest {
-    /// The texts of the messages.
+    /// Returns the texts of the messages.
     pub(crate) fn texts(&self) -> Vec<String> {
         prompt::texts(&self.messages)
     }
 
-    /// What is wrong with the calls of tools and their results.
+    /// Returns the error for tool calls and results that do not pair up.
     pub(crate) fn fault(&self) -> Option<&'static str> {
         prompt::unanswered(&self.messages)
     }
 
-    /// What will be generated for this request.
+    /// Plans the response to this request.
     pub(crate) fn generation(&self, behaviour: Behaviour) -> Generation {
         let tools: u64 = self.tools.iter().map(|tool| prompt::tokens(&tool.to_string())).sum();
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
@@ -65,7 +65,7 @@ fn usage(generation: &Generation) -> Value {
     })
 }
 
-/// The whole answer. Who calls tools says its text as a plan.
+/// Returns the body of a buffered response. With tool calls, the text becomes the `tool_plan`.
 pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
     let words = seeded_text::words(generation.behaviour.seed, 0, generation.tokens);
     let message = if generation.calls.is_empty() {
@@ -76,7 +76,7 @@ pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
     json!({"id": id, "finish_reason": finish_reason(generation), "message": message, "usage": usage(generation)})
 }
 
-/// What a stream brings of the answer, from one token to another.
+/// Encodes the stream events for the tokens `from..to`.
 pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> String {
     let words = seeded_text::words(generation.behaviour.seed, from, to - from);
     let begun = if from == 0 {
@@ -94,7 +94,7 @@ pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> St
     begun + &said
 }
 
-/// The last events: the calls of tools, why it ends, and what it cost.
+/// Encodes the last events: the tool calls, the finish reason and the usage.
 pub(crate) fn ended(generation: &Generation) -> String {
     let mut events = String::new();
     for (index, (begun, arguments)) in (0_u64..).zip(generation.function_calls()) {
@@ -108,26 +108,26 @@ pub(crate) fn ended(generation: &Generation) -> String {
     events + &event("message-end", json!({"delta": delta})) + "data: [DONE]\n\n"
 }
 
-/// Texts to embed.
+/// A request to `/v1/embed`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct EmbedRequest {
     model: String,
     texts: Vec<String>,
-    /// Without which it embeds nothing.
+    /// Unused, but Cohere requires it.
     #[serde(rename = "input_type")]
     _input_type: String,
     output_dimension: Option<u64>,
 }
 
 impl EmbedRequest {
-    /// The same in OpenAI's words.
+    /// Converts the request to OpenAI's format.
     pub(crate) fn embeddings(&self) -> Result<EmbeddingsRequest, serde_json::Error> {
         let Self { model, texts, output_dimension, .. } = self;
         serde_json::from_value(json!({"model": model, "input": texts, "dimensions": output_dimension}))
     }
 }
 
-/// An answer with vectors in Cohere's words.
+/// Converts an embeddings response from OpenAI's format to Cohere's.
 pub(crate) fn embedded(answer: &Value) -> Value {
     let vectors: Vec<&Value> =
         answer["data"].as_array().into_iter().flatten().map(|vector| &vector["embedding"]).collect();
@@ -135,7 +135,7 @@ pub(crate) fn embedded(answer: &Value) -> Value {
     json!({"id": "e", "embeddings": {"float": vectors}, "meta": billed})
 }
 
-/// Texts to rank.
+/// A request to `/v1/rerank`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct RerankRequest {
     pub(crate) model: String,
@@ -143,7 +143,7 @@ pub(crate) struct RerankRequest {
 }
 
 impl RerankRequest {
-    /// The last are the best.
+    /// Ranks the documents in reverse order.
     pub(crate) fn answer(&self) -> Value {
         let places = (0..self.documents.len()).rev();
         let results: Vec<Value> =
@@ -152,7 +152,7 @@ impl RerankRequest {
     }
 }
 
-/// The same refusal in Cohere's words.
+/// Converts an error response to Cohere's format.
 pub(crate) fn refusal(refused: &Reply) -> Reply {
     let body = json!({"id": "x", "message": "simulated failure of the fake provider"});
     http_reply::with_retry_after(http_reply::json(refused.status(), &body), refused)

@@ -1,4 +1,4 @@
-//! `/v1/models/MODEL:METHOD`: the same answers in the words of Google's Gemini API. It refuses what that refuses in conversations with tools.
+//! The Gemini API's `/v1/models/MODEL:METHOD`. It rejects the tool conversations that Gemini rejects.
 
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour::Behaviour;
@@ -10,15 +10,15 @@ use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// What a model signs its calls with, and what stands for a signature that another one could not give.
+/// The fake model's signature for its calls, and Google's placeholder for the calls of another model.
 const SIGNATURES: [&str; 2] = ["c2lnbmVk", "skip_thought_signature_validator"];
 
-/// Model and method, if a path has them.
+/// Returns the model and method in a Gemini path.
 pub(crate) fn asked(path: &str) -> Option<(&str, &str)> {
     path.strip_prefix("/v1/models/")?.split_once(':')
 }
 
-/// The part of a request that matters here.
+/// The fields of a `generateContent` request that the fake provider reads.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct GenerateRequest {
@@ -34,13 +34,13 @@ pub(crate) struct GenerateRequest {
 }
 
 impl GenerateRequest {
-    /// What the system says, and the texts of the turns.
+    /// Returns the texts of the system instruction and the turns.
     pub(crate) fn texts(&self) -> Vec<String> {
         [prompt::texts(&self.system_instruction), self.contents.iter().flat_map(prompt::texts).collect()]
             .concat()
     }
 
-    /// What is wrong with the calls of tools and their results.
+    /// Returns Gemini's error for unsigned tool calls, or calls and results that do not pair up.
     pub(crate) fn fault(&self) -> Option<&'static str> {
         let mut n_called = 0;
         for content in &self.contents {
@@ -60,7 +60,7 @@ impl GenerateRequest {
         None
     }
 
-    /// What will be generated for this request.
+    /// Plans the response to this request.
     pub(crate) fn generation(&self, model: &str, behaviour: Behaviour) -> Generation {
         let limit = self.generation_config["maxOutputTokens"].as_u64();
         let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
@@ -69,7 +69,7 @@ impl GenerateRequest {
         Generation { calls: self.called(), ..Generation::new(model, texts + tools, limit, format, behaviour) }
     }
 
-    /// The tools that the answer calls: all of which it may, if it must.
+    /// Returns the tools to call: every allowed tool if the request forces a call, and otherwise none.
     fn called(&self) -> Vec<String> {
         let config = &self.tool_config["functionCallingConfig"];
         if config["mode"] != "ANY" {
@@ -90,7 +90,7 @@ fn parts<'a>(content: &'a Value, kind: &str) -> Vec<&'a Value> {
     content["parts"].as_array().into_iter().flatten().filter(|part| part.get(kind).is_some()).collect()
 }
 
-/// How many tokens of an answer are thoughts: those that a stream brings first.
+/// Returns the number of reasoning tokens. If the model thinks, they fill the first chunk of a stream.
 fn thoughts(generation: &Generation) -> u64 {
     match generation.words {
         Words::Gemini { thinks: true } => generation.tokens / generation.behaviour.chunks.max(1),
@@ -103,7 +103,7 @@ fn thoughts(generation: &Generation) -> u64 {
     }
 }
 
-/// What a stream brings of the answer, from one token to another.
+/// Encodes the stream event for the tokens `from..to`.
 pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> String {
     event(&generated(generation, id, &said(generation, from, to)))
 }
@@ -116,19 +116,19 @@ fn said(generation: &Generation, from: u64, to: u64) -> Vec<Value> {
     vec![part]
 }
 
-/// The last event.
+/// Encodes the last event.
 pub(crate) fn ended(generation: &Generation, id: &str) -> String {
     event(&finished(generation, id, Vec::new()))
 }
 
-/// The whole answer.
+/// Returns the body of a buffered response.
 pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
     let thoughts = thoughts(generation);
     let thought = if thoughts > 0 { said(generation, 0, thoughts) } else { Vec::new() };
     finished(generation, id, [thought, said(generation, thoughts, generation.tokens)].concat())
 }
 
-/// An answer with its end: the calls of tools, and what it cost.
+/// Returns a final response: `parts`, the tool calls, the finish reason and the usage.
 fn finished(generation: &Generation, id: &str, mut parts: Vec<Value>) -> Value {
     let call = |name| json!({"functionCall": {"name": name, "args": {"of": name}}});
     parts.extend(generation.calls.iter().map(call));
@@ -157,14 +157,14 @@ fn event(value: &Value) -> String {
     format!("data: {value}\r\n\r\n")
 }
 
-/// Texts to embed.
+/// A `batchEmbedContents` request.
 #[derive(Debug, Deserialize)]
 pub(crate) struct EmbedRequest {
     requests: Vec<Value>,
 }
 
 impl EmbedRequest {
-    /// The same in OpenAI's words.
+    /// Converts the request to OpenAI's format.
     pub(crate) fn embeddings(&self, model: &str) -> Result<EmbeddingsRequest, serde_json::Error> {
         let input: Vec<String> = self.requests.iter().flat_map(prompt::texts).collect();
         let dimensions = self.requests.first().map(|request| &request["outputDimensionality"]);
@@ -172,14 +172,15 @@ impl EmbedRequest {
     }
 }
 
-/// An answer with vectors in Gemini's words.
+/// Converts an embeddings response from OpenAI's format to Gemini's.
 pub(crate) fn embedded(answer: &Value) -> Value {
     let values = |vector: &Value| json!({"values": vector["embedding"]});
     let embeddings: Vec<Value> = answer["data"].as_array().into_iter().flatten().map(values).collect();
     json!({"embeddings": embeddings, "usageMetadata": {"promptTokenCount": answer["usage"]["prompt_tokens"]}})
 }
 
-/// The same refusal in Google's words, which say in the body what others say by status and headers.
+/// Converts an error response to Google's format. Google reports an invalid key and the retry delay in the
+/// body, where others use the status and headers.
 pub(crate) fn refusal(refused: &Reply) -> Reply {
     let (status, word) = match refused.status() {
         StatusCode::UNAUTHORIZED => (StatusCode::BAD_REQUEST, "INVALID_ARGUMENT"),
@@ -200,7 +201,7 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
     told(status, word, "simulated failure of the fake provider", &details)
 }
 
-/// The refusal of a conversation that is at fault.
+/// Returns a 400 in Google's format.
 pub(crate) fn at_fault(fault: &str) -> Reply {
     told(StatusCode::BAD_REQUEST, "INVALID_ARGUMENT", fault, &[])
 }

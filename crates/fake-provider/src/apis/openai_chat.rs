@@ -1,4 +1,4 @@
-//! `/v1/chat/completions`: what is asked for, what is generated, and the answer in one piece.
+//! OpenAI's `/v1/chat/completions`: the request and the buffered response.
 
 use crate::behaviour::Behaviour;
 use crate::generation::{Generation, Words};
@@ -6,7 +6,7 @@ use crate::{prompt, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The part of a chat request that matters here.
+/// The fields of a chat request that the fake provider reads.
 #[derive(Debug, Deserialize)]
 pub(crate) struct ChatRequest {
     pub(crate) model: String,
@@ -31,24 +31,24 @@ struct StreamOptions {
 }
 
 impl ChatRequest {
-    /// The texts of the messages.
+    /// Returns the texts of the messages.
     pub(crate) fn texts(&self) -> Vec<String> {
         prompt::texts(&self.messages)
     }
 
-    /// What is wrong with the calls of tools and their results.
+    /// Returns the error for tool calls and results that do not pair up.
     pub(crate) fn fault(&self) -> Option<&'static str> {
         prompt::unanswered(&self.messages)
     }
 
-    /// Tokens of messages and tool declarations.
+    /// Counts the tokens of the messages and tool declarations.
     pub(crate) fn prompt_tokens(&self) -> u64 {
         let messages: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
         let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
         messages + tools
     }
 
-    /// What will be generated for this request.
+    /// Plans the response to this request.
     pub(crate) fn generation(&self, behaviour: Behaviour) -> Generation {
         let limit = self.max_completion_tokens.or(self.max_tokens);
         Generation {

@@ -1,14 +1,14 @@
-//! `/v1/embeddings`: a vector for each input, the same for the same input.
+//! OpenAI's `/v1/embeddings`. Each vector depends only on the seed and its input.
 
 use crate::{prompt, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// Short, since nobody measures distances here.
+/// The default vector length. It is short, because the vectors carry no meaning.
 const DIMENSIONS: u64 = 8;
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/// The part of an embeddings request that matters here.
+/// The fields of an embeddings request that the fake provider reads.
 #[derive(Debug, Deserialize)]
 pub(crate) struct EmbeddingsRequest {
     pub(crate) model: String,
@@ -27,17 +27,17 @@ enum Encoding {
 }
 
 impl EmbeddingsRequest {
-    /// The texts to embed.
+    /// Returns the texts to embed.
     pub(crate) fn texts(&self) -> Vec<String> {
         prompt::texts(&self.input)
     }
 
-    /// Tokens of all inputs; an input given in tokens counts them.
+    /// Counts the tokens of all inputs. In an input of token ids, each id counts as one.
     pub(crate) fn prompt_tokens(&self) -> u64 {
         tokens(&self.input)
     }
 
-    /// The answer.
+    /// Returns the response body.
     pub(crate) fn answer(&self, seed: u64) -> Value {
         let vectors: Vec<Value> = (0..)
             .zip(inputs(&self.input))
@@ -67,7 +67,7 @@ fn tokens(input: &Value) -> u64 {
     }
 }
 
-/// One input is a text or an array of tokens; several are an array of those.
+/// Splits `input` into single inputs. Each is a text or an array of token ids.
 fn inputs(input: &Value) -> Vec<&Value> {
     let several = input.as_array().filter(|parts| !parts.first().is_some_and(Value::is_number));
     several.map_or_else(|| vec![input], |parts| parts.iter().collect())

@@ -1,4 +1,4 @@
-//! OpenAI's newer APIs: responses and transcripts, whole and as events of their own.
+//! OpenAI's Responses and transcription APIs, buffered and streamed.
 
 use crate::behaviour::Behaviour;
 use crate::generation::{Generation, Words};
@@ -7,7 +7,7 @@ use crate::{prompt, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The part of a request for a response that matters here.
+/// The fields of a Responses request that the fake provider reads.
 #[derive(Debug, Deserialize)]
 pub(crate) struct ResponsesRequest {
     pub(crate) model: String,
@@ -23,12 +23,12 @@ pub(crate) struct ResponsesRequest {
 }
 
 impl ResponsesRequest {
-    /// What is said in it.
+    /// Returns the texts of the instructions and the input.
     pub(crate) fn texts(&self) -> Vec<String> {
         [prompt::texts(&self.instructions), prompt::texts(&self.input)].concat()
     }
 
-    /// What will be generated for this request, which goes on with so many tokens of before.
+    /// Plans the response to this request. The `history` tokens of earlier responses count as prompt.
     pub(crate) fn generation(&self, behaviour: Behaviour, before: u64) -> Generation {
         let prompt_tokens = before + self.texts().iter().map(|text| prompt::tokens(text)).sum::<u64>();
         let format = Words::Responses { previous: self.previous_response_id.clone() };
@@ -36,7 +36,7 @@ impl ResponsesRequest {
     }
 }
 
-/// What will be written down of a sound: as many tokens as it has bytes for four.
+/// Plans the transcript of an audio file. Every four bytes of audio count as one prompt token.
 pub(crate) fn transcript(model: &str, sound: &[u8], behaviour: Behaviour) -> Generation {
     let by_length = model.contains("whisper");
     Generation {
@@ -61,7 +61,7 @@ fn usage(generation: &Generation) -> Value {
     })
 }
 
-/// What a transcript says of its cost.
+/// Returns a transcript's usage, in seconds or in tokens.
 fn cost(generation: &Generation, by_length: bool) -> Value {
     if by_length {
         return json!({"type": "duration", "seconds": generation.prompt_tokens});
@@ -73,7 +73,7 @@ fn cost(generation: &Generation, by_length: bool) -> Value {
     })
 }
 
-/// A whole answer.
+/// Returns the body of a buffered response or transcript.
 pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
     let words = seeded_text::words(generation.behaviour.seed, 0, generation.completion_tokens());
     match &generation.words {
@@ -98,7 +98,7 @@ fn response(generation: &Generation, id: &str, previous: Option<&str>, words: &s
     })
 }
 
-/// The event that brings some text, after those that come before the first.
+/// Encodes the event for the tokens `from..to`. A response's opening events precede the first.
 pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> String {
     let delta = seeded_text::words(generation.behaviour.seed, from, to - from);
     let Words::Responses { previous } = &generation.words else {
@@ -127,7 +127,7 @@ pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> St
     begun + &event("response.output_text.delta", grown)
 }
 
-/// The last event.
+/// Encodes the last event.
 pub(crate) fn ended(generation: &Generation, id: &str) -> String {
     let whole = whole(generation, id);
     if generation.words == (Words::Transcript { by_length: false }) {

@@ -1,6 +1,7 @@
-//! What is said in a conversation, and what it costs: each answer is billed for the whole conversation before it, as OpenAI does.
+//! The events and billing of a realtime session. As at OpenAI, each response is billed for the whole
+//! conversation before it.
 //!
-//! Sound is speech unless it is all zeros; speech that is followed by zeros has ended.
+//! Audio counts as speech unless it is all zeros. Speech ends when zeros follow it.
 
 use crate::behaviour::{Behaviour, UsageReport};
 use crate::bill::{OpenEntry, Outcome};
@@ -8,13 +9,15 @@ use crate::{prompt, seeded_text};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Characters of base64 in a tenth of a second, which is one token: 24,000 samples a second of two bytes each.
+/// The base64 characters of one audio token, which is a tenth of a second at 24,000 two-byte samples per
+/// second.
 const CHARACTERS_PER_TOKEN: u64 = 6_400;
 
-/// What a request for an answer opens: how it is answered, and its place on the bill.
+/// A callback that opens a response's bill entry, given the model and prompt tokens. It also returns the
+/// current behaviour.
 type Open<'a> = &'a dyn Fn(&str, u64) -> (Arc<Behaviour>, OpenEntry);
 
-/// Tokens that were written and tokens that were spoken.
+/// Counts of text and audio tokens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Tokens {
     text: u64,
@@ -37,16 +40,16 @@ pub(super) struct Session {
     model: String,
     settings: Value,
     said: Tokens,
-    /// What the last prompt had, which is in the cache now.
+    /// The tokens of the last prompt, which now count as cached.
     cached: Tokens,
-    /// Characters of sound that are no part of the conversation yet.
+    /// The base64 characters of audio that are not yet committed to the conversation.
     heard: u64,
     is_speaking: bool,
     answer: Option<Answer>,
     n_answers: u64,
 }
 
-/// An answer under way.
+/// A response in progress.
 #[derive(Debug)]
 struct Answer {
     id: String,
@@ -92,7 +95,7 @@ impl Session {
         self.answer.is_some()
     }
 
-    /// Takes what a client says.
+    /// Handles a client's event, and returns the events to send.
     pub(super) fn hear(&mut self, event: &Value, open: Open<'_>) -> Vec<Value> {
         match event["type"].as_str().unwrap_or_default() {
             "session.update" => {
@@ -171,7 +174,7 @@ impl Session {
         vec![json!({"type": "response.created", "event_id": "event_2", "response": response})]
     }
 
-    /// Says a little more of the answer.
+    /// Generates the next chunk of the response, or completes it.
     pub(super) fn go_on(&mut self) -> Vec<Value> {
         let Some(answer) = &mut self.answer else { return Vec::new() };
         if answer.given == answer.tokens {
@@ -232,7 +235,7 @@ fn error(about: &Value, code: &str) -> Value {
     json!({"type": "error", "event_id": "event_6", "error": error})
 }
 
-/// Replaces what `changes` says, however deep.
+/// Applies `changes` to `settings` recursively.
 fn merge(settings: &mut Value, changes: &Value) {
     let (Value::Object(_), Value::Object(changes)) = (&*settings, changes) else {
         *settings = changes.clone();

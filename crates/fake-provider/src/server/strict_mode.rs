@@ -67,7 +67,7 @@ impl Call<'_> {
         Ok(Some((endpoint.path, bytes)))
     }
 
-    /// Returns the fault that the lenient checks found, unless strict mode has accepted the request.
+    /// Returns the error that the lenient checks found, unless strict mode has accepted the request.
     pub(super) fn lenient(&self, fault: Option<&'static str>) -> Option<&'static str> {
         fault.filter(|_| self.accepted.is_none())
     }

@@ -291,7 +291,8 @@ fn xai(request: &Request<'_>) -> Checked {
     XAI_PARAMETER.forbid(rejected.map(|(_, spelling, _)| spelling), &[&model.name])
 }
 
-/// Checks what OpenRouter passes on to the model's maker. It adapts or drops all other parameters itself.
+/// Checks the reasoning that OpenRouter passes on to the model's maker. It adapts or drops all other
+/// parameters itself.
 fn openrouter(model: &Model, messages: &[Value]) -> Checked {
     let turn_start = messages.iter().rposition(|message| message["role"] == "user").unwrap_or(0);
     let upstream_error = match model.family {
@@ -302,14 +303,15 @@ fn openrouter(model: &Model, messages: &[Value]) -> Checked {
         }
     };
     for (index, message) in messages.iter().enumerate() {
-        // A client may return the text in the pieces in which it was streamed, with the signature last.
+        // A client may return the text in the chunks in which it was streamed, with the signature last.
         let (mut thinking, mut is_signed) = (String::new(), false);
         for detail in list(&message["reasoning_details"]) {
             thinking += text(&detail["text"]);
             let proof = detail["signature"].as_str().or(detail["data"].as_str());
             let Some(proof) = proof.filter(|proof| !proof.is_empty()) else { continue };
             let covered = if model.family == Family::Claude { thinking.as_str() } else { "" };
-            // Google's placeholder passes here too, as Roo Code and Cline send it (github.com/RooCodeInc/Roo-Code).
+            // Google's placeholder passes here too, as Roo Code and Cline send it
+            // (github.com/RooCodeInc/Roo-Code).
             let is_placeholder =
                 model.family == Family::Gemini && proof == "skip_thought_signature_validator";
             DETAILS_INVALID.require(

@@ -94,7 +94,8 @@ impl Model {
     }
 }
 
-/// Reads the version from what follows the family's name: `-sonnet-4-5-20250929`, `-3.7-sonnet` or `4o-mini`.
+/// Reads the version from the text after the family's name: `-sonnet-4-5-20250929`, `-3.7-sonnet` or
+/// `4o-mini`.
 fn version(rest: &str) -> u32 {
     let number = |word: &str| word.trim_end_matches('o').parse::<u32>().ok().filter(|_| word.len() <= 2);
     let words = rest.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());

@@ -23,7 +23,7 @@ pub(super) struct Turn<'a> {
     /// `None` if the model does not think.
     pub(super) reasoning: Option<String>,
     pub(super) reasoning_tokens: u64,
-    /// The text, one piece for each chunk.
+    /// The text, split into one part for each chunk.
     pub(super) pieces: Vec<String>,
     pub(super) calls: Vec<ToolCall>,
 }
@@ -45,7 +45,8 @@ impl Turn<'_> {
         self.reasoning.as_deref().map(|reasoning| if is_omitted { "" } else { reasoning })
     }
 
-    /// Returns the stream's chunks: `start`, and then what `encode` makes of each piece that is not empty.
+    /// Returns the stream's chunks: `start`, and then the encoding of each part of the text that is not
+    /// empty.
     pub(super) fn chunks(&self, mut start: Vec<u8>, mut encode: impl FnMut(&str) -> Vec<u8>) -> Vec<Bytes> {
         let chunk = |piece: &String| {
             let mut events = std::mem::take(&mut start);

@@ -25,7 +25,7 @@ pub(super) struct ToolCall {
     pub(super) arguments: Value,
 }
 
-/// What a request's tool choice allows.
+/// A request's tool choice.
 pub(super) enum Choice<'a> {
     Auto,
     Never,

@@ -1,4 +1,4 @@
-//! Decides what the model does next: the script's next step, a forced call, or text.
+//! Chooses the model's next action: the script's next step, a forced call, or text.
 
 use super::Accepted;
 use super::tool_calls::{Choice, Tool, ToolCall};
