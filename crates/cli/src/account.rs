@@ -10,26 +10,35 @@ use serde_json::json;
 
 #[derive(Subcommand)]
 pub(crate) enum AccountVerb {
-    /// List the users who came through single sign-on or SCIM, or were deactivated.
+    /// List the users of single sign-on and SCIM, and deactivated users.
     List,
-    /// Disable all of a user's keys, logins and JWTs, and wait until no node accepts them.
+    /// Stop a user's access.
+    ///
+    /// This disables all of the user's keys, logins and JWTs, and waits until no node accepts them. See
+    /// `docs/access.md#disable-a-key-or-a-user`.
     Deactivate {
         /// The user's name, or their name at the identity provider.
         user: String,
     },
-    /// Enable what a deactivation disabled. The user must log in again.
+    /// Restore a deactivated user's access.
+    ///
+    /// The user must log in again.
     Activate {
         /// The user's name, or their name at the identity provider.
         user: String,
     },
-    /// Say which person at the identity provider a user is. The refusal of an ambiguous login shows the subject.
+    /// Link a user to a person at the identity provider.
+    ///
+    /// The error of an ambiguous login shows the person's subject. See `docs/sso.md#one-person-one-user`.
     Link {
         /// The user's name.
         user: String,
         /// The person's subject at the issuer.
         subject: String,
     },
-    /// Forget which person a user is, so that the next login with their name links them again.
+    /// Unlink a user from their person at the identity provider.
+    ///
+    /// The next login with the user's name links them again.
     Unlink {
         /// The user's name.
         user: String,

@@ -34,21 +34,28 @@ pub(crate) enum AlertsVerb {
 
 #[derive(Subcommand)]
 pub(crate) enum SoftBudgetVerb {
-    /// Create a soft budget, or change the limit of the one with the same subject, unit and window.
+    /// Create a soft budget, or change its limit.
+    ///
+    /// An existing soft budget is changed if it has the same subject, unit and window. See
+    /// `docs/alerts.md#soft-budgets`.
     #[command(alias = "create")]
     Set {
-        /// Whose spending it watches: key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME,
-        /// provider:NAME or model:NAME.
+        /// The subject whose spending is watched.
+        ///
+        /// Write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, provider:NAME or
+        /// model:NAME.
         subject: Subject,
-        /// 5M (tokens), '$400' or '100 requests', with a window of /hour, /day, /week or /month.
+        /// The limit and its window.
+        ///
+        /// Write 5M (tokens), '$400' or '100 requests', followed by /hour, /day, /week or /month.
         #[arg(value_parser = Limit::parse)]
         limit: Limit,
     },
-    /// List soft budgets, with what they have used.
+    /// List soft budgets and their usage.
     List,
     /// Delete a soft budget.
     Delete {
-        /// Its id in `soft-budget list`.
+        /// The soft budget's id, as `soft-budget list` shows it.
         id: u64,
     },
 }

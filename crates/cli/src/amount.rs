@@ -1,4 +1,4 @@
-//! Turns a limit from the command line into a budget's fields, and says what a budget means.
+//! Converts a limit from the command line to a budget's fields, and describes a budget in words.
 
 use crate::error::CliError;
 use crate::output::{cell, tell};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 pub(crate) const WINDOWS: [&str; 6] = ["lifetime", "minute", "hour", "day", "week", "month"];
 
-/// What requests reserve of a budget.
+/// The reservation modes of a budget.
 pub(crate) const RESERVES: [&str; 2] = ["bound", "estimate"];
 
 /// Returns a new budget, of tokens and for a lifetime unless the limit or `--window` says otherwise.
@@ -30,7 +30,9 @@ pub(crate) fn new_budget(limit: &Limit, window: Option<&str>) -> Result<Value, C
     }))
 }
 
-/// Returns the amount, if as much as the limit says of its unit and period agrees with an existing budget.
+/// Returns the limit's amount for an existing budget.
+///
+/// Fails if the limit names another unit or period, or names no unit for a budget in dollars.
 pub(crate) fn amount_for(budget: &Value, limit: &Limit) -> Result<Value, CliError> {
     let (id, unit) = (&budget["id"], cell(&budget["unit"]));
     Err(CliError::Usage(match (limit.unit, limit.period) {
@@ -43,7 +45,7 @@ pub(crate) fn amount_for(budget: &Value, limit: &Limit) -> Result<Value, CliErro
     }))
 }
 
-/// Tells the user how a limit was understood. A shell turns `"$50/month"` into `0/month`.
+/// Prints how a limit was understood, because a shell turns `"$50/month"` into `0/month`.
 pub(crate) fn echo(budget: &Value, limit: &Limit) {
     tell(&format!("limit: {}", describe(budget)));
     if limit.unit.is_none()

@@ -13,14 +13,20 @@ use std::path::PathBuf;
 #[derive(Args)]
 pub(crate) struct ApplyDocument {
     /// A configuration file in TOML, YAML or JSON.
+    ///
+    /// It may be UTF-8, or UTF-16 with a byte order mark, and have any line endings.
     file: PathBuf,
-    /// Show what would change, and change nothing.
+    /// Show the changes without making them.
     #[arg(long)]
     dry_run: bool,
-    /// Of each table that the file has, delete what it does not list. Keys stay.
+    /// Delete the objects that the file does not list.
+    ///
+    /// This applies only to the tables that the file has, and never to keys.
     #[arg(long)]
     prune: bool,
-    /// Also revoke the client keys that the file's `keys` table does not list. That is permanent.
+    /// Also revoke the client keys that the file's `keys` table does not list.
+    ///
+    /// A revocation is permanent.
     #[arg(long, requires = "prune")]
     revoke_keys: bool,
 }

@@ -1,4 +1,6 @@
-//! The command line as a whole. Each command's own arguments are in its file.
+//! The top-level commands and their help. Each command's own arguments are in its file under `commands/`.
+//!
+//! The doc comments of all clap types are the text of `--help` and of `docs/cli.md`, so write them for users.
 
 use crate::account::AccountVerb;
 use crate::alerts::{AlertsVerb, SoftBudgetVerb};
@@ -59,20 +61,24 @@ const EXIT_CODES: &str = "Exit codes:
   12  one more voter failure would lose the quorum
 Exit codes of a node (docs/errors/README.md has the fix for each):";
 
-/// Those of commands, and those of nodes from their one table.
+/// Returns the help's list of exit codes, with those of a node taken from [`ExitCode`].
 fn exit_codes() -> String {
     let of_nodes = ExitCode::ALL.map(|code| format!("\n  {}  {}", code.number(), code.line()));
     format!("{EXIT_CODES}{}", of_nodes.concat())
 }
 
 /// An AI gateway that runs as a cluster, with budgets that are never overspent.
+///
+/// This binary runs a node, and manages a cluster through the admin API. Values are written as in a
+/// configuration file (`docs/configuration.md#values`), except that durations need a unit. NODE stands for a
+/// node's name or id.
 #[derive(Parser)]
 #[command(name = "quorate", version = VERSION, after_help = exit_codes(), max_term_width = 110)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(crate) connection: Connection,
 
-    /// Output format.
+    /// The output format.
     #[arg(long, short, global = true, value_enum, ignore_case = true, default_value_t = Format::Table, help_heading = "Connection and output")]
     pub(crate) output: Format,
 
@@ -80,10 +86,12 @@ pub(crate) struct Arguments {
     pub(crate) command: Command,
 }
 
-/// Which cluster, and as whom.
+/// The global options that select the cluster and the caller's credentials.
 #[derive(Args, Clone, Default)]
 pub(crate) struct Connection {
-    /// Admin address of any node. A comma-separated list is tried in order.
+    /// The admin address of any node.
+    ///
+    /// The addresses of a comma-separated list are tried in order.
     #[arg(
         long,
         global = true,
@@ -94,7 +102,10 @@ pub(crate) struct Connection {
     )]
     pub(crate) server: Vec<String>,
 
-    /// Admin key. Prefer the variable or a file: other users of this machine can see a command line.
+    /// A key with a role, to use in place of a login.
+    ///
+    /// Prefer the variable or a file, because other users of this machine can see a command line. See
+    /// `docs/access.md`.
     #[arg(
         long,
         global = true,
@@ -104,14 +115,16 @@ pub(crate) struct Connection {
     )]
     pub(crate) token: Option<String>,
 
-    /// File that holds the admin key.
+    /// A file that holds the key for --token.
     #[arg(long, global = true, env = "QUORATE_TOKEN_FILE", help_heading = "Connection and output")]
     pub(crate) token_file: Option<PathBuf>,
 
-    /// Reason for the change, written to the audit log.
+    /// The reason for a change, which is written to the audit log.
     #[arg(long, short = 'm', global = true, help_heading = "Connection and output")]
     pub(crate) reason: Option<String>,
-    /// Which of your roles to use, such as team_admin:search. Default: the most powerful.
+    /// Which of your login's roles to use, such as team_admin:search.
+    ///
+    /// The default is the most powerful one.
     #[arg(
         long = "as",
         global = true,
@@ -126,13 +139,23 @@ pub(crate) struct Connection {
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Run a node.
+    /// Run a node until SIGTERM or Ctrl-C.
+    ///
+    /// The node drains before it exits. It can also start without a configuration file: see
+    /// `docs/install.md#start-without-a-file`.
     Serve(Serve),
-    /// Write ./quorate.toml, with the vendors whose keys are in the environment.
+    /// Write ./quorate.toml for the vendors whose keys are in the environment.
     Init(Starter),
-    /// Run a local cluster, with a fake provider or your own.
+    /// Run a local cluster for development.
+    ///
+    /// It serves a fake provider, or the objects of your configuration file. Ctrl-C or SIGTERM stops it.
     Dev(Dev),
     /// Check a machine or a cluster, and suggest fixes.
+    ///
+    /// The command checks the machine if it is given a configuration file, and the cluster if it is given an
+    /// admin key. It changes nothing, and works without a leader.
+    ///
+    /// It exits with 0 if all checks pass, with 10 for warnings, and with 1 for failures.
     Doctor(Doctor),
     /// Collect diagnostics for a bug report.
     #[command(subcommand)]
@@ -141,9 +164,13 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Save, inspect or restore a backup of the cluster's state.
+    ///
+    /// Read `docs/backup.md` first. Only `snapshot save` needs a running node.
     #[command(subcommand)]
     Snapshot(SnapshotVerb),
     /// Recover a cluster that has permanently lost its quorum.
+    ///
+    /// Read `docs/backup.md` first. These commands work on the data directories of stopped nodes.
     #[command(subcommand)]
     Recover(RecoverVerb),
     #[command(flatten)]
@@ -152,15 +179,22 @@ pub(crate) enum Command {
     ShellFiles(ShellFiles),
 }
 
-/// Commands that ask a cluster.
+/// The commands that run with a client of the admin API.
 #[derive(Subcommand)]
 pub(crate) enum Question {
     /// Call a node's liveness, readiness or cluster probe.
+    ///
+    /// The command needs no key. It exits with 0 if the probe passes, with 7 if it fails, and with 5 if no
+    /// node responds.
     Probe(Probe),
     /// Found, join, inspect or restart a cluster.
+    ///
+    /// `docs/cluster.md` shows these commands in use.
     #[command(subcommand)]
     Cluster(ClusterVerb),
     /// List, drain, remove or replace nodes.
+    ///
+    /// `docs/cluster.md` shows these commands in use.
     #[command(subcommand)]
     Node(NodeVerb),
     /// Configure the autopilot, which promotes and replaces voters.
@@ -176,26 +210,40 @@ pub(crate) enum Question {
     #[command(subcommand)]
     Upgrade(UpgradeVerb),
     /// Manage providers: their addresses, credentials and timeouts.
+    ///
+    /// Most options correspond to keys of the configuration file. See `docs/providers.md`.
     #[command(subcommand)]
     Provider(Verb<ProviderFields>),
     /// List the known vendors, for `provider create --vendor`.
     Vendors,
     /// Manage models: their prices and token limits.
+    ///
+    /// `model show` also lists the source of each price. Most options correspond to keys of the configuration
+    /// file. See `docs/models.md`.
     #[command(subcommand)]
     Model(Verb<ModelFields>),
     /// Update prices and limits from the model catalogue.
     #[command(subcommand)]
     Prices(PricesVerb),
-    /// Manage routes: the model names that clients request, with their targets and fallbacks.
+    /// Manage routes, which are the model names that clients request.
+    ///
+    /// A route has targets and fallbacks. Most options correspond to keys of the configuration file. See
+    /// `docs/routing.md`.
     #[command(subcommand)]
     Route(Verb<RouteFields>),
-    /// Purge the response cache. `route set --cache-ttl` turns it on.
+    /// Purge the response cache.
+    ///
+    /// `route set --cache-ttl` turns the cache on. See `docs/cache.md`.
     #[command(subcommand)]
     Cache(CacheVerb),
     /// Manage guardrails, which screen requests and responses.
+    ///
+    /// A guardrail can be deleted only if it is attached to nothing. See `docs/guardrails.md`.
     #[command(subcommand, alias = "guardrails")]
     Guardrail(Verb<GuardrailFields>),
     /// Manage prompt templates: their versions and labels.
+    ///
+    /// See `docs/prompts.md`.
     #[command(subcommand, alias = "prompts")]
     Prompt(PromptVerb),
     /// Manage organisations.
@@ -210,40 +258,64 @@ pub(crate) enum Question {
     /// List the accounts of single sign-on, or deactivate a user.
     #[command(subcommand)]
     Account(AccountVerb),
-    /// Remove a user, a team or an organisation, with its keys and budgets. Shows the plan first.
+    /// Remove a user, a team or an organisation, with its keys and budgets.
+    ///
+    /// The command prints its plan and asks before it acts. See `docs/tenants.md#offboard`.
     Offboard(Offboard),
     #[command(flatten)]
     Login(LoginCommand),
     /// Encrypt stored credentials, or rotate their key.
+    ///
+    /// See `docs/security.md#encrypt-stored-credentials`.
     #[command(subcommand)]
     Secrets(SecretsVerb),
     /// Manage virtual keys and admin keys.
+    ///
+    /// See `docs/budgets.md`.
     #[command(subcommand)]
     Key(KeyVerb),
     /// Manage budgets, rate limits and concurrency limits.
+    ///
+    /// See `docs/budgets.md`.
     #[command(subcommand)]
     Budget(BudgetVerb),
-    /// Manage soft budgets, which alert and never refuse a request.
+    /// Manage soft budgets, which fire alerts and never reject a request.
     #[command(subcommand)]
     SoftBudget(SoftBudgetVerb),
     /// List alerts, or send a test alert.
+    ///
+    /// See `docs/alerts.md`.
     #[command(subcommand, alias = "alert")]
     Alerts(AlertsVerb),
     /// Show how much of each budget is used.
+    ///
+    /// To count all requests, with or without budgets, use `quorate spend`.
     Usage(Usage),
     /// Report spend by model, team, key or day, with or without budgets.
+    ///
+    /// The command reads the request records of all nodes, and warns if a node is missing from the result.
+    /// See `docs/records.md`.
     Spend(Spend),
     /// List, show or follow the records of requests.
+    ///
+    /// These commands read the records of all nodes, and warn if a node is missing from the result. See
+    /// `docs/records.md`.
     #[command(subcommand)]
     Requests(RequestsVerb),
     /// List or verify the audit log of admin changes.
+    ///
+    /// See `docs/audit.md`.
     #[command(subcommand)]
     Audit(AuditVerb),
-    /// Create or update the objects, keys and budgets in a file.
+    /// Create or update the objects, keys and budgets that a file lists.
+    ///
+    /// See `docs/apply.md`.
     Apply(ApplyDocument),
-    /// Print the objects, keys and budgets as a file for `apply`.
+    /// Print the cluster's objects, keys and budgets as a file for `apply`.
     Export,
-    /// Bring a configuration or keys over from LiteLLM.
+    /// Import a configuration or keys from LiteLLM.
+    ///
+    /// See `docs/litellm.md`.
     #[command(subcommand)]
     Import(ImportVerb),
 }

@@ -23,12 +23,16 @@ const COLUMNS: &[Column] = &[
 
 #[derive(Subcommand)]
 pub(crate) enum AuditVerb {
-    /// List admin changes, newest first. With --all and -o json, this is the export.
+    /// List admin changes, newest first.
+    ///
+    /// To export the log, add --all and -o json.
     List {
-        /// Only changes to this object, such as team:search, or to this kind of object, such as budget.
+        /// List only the changes to this object or kind of object.
+        ///
+        /// An example of an object is team:search, and one of a kind is budget.
         #[arg(long)]
         object: Option<String>,
-        /// Only changes by the admin key with this id.
+        /// List only the changes by this actor, given as a key's id or as user:NAME.
         #[arg(long)]
         actor: Option<String>,
         /// The most entries to list.
@@ -39,6 +43,8 @@ pub(crate) enum AuditVerb {
         all: bool,
     },
     /// Check that the log is one unaltered hash chain.
+    ///
+    /// The command exits with 7 if a check fails.
     Verify {
         /// Also check an earlier export, and that the cluster's log continues it.
         #[arg(long)]
@@ -92,7 +98,8 @@ impl AuditVerb {
     }
 }
 
-/// A whole object would not fit on a line, so only a budget's limit is kept of it.
+/// Reduces a created, deleted or written object to its `limit`, if any. A whole object would not fit on a
+/// line.
 fn shorten(item: &mut Value) {
     if ["create", "delete", "write"].iter().any(|action| item["action"] == *action) {
         for side in ["before", "after"] {
@@ -169,7 +176,7 @@ fn chain(source: &str, items: &[Value]) -> Result<Vec<Entry>, CliError> {
     }
 }
 
-/// Only `at_ms` is hashed, while people read `at`.
+/// Returns whether the text `at` matches `at_ms`. Only `at_ms` is hashed, but people read `at`.
 fn is_same_time(text: Option<&str>, millis: u64) -> bool {
     text.and_then(|text| text.parse::<jiff::Timestamp>().ok())
         .is_some_and(|at| u64::try_from(at.as_millisecond()) == Ok(millis))
@@ -194,7 +201,8 @@ fn entry(item: &Value) -> Option<Entry> {
     })
 }
 
-/// Checks that the log has the export's last entry, or the one after it. Its hash vouches for all earlier ones.
+/// Checks that the log has the export's last entry, or the one after it. That entry's hash covers all earlier
+/// ones.
 fn check_continues(export: &[Entry], log: &[Entry]) -> Result<(), String> {
     let Some(last) = export.last() else { return Ok(()) };
     let hash_in_log = log.iter().find_map(|entry| match entry.number.checked_sub(last.number) {

@@ -1,4 +1,4 @@
-//! `quorate authority`: who signs the certificates that nodes show each other.
+//! `quorate authority`: shows and rotates the certificate authority for TLS between nodes.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -7,22 +7,27 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
-/// What can be done with the certificate authority.
 #[derive(Subcommand)]
 pub(crate) enum AuthorityVerb {
     /// Show the roots, each node's certificate and a rotation's progress.
     Show,
-    /// Replace the root and all certificates, without downtime. Needs -m.
+    /// Replace the root and all certificates, without downtime.
+    ///
+    /// The new root is a generated one or your own (`docs/operations/certificates.md`). Give a reason with
+    /// -m.
     Rotate(Rotate),
 }
 
-/// What the root is replaced by.
 #[derive(Args)]
 pub(crate) struct Rotate {
-    /// The certificate of your own authority, in PEM. Default: the cluster generates a root.
+    /// The certificate of your own authority, in PEM.
+    ///
+    /// Without it, the cluster generates a root.
     #[arg(long, value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
-    /// The authority's private key: Ed25519, ECDSA or RSA, as PKCS#8 in PEM. Every node stores it.
+    /// The authority's private key, as PKCS#8 in PEM.
+    ///
+    /// It may be an Ed25519, ECDSA or RSA key. Every node stores it.
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
 }
@@ -78,9 +83,9 @@ impl AuthorityVerb {
     }
 }
 
-/// The root that goes is trusted until the last member has followed.
+/// Warns of unreachable nodes, because the old root stays trusted until every member has switched.
 async fn warn_of_silent_nodes(client: &Client) {
-    // It is replaced all the same if nobody can say who is silent.
+    // The rotation proceeds even if the nodes cannot be listed.
     let Ok(nodes) = client.get("/nodes").await else { return };
     let is_silent = |node: &&Value| node["is_reachable"] == false;
     for name in nodes["items"]

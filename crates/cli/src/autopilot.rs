@@ -1,4 +1,4 @@
-//! `quorate autopilot`: who decides about votes, and by what.
+//! `quorate autopilot`: configures the automatic promotion and replacement of voters.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -7,32 +7,43 @@ use clap::{Args, Subcommand};
 use quorate_input::duration;
 use serde_json::{Value, json};
 
-/// What can be done with the autopilot.
 #[derive(Subcommand)]
 pub(crate) enum AutopilotVerb {
     /// Show the autopilot's settings.
     Show,
-    /// Change only the settings that you give.
+    /// Set the number of voters and the autopilot's delays.
+    ///
+    /// Only the settings that you give are changed.
     Set(Wanted),
-    /// Stop automatic membership changes. Requested replacements continue.
+    /// Stop automatic membership changes.
+    ///
+    /// Requested replacements continue.
     Pause,
     /// Resume automatic membership changes.
     Resume,
 }
 
-/// What may be set.
+/// The settings to change.
 #[derive(Args)]
 pub(crate) struct Wanted {
     /// The desired number of voters: 1, 3, 5 or 7.
+    ///
+    /// A new cluster has 5.
     #[arg(long)]
     target: Option<u32>,
-    /// How long a learner must be caught up before it is promoted, such as 10s.
+    /// How long a learner must be caught up before it is promoted.
+    ///
+    /// A new cluster has 10s.
     #[arg(long, value_parser = duration::millis)]
     stable: Option<u64>,
-    /// How long a voter must be unreachable before a learner replaces it, such as 15m.
+    /// How long a voter must be unreachable before a learner replaces it.
+    ///
+    /// A new cluster has 15m.
     #[arg(long, value_parser = duration::millis)]
     dead_voter: Option<u64>,
-    /// How long a learner must be unreachable before it is removed, such as 24h.
+    /// How long a learner must be unreachable before it is removed.
+    ///
+    /// A new cluster has 24h.
     #[arg(long, value_parser = duration::millis)]
     dead_learner: Option<u64>,
 }

@@ -14,18 +14,25 @@ use quorate_domain::Subject;
 use quorate_input::Limit;
 use serde_json::{Value, json};
 
-/// What can be done with budgets.
 #[derive(Subcommand)]
 pub(crate) enum BudgetVerb {
     /// Create a budget, a rate limit or a concurrency limit.
     Create {
-        /// What the limit applies to: key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME,
-        /// end-user:ORG/ID, end-user:ORG/* (each end user separately), provider:NAME, model:NAME or
+        /// The subject that the limit applies to.
+        ///
+        /// Write key:ID, key:ID/model:ROUTE, user:NAME, team:NAME, org:NAME, tag:NAME, end-user:ORG/ID,
+        /// end-user:ORG/* (each end user separately), provider:NAME, model:NAME or
         /// credential:PROVIDER/NUMBER.
         subject: Subject,
-        /// A budget: 5M (tokens), '$12.50' or '100 requests', with an optional window of /minute, /hour,
-        /// /day, /week or /month. A rate limit, which refills continuously: '60 rpm' or '100k tpm' (also rps,
-        /// rph, rpd, tps, tph, tpd). A concurrency limit: '10 permits'.
+        /// The amount, with its unit and period.
+        ///
+        /// For a budget, write 5M (tokens), '$12.50' or '100 requests', with an optional window of /minute,
+        /// /hour, /day, /week or /month.
+        ///
+        /// For a rate limit, which refills continuously, write '60 rpm' or '100k tpm'. The units rps, rph,
+        /// rpd, tps, tph and tpd also work.
+        ///
+        /// For a concurrency limit, write '10 permits'. See `docs/budgets.md#kinds-of-limit`.
         #[arg(value_parser = Limit::parse)]
         limit: Limit,
         /// The window, if the limit does not include one.
@@ -33,12 +40,16 @@ pub(crate) enum BudgetVerb {
         window: Option<String>,
         #[command(flatten)]
         calendar: CalendarFields,
-        /// When and how a lifetime budget settles the grants of dead nodes: never (run `budget resolve`
-        /// yourself), as-spent=24h or as-reported-may-overspend=24h, with any duration.
+        /// When and how a lifetime budget settles the grants of dead nodes.
+        ///
+        /// Write as-spent=24h or as-reported-may-overspend=24h, with any duration. With never, you run
+        /// `budget resolve` yourself. See `docs/quotas.md#dead-nodes`.
         #[arg(long, value_parser = resolve::rule)]
         auto_resolve: Option<Value>,
-        /// What a request reserves: the most it can cost (bound) or, for a token rate limit, its expected
-        /// usage (estimate). Usage above an estimate delays later requests.
+        /// The amount that a request reserves.
+        ///
+        /// With bound, it reserves the most that it can cost. With estimate, which is for token rate limits,
+        /// it reserves its expected usage. Usage above an estimate delays later requests.
         #[arg(long, value_parser = RESERVES, ignore_case = true)]
         reserve: Option<String>,
         /// For end-user:ORG/*, the most end users that get a default budget.
@@ -61,12 +72,14 @@ pub(crate) enum BudgetVerb {
         /// The budget's id.
         id: u64,
         /// The new limit, in the same unit.
+        ///
+        /// Write only the amount, such as 600 or '$2', without a period.
         #[arg(value_parser = Limit::parse, required_unless_present_any = ["auto_resolve", "reserve", "end_users_max"])]
         limit: Option<Limit>,
         /// How the grants of dead nodes are settled; see `budget create`.
         #[arg(long, value_parser = resolve::rule)]
         auto_resolve: Option<Value>,
-        /// What a request reserves; see `budget create`.
+        /// The amount that a request reserves; see `budget create`.
         #[arg(long, value_parser = RESERVES, ignore_case = true)]
         reserve: Option<String>,
         /// For end-user:ORG/*, the most end users that get a default budget.
@@ -78,23 +91,30 @@ pub(crate) enum BudgetVerb {
         /// The budget's id.
         id: u64,
     },
-    /// Show what is spent, granted, in doubt and free in a budget.
+    /// Show how much of a budget is spent, granted, in doubt and free.
     Explain {
         /// The id of a budget, or a subject such as key:17.
         which: String,
     },
-    /// Show how a budget's records and adjustments add up to what the ledger counts.
+    /// Show how a budget's records and adjustments add up to the ledger's total.
+    ///
+    /// Given a subject, the command skips its rate limits and concurrency limits. See
+    /// `docs/records.md#reconcile-a-budget`.
     Reconcile {
         /// The id of a budget, or a subject such as key:17.
         which: String,
     },
-    /// Raise a limit for a time. It falls back by itself.
+    /// Raise a limit temporarily.
+    ///
+    /// The increase lasts for the time that you give, or until the budget's window ends.
     Increase(increase::Increase),
-    /// Settle the grants of dead nodes, so that the rest can be spent again. Needs -m.
+    /// Settle the grants of dead nodes, so that the rest can be spent again.
+    ///
+    /// Give a reason with -m. See `docs/quotas.md`.
     Resolve(Resolution),
 }
 
-/// What was spent, as far as nodes have reported.
+/// The options of `quorate usage`, which shows spending as far as the nodes have reported it.
 #[derive(Args)]
 pub(crate) struct Usage {
     /// Show only this subject's usage.
@@ -222,7 +242,7 @@ fn of(path: &str, subject: Option<&Subject>) -> String {
     }
 }
 
-/// What is to change of a budget.
+/// The fields that `budget set` changes.
 struct Changes {
     limit: Option<Limit>,
     auto_resolve: Option<Value>,

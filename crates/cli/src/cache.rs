@@ -12,28 +12,30 @@ use serde_json::{Value, json};
 #[derive(Subcommand)]
 pub(crate) enum CacheVerb {
     /// Invalidate cached responses on all nodes.
+    ///
+    /// Give exactly one of the options that select the responses. See `docs/cache.md#purge`.
     Purge(PurgeTarget),
 }
 
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct PurgeTarget {
-    /// The responses of this route.
+    /// Purge the responses of this route.
     #[arg(long)]
     route: Option<Name>,
-    /// The responses that were stored for the key with this id.
+    /// Purge the responses that were stored for the key with this id.
     #[arg(long, value_name = "ID")]
     key: Option<u64>,
-    /// The responses that were stored for this user's keys.
+    /// Purge the responses that were stored for this user's keys.
     #[arg(long)]
     user: Option<Name>,
-    /// The responses that were stored for this team's keys.
+    /// Purge the responses that were stored for this team's keys.
     #[arg(long)]
     team: Option<Name>,
-    /// The responses that were stored for this organisation's keys.
+    /// Purge the responses that were stored for this organisation's keys.
     #[arg(long, alias = "organization", aliases = ["org", "organization"])]
     organisation: Option<Name>,
-    /// All responses.
+    /// Purge all responses.
     #[arg(long)]
     all: bool,
 }
@@ -41,16 +43,24 @@ pub(crate) struct PurgeTarget {
 #[derive(Args)]
 #[command(next_help_heading = "Response cache")]
 pub(crate) struct CacheFlags {
-    /// Cache responses for this long, such as 10m; `-` turns the cache off. The other options need it.
+    /// Cache responses for this long, such as 10m.
+    ///
+    /// `-` turns the cache off. The other cache options need this one. See `docs/cache.md`.
     #[arg(long, value_parser = ttl, value_name = "DURATION")]
     cache_ttl: Option<Value>,
-    /// The clients that share responses. Default: key.
+    /// The clients that share responses.
+    ///
+    /// The default is key.
     #[arg(long, value_parser = ["key", "team", "organisation", "organization"], value_name = "SCOPE")]
     cache_scope: Option<String>,
-    /// How long a request waits for an identical one that is in flight. Default: 20s.
+    /// How long a request waits for an identical one that is in flight.
+    ///
+    /// The default is 20s.
     #[arg(long, value_parser = duration::millis, value_name = "DURATION")]
     cache_wait: Option<u64>,
-    /// Also serve similar questions, embedded through this route; `-` turns that off.
+    /// Also serve similar questions, embedded through this route.
+    ///
+    /// `-` turns that off. See `docs/cache.md#semantic-cache`.
     #[arg(long, value_name = "ROUTE")]
     semantic_embedding_route: Option<String>,
     /// The share of requests that may get a wrong response, such as 1% (the default).
@@ -59,10 +69,14 @@ pub(crate) struct CacheFlags {
     /// A fixed cosine similarity from which responses are served, in place of an error rate.
     #[arg(long, value_name = "SIMILARITY")]
     semantic_threshold: Option<String>,
-    /// The similarity below which a learned rule considers no response. Default: 0.75.
+    /// The similarity below which a learned rule considers no response.
+    ///
+    /// The default is 0.75.
     #[arg(long, value_name = "SIMILARITY")]
     semantic_similarity_min: Option<String>,
-    /// The route that decides whether two responses agree. Without one, their texts must be equal.
+    /// The route that decides whether two responses agree.
+    ///
+    /// Without one, their texts must be equal.
     #[arg(long, value_name = "ROUTE")]
     semantic_judge_route: Option<String>,
     /// Only report semantic hits, and send the requests to a provider.

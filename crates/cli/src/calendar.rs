@@ -1,22 +1,25 @@
-//! `--time-zone` and `--week-starts`: whose calendar the windows of budgets follow.
+//! `--time-zone` and `--week-starts`, which set the calendar of a budget's windows.
 
 use crate::error::CliError;
 use clap::Args;
 use serde_json::{Value, json};
 
-/// The calendar of windows.
 #[derive(Args)]
 pub(crate) struct CalendarFields {
-    /// The time zone of the budget's window, such as Europe/Berlin. Default: UTC.
+    /// The time zone of the budget's window, such as Europe/Berlin.
+    ///
+    /// The default is UTC.
     #[arg(long)]
     time_zone: Option<String>,
-    /// The first day of the week, such as sunday. Default: monday.
+    /// The first day of the week, such as sunday.
+    ///
+    /// The default is monday.
     #[arg(long)]
     week_starts: Option<String>,
 }
 
 impl CalendarFields {
-    /// Puts the fields into each of these budgets to which they mean something.
+    /// Sets each given field on the budgets whose window it applies to. Fails if it applies to none.
     pub(crate) fn put_into(&self, budgets: &mut [Value]) -> Result<(), CliError> {
         put(budgets, "time_zone", self.time_zone.as_deref(), |window| {
             window.is_string() && window != "lifetime"

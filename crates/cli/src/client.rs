@@ -1,5 +1,7 @@
-//! Asks the admin API. A change is sent to the first node that can be reached, and to no other; what changes nothing is asked of one after the
-//! other until somebody knows.
+//! The client of the admin API.
+//!
+//! A write goes to the first node that can be reached, and to no other. A read is tried on one node after
+//! another until one gives a definite response.
 
 pub(crate) mod saved_login;
 mod servers;
@@ -19,23 +21,24 @@ use servers::Servers;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// An agreement takes up to five seconds, and a new leader may have to be found first.
+/// The timeout of a write. A commit takes up to five seconds, and a new leader may have to be elected first.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 const CONNECT_LIMIT: Duration = Duration::from_secs(3);
-/// Whoever probes gives up sooner than whoever changes something.
+/// The timeout of a probe, which is shorter than that of a write.
 const PROBE_LIMIT: Duration = Duration::from_secs(5);
-/// A node looks for a leader for five seconds before it says that there is none.
+/// The timeout of a read. A node looks for a leader for five seconds before it reports that there is none.
 const KNOW_LIMIT: Duration = Duration::from_secs(15);
-/// Who is silent for longer is asked no more alone.
+/// The time without a response after which a read is also sent to the next node.
 const PATIENCE: Duration = Duration::from_millis(500);
-/// The same where the answer is all of the state, which is copied first.
+/// The same delay for a download. A snapshot takes longer, because the node first copies its whole state.
 const COPY_PATIENCE: Duration = Duration::from_secs(5);
-/// Where all nodes are asked: who is silent for longer after the others have answered is left out.
+/// When all nodes are queried, how long to wait for the rest after the latest successful response.
 const GRACE: Duration = Duration::from_secs(1);
-/// A node asks its seeds for half a minute, and the last one may take seconds more to say nothing.
+/// The timeout of a join. A node tries its seeds for half a minute, and its last attempt may take some
+/// seconds more.
 const JOIN_LIMIT: Duration = Duration::from_secs(60);
 
-/// Parts of the messages of a failed handshake, and what helps.
+/// Fragments of the errors of failed TLS handshakes, each with its fix.
 const TLS_HINTS: [(&str, &str); 6] = [
     (
         "CaUsedAsEndEntity",
@@ -51,7 +54,7 @@ const TLS_HINTS: [(&str, &str); 6] = [
     ("InvalidContentType", "the port may not use TLS: write http://"),
 ];
 
-/// The admin API of a cluster.
+/// A client of a cluster's admin API.
 #[derive(Clone)]
 pub(crate) struct Client {
     http: reqwest::Client,
@@ -64,7 +67,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) fn new(connection: Connection) -> Result<Self, CliError> {
-        // Only the first call counts, and all of them install the same.
+        // Only the first call has an effect, and all calls install the same provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let built = connection
             .tls
@@ -95,7 +98,7 @@ impl Client {
         })
     }
 
-    /// Returns a client of these servers with the token of `quorate login`, whatever key was given.
+    /// Returns a client of these servers that uses the token of `quorate login`, even if a key was given.
     pub(crate) fn with_saved_login(&self, servers: &[String]) -> Self {
         Self { servers: Servers::new(servers.to_vec()), token: saved_login::token(servers), ..self.clone() }
     }
@@ -115,37 +118,37 @@ impl Client {
         self.token != saved_login::token(self.servers())
     }
 
-    /// A client of one node.
+    /// Creates a client of one node.
     pub(crate) fn of(server: String, token: Option<String>) -> Result<Self, CliError> {
         Self::new(Connection { server: vec![server], token, ..Connection::default() })
     }
 
-    /// The same client of one node alone.
+    /// Returns a copy of this client that calls only `server`.
     pub(crate) fn only(&self, server: &str) -> Self {
         Self { servers: Servers::new([server.to_owned()]), ..self.clone() }
     }
 
-    /// The same client of the first node that was named: nobody else can say what is asked of itself.
+    /// Returns a copy of this client that calls only the first server, for requests about that node itself.
     pub(crate) fn only_first(&self) -> Self {
         self.only(self.servers.first())
     }
 
-    /// Where the node with this admin address is reached.
+    /// Returns the URL of the node with this admin address.
     pub(crate) fn url_of(&self, admin_address: &str) -> String {
         self.servers.url_of(admin_address)
     }
 
-    /// Whether a reason goes with its changes.
+    /// Returns whether a reason was given for changes.
     pub(crate) fn says_why(&self) -> bool {
         self.reason.as_ref().is_some_and(|reason| !reason.trim().is_empty())
     }
 
-    /// Whether the first node serves requests.
+    /// Returns whether the first node is ready for client requests.
     pub(crate) async fn is_ready(&self) -> bool {
         self.is_ready_within(ANSWER_LIMIT, self.servers.first()).await
     }
 
-    /// Whether the node at this admin address serves requests.
+    /// Returns whether the node at this admin address is ready for client requests.
     pub(crate) async fn is_ready_at(&self, address: &str) -> bool {
         self.is_ready_within(CONNECT_LIMIT, &self.url_of(address)).await
     }
@@ -155,7 +158,8 @@ impl Client {
         asked.is_ok_and(|response| response.status().is_success())
     }
 
-    /// What each node says, asked at the same time at its own admin address. Who does not answer is left out.
+    /// Gets `path` from all nodes concurrently, each at its own admin address. Leaves out the nodes that
+    /// fail.
     pub(crate) async fn ask_each(
         &self,
         nodes: impl Iterator<Item = (u64, String)>,
@@ -165,7 +169,7 @@ impl Client {
         answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).collect()
     }
 
-    /// The same, with why a node has not answered.
+    /// Works like [`Client::ask_each`], but also returns the error of each node that fails.
     pub(crate) async fn hear_each(
         &self,
         nodes: impl Iterator<Item = (u64, String)>,
@@ -185,7 +189,7 @@ impl Client {
         answers
     }
 
-    /// What the first node says to a probe, which needs no key.
+    /// Calls a probe on the first node, which needs no key, and returns its text.
     pub(crate) async fn probe(&self, path: &str) -> Result<String, CliError> {
         let server = self.servers.first().to_owned();
         let asked = self.http.get(format!("{server}{path}")).timeout(PROBE_LIMIT).send().await;
@@ -202,12 +206,12 @@ impl Client {
         }
     }
 
-    /// The nodes that were named.
+    /// Returns the URLs of the servers that were given.
     pub(crate) fn servers(&self) -> &[String] {
         self.servers.urls()
     }
 
-    /// What the first node says on a path that needs no key, whatever the status.
+    /// Returns the first node's response on a path that needs no key, regardless of the status.
     pub(crate) async fn text(&self, path: &str) -> Result<String, CliError> {
         let server = self.servers.first().to_owned();
         let asked = self.http.get(format!("{server}{path}")).timeout(PROBE_LIMIT).send().await;
@@ -216,7 +220,7 @@ impl Client {
         asked.map_err(|error| failed(&error))?.text().await.map_err(|error| failed(&error))
     }
 
-    /// Returns the HTTP client, for a server that is no node. It has no key.
+    /// Returns the plain HTTP client, for servers other than nodes. It sends no key.
     pub(crate) const fn http(&self) -> &reqwest::Client {
         &self.http
     }
@@ -225,7 +229,7 @@ impl Client {
         self.know(Method::GET, path, None).await
     }
 
-    /// What a change would do; nothing is changed.
+    /// Returns the plan of a change, without making the change.
     pub(crate) async fn preview(&self, path: &str, body: &Value) -> Result<Value, CliError> {
         self.know(Method::POST, &format!("{path}?dry_run=true"), Some(body)).await
     }
@@ -234,7 +238,7 @@ impl Client {
         self.change(ANSWER_LIMIT, Method::POST, path, Some(body)).await
     }
 
-    /// Begins to read what is too large to be read at once. How long all of it takes is up to the network.
+    /// Starts the download of a response that is too large to buffer. The download as a whole has no timeout.
     pub(crate) async fn download(&self, path: &str) -> Result<Download, CliError> {
         let begin = async |server: &str| {
             let request = self.request(Method::GET, server, path, None);
@@ -249,7 +253,7 @@ impl Client {
         self.servers.first_to_know(COPY_PATIENCE, begin).await
     }
 
-    /// Lets a node join a cluster, which takes as long as its seeds do.
+    /// Makes a node join a cluster. The timeout is longer, because the node may have to try several seeds.
     pub(crate) async fn join(&self, token: &str) -> Result<Value, CliError> {
         let body = json!({ "token": token });
         self.change(JOIN_LIMIT, Method::POST, "/cluster/join", Some(&body)).await
@@ -272,7 +276,8 @@ impl Client {
         self.servers.first_to_know(PATIENCE, ask).await
     }
 
-    /// Goes on to the next node only where the one before was never reached or is in no cluster, so that nothing is done twice.
+    /// Sends a write. It moves on to the next node only if the previous one was not reached or belongs to no
+    /// cluster, so that no change is made twice.
     async fn change(
         &self,
         limit: Duration,
@@ -321,19 +326,19 @@ impl Client {
     }
 }
 
-/// What is read piece by piece.
+/// A response body that is read in chunks.
 pub(crate) struct Download {
     response: reqwest::Response,
     server: String,
 }
 
 impl Download {
-    /// How many bytes there are in all, as far as the node said.
+    /// Returns the size in bytes that the node announced, or 0.
     pub(crate) fn size(&self) -> u64 {
         self.response.content_length().unwrap_or_default()
     }
 
-    /// The next piece; `None` at the end.
+    /// Returns the next chunk, or `None` at the end.
     pub(crate) async fn piece(&mut self) -> Result<Option<Vec<u8>>, CliError> {
         let piece = tokio::time::timeout(ANSWER_LIMIT, self.response.chunk()).await;
         match piece {
@@ -353,7 +358,7 @@ fn token(connection: &Connection) -> Result<Option<Secret<String>>, CliError> {
     Ok(Some(Secret::new(text.trim().to_owned())))
 }
 
-/// What an answer that is not a success says.
+/// Converts an unsuccessful response to an error.
 async fn refusal(server: &str, response: reqwest::Response) -> CliError {
     let status = response.status().as_u16();
     let foreign = || CliError::NotANode { server: server.to_owned(), status };
@@ -391,7 +396,8 @@ fn is_tls_mismatch(error: &reqwest::Error) -> bool {
         .any(|sign| innermost(error).contains(sign))
 }
 
-/// The outer causes only repeat the address.
+/// Returns the root cause of an error, with a hint for TLS failures. The outer causes only repeat the
+/// address.
 pub(crate) fn innermost(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {

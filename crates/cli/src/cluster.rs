@@ -11,7 +11,6 @@ use quorate_domain::Secret;
 use serde_json::json;
 use std::path::PathBuf;
 
-/// What can be done with a cluster as a whole.
 #[derive(Subcommand)]
 pub(crate) enum ClusterVerb {
     /// Found a cluster on the node at --server, and print the first admin key once.
@@ -36,16 +35,25 @@ pub(crate) enum ClusterVerb {
     /// List recent membership changes, newest first.
     Events,
     /// Hand leadership to another voter, and wait until it leads.
+    ///
+    /// The command prints its plan and asks before it acts.
     TransferLeader {
-        /// The new leader's name or id. Default: the most suitable voter.
+        /// The new leader's name or id.
+        ///
+        /// The default is the most suitable voter.
         #[arg(long, value_name = "NODE")]
         to: Option<String>,
         #[command(flatten)]
         how: How,
     },
-    /// Restart each node in turn: drain it, run a restart command, and wait until it is back.
+    /// Drain and restart each node in turn.
+    ///
+    /// For each node, the command drains it, runs the hook, and waits until the node is back. The command
+    /// prints its plan and asks before it acts.
     RollingRestart(RollingRestart),
-    /// Declare a lost node's session dead, so that its grants can be resolved. Needs -m.
+    /// Declare a lost node's session dead, so that its grants can be resolved.
+    ///
+    /// Give a reason with -m.
     Expire {
         /// The session, as `budget explain` shows it.
         session: u64,
@@ -105,7 +113,8 @@ impl ClusterVerb {
     }
 }
 
-/// What is shown names who leads and who would: nothing else is done.
+/// Transfers leadership. The request names the plan's current and next leader, so only the transfer that was
+/// shown can happen.
 async fn transfer_leader(
     client: &Client,
     output: &Output,
@@ -114,7 +123,8 @@ async fn transfer_leader(
 ) -> Result<(), CliError> {
     let path = "/cluster/transfer-leader";
     let planned = client.preview(path, &json!({ "to": to })).await?;
-    // If it names nobody, it is so already or cannot be: then the same plan says so once more.
+    // If the plan names no node, the transfer is unnecessary or impossible. The second plan then reports the
+    // same.
     let id = |node: &str| planned["plan"]["hand_over"][node].as_u64().map(|id| id.to_string());
     let body = json!({ "from": id("from"), "to": id("to").or(to) });
     let done = how.change(client, output, ("transfer leadership", path), &body).await?;

@@ -7,10 +7,11 @@ use quorate_node::Settings;
 use serde_json::json;
 use std::path::PathBuf;
 
-/// What can be done with configuration files.
 #[derive(Subcommand)]
 pub(crate) enum ConfigCommand {
     /// List all problems in a configuration file.
+    ///
+    /// See `docs/configuration.md`.
     Validate {
         /// The configuration file.
         file: PathBuf,

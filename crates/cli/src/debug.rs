@@ -1,4 +1,4 @@
-//! `quorate debug bundle`: what somebody needs who looks into a fault from elsewhere, in one file, without secrets.
+//! `quorate debug bundle`: collects diagnostics from all nodes into one archive without secrets.
 
 mod config;
 
@@ -18,7 +18,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// What every node is asked, and the name of the file with the answer.
+/// The paths that are fetched from every node without a key, each with its file name in the archive.
 const PROBES: &[(&str, &str)] = &[
     ("/livez?verbose", "livez.txt"),
     ("/startupz?verbose", "startupz.txt"),
@@ -27,26 +27,27 @@ const PROBES: &[(&str, &str)] = &[
     ("/clusterz?verbose", "clusterz.txt"),
     ("/metrics", "metrics.txt"),
 ];
-/// The same with an admin key. All answer without a leader.
+/// The paths that need an admin key. All of them work without a leader.
 const OBJECTS: &[(&str, &str)] =
     &[("/cluster", "cluster.json"), ("/machines", "machines.json"), ("/log", "log-level.json")];
-/// A node that takes longer is told of instead.
+/// The timeout of each request that needs an admin key. On a timeout, the file says that the node did not
+/// respond.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Texts that begin like this are keys and join tokens.
+/// The prefixes of API keys and join tokens.
 const SECRETS: [&str; 3] = ["qk_", "sk-", "qj1."];
 
-/// For whoever looks into a fault.
 #[derive(Subcommand)]
 pub(crate) enum Debug {
-    /// Write all nodes' status, probes, metrics and versions to one file, without secrets, prompts or
-    /// budgets.
+    /// Write all nodes' status, probes, metrics and versions to one file.
+    ///
+    /// The bundle has names and addresses, but no secret, prompt, response or budget. The command works
+    /// without a leader.
     Bundle(Bundle),
 }
 
-/// Asks all nodes at the same time, also without a leader.
 #[derive(Args)]
 pub(crate) struct Bundle {
-    /// The file to write, a gzipped tar.
+    /// The `.tar.gz` file to write.
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
     /// Include this configuration file's tables that hold no secret, and its object counts.
@@ -60,7 +61,7 @@ pub(crate) struct Bundle {
     log_lines: usize,
 }
 
-/// Names of files and what is in them.
+/// The contents of the archive's files, by name.
 type Files = BTreeMap<String, String>;
 
 impl Debug {
@@ -94,7 +95,7 @@ impl Bundle {
         Ok(())
     }
 
-    /// What will be written, before it is.
+    /// Returns a description of the bundle, which is printed before the bundle is written.
     fn contents(&self, nodes: &[String]) -> String {
         let asked = PROBES.iter().chain(OBJECTS).map(|(path, _)| path.trim_end_matches("?verbose"));
         let mut lines = vec![format!("{} will contain, from {}:", self.out.display(), nodes.join(", "))];
@@ -111,7 +112,7 @@ impl Bundle {
 }
 
 impl Client {
-    /// Every node that is known: those that were named, and those that any of them names.
+    /// Returns the URLs of the given servers, and of the other members that one of them lists.
     async fn everywhere(&self) -> Vec<String> {
         let mut all = self.servers().to_vec();
         let Ok(machines) = self.get("/machines").await else { return all };
@@ -127,7 +128,7 @@ impl Client {
     }
 }
 
-/// What one node says of itself. What it does not say is told, too.
+/// Fetches one node's diagnostics. The file of a failed request holds the error.
 async fn ask(client: &Client, server: &str) -> Files {
     let node = client.only(server);
     let folder: String = server.split("://").last().unwrap_or(server).replace([':', '/', '[', ']'], "-");
@@ -166,7 +167,7 @@ fn last_lines(text: &str, count: usize) -> String {
     lines.into_iter().skip(skipped).flat_map(|line| [line, "\n"]).collect()
 }
 
-/// Nothing that is written holds a key or a token; this is for what somebody else wrote into a log.
+/// Masks keys and join tokens. Nodes never output them, but another program may have written them to the log.
 fn redact(text: &str) -> String {
     let mut redacted = text.to_owned();
     for secret in SECRETS {
@@ -174,7 +175,7 @@ fn redact(text: &str) -> String {
         let mut kept = parts.next().unwrap_or_default().to_owned();
         for part in parts {
             let is_of_it = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
-            // As in `disk-full`.
+            // A word such as `disk-full` is not a key.
             let ends_word = secret == "sk-" && kept.ends_with(char::is_alphabetic);
             kept.push_str(secret);
             if ends_word {

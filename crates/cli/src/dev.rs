@@ -19,21 +19,23 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use toml::Table;
 
-/// Starts a cluster, waits until it serves, and stops it at Ctrl-C or SIGTERM. The same directory again brings the
-/// same cluster back.
 #[derive(Args)]
 pub(crate) struct Dev {
-    /// Number of nodes.
+    /// The number of nodes, from 1 to 9.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     nodes: u64,
-    /// Directory for the nodes' data and logs. Reusing it restarts the same cluster.
+    /// The directory for the nodes' data and logs.
+    ///
+    /// Reusing it restarts the same cluster.
     #[arg(long, default_value = "quorate-dev")]
     data_dir: PathBuf,
-    /// File that gets the admin key and the addresses, as JSON, once the cluster is ready.
+    /// A file that receives the admin key and the addresses as JSON, once the cluster is ready.
     #[arg(long)]
     ready_file: Option<PathBuf>,
-    /// Configuration file with your own providers, models, routes, keys and budgets, instead of the fake
-    /// provider. It is applied at each start; keys and budgets are only added, never changed.
+    /// A configuration file to serve instead of the fake provider.
+    ///
+    /// It lists your own providers, models, routes, keys and budgets, and is applied at each start. Keys and
+    /// budgets are only added, never changed.
     #[arg(long)]
     config: Option<PathBuf>,
 }
@@ -43,7 +45,8 @@ const START_LIMIT: Duration = Duration::from_secs(90);
 /// The tables of a configuration file that the admin API applies.
 const OBJECTS: [&str; 8] =
     ["providers", "models", "routes", "guardrails", "prompts", "organisations", "teams", "users"];
-/// Nobody watches a development cluster for ten seconds before it is whole.
+/// The delay before a learner is promoted. The usual ten seconds would slow the start of a development
+/// cluster.
 const STABLE_MS: u64 = 1_000;
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
@@ -69,14 +72,14 @@ impl Dev {
         };
         tokio::pin!(provider);
         let ended = until_told_to_stop(cluster, provider.as_mut()).await;
-        // The provider outlives the nodes: requests that end in the drain still need it.
+        // The provider outlives the nodes, because requests that finish during the drain still need it.
         tokio::select! {
             () = stop_all(members) => ended,
             _ = provider => ended,
         }
     }
 
-    /// Starts everything, tells where it is, and notes which nodes end.
+    /// Starts the nodes, prints their addresses, and then reports each node that exits.
     async fn live(
         &self,
         layout: &Layout,
@@ -86,8 +89,8 @@ impl Dev {
         members.push(Member::start(layout, 1)?);
         let token = found(layout, &mut members[0]).await?;
         for id in 2..=self.nodes {
-            // One after the other, so that the node ids of the cluster are those of the folders. Nodes that have
-            // theirs need each other to be ready.
+            // New nodes join one at a time, so that their ids match their folders. Nodes that already have an
+            // id start together, because they need each other to become ready.
             if !layout.has_started(id) {
                 all_ready(members).await?;
                 let made = members[0].client(Some(token.clone()))?.post("/tokens", &json!({})).await?;
@@ -146,7 +149,7 @@ impl Dev {
     }
 }
 
-/// Who answers the requests of a development cluster.
+/// The source of a development cluster's providers.
 enum Serving {
     /// The fake provider at this address.
     Fake(String),
@@ -155,7 +158,8 @@ enum Serving {
 }
 
 impl Serving {
-    /// What the cluster is brought to at each start. Keys and budgets are not objects: the first node's file adds them.
+    /// Returns the objects to apply at each start. Keys and budgets are left out, because the first node's
+    /// file adds them.
     fn objects(&self) -> Value {
         match self {
             Self::Fake(url) => fake::objects(url),
@@ -173,7 +177,7 @@ impl Serving {
     }
 }
 
-/// Founds the cluster on its first start, and gives back the admin token of then.
+/// Founds the cluster on its first start, and returns the first admin key.
 async fn found(layout: &Layout, first: &mut Member) -> Result<String, CliError> {
     let client = first.client(None)?;
     let mut answer = client.post("/cluster/init", &json!({})).await;
@@ -200,7 +204,7 @@ async fn all_ready(members: &mut [Member]) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Whether as many nodes vote as the autopilot would have of them: an odd number.
+/// Returns whether the autopilot has promoted as many voters as it will, which is an odd number.
 async fn votes_are_given(client: &Client) -> Option<bool> {
     let target = client.get("/autopilot").await.ok()?["target"].as_u64()?;
     let (nodes, status) = (client.get("/nodes").await.ok()?, client.get("/cluster").await.ok()?);

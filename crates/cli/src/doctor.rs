@@ -1,4 +1,4 @@
-//! `quorate doctor`: what is wrong with a machine and with a cluster, and what to do about it, before anybody is called at night.
+//! `quorate doctor`: checks a machine and a cluster for problems, and suggests fixes.
 
 mod cluster;
 mod finding;
@@ -13,10 +13,11 @@ use finding::{Findings, State};
 use serde_json::Value;
 use std::path::PathBuf;
 
-/// Check a node's file and its machine (--config), the cluster (--server and an admin key), or both. Changes nothing.
 #[derive(Args)]
 pub(crate) struct Doctor {
-    /// Check this configuration file and this machine. The cluster is checked if there is an admin key.
+    /// Check this configuration file and this machine.
+    ///
+    /// The cluster is checked if there is an admin key.
     #[arg(long, short)]
     config: Option<PathBuf>,
 }

@@ -1,57 +1,57 @@
-//! Why a command did not do what was asked: what, why, what to do next, and an exit code for scripts.
+//! The errors of commands, each with a message, advice and an exit code for scripts.
 
 use std::io;
 use std::time::Duration;
 
-/// Why a command did not do what was asked.
+/// The reason that a command failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {
-    /// The arguments are understood one by one, but not together.
+    /// The arguments are valid one by one, but cannot be used as given.
     #[error("{0}")]
     Usage(String),
-    /// Nobody answered.
+    /// No node responded.
     #[error("no node responded at {servers}: {cause}")]
     NoNode { servers: String, cause: String },
-    /// A change was asked for, and the answer did not come.
+    /// A write got no response.
     #[error("{server} did not respond in time; the change may or may not have been made")]
     TimedOut { server: String },
-    /// What was read broke off.
+    /// A response ended prematurely.
     #[error("the response from {server} was cut off")]
     CutOff { server: String },
-    /// Somebody answered who is no node.
+    /// The server that responded is not a node's admin API.
     #[error("{server} returned status {status}, but not a response of Quorate's admin API")]
     NotANode { server: String, status: u16 },
-    /// The node answers, and says that it is not.
+    /// A probe failed.
     #[error("{said}")]
     NotReady { said: String },
-    /// The cluster refused.
+    /// The cluster rejected the request.
     #[error("{message}")]
     Refused { status: u16, code: String, message: String, next: String },
-    /// The change was made, and the nodes that were not heard of may go on as before.
+    /// A key was withdrawn, but unreachable nodes may still accept it.
     #[error("{what}, but these nodes did not confirm it and may accept it until they reconnect: {nodes}")]
     MayGoOn { what: String, nodes: String },
-    /// A drain takes longer than it was waited for.
+    /// A drain did not finish within the waiting time.
     #[error("{node} has not drained in time: {step}")]
     StillDraining { node: String, step: String },
-    /// A drain is no more.
+    /// A drain was cancelled.
     #[error("{node} is serving again: the drain was cancelled, or the node was restarted")]
     TakenBack { node: String },
-    /// Something that was agreed on has not come about yet.
+    /// A committed change has not taken effect yet.
     #[error("{what} after {within:?}")]
     NotYet { what: String, within: Duration },
-    /// The cluster is not as it should be.
+    /// The cluster is not healthy.
     #[error("{sentence}")]
     Unwell { word: &'static str, sentence: String, next: String, exit: u8 },
-    /// Something is not as it should be to go on.
+    /// A rolling restart cannot safely continue.
     #[error("{0}")]
     Doubt(String),
     /// The audit log or an export of it failed its check.
     #[error("{0}")]
     Unverified(String),
-    /// A rolling restart went no further.
+    /// A rolling restart stopped at a node.
     #[error("stopped at {node}: {cause}")]
     Stopped { node: String, cause: Box<CliError> },
-    /// A file could not be read or written, a process not be started.
+    /// An operation on a file or a process failed.
     #[error("could not {what}: {cause}")]
     Io { what: String, cause: io::Error },
     /// The configuration file has problems.
@@ -60,10 +60,10 @@ pub(crate) enum CliError {
     /// A file to apply or import has problems.
     #[error("{0}")]
     Document(String),
-    /// Checks that did not end well.
+    /// The doctor's checks found warnings or failures.
     #[error("{1}")]
     Found(u8, String),
-    /// A node ended because of a fault, or what it left on its disk cannot be used.
+    /// A node stopped because of a fault, or its data cannot be used.
     #[error("{message}")]
     Node { message: String, next: &'static str, exit: u8 },
 }
@@ -82,7 +82,7 @@ impl From<quorate_node::ConfigError> for CliError {
 }
 
 impl CliError {
-    /// Whether another node may know what this one does not.
+    /// Returns whether the error concerns only one node, so that another node may succeed.
     pub(crate) const fn is_of_one_node(&self) -> bool {
         matches!(
             self,
@@ -93,7 +93,7 @@ impl CliError {
         )
     }
 
-    /// What is printed to people.
+    /// Returns the message and the advice, as printed to standard error.
     pub(crate) fn told(&self) -> String {
         match self.next() {
             "" => format!("error: {self}"),
@@ -132,7 +132,7 @@ impl CliError {
         }
     }
 
-    /// The exit code, as the help tells it.
+    /// Returns the exit code, as the help lists it.
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
             Self::Usage(_) => 2,

@@ -17,22 +17,32 @@ pub(crate) struct GuardrailFields {
     /// The detector or service.
     #[arg(long, value_parser = KINDS)]
     kind: Option<String>,
-    /// What happens to a finding.
+    /// The action to take on a finding.
     #[arg(long, value_parser = ["observe", "block", "mask", "pseudonymize"])]
     action: Option<String>,
-    /// What it screens. Default: both.
+    /// The content to screen.
+    ///
+    /// The default is both.
     #[arg(long, value_parser = ["input", "output", "both"])]
     applies_to: Option<String>,
-    /// A kind of personal data, or a moderation category. Can be repeated; `-` means all, the default.
+    /// A kind of personal data, or a moderation category.
+    ///
+    /// This option can be repeated. `-` means all, which is the default.
     #[arg(long, value_delimiter = ',')]
     entity: Vec<String>,
-    /// A word or phrase, for the kind words. Can be repeated.
+    /// A word or phrase, for the kind words.
+    ///
+    /// This option can be repeated.
     #[arg(long)]
     word: Vec<String>,
     /// A file with one word or phrase per line.
+    ///
+    /// It may be UTF-8, or UTF-16 with a byte order mark, and have any line endings.
     #[arg(long, value_parser = words_in)]
     words_file: Option<Words>,
-    /// A regular expression, for the kind patterns. Can be repeated.
+    /// A regular expression, for the kind patterns.
+    ///
+    /// This option can be repeated.
     #[arg(long)]
     pattern: Vec<String>,
     /// The name of a matched word or pattern, in masks and records.
@@ -41,13 +51,17 @@ pub(crate) struct GuardrailFields {
     /// The provider that has the service's address and credential.
     #[arg(long, help_heading = "External services")]
     provider: Option<String>,
-    /// The timeout of a call. Default: 3s.
+    /// The timeout of a call.
+    ///
+    /// The default is 3s.
     #[arg(long, value_parser = duration::millis, help_heading = "External services")]
     timeout: Option<u64>,
     /// Let content pass when the service fails.
     #[arg(long, help_heading = "External services")]
     fail_open: Option<bool>,
-    /// The language of texts, for Presidio. Default: en.
+    /// The language of texts, for Presidio.
+    ///
+    /// The default is en.
     #[arg(long, help_heading = "External services")]
     language: Option<String>,
     /// The lowest score of a finding, from 0 to 1, for Presidio and OpenAI.
@@ -59,7 +73,7 @@ pub(crate) struct GuardrailFields {
     /// The id or ARN of a Bedrock guardrail.
     #[arg(long, help_heading = "External services")]
     bedrock_id: Option<String>,
-    /// Its version: a number, or DRAFT.
+    /// The version of the Bedrock guardrail: a number, or DRAFT.
     #[arg(long, help_heading = "External services")]
     bedrock_version: Option<String>,
 }

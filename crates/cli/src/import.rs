@@ -12,12 +12,16 @@ use std::path::PathBuf;
 
 #[derive(Subcommand)]
 pub(crate) enum ImportVerb {
-    /// Translate LiteLLM's config.yaml to standard output, and report on each setting. Needs no cluster.
+    /// Translate LiteLLM's config.yaml to standard output.
+    ///
+    /// The command reports on each setting, and needs no cluster.
     Litellm {
         /// LiteLLM's configuration file.
         file: PathBuf,
     },
-    /// Import LiteLLM's organisations, teams, users, keys and spend into a cluster. Can be repeated.
+    /// Import LiteLLM's organisations, teams, users, keys and spend into a cluster.
+    ///
+    /// You can run the import again.
     LitellmKeys(tenants::ImportTenants),
 }
 

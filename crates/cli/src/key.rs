@@ -15,17 +15,22 @@ use quorate_input::Limit;
 use quorate_input::duration;
 use serde_json::{Map, Value, json};
 
-/// What can be done with API keys. A key is revoked, never deleted: its id is not given again.
+/// The subcommands for API keys. A key is revoked rather than deleted, so its id is never reused.
 #[derive(Subcommand)]
 pub(crate) enum KeyVerb {
-    /// Create a virtual key or an admin key. Its secret is shown only once.
+    /// Create a virtual key or an admin key.
+    ///
+    /// Its secret is shown only once.
     Create {
-        /// What the key is for. A role's scope is the key's --organisation, --team or --user.
+        /// The key's role.
+        ///
+        /// The scope of a role is the key's --organisation, --team or --user. See `docs/access.md#roles`.
         #[arg(long, value_enum, ignore_case = true, default_value_t = Role::Client)]
         role: Role,
-        /// A limit for this key: a budget such as 5M/day (tokens), '$12.50/month' or '100 requests/day', a
-        /// rate limit such as '60 rpm' or '100k tpm', or a concurrency limit such as '10 permits'. Can be
-        /// repeated.
+        /// A budget, rate limit or concurrency limit for this key.
+        ///
+        /// Write a budget as 5M/day (tokens), '$12.50/month' or '100 requests/day', a rate limit as '60 rpm'
+        /// or '100k tpm', and a concurrency limit as '10 permits'. This option can be repeated.
         #[arg(long, value_parser = Limit::parse)]
         budget: Vec<Limit>,
         #[command(flatten)]
@@ -35,7 +40,7 @@ pub(crate) enum KeyVerb {
     },
     /// List keys.
     List {
-        /// Only keys with all these words in their id, label, role, state, owner or tags.
+        /// List only the keys with all these words in their id, label, role, state, owner or tags.
         #[arg(long)]
         search: Option<String>,
     },
@@ -44,7 +49,9 @@ pub(crate) enum KeyVerb {
         /// The key's id.
         id: u64,
     },
-    /// Change only the options that you give; the value `-` clears one.
+    /// Change a key's settings.
+    ///
+    /// Only the options that you give are changed, and the value `-` clears one.
     Set {
         /// The key's id.
         id: u64,
@@ -57,7 +64,9 @@ pub(crate) enum KeyVerb {
     Rotate {
         /// The key's id.
         id: u64,
-        /// How long the old secret stays valid, such as 48h; at most 90d.
+        /// How long the old secret stays valid, such as 48h.
+        ///
+        /// The maximum is 90d.
         #[arg(long, value_parser = duration::millis, default_value = "0s")]
         overlap: u64,
     },
@@ -70,7 +79,9 @@ pub(crate) enum KeyVerb {
         /// The key's id.
         id: u64,
     },
-    /// Stop a key until it is enabled, and wait as `key revoke` does.
+    /// Stop a key on all nodes until it is enabled.
+    ///
+    /// The command waits as `key revoke` does.
     Disable {
         /// The key's id.
         id: u64,
@@ -84,70 +95,94 @@ pub(crate) enum KeyVerb {
     Mint,
 }
 
-/// What people decide about a key.
+/// The settings of a key that `key create` and `key set` share.
 #[derive(Args)]
 pub(crate) struct KeyFields {
     /// A display name for the key.
     #[arg(long)]
     label: Option<String>,
-    /// The organisation whose budgets the key spends. Default: that of its team or user.
+    /// The organisation whose budgets the key spends.
+    ///
+    /// The default is that of its team or user.
     #[arg(long, aliases = ["org", "organization"])]
     organisation: Option<String>,
-    /// The team whose budgets the key spends. Default: that of its user.
+    /// The team whose budgets the key spends.
+    ///
+    /// The default is that of its user.
     #[arg(long)]
     team: Option<String>,
     /// The user whose budgets the key spends.
     #[arg(long)]
     user: Option<String>,
-    /// Restrict the key to this route. Can be repeated; `all` lifts the restriction.
+    /// Restrict the key to this route.
+    ///
+    /// This option can be repeated. `all` lifts the restriction.
     #[arg(long)]
     model: Vec<String>,
-    /// A client address or range, such as 192.0.2.0/24, from which alone the key works. Can be repeated; `-` clears the list.
+    /// Restrict the key to this client address or range, such as 192.0.2.0/24.
+    ///
+    /// This option can be repeated. `-` clears the list.
     #[arg(long)]
     address: Vec<String>,
-    /// What a node does with the key's requests once it has been without a quorum for longer than
-    /// `limits.revocation_bound_ms`.
+    /// How a node without a quorum treats the key's requests.
+    ///
+    /// This applies once the node has had no quorum for longer than `limits.revocation_bound_ms`.
     #[arg(long, value_enum, ignore_case = true)]
     without_quorum: Option<WithoutQuorum>,
-    /// What happens to the key's open streams when it is revoked.
+    /// How a revocation affects the key's open streams.
     #[arg(long, value_enum, ignore_case = true)]
     on_revocation: Option<OnRevocation>,
-    /// A tag for all of the key's requests. Can be repeated; `-` clears the list.
+    /// A tag for all of the key's requests.
+    ///
+    /// This option can be repeated. `-` clears the list.
     #[arg(long)]
     tag: Vec<String>,
-    /// A tag that clients may add with the x-quorate-tags header. Can be repeated; `-` clears the list.
+    /// A tag that clients may add with the x-quorate-tags header.
+    ///
+    /// This option can be repeated. `-` clears the list.
     #[arg(long)]
     request_tag: Vec<String>,
     /// Whether requests must name an end user.
     #[arg(long, value_enum, ignore_case = true)]
     end_user: Option<EndUserPolicy>,
-    /// A provider to which the key may send any request, with the cluster's credentials. Can be repeated; `-`
-    /// clears the list.
+    /// A provider to which the key may send any request, with the cluster's credentials.
+    ///
+    /// This option can be repeated. `-` clears the list.
     #[arg(long)]
     passthrough: Vec<String>,
-    /// Use only models in this region; `-` allows any.
+    /// Use only models in this region.
+    ///
+    /// `-` allows any region.
     #[arg(long)]
     region: Option<String>,
     /// Use only models with zero data retention.
     #[arg(long)]
     zero_retention: Option<bool>,
-    /// Record the bodies of requests and responses. Has no effect with --zero-retention.
+    /// Record the bodies of requests and responses.
+    ///
+    /// This has no effect with --zero-retention. See `docs/records.md#bodies`.
     #[arg(long)]
     record_bodies: Option<bool>,
-    /// Let the key's role read recorded bodies. An admin always may.
+    /// Let the key's role read recorded bodies.
+    ///
+    /// An admin always may.
     #[arg(long)]
     read_bodies: Option<bool>,
-    /// A guardrail for all of the key's requests. Can be repeated. Replaces the list; `-` clears it.
+    /// A guardrail for all of the key's requests.
+    ///
+    /// This option can be repeated. The given guardrails replace the list, and `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
-    /// When the key expires: a duration such as 90d, a date, or a time such as 2030-01-31T12:00:00Z.
+    /// When the key expires.
+    ///
+    /// Write a duration such as 90d, a date, or an RFC 3339 time such as 2030-01-31T12:00:00Z.
     #[arg(long)]
     expires: Option<String>,
     #[command(flatten)]
     bounds: BoundFlags,
 }
 
-/// What becomes of a key's requests on a node that does not know whether it was revoked.
+/// The treatment of a key's requests on a node that cannot know whether the key was revoked.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum WithoutQuorum {
     /// Reject them.
@@ -159,7 +194,7 @@ pub(crate) enum WithoutQuorum {
     Open,
 }
 
-/// What becomes of a key's open streams when it is revoked.
+/// The treatment of a key's open streams when it is revoked.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum OnRevocation {
     /// Let them finish.
@@ -177,13 +212,13 @@ pub(crate) enum EndUserPolicy {
     Required,
 }
 
-/// What a key opens.
+/// The role of a key, which determines its permissions.
 #[derive(Clone, Copy, ValueEnum)]
 #[value(rename_all = "snake_case")]
 pub(crate) enum Role {
-    /// Model requests.
+    /// Send model requests.
     Client,
-    /// Everything in the admin API, even if the key has an owner.
+    /// Use the whole admin API, even if the key has an owner.
     Admin,
     /// Read the cluster, and manage its nodes.
     Operator,
@@ -211,7 +246,7 @@ const COLUMNS: &[Column] = &[
     ("EXPIRES", "/expires_at"),
     ("REVISION", "/revision"),
 ];
-/// What of a key is written back when it is changed.
+/// The fields of a key that `key set` writes back.
 const WRITTEN: [&str; 17] = [
     "label",
     "owner",
@@ -264,7 +299,7 @@ impl KeyFields {
         match self.expires.as_deref().map(|text| (text, duration::millis(text))) {
             None => parts,
             Some((_, Ok(millis))) => parts.with("expires_at", Some("-")).with("expires_in_ms", Some(millis)),
-            // The server names the cause.
+            // This looks like a malformed duration. Send it anyway, so that the server explains the error.
             Some((text, Err(_))) if !text.contains(['-', '/']) && text.ends_with(char::is_alphabetic) => {
                 parts.with("expires_in_ms", Some(text))
             }
@@ -358,7 +393,7 @@ async fn change_state(client: &Client, output: &Output, id: u64, verb: &str) -> 
     all_know(&changed, format!("key {id} is {verb}d"))
 }
 
-/// Reads the key, changes the parts, and writes it back if nobody else has changed it meanwhile.
+/// Reads the key, applies the given fields, and writes it back unless it was changed concurrently.
 async fn set(client: &Client, id: u64, given: Map<String, Value>) -> Result<Value, CliError> {
     if given.is_empty() {
         return Err(CliError::Usage("nothing to change: give at least one option".to_owned()));
@@ -374,7 +409,8 @@ async fn set(client: &Client, id: u64, given: Map<String, Value>) -> Result<Valu
     client.put(&format!("{path}?expected_revision={revision}"), &key).await
 }
 
-/// Whether nobody admits any more what the answer says was withdrawn.
+/// Fails if the response says that unreachable nodes may still accept a withdrawn key. `what` describes the
+/// change in the error.
 pub(crate) fn all_know(answer: &Value, what: String) -> Result<(), CliError> {
     let withdrawn = &answer["withdrawn"];
     if withdrawn["by"] != "may_go_on" {

@@ -7,20 +7,25 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// The step that RFC 8628 prescribes.
+/// The increase of the polling interval that RFC 8628 prescribes.
 const SLOW_DOWN_S: u64 = 5;
 /// Enough to outlast a restart, or a minute's rate limit.
 const FAILED_POLLS_MAX: u32 = 15;
 
 #[derive(Subcommand)]
 pub(crate) enum LoginCommand {
-    /// Log in through the company's identity provider, with a browser on any device.
+    /// Log in by single sign-on.
+    ///
+    /// You confirm the login at your company's identity provider, with a browser on any device. See
+    /// `docs/sso.md#log-in`.
     Login,
-    /// End that login on all nodes.
+    /// End your login on all nodes.
     Logout,
     /// Show your role, its scope and its permissions.
     Whoami,
-    /// Print a link that logs a browser in to the console as you. It works once.
+    /// Print a link that logs a browser in to the console as you.
+    ///
+    /// The link works once. See `docs/console.md`.
     Console,
 }
 

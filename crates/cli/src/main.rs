@@ -1,5 +1,6 @@
-//! The `quorate` command: a node (`serve`), a cluster on one machine (`dev`), and everything an operator asks of
-//! a cluster. What was asked for goes to standard output, everything else to standard error.
+//! The `quorate` command, which runs a node (`serve`) or a local cluster (`dev`), and manages a cluster.
+//!
+//! A command's result goes to standard output, and all other messages go to standard error.
 
 mod account;
 mod alerts;

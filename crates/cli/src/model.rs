@@ -8,37 +8,51 @@ use serde_json::{Map, Value, json};
 
 const WRITTEN: &str = "written by the operator";
 
-/// The parts of a model. Prices are in US dollars per million tokens, as providers publish them.
+/// The fields of a model. Prices are in US dollars per million tokens, as providers publish them.
 #[derive(Args)]
 pub(crate) struct ModelFields {
-    /// The provider that serves it.
+    /// The provider that serves the model.
     #[arg(long)]
     provider: Option<Name>,
-    /// The provider's name for the model. Default: the part of the name after the first slash.
+    /// The provider's name for the model.
+    ///
+    /// The default is the part of the name after the first slash.
     #[arg(long)]
     upstream_model: Option<String>,
     /// Dollars per million prompt tokens.
     #[arg(long)]
     input_price: Option<String>,
-    /// Dollars per million prompt tokens found in the provider's cache; by default the input price.
+    /// Dollars per million prompt tokens found in the provider's cache.
+    ///
+    /// The default is the input price.
     #[arg(long)]
     cached_input_price: Option<String>,
-    /// Dollars per million prompt tokens written into the provider's cache; by default the input price.
+    /// Dollars per million prompt tokens written into the provider's cache.
+    ///
+    /// The default is the input price.
     #[arg(long)]
     cache_write_price: Option<String>,
     /// Dollars per million output tokens.
     #[arg(long)]
     output_price: Option<String>,
-    /// Dollars per million reasoning tokens; by default the output price.
+    /// Dollars per million reasoning tokens.
+    ///
+    /// The default is the output price.
     #[arg(long)]
     reasoning_price: Option<String>,
-    /// Dollars per million audio tokens in the prompt; by default the input price.
+    /// Dollars per million audio tokens in the prompt.
+    ///
+    /// The default is the input price.
     #[arg(long)]
     audio_input_price: Option<String>,
-    /// Dollars per million audio tokens found in the provider's cache; by default the audio input price.
+    /// Dollars per million audio tokens found in the provider's cache.
+    ///
+    /// The default is the audio input price.
     #[arg(long)]
     cached_audio_input_price: Option<String>,
-    /// Dollars per million audio output tokens; by default the output price.
+    /// Dollars per million audio output tokens.
+    ///
+    /// The default is the output price.
     #[arg(long)]
     audio_output_price: Option<String>,
     /// The context window: the most tokens of prompt and output together.
@@ -53,31 +67,48 @@ pub(crate) struct ModelFields {
     /// Tokens the provider bills for every message beyond its text.
     #[arg(long)]
     overhead_per_message: Option<u64>,
-    /// The tokenizer for counting prompts. Default: the model catalogue's, if any.
+    /// The tokenizer for counting prompts.
+    ///
+    /// The default is the model catalogue's, if any.
     #[arg(long, value_parser = ["o200k_base", "cl100k_base", "-"])]
     tokenizer: Option<String>,
     /// The request parameter that carries the output limit.
     #[arg(long, value_parser = ["max_tokens", "max_completion_tokens"])]
     output_limit_parameter: Option<String>,
-    /// The most tokens that an image of a prompt can cost; without it a request with an image reserves the context window.
+    /// The most tokens that an image in a prompt can cost.
+    ///
+    /// Without it, a request with an image reserves the context window.
     #[arg(long)]
     image_tokens_max: Option<u64>,
-    /// The most tokens that an audio clip of a prompt can cost; without it a request with audio reserves the context window.
+    /// The most tokens that an audio clip in a prompt can cost.
+    ///
+    /// Without it, a request with audio reserves the context window.
     #[arg(long)]
     audio_tokens_max: Option<u64>,
-    /// The most tokens that a file of a prompt can cost; without it a request with a file reserves the context window.
+    /// The most tokens that a file in a prompt can cost.
+    ///
+    /// Without it, a request with a file reserves the context window.
     #[arg(long)]
     file_tokens_max: Option<u64>,
-    /// What the model accepts besides text. Can be repeated. Default: everything.
+    /// A capability of the model besides text.
+    ///
+    /// This option can be repeated. By default, the model has all of them.
     #[arg(long, value_parser = ["tools", "images", "audio", "files", "json_schema", "none", "-"])]
     takes: Vec<String>,
-    /// The model's region, by a name that you choose. Keys and requests can require it.
+    /// The model's region, by a name that you choose.
+    ///
+    /// Keys and requests can require it.
     #[arg(long)]
     region: Option<String>,
-    /// Whether the provider retains no request data. Keys and requests can require it.
+    /// Whether the provider retains no request data.
+    ///
+    /// Keys and requests can require it.
     #[arg(long)]
     zero_retention: Option<bool>,
-    /// Overrides of what the model accepts in a request, as JSON such as '{"forced_tool":false}'. A null removes one.
+    /// Overrides of the model's request rules, as JSON such as '{"forced_tool":false}'.
+    ///
+    /// The keys are those of `docs/configuration.md#modelsrequest_rules`. A null removes one key, and `-`
+    /// removes all.
     #[arg(long, value_parser = request_rules)]
     request_rules: Option<Value>,
 }
@@ -91,7 +122,7 @@ fn request_rules(text: &str) -> Result<Value, String> {
     serde_json::from_str(text).map_err(|error| error.to_string())
 }
 
-/// What was given of a list; `none` alone is an empty one, and `-` alone takes it away.
+/// Converts the values of `--takes`. `none` alone is an empty list, and `-` alone removes the setting.
 fn takes(given: &[String]) -> Option<Value> {
     match given {
         [] => None,

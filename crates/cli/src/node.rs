@@ -1,4 +1,4 @@
-//! `quorate node`: who belongs to the cluster, and what each node is for.
+//! `quorate node`: lists the cluster's members, and drains, removes, replaces, promotes and demotes them.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -11,10 +11,9 @@ use quorate_membership::DRAIN_WITHIN;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// How long a removed node may take to be out of Raft's membership.
+/// How long to wait for a removed node to leave Raft's membership.
 const REMOVAL: Duration = Duration::from_secs(30);
 
-/// What can be done with a node.
 #[derive(Subcommand)]
 pub(crate) enum NodeVerb {
     /// List the nodes.
@@ -32,9 +31,11 @@ pub(crate) enum NodeVerb {
     /// Take a node out of service.
     ///
     /// The node fails its readiness probe, hands over leadership, finishes its requests and returns its
-    /// grants. Its process keeps running.
+    /// grants. Its process keeps running. The command prints its plan and asks before it acts.
     Drain(Drain),
     /// Put a node back into service.
+    ///
+    /// The command prints its plan and asks before it acts.
     Undrain {
         /// The node's name or id.
         node: String,
@@ -43,7 +44,8 @@ pub(crate) enum NodeVerb {
     },
     /// Remove a drained or dead node permanently.
     ///
-    /// If it was a voter, a learner that is caught up takes its place.
+    /// If it was a voter, a learner that is caught up takes its place. The command prints its plan and asks
+    /// before it acts.
     Remove {
         /// The node's name or id.
         node: String,
@@ -51,10 +53,12 @@ pub(crate) enum NodeVerb {
         how: How,
     },
     /// Let a new node take this node's place.
+    ///
+    /// The command prints its plan and asks before it acts.
     Replace {
         /// The node's name or id.
         node: String,
-        /// Accept the next node that joins, whatever its name and address.
+        /// Accept the next node that joins, regardless of its name and address.
         #[arg(long)]
         by_anyone: bool,
         /// Cancel the replacement.
@@ -64,6 +68,8 @@ pub(crate) enum NodeVerb {
         how: How,
     },
     /// Make a node a voter.
+    ///
+    /// The command prints its plan and asks before it acts.
     Promote {
         /// The node's name or id.
         node: String,
@@ -74,6 +80,8 @@ pub(crate) enum NodeVerb {
         how: How,
     },
     /// Make a node a learner until it is promoted.
+    ///
+    /// The command prints its plan and asks before it acts.
     Demote {
         /// The node's name or id.
         node: String,
@@ -82,7 +90,8 @@ pub(crate) enum NodeVerb {
     },
     /// Confirm that a node which was removed without a drain is not running.
     ///
-    /// `key revoke` then no longer waits for that node's confirmation.
+    /// `key revoke` then no longer waits for that node's confirmation. The command prints its plan and asks
+    /// before it acts.
     ConfirmOff {
         /// The node's id.
         node: String,
@@ -91,7 +100,6 @@ pub(crate) enum NodeVerb {
     },
 }
 
-/// A drain.
 #[derive(Args)]
 pub(crate) struct Drain {
     /// The node's name or id.
@@ -100,7 +108,9 @@ pub(crate) struct Drain {
     /// Drain the node at --server, for example in a preStop hook.
     #[arg(long = "self", id = "itself")]
     itself: bool,
-    /// How long running requests may take before they are cut off. Default: 10m.
+    /// How long running requests may take before they are cut off.
+    ///
+    /// The default is 10m.
     #[arg(long, value_parser = duration::millis)]
     deadline: Option<u64>,
     /// Return without waiting for the drain to finish.
@@ -186,7 +196,7 @@ async fn change(
 }
 
 async fn remove(client: &Client, output: &Output, how: How, node: &str) -> Result<(), CliError> {
-    // By its id from here on: names are free again when their node is gone.
+    // Wait for the node by its id, because its name can be reused once it is gone.
     let id = client.get(&format!("/nodes/{node}")).await?["id"].as_u64().unwrap_or_default();
     if change(client, output, (how, "remove", node), json!({})).await? == Done::Planned {
         return Ok(());
@@ -217,7 +227,7 @@ impl Drain {
         Ok(())
     }
 
-    /// As `rolling-restart` drains.
+    /// Drains a node without asking for confirmation and waits for it, as `rolling-restart` needs.
     pub(crate) async fn surely(
         client: &Client,
         output: &Output,

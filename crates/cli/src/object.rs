@@ -1,4 +1,5 @@
-//! What providers, models, routes and tenants have in common: create, list, show, set, delete.
+//! The subcommands that providers, models, routes, guardrails and tenants share: create, list, show, set and
+//! delete.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -7,50 +8,54 @@ use clap::{Args, Subcommand};
 use quorate_domain::Name;
 use serde_json::{Map, Value, json};
 
-/// What can be done with a kind of named object.
+/// The subcommands for one kind of named object, whose options are `F`.
 #[derive(Subcommand)]
 pub(crate) enum Verb<F: Args> {
-    /// Create one that does not exist yet.
+    /// Create an object of this kind.
+    ///
+    /// The name must not be in use yet.
     Create {
-        /// Its name.
+        /// The object's name.
         name: Name,
         #[command(flatten)]
         fields: F,
     },
-    /// List all.
+    /// List all objects of this kind.
     List,
-    /// Show one.
+    /// Show one object.
     Show {
-        /// Its name.
+        /// The object's name.
         name: Name,
     },
-    /// Change only the options that you give; the value `-` clears one.
+    /// Change an object's settings.
+    ///
+    /// Only the options that you give are changed, and the value `-` clears one.
     Set {
-        /// Its name.
+        /// The object's name.
         name: Name,
         #[command(flatten)]
         fields: F,
     },
-    /// Delete one that nothing uses.
+    /// Delete an object that is not in use.
     Delete {
-        /// Its name.
+        /// The object's name.
         name: Name,
     },
 }
 
-/// The parts of one kind of object, as given on the command line.
+/// The command-line options of one kind of object.
 pub(crate) trait Fields: Args {
-    /// Its path in the admin API.
+    /// The collection's path in the admin API.
     const PATH: &'static str;
-    /// What it is called.
+    /// The name of the kind, for messages.
     const KIND: &'static str;
-    /// What a list shows.
+    /// The columns of `list`.
     const COLUMNS: &'static [Column];
 
-    /// The parts that were given.
+    /// Returns the fields that were given on the command line.
     fn given(&self) -> Parts;
 
-    /// Fills in what a new object can do without being told.
+    /// Adds the defaults of a new object that derive from its name.
     fn complete(_name: &Name, _parts: &mut Map<String, Value>) {}
 
     /// Prints a list of objects.
@@ -64,15 +69,15 @@ pub(crate) trait Fields: Args {
     }
 }
 
-/// Parts of an object, by their names in the admin API.
+/// Some fields of an object, by their names in the admin API.
 #[derive(Default)]
 pub(crate) struct Parts(Map<String, Value>);
 
-/// What the admin API adds to what people wrote.
+/// The read-only fields that the admin API adds to an object.
 const ADDED: [&str; 3] = ["revision", "created_at", "updated_at"];
 
 impl Parts {
-    /// Adds a part if it was given; `-` stands for nothing.
+    /// Adds a field if it was given. The value `-` becomes `null`.
     pub(crate) fn with(mut self, name: &str, value: Option<impl Into<Value>>) -> Self {
         if let Some(value) = value {
             let value = value.into();
@@ -82,7 +87,7 @@ impl Parts {
         self
     }
 
-    /// Adds parts of a part, if there are any.
+    /// Adds a nested object, unless it is empty.
     pub(crate) fn within(self, name: &str, inner: Self) -> Self {
         let given = (!inner.0.is_empty()).then_some(Value::Object(inner.0));
         self.with(name, given)
@@ -124,7 +129,7 @@ impl<F: Fields> Verb<F> {
     }
 }
 
-/// Reads the object, changes the parts, and writes it back if nobody else has changed it meanwhile.
+/// Reads the object, applies the given fields, and writes it back unless it was changed concurrently.
 async fn set(client: &Client, path: &str, given: Parts) -> Result<Value, CliError> {
     let given = given.into_map();
     if given.is_empty() {
@@ -145,7 +150,7 @@ async fn set(client: &Client, path: &str, given: Parts) -> Result<Value, CliErro
     client.put(&format!("{path}?expected_revision={revision}"), &object).await
 }
 
-/// Puts parts over what is there; an object inside is changed part by part.
+/// Merges `over` into `under`. Nested objects are merged field by field.
 pub(crate) fn overlay(under: &mut Map<String, Value>, over: Map<String, Value>) {
     for (name, value) in over {
         match (under.get_mut(&name), value) {

@@ -1,4 +1,4 @@
-//! `quorate offboard`, and the lists of keys that the end of a person's or a key's access stops or leaves running.
+//! `quorate offboard`. Also prints the keys that stop or keep working when a user's or a key's access ends.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -28,7 +28,7 @@ const CREATED_KEYS: [(&str, &str); 2] = [
 
 #[derive(Args)]
 pub(crate) struct Offboard {
-    /// user:NAME, team:NAME or org:NAME.
+    /// The tenant to remove: user:NAME, team:NAME or org:NAME.
     subject: String,
     #[command(flatten)]
     how: How,

@@ -1,11 +1,11 @@
-//! Prints what was asked for, as a table for people or as JSON for scripts.
+//! Prints a command's result, as a table for people or as JSON for scripts.
 
 use clap::ValueEnum;
 use comfy_table::{Table, presets};
 use serde_json::Value;
 use std::io::Write;
 
-/// How to print.
+/// The format of a command's result.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
     /// A table.
@@ -14,10 +14,10 @@ pub(crate) enum Format {
     Json,
 }
 
-/// A column: its heading and where its value is (a JSON pointer).
+/// A column's heading, and the JSON pointer to its value.
 pub(crate) type Column = (&'static str, &'static str);
 
-/// Where what was asked for goes.
+/// The writer of a command's result, on standard output.
 pub(crate) struct Output {
     format: Format,
 }
@@ -27,7 +27,7 @@ impl Output {
         Self { format }
     }
 
-    /// Prints many objects.
+    /// Prints the `items` of a response.
     pub(crate) fn list(&self, answer: &Value, columns: &[Column]) {
         let none = Vec::new();
         let items = answer["items"].as_array().unwrap_or(&none);
@@ -53,7 +53,7 @@ impl Output {
         }
     }
 
-    /// Prints a sentence with an object behind it.
+    /// Prints `sentence` for people, or `object` for scripts.
     pub(crate) fn sentence(&self, sentence: &str, object: &Value) {
         match self.format {
             Format::Json => print(&pretty(object)),
@@ -66,7 +66,8 @@ impl Output {
         self.format == Format::Table
     }
 
-    /// Prints a part of an object: a table only, since JSON has told it already.
+    /// Prints a list inside an object as a table. It prints nothing in JSON format, where the object has
+    /// already been printed.
     pub(crate) fn rows(&self, rows: &Value, columns: &[(&str, &str)]) {
         match (self.format, rows.as_array()) {
             (Format::Table, Some(rows)) if !rows.is_empty() => print(&table(columns, rows)),
@@ -75,13 +76,13 @@ impl Output {
     }
 }
 
-/// Says something to people, on standard error.
+/// Prints a message to standard error.
 pub(crate) fn tell(text: &str) {
-    // Nobody is left to be told that nobody listens.
+    // A failed write is ignored, because there is no other place to report it.
     let _ = writeln!(std::io::stderr().lock(), "{text}");
 }
 
-/// Whoever closes our output (`| head`) has seen enough.
+/// Prints to standard output. A failed write is ignored, because a reader such as `head` may close the pipe.
 fn print(text: &str) {
     let _ = writeln!(std::io::stdout().lock(), "{text}");
 }

@@ -1,4 +1,4 @@
-//! Changes that are planned first: the plan is shown, somebody says yes, and what is applied is what was shown.
+//! Shows the plan of a change, asks for confirmation, and applies exactly the plan that was shown.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -7,10 +7,12 @@ use clap::Args;
 use serde_json::Value;
 use std::io::{IsTerminal, Write};
 
-/// How a planned change is made.
+/// The options of a command that shows a plan.
 #[derive(Args, Clone, Copy, Default)]
 pub(crate) struct How {
-    /// Show the plan and change nothing. Exit 7 if its checks forbid it.
+    /// Show the plan and change nothing.
+    ///
+    /// The command exits with 7 if a check forbids the plan.
     #[arg(long)]
     dry_run: bool,
     /// Do not ask for confirmation.
@@ -18,19 +20,19 @@ pub(crate) struct How {
     yes: bool,
 }
 
-/// What became of it.
+/// The outcome of a planned change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Done {
-    /// Only the plan was wanted.
+    /// It was a dry run.
     Planned,
-    /// It was made now.
+    /// The change was made.
     Applied,
-    /// It was so already.
+    /// The cluster was already in the requested state.
     Unchanged,
 }
 
 impl How {
-    /// Without asking.
+    /// Returns options that apply a change without asking.
     pub(crate) const fn surely() -> Self {
         Self { dry_run: false, yes: true }
     }
@@ -39,7 +41,7 @@ impl How {
         self.dry_run
     }
 
-    /// Whether somebody wants more than to see the plan, and says yes.
+    /// Returns whether to apply the change, asking the user if necessary. Fails if the user declines.
     pub(crate) fn goes_on(self) -> Result<bool, CliError> {
         match self {
             Self { dry_run: true, .. } => Ok(false),
@@ -48,7 +50,8 @@ impl How {
         }
     }
 
-    /// Plans, shows, asks, applies. `what` is what people call the change.
+    /// Plans a change, shows the plan, asks for confirmation and applies it. `what` names the change in the
+    /// plan's heading.
     pub(crate) async fn change(
         self,
         client: &Client,
@@ -78,14 +81,17 @@ impl How {
     }
 }
 
-/// What holds a change to the plan that was shown: the revision of the table, and who would vote. That hangs on who can be reached, too.
+/// Returns the query that ties a change to the plan that was shown.
+///
+/// It has the node table's revision and the resulting voters. The revision alone is not enough, because the
+/// voters also depend on which nodes are reachable.
 fn expected(plan: &Value) -> String {
     let voters = plan["voters_after"].as_array().into_iter().flatten().map(Value::to_string);
     let voters = voters.collect::<Vec<_>>().join(",");
     format!("expected_revision={}&expected_voters={voters}", plan["revision"])
 }
 
-/// The plan as people read it.
+/// Formats a plan for people.
 fn told(what: &str, plan: &Value) -> String {
     let mut text =
         format!("PLAN {what} @rev {}: {}", plan["revision"], plan["sentence"].as_str().unwrap_or_default());
@@ -121,7 +127,7 @@ fn refusal(plan: &Value) -> Option<CliError> {
     Some(CliError::Refused { status: 409, code, message, next })
 }
 
-/// Whoever cannot be asked must have said yes before.
+/// Asks the user for confirmation. Without a terminal it fails, and `--yes` is required.
 fn ask() -> Result<(), CliError> {
     if !std::io::stdin().is_terminal() {
         return Err(CliError::Usage("cannot ask for confirmation without a terminal: pass --yes".to_owned()));

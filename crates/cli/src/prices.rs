@@ -22,11 +22,14 @@ const DIFFERENCES: &[Column] = &[
 /// The commands for the model catalogue.
 #[derive(Subcommand)]
 pub(crate) enum PricesVerb {
-    /// Give all models the newest prices and limits, as one change, and show the differences.
+    /// Update all models to the newest prices and limits.
     ///
-    /// Values that you wrote yourself stay as they are.
+    /// The command makes one change and shows the differences. Values that you wrote yourself stay as they
+    /// are.
     Update {
-        /// A price file: Quorate's (JSON or TOML), genai-prices' or LiteLLM's. Default: the table in the node's binary.
+        /// A price file in the format of Quorate (JSON or TOML), genai-prices or LiteLLM.
+        ///
+        /// The default is the catalogue in the node's binary.
         #[arg(long)]
         file: Option<PathBuf>,
         /// Show the differences and change nothing.

@@ -1,4 +1,4 @@
-//! `quorate probe`: what a load balancer asks, for containers and scripts that have no other way to ask it.
+//! `quorate probe`: calls a node's health probe, for containers and scripts that have no HTTP client.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -6,8 +6,6 @@ use crate::output::Output;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
-/// Ask the node at --server how it is. Needs no key; ends with 0 if it is, with 7 if it is not, and with
-/// 5 if nobody answers.
 #[derive(Args)]
 pub(crate) struct Probe {
     /// The probe to call.

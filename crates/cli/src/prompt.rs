@@ -15,7 +15,12 @@ const COLUMNS: &[Column] =
 
 #[derive(Subcommand)]
 pub(crate) enum PromptVerb {
-    /// Add a version, unless the latest has the same content. Creates the prompt if it does not exist.
+    /// Add a version of a template, or create the template.
+    ///
+    /// Nothing is added if the latest version has the same content.
+    ///
+    /// Give a system message, a user message or both, or else --file. Files may be UTF-8, or UTF-16 with a
+    /// byte order mark, and have any line endings.
     #[command(alias = "create")]
     Push {
         /// The name that clients send as `prompt.id`.
@@ -27,7 +32,7 @@ pub(crate) enum PromptVerb {
     List,
     /// Show a prompt's labels and the text of one version.
     Show {
-        /// Its name.
+        /// The prompt's name.
         name: Name,
         /// A version number or a label.
         #[arg(default_value = "latest")]
@@ -37,13 +42,15 @@ pub(crate) enum PromptVerb {
     Label {
         /// The prompt.
         name: Name,
-        /// The label. Requests that name no version get `production`.
+        /// The label.
+        ///
+        /// Requests that name no version get `production`.
         label: Name,
         /// VERSION, or VERSION=WEIGHT for each version of a trial, such as 3=90 4=10.
         #[arg(required = true, value_parser = weighted, value_delimiter = ',')]
         versions: Vec<(u32, u32)>,
     },
-    /// Point a label to what it pointed to before.
+    /// Point a label back to its previous versions.
     Rollback {
         /// The prompt.
         name: Name,
@@ -51,7 +58,7 @@ pub(crate) enum PromptVerb {
         #[arg(default_value = "production")]
         label: Name,
     },
-    /// Compare two versions.
+    /// Compare a version with another, or with the latest.
     Diff {
         /// The prompt.
         name: Name,

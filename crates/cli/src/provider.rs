@@ -8,11 +8,12 @@ use clap::Args;
 use quorate_input::duration;
 use serde_json::{Map, Value, json};
 
-/// The parts of a provider.
+/// The fields of a provider.
 #[derive(Args)]
 pub(crate) struct ProviderFields {
-    /// The vendor, such as `groq`, which supplies defaults for the other options. `quorate vendors` lists
-    /// them.
+    /// The vendor, such as `groq`, which supplies defaults for the other options.
+    ///
+    /// `quorate vendors` lists them.
     #[arg(long)]
     vendor: Option<String>,
     /// The API's base URL, such as `https://api.openai.com/v1`.
@@ -21,16 +22,20 @@ pub(crate) struct ProviderFields {
     /// The provider's wire format: openai, anthropic, gemini, bedrock or cohere.
     #[arg(long)]
     dialect: Option<String>,
-    /// The provider's API key, or `${env:NAME}` or `${file:/path}` to read it on each node. Can be repeated:
-    /// requests are spread over all credentials.
+    /// The provider's API key.
+    ///
+    /// Write `${env:NAME}` or `${file:/path}` to read it on each node. This option can be repeated. Requests
+    /// are spread over all credentials.
     #[arg(long)]
     credential: Vec<String>,
-    /// Cloud authentication: `google`, `entra` or `aws,region=eu-west-1`. See docs/providers.md for more
-    /// settings.
+    /// Cloud authentication: `google`, `entra` or `aws,region=eu-west-1`.
+    ///
+    /// See `docs/providers.md` for more settings.
     #[arg(long, value_parser = auth)]
     auth: Option<Value>,
-    /// An extra request header, NAME=VALUE. The value may use `${env:NAME}` or `${file:/path}`. Can be
-    /// repeated.
+    /// An extra request header, NAME=VALUE.
+    ///
+    /// The value may use `${env:NAME}` or `${file:/path}`. This option can be repeated.
     #[arg(long, value_parser = header)]
     header: Vec<(String, String)>,
     /// Timeout for connecting, such as 5s.
@@ -45,39 +50,52 @@ pub(crate) struct ProviderFields {
     /// Timeout for one whole attempt.
     #[arg(long, value_parser = duration::millis)]
     total_timeout: Option<u64>,
-    /// What to do when a streaming client disconnects: `cancel`, or how long to keep reading to get the
-    /// usage, such as 10s.
+    /// The action when a streaming client disconnects.
+    ///
+    /// Write `cancel`, or a duration such as 10s for which to keep reading in order to get the usage.
     #[arg(long, value_parser = leaving)]
     when_client_leaves: Option<Value>,
-    /// A status after which another target is tried. Can be repeated.
+    /// A status after which another target is tried.
+    ///
+    /// This option can be repeated.
     #[arg(long, value_name = "STATUS")]
     retry_elsewhere: Vec<u16>,
-    /// A status after which other targets are tried, and then this one again. Can be repeated.
+    /// A status after which other targets are tried, and then this one again.
+    ///
+    /// This option can be repeated.
     #[arg(long, value_name = "STATUS")]
     retry_again: Vec<u16>,
-    /// A status that goes to the client without a retry. Can be repeated.
+    /// A status that goes to the client without a retry.
+    ///
+    /// This option can be repeated.
     #[arg(long, value_name = "STATUS")]
     retry_never: Vec<u16>,
-    /// The path of each node's health check: relative to the base URL (`models`), or to its host if it starts
-    /// with a slash (`/health`). `-` turns checks off.
+    /// The path of each node's health check.
+    ///
+    /// It is relative to the base URL (`models`), or to its host if it starts with a slash (`/health`). `-`
+    /// turns checks off.
     #[arg(long, value_name = "PATH")]
     health_check: Option<String>,
-    /// Time between health checks. Default: 10s.
+    /// Time between health checks.
+    ///
+    /// The default is 10s.
     #[arg(long, value_parser = duration::millis)]
     health_check_interval: Option<u64>,
-    /// Timeout of a health check. Default: 5s.
+    /// Timeout of a health check.
+    ///
+    /// The default is 5s.
     #[arg(long, value_parser = duration::millis)]
     health_check_timeout: Option<u64>,
     /// Use HTTP/1.1 even if the provider offers HTTP/2: true or false.
     #[arg(long)]
     http1_only: Option<bool>,
-    /// PEM file on each node with the provider's private certificate authority.
+    /// A PEM file on each node with the provider's private certificate authority.
     #[arg(long, value_name = "FILE")]
     tls_ca_file: Option<String>,
-    /// PEM file on each node with a client certificate for the provider.
+    /// A PEM file on each node with a client certificate for the provider.
     #[arg(long, value_name = "FILE")]
     tls_certificate_file: Option<String>,
-    /// PEM file with its key, unless the certificate's file has it.
+    /// A PEM file with the client certificate's key, unless the certificate's file has it.
     #[arg(long, value_name = "FILE")]
     tls_key_file: Option<String>,
 }
@@ -89,7 +107,7 @@ fn leaving(text: &str) -> Result<Value, String> {
     }
 }
 
-/// `aws,region=eu-west-1,role=ARN` as the admin API has it.
+/// Converts a value such as `aws,region=eu-west-1,role=ARN` to the admin API's form.
 fn auth(text: &str) -> Result<Value, String> {
     let (kind, parts) = text.split_once(',').map_or((text, None), |(kind, parts)| (kind, Some(parts)));
     let mut said = Map::new();
@@ -151,7 +169,8 @@ impl Fields for ProviderFields {
             [one] => Some(json!(one)),
             all => Some(json!(all)),
         };
-        // What a vendor before had is not the next one's.
+        // A new vendor resets the base URL and the dialect, so that those of the previous vendor are not
+        // kept.
         let is_new = self.vendor.as_deref().is_some_and(|vendor| vendor != "-");
         let or_its_own = |given: Option<Value>| given.or(is_new.then_some(Value::Null));
         Parts::default()

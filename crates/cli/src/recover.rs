@@ -1,4 +1,4 @@
-//! `quorate recover`: how a cluster goes on that has lost its quorum for good. Works on the directories of stopped nodes.
+//! `quorate recover`: recovers from a permanent loss of quorum, using the data directories of stopped nodes.
 
 use crate::error::CliError;
 use crate::output::{Output, tell};
@@ -8,12 +8,15 @@ use serde_json::json;
 use std::io::{self, BufRead as _, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
-/// What can be done without a quorum.
 #[derive(Subcommand)]
 pub(crate) enum RecoverVerb {
-    /// Plan a recovery, and show what it keeps and what is lost. Changes no data directory.
+    /// Plan a recovery, and show which data it keeps and which is lost.
+    ///
+    /// The command changes no data directory.
     Plan {
-        /// The data directory of a stopped node. Can be repeated: pass every readable one.
+        /// The data directory of a stopped node.
+        ///
+        /// This option can be repeated. Pass every directory that is readable.
         #[arg(long, required = true, value_name = "DIR")]
         data_dir: Vec<PathBuf>,
         /// The file to write the plan to.
@@ -53,7 +56,9 @@ pub(crate) enum RecoverVerb {
         #[arg(long, value_name = "DIR")]
         data_dir: PathBuf,
     },
-    /// Check a recovered or restored data directory, and show the next steps. Changes nothing.
+    /// Check a recovered or restored data directory, and show the next steps.
+    ///
+    /// The command changes nothing.
     Verify {
         /// The data directory.
         #[arg(long, value_name = "DIR")]
@@ -114,7 +119,7 @@ impl RecoverVerb {
     }
 }
 
-/// Whoever types it has read what was said before.
+/// Makes the user type `expected`, to show that they have read the preceding output.
 fn ask(what: &str, expected: &str, why: &str) -> Result<(), CliError> {
     if !io::stdin().is_terminal() {
         return Err(CliError::Usage(

@@ -1,4 +1,4 @@
-//! `quorate budget resolve`, and rules that resolve by themselves.
+//! `quorate budget resolve`, and the parser of `--auto-resolve`.
 
 use crate::amount::amount_for;
 use crate::client::Client;
@@ -8,21 +8,27 @@ use quorate_input::Limit;
 use quorate_input::duration;
 use serde_json::{Value, json};
 
-/// What dead nodes spent of a budget. Say why with -m.
+/// The amounts to count as spent for the dead sessions of a budget.
 #[derive(Args)]
 pub(crate) struct Resolution {
     /// The id of the budget.
     id: u64,
     /// The dead session, as `budget explain` shows it.
+    ///
+    /// Give its spending with --spent.
     #[arg(long, requires = "spent", required_unless_present_any = ["all_as_spent", "all_as_reported"])]
     session: Option<u64>,
     /// The total that the session spent, in the budget's unit.
+    ///
+    /// Write it like a limit, as in '$1.20'.
     #[arg(long, value_parser = Limit::parse, requires = "session")]
     spent: Option<Limit>,
     /// Count everything that dead sessions held as spent.
     #[arg(long, conflicts_with_all = ["session", "all_as_reported"])]
     all_as_spent: bool,
-    /// Count only what dead sessions had reported as spent. If they spent more, the budget can be overspent.
+    /// Count only the spending that dead sessions had reported.
+    ///
+    /// If they spent more, the budget can be overspent.
     #[arg(long, conflicts_with = "session")]
     all_as_reported: bool,
 }

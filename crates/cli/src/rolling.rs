@@ -1,4 +1,7 @@
-//! `quorate cluster rolling-restart`: drain → hook → wait until it is back → the next. Stops at the first doubt, and says how to go on.
+//! `quorate cluster rolling-restart`: drains each node, runs the restart hook, and waits until the node is
+//! back.
+//!
+//! It stops at the first problem, and prints how to resume.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -16,17 +19,20 @@ use std::time::Duration;
 const BACK_WITHIN: Duration = Duration::from_secs(300);
 const EVERY: Duration = Duration::from_millis(500);
 
-/// A restart of all nodes, one after the other.
 #[derive(Args)]
 pub(crate) struct RollingRestart {
-    /// The command that restarts a drained node. It runs in `sh -c` with `QUORATE_NODE`, `QUORATE_NODE_ID`
-    /// and `QUORATE_ADMIN_ADDRESS` in its environment.
+    /// The command that restarts a drained node.
+    ///
+    /// It runs in `sh -c` with `QUORATE_NODE`, `QUORATE_NODE_ID` and `QUORATE_ADMIN_ADDRESS` in its
+    /// environment.
     #[arg(long, value_name = "COMMAND")]
     hook: String,
     /// Start at this node, to resume an interrupted restart.
     #[arg(long, value_name = "NODE")]
     from: Option<String>,
-    /// How long each node's running requests may take before they are cut off. Default: 10m.
+    /// How long each node's running requests may take before they are cut off.
+    ///
+    /// The default is 10m.
     #[arg(long, value_parser = duration::millis)]
     deadline: Option<u64>,
     #[command(flatten)]
@@ -80,7 +86,7 @@ impl RollingRestart {
     }
 }
 
-/// Until its process is another one, it serves, and all is as it was.
+/// Waits until the node has restarted, caught up and become ready, and the cluster is healthy.
 async fn wait_until_back(client: &Client, before: &Value) -> Result<(), CliError> {
     let begun = Stopwatch::start();
     let mut doubt = "it has not restarted".to_owned();
@@ -98,7 +104,7 @@ async fn wait_until_back(client: &Client, before: &Value) -> Result<(), CliError
     Err(CliError::Doubt(doubt))
 }
 
-/// What is still missing, if anything.
+/// Returns the reason that the node is not back yet, or `None` if it is.
 async fn is_back(client: &Client, before: &Value) -> Result<Option<String>, CliError> {
     let now = client.get(&format!("/nodes/{}", before["id"])).await?;
     if now["starts"].as_u64() <= before["starts"].as_u64() {

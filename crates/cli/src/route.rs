@@ -7,10 +7,12 @@ use clap::{Args, ValueEnum};
 use quorate_domain::Name;
 use serde_json::{Value, json};
 
-/// The parts of a route.
+/// The fields of a route.
 #[derive(Args)]
 pub(crate) struct RouteFields {
-    /// A target model, MODEL or MODEL=WEIGHT. Can be repeated: later ones are fallbacks.
+    /// A target model, as MODEL or MODEL=WEIGHT.
+    ///
+    /// This option can be repeated. Later targets are fallbacks.
     ///
     /// Conditions restrict a target to matching requests. Append them with commas: tag:TAG,
     /// header:NAME=VALUE, field:PATH=VALUE. A request needs one of the tags, and one of the values given for
@@ -19,21 +21,27 @@ pub(crate) struct RouteFields {
     /// Example: azure/gpt-4o=3,tag:prod,header:x-plan=gold,header:x-plan=platinum
     #[arg(long, value_parser = target)]
     target: Vec<Value>,
-    /// A model for prompts up to a difficulty between 0 and 100, MODEL=DIFFICULTY. It comes before the other targets. Can be repeated.
+    /// A model for prompts up to a difficulty from 0 to 100, as MODEL=DIFFICULTY.
     ///
-    /// Takes conditions as --target does.
+    /// It comes before the other targets, and takes conditions as --target does. This option can be repeated.
     #[arg(long, value_parser = easy_target)]
     easy_target: Vec<Value>,
     /// The load balancing strategy, which picks the first target.
     #[arg(long, value_enum, ignore_case = true)]
     strategy: Option<Strategy>,
-    /// A fallback model for prompts that are too long for a target. Can be repeated.
+    /// A fallback model for prompts that are too long for a target.
+    ///
+    /// This option can be repeated.
     #[arg(long)]
     context_fallback: Vec<Name>,
-    /// A fallback model for prompts that a provider's content policy forbids. Can be repeated.
+    /// A fallback model for prompts that a provider's content policy forbids.
+    ///
+    /// This option can be repeated.
     #[arg(long)]
     policy_fallback: Vec<Name>,
-    /// A cheaper fallback model for requests whose budget does not cover a full response. Can be repeated.
+    /// A cheaper fallback model for requests whose budget does not cover a full response.
+    ///
+    /// This option can be repeated.
     #[arg(long)]
     budget_fallback: Vec<Name>,
     /// Also serve every model name that starts with this route's name and has no route of its own.
@@ -45,13 +53,18 @@ pub(crate) struct RouteFields {
     /// Shadow traffic: copy a percentage of requests to a model and discard its responses, MODEL=PERCENT.
     #[arg(long, value_parser = weighted)]
     shadow: Option<(Name, u32)>,
-    /// Add prompt cache marks to requests that have none, for models that cache only what is marked.
+    /// Add prompt cache marks to requests that have none.
+    ///
+    /// This is for models that cache only marked content.
     #[arg(long)]
     auto_cache_marks: Option<bool>,
     /// Record the bodies of requests and responses, except those that ask for zero retention.
     #[arg(long)]
     record_bodies: Option<bool>,
-    /// A guardrail for all requests to the route. Can be repeated. Replaces the list; `-` clears it.
+    /// A guardrail for all requests to the route.
+    ///
+    /// This option can be repeated. The given guardrails replace the list, and `-` clears it. See
+    /// `docs/guardrails.md`.
     #[arg(long)]
     guardrail: Vec<String>,
     #[command(flatten)]
@@ -86,7 +99,7 @@ fn easy_target(text: &str) -> Result<Value, String> {
     parts.try_fold(json!({ "model": model, "difficulty_max": most }), with_condition)
 }
 
-/// Adds a condition to a target. Which names and values are allowed is for the cluster to say.
+/// Adds a condition to a target. The cluster validates its name and value.
 fn with_condition(mut target: Value, condition: &str) -> Result<Value, String> {
     let (kind, rest) = condition.split_once(':').unwrap_or_default();
     let (values, value) = match (kind, rest.split_once('=')) {

@@ -18,10 +18,14 @@ pub(crate) enum SecretsVerb {
     GenerateKey,
     /// Show the key in use, and the keys that each node has.
     Status,
-    /// Encrypt all stored credentials with the first of the node's `secrets.keys`. Turns encryption on, or rotates its key.
+    /// Turn encryption on, or rotate its key.
+    ///
+    /// The command encrypts all stored credentials with the first of the node's `secrets.keys`.
     #[command(alias = "rotate")]
     Encrypt {
-        /// Proceed although a node is down. It stops when it returns without the key.
+        /// Proceed although a node is down.
+        ///
+        /// If that node lacks the key, it stops when it returns.
         #[arg(long)]
         ignore_unreachable: bool,
     },

@@ -10,20 +10,25 @@ use quorate_node::{ConfigFile, FirstStart, Settings};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::path::{Path, PathBuf};
 
-/// Runs a node until it is told to stop (SIGTERM or Ctrl-C), then drains it.
 #[derive(Args)]
 pub(crate) struct Serve {
-    /// The node's configuration file. Default: ./quorate.toml, or else the vendors whose keys are in the environment.
+    /// The node's configuration file.
+    ///
+    /// The default is ./quorate.toml. Without that file, the node serves the vendors whose keys are in the
+    /// environment.
     #[arg(long, short)]
     config: Option<PathBuf>,
     #[command(flatten)]
     starter: Starter,
-    /// File with a join token; the node waits until it exists. The node joins the token's cluster unless it
-    /// is already a member. Overrides `cluster.join_token_file`.
+    /// A file with a join token.
+    ///
+    /// The node waits until the file exists, and joins the token's cluster unless it is already a member.
+    /// This overrides `cluster.join_token_file`.
     #[arg(long, value_name = "FILE")]
     join_token_file: Option<PathBuf>,
-    /// File with the secret that `cluster init` and `cluster join` require; the node creates it if it is missing.
-    /// Default: `cluster.bootstrap_secret_file`.
+    /// A file with the secret that `cluster init` and `cluster join` require.
+    ///
+    /// The node creates it if it is missing. The default is `cluster.bootstrap_secret_file`.
     #[arg(long, env = "QUORATE_BOOTSTRAP_SECRET_FILE", value_name = "FILE")]
     bootstrap_secret_file: Option<PathBuf>,
 }
@@ -72,9 +77,10 @@ impl Serve {
     }
 }
 
-/// Connections are files, and shells allow a process a thousand of them unless it asks for more.
+/// Raises the soft limit on open files to the hard limit. Each connection is a file, and shells often allow
+/// only about a thousand.
 fn allow_all_files() {
     let limit = getrlimit(Resource::Nofile);
-    // Where it is not allowed there are as many as there are: `quorate doctor` says so.
+    // If this fails, the node runs with the current limit.
     let _allowed = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
 }

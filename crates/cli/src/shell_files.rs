@@ -14,7 +14,7 @@ pub(crate) enum ShellFiles {
     },
     /// Write a man page for each command.
     Man {
-        /// The directory for them.
+        /// The directory to write the pages to.
         directory: PathBuf,
     },
 }

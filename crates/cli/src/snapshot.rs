@@ -1,4 +1,5 @@
-//! `quorate snapshot`: all of the state in one file, what is in such a file, and a new cluster from one.
+//! `quorate snapshot`: saves the cluster's state to a file, inspects such a file, and restores a new cluster
+//! from it.
 
 use crate::arguments::Connection;
 use crate::client::Client;
@@ -12,26 +13,33 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// So many bytes pass between two words about how far it is.
+/// The number of bytes between two progress messages.
 const WORD_EVERY: u64 = 64 << 20;
 
-/// What can be done with snapshot files.
 #[derive(Subcommand)]
 pub(crate) enum SnapshotVerb {
-    /// Save the cluster's whole state to a file. Keep it secret: it gives access to the cluster.
+    /// Save the cluster's whole state to a file.
+    ///
+    /// Keep the file secret, because it gives access to the cluster.
     Save {
         /// The snapshot file.
         file: PathBuf,
-        /// Save the node's local state. Works without a leader, and may miss recent changes.
+        /// Save the node's local state.
+        ///
+        /// This works without a leader, and may miss recent changes.
         #[arg(long)]
         stale: bool,
     },
-    /// Verify and summarise a snapshot. Needs no node.
+    /// Verify and summarise a snapshot.
+    ///
+    /// The command needs no running node.
     Inspect {
         /// The snapshot file.
         file: PathBuf,
     },
-    /// Create the data directory of a new one-node cluster from a snapshot. Needs no node.
+    /// Create the data directory of a new one-node cluster from a snapshot.
+    ///
+    /// The command needs no running node.
     Restore(Restore),
 }
 
@@ -63,7 +71,7 @@ impl SnapshotVerb {
     }
 }
 
-/// Writes beside, checks, and renames: a file of that name is always whole.
+/// Downloads a snapshot to a temporary file, verifies it and renames it, so that `file` is never incomplete.
 async fn save(file: &Path, stale: bool, client: &Client, output: &Output) -> Result<(), CliError> {
     let draft = draft_of(file);
     let io = |cause| CliError::Io { what: format!("write {}", draft.display()), cause };
@@ -74,7 +82,7 @@ async fn save(file: &Path, stale: bool, client: &Client, output: &Output) -> Res
     let contents = match saved {
         Ok(contents) => contents,
         Err(error) => {
-            // It is of no use, and full of secrets.
+            // The partial file is useless, and holds secrets.
             let _ = std::fs::remove_file(&draft);
             return Err(error);
         }

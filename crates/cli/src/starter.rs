@@ -1,4 +1,4 @@
-//! The configuration of `quorate serve` without a file, which `quorate init` writes down.
+//! `quorate init`, and the same generated configuration for `quorate serve` without a file.
 
 mod welcome;
 
@@ -18,19 +18,23 @@ use std::path::Path;
 /// The file that `init` writes and `serve` looks for.
 pub(crate) const FILE: &str = "quorate.toml";
 const DATA_DIR: &str = "quorate-data";
-/// In the data directory.
+/// The file in the data directory that holds the first virtual key.
 const KEY_FILE: &str = "first-key";
 /// The vendors that make their own models, whose names therefore need no prefix.
 const MAKERS: [&str; 6] = ["openai", "anthropic", "gemini", "mistral", "xai", "deepseek"];
-/// Variables that other tools use.
+/// Further variables in which other tools expect a vendor's key.
 const MORE_VARIABLES: [(&str, &str); 2] = [("gemini", "GOOGLE_API_KEY"), ("cohere", "CO_API_KEY")];
 
 #[derive(Args, Default, PartialEq)]
 pub(crate) struct Starter {
-    /// Without a file: listen on this IP address in place of loopback, and let other nodes join.
+    /// Listen on this IP address in place of loopback, and let other nodes join.
+    ///
+    /// With `serve`, this works only without a configuration file.
     #[arg(long, value_name = "IP")]
     address: Option<IpAddr>,
-    /// Without a file: a limit for the first key, such as '$10/month'. Can be repeated.
+    /// A limit for the first key, such as '$10/month'.
+    ///
+    /// This option can be repeated. With `serve`, this works only without a configuration file.
     #[arg(long, value_parser = |text: &str| Limit::parse(text).map(|_| text.to_owned()))]
     budget: Vec<String>,
 }
@@ -46,7 +50,8 @@ impl Starter {
         Ok(())
     }
 
-    /// Returns the configuration, and creates the key that it refers to. A node that joins gets neither objects nor a key.
+    /// Returns the configuration, and creates the key that it refers to. A node that joins gets neither
+    /// objects nor a key.
     pub(crate) fn config(&self, joins: bool) -> Result<String, CliError> {
         if self.address.map_or(joins, |ip| ip.is_unspecified()) {
             return Err(CliError::Usage(
@@ -120,7 +125,10 @@ fn providers() -> Result<String, CliError> {
         .collect()
 }
 
-/// A start changes no stored object. So it would ignore a new limit, and send a new server's key to the old server.
+/// Fails if `settings` differ from those of the first start, and otherwise saves them.
+///
+/// A restart changes no stored object. It would therefore ignore a new limit, and send a new server's key to
+/// the old server.
 fn check_unchanged(name: &str, settings: &str) -> Result<(), CliError> {
     let path = Path::new(DATA_DIR).join(format!("first-{name}"));
     let has_started = Path::new(DATA_DIR).join("admin-token").exists();
@@ -160,7 +168,8 @@ fn provider(vendor: &str, variable: &str) -> String {
     text
 }
 
-/// A shell that points an SDK at this gateway has one of our own keys in the vendor's variable.
+/// Reads a vendor's variable. A Quorate key is ignored, because a shell that points an SDK at this gateway
+/// has one in that variable.
 fn value_of(variable: &str) -> Option<String> {
     environment(variable).ok().filter(|value| !value.trim().is_empty() && !value.starts_with("qk_"))
 }

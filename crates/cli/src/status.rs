@@ -1,5 +1,6 @@
-//! `quorate cluster status`: a verdict first, a table, and what to do next. Every node that is known is asked at the same time, so that it says
-//! something useful also when nobody leads.
+//! `quorate cluster status`: prints a verdict, a table of the nodes and the next step.
+//!
+//! All known nodes are queried concurrently, so the result is useful even without a leader.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -24,25 +25,26 @@ const COLUMNS: &[Column] = &[
     ("CERT", "/certificate_until"),
     ("RELEASE", "/release"),
 ];
-/// A few heartbeats. The leader itself takes longer to give a node up.
+/// A node counts as up if the leader heard from it this recently, which is a few heartbeats. The leader
+/// itself takes longer to consider a node down.
 const JUST_NOW_MS: u64 = 1_500;
-/// Between two looks.
+/// The refresh interval of `--watch`.
 const EVERY: Duration = Duration::from_secs(2);
 
-/// How the cluster is, by what it means to an operator.
+/// The overall health of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// As it should be.
+    /// All nodes are up, and none reports a problem.
     Healthy,
-    /// Something is missing, and more may fail.
+    /// A node is down or reports a problem, but the cluster is not [`Verdict::Unsafe`].
     Degraded,
-    /// The next failure of a voter stops changes and grants, though there are nodes enough.
+    /// The cluster has three or more nodes, but one more voter failure would stop changes and grants.
     Unsafe,
-    /// Nothing can be agreed on.
+    /// Nothing can be committed.
     NoQuorum,
 }
 
-/// What is known of the cluster.
+/// The cluster's state, combined from the responses of its nodes.
 pub(crate) struct Picture {
     pub(crate) verdict: Verdict,
     sentence: String,
@@ -52,7 +54,7 @@ pub(crate) struct Picture {
     leader: Value,
 }
 
-/// What is wrong with a node that runs, by its own word.
+/// A problem that a running node reports about itself.
 struct Ailment {
     note: String,
     next: &'static str,
@@ -78,12 +80,12 @@ impl Verdict {
     }
 }
 
-/// Shows it once, or again and again.
+/// Prints the status once, or repeatedly with `--watch`.
 pub(crate) async fn show(client: &Client, output: &Output, again: bool) -> Result<(), CliError> {
     loop {
         let picture = match look(client).await {
             Ok(picture) => picture,
-            // Whoever watches wants to see them come back.
+            // With `--watch`, keep trying, because the user is waiting for the nodes to return.
             Err(error @ CliError::NoNode { .. }) if again => {
                 tell(&error.told());
                 tokio::time::sleep(EVERY).await;
@@ -92,7 +94,7 @@ pub(crate) async fn show(client: &Client, output: &Output, again: bool) -> Resul
             Err(error) => return Err(error),
         };
         picture.show(output);
-        // An exit code that is not 0 comes with it.
+        // Otherwise the error that carries the exit code prints the next step.
         if (again || picture.verdict == Verdict::Healthy) && !picture.next.is_empty() {
             tell(&format!("Next: {}", picture.next));
         }
@@ -113,7 +115,7 @@ pub(crate) async fn show(client: &Client, output: &Output, again: bool) -> Resul
     }
 }
 
-/// Asks a node for the table, and all that are in it for themselves.
+/// Fetches the node table from one node, and then each node's own status.
 pub(crate) async fn look(client: &Client) -> Result<Picture, CliError> {
     let (first, table) = (client.get("/cluster").await?, client.get("/nodes").await?);
     let nodes = table["items"].as_array().cloned().unwrap_or_default();
@@ -126,7 +128,7 @@ pub(crate) async fn look(client: &Client) -> Result<Picture, CliError> {
 }
 
 impl Picture {
-    /// `nodes` as one node sees them, `views` what each says of itself.
+    /// Combines the node table, as one node sees it, with each node's own status in `views`.
     fn of(mut nodes: Vec<Value>, views: &BTreeMap<u64, Value>) -> Self {
         let leader = views.values().find(|view| !view["leader"].is_null() && view["lease_left_ms"] != 0);
         let leader = leader.map_or(Value::Null, |view| view["leader"].clone());
@@ -182,7 +184,7 @@ impl Picture {
         self.notes.iter().for_each(|note| tell(&format!("NOTE {note}")));
     }
 
-    /// Why a node could not be taken away now, if so.
+    /// Returns the reason that no node can safely be stopped now, if there is one.
     pub(crate) fn doubt(&self) -> Option<String> {
         let unfit = self.nodes.iter().find(|node| node["state"] != "serving");
         match (self.verdict, unfit) {
@@ -197,18 +199,18 @@ impl Picture {
         }
     }
 
-    /// The nodes, by id.
+    /// Returns the nodes' names, in the order of their ids.
     pub(crate) fn names(&self) -> Vec<String> {
         self.nodes.iter().map(name).collect()
     }
 }
 
-/// Adds what the node says of itself, and what is shown of the rest.
+/// Adds a node's own status and the derived columns to its row.
 fn complete(node: &mut Value, views: &BTreeMap<u64, Value>, leader: &Value) {
     let view = node["id"].as_u64().and_then(|id| views.get(&id));
     node["answers"] = json!(view.is_some());
     if leader.is_null() {
-        // What a leader saw that leads no more.
+        // These values come from a former leader, and are stale.
         (node["silent_ms"], node["is_reachable"], node["lag"]) = (Value::Null, Value::Null, Value::Null);
     }
     node["applied"] = view.map_or(Value::Null, |view| view["applied"].clone());
@@ -229,7 +231,7 @@ fn complete(node: &mut Value, views: &BTreeMap<u64, Value>, leader: &Value) {
     }
 }
 
-/// Describes what removed nodes still hold, by a response of `/cluster` or `/machines`.
+/// Describes the grants that removed nodes still hold, from a response of `/cluster` or `/machines`.
 pub(crate) fn removed_sessions(view: &Value) -> impl Iterator<Item = String> {
     view["removed_sessions"].as_array().into_iter().flatten().map(|held| {
         let (node, count, next) =
@@ -238,7 +240,8 @@ pub(crate) fn removed_sessions(view: &Value) -> impl Iterator<Item = String> {
     })
 }
 
-/// It answers, or the leader has heard of it just now; if nobody leads, it answers.
+/// Returns whether a node responds, or the leader has just heard from it. Without a leader, only a response
+/// counts.
 fn is_there(node: &Value) -> bool {
     let is_heard = node["silent_ms"].as_u64().is_some_and(|silent| silent < JUST_NOW_MS);
     node["is_reachable"] != false && (node["answers"] == true || is_heard)
@@ -324,7 +327,7 @@ fn notes(nodes: &[Value], strength: Strength) -> Vec<String> {
     notes
 }
 
-/// The worst first: replicas that differ, then machines that are unfit.
+/// Returns the nodes' problems, the worst first: diverged replicas, then unfit machines.
 fn ailments(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<Ailment> {
     let said = || nodes.iter().filter_map(|node| Some((name(node), views.get(&node["id"].as_u64()?)?)));
     let differing = said().filter_map(|(own, view)| {
@@ -342,7 +345,7 @@ fn ailments(nodes: &[Value], views: &BTreeMap<u64, Value>) -> Vec<Ailment> {
     differing.chain(unfit).collect()
 }
 
-/// While nodes wait to be known again, and too few others run to do that.
+/// The advice for moved nodes that wait for a majority's confirmation while too few other nodes run.
 const FOR_MOVED: &str = "start the missing nodes. If they cannot return, or all directories were moved: \
                          stop each node that cannot vote, check that its directory is the latest copy and \
                          that no other copy is in use, run quorate recover moved --data-dir DIR, and \
@@ -380,7 +383,8 @@ fn next(verdict: Verdict, nodes: &[Value], strength: Strength, voters: &[(Presen
     }
 }
 
-/// Whether a voter can be counted on. One that has a seat votes a moment later: Raft's own membership follows.
+/// Returns whether a voter counts towards the quorum. A node that was just assigned a vote counts only once
+/// Raft's membership has followed.
 fn presence(node: &Value) -> Presence {
     match node["state"].as_str() {
         _ if node["role"] == "learner" => Presence::Missing,

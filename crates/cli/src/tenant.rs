@@ -5,19 +5,23 @@ use crate::output::Column;
 use clap::Args;
 use serde_json::{Value, json};
 
-/// The parts that organisations, teams and users all have.
+/// The fields that organisations, teams and users share.
 #[derive(Args)]
 struct SharedFields {
-    /// The name that people see. It may have any characters.
+    /// The name that people see.
+    ///
+    /// It may have any characters.
     #[arg(long)]
     display_name: Option<String>,
     /// A free-text description.
     #[arg(long)]
     description: Option<String>,
-    /// Restrict all its keys to this route. Can be repeated. Replaces the list; `all` lifts the restriction.
+    /// Restrict all its keys to this route.
+    ///
+    /// This option can be repeated. The given routes replace the list, and `all` lifts the restriction.
     #[arg(long)]
     model: Vec<String>,
-    /// Refuse all its keys, logins and JWTs, or accept them again.
+    /// Reject all its keys, logins and JWTs, or accept them again.
     #[arg(long)]
     disabled: Option<bool>,
 }
@@ -34,41 +38,45 @@ impl SharedFields {
             .with("description", self.description.clone())
             .with("allowed_models", models)
             .with("disabled", self.disabled)
-            // The server then notes the caller's role, in place of a lower one.
+            // The server then records the caller's role, in place of a lower one.
             .with("disabled_by", self.disabled.map(|_| Value::Null))
     }
 }
 
-/// The parts of an organisation.
+/// The fields of an organisation.
 #[derive(Args)]
 pub(crate) struct OrganisationFields {
     #[command(flatten)]
     shared: SharedFields,
-    /// A guardrail for the requests of all its keys. Can be repeated. Replaces the list; `-` clears it.
+    /// A guardrail for the requests of all its keys.
+    ///
+    /// This option can be repeated. The given guardrails replace the list, and `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
 }
 
-/// The parts of a team.
+/// The fields of a team.
 #[derive(Args)]
 pub(crate) struct TeamFields {
-    /// The organisation it belongs to.
+    /// The organisation that the team belongs to.
     #[arg(long, aliases = ["org", "organization"])]
     organisation: Option<String>,
     #[command(flatten)]
     shared: SharedFields,
-    /// A guardrail for the requests of all its keys. Can be repeated. Replaces the list; `-` clears it.
+    /// A guardrail for the requests of all its keys.
+    ///
+    /// This option can be repeated. The given guardrails replace the list, and `-` clears it.
     #[arg(long)]
     guardrail: Vec<String>,
 }
 
-/// The parts of a user.
+/// The fields of a user.
 #[derive(Args)]
 pub(crate) struct UserFields {
-    /// The organisation they belong to.
+    /// The organisation that the user belongs to.
     #[arg(long, aliases = ["org", "organization"])]
     organisation: Option<String>,
-    /// The team they belong to.
+    /// The team that the user belongs to.
     #[arg(long)]
     team: Option<String>,
     #[command(flatten)]

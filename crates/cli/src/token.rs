@@ -1,4 +1,4 @@
-//! `quorate token`: what nodes join with.
+//! `quorate token`: manages the join tokens of new nodes.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -7,12 +7,15 @@ use clap::Subcommand;
 use quorate_input::duration;
 use serde_json::json;
 
-/// What can be done with join tokens.
 #[derive(Subcommand)]
 pub(crate) enum TokenVerb {
-    /// Create a join token and print it once. Its holder can add nodes to the cluster.
+    /// Create a join token and print it once.
+    ///
+    /// Its holder can add nodes to the cluster.
     Create {
-        /// How long the token is valid, such as 30m or 24h; at most 30d.
+        /// How long the token is valid, such as 30m or 24h.
+        ///
+        /// The maximum is 30d.
         #[arg(long, default_value = "30m", value_parser = duration::millis)]
         ttl: u64,
         /// How many nodes can join with it.
@@ -21,7 +24,9 @@ pub(crate) enum TokenVerb {
     },
     /// List join tokens, without their secrets.
     List,
-    /// Withdraw a join token. Nodes that joined with it remain members.
+    /// Withdraw a join token.
+    ///
+    /// Nodes that joined with it remain members.
     Delete {
         /// The token's id.
         id: String,

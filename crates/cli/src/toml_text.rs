@@ -32,7 +32,8 @@ fn block(header: &str, object: &Value) -> String {
     format!("\n{header}\n{lines}")
 }
 
-/// Leaves out nulls. A number that TOML cannot hold becomes text, which reads the same.
+/// Converts JSON to TOML, without nulls. A number that TOML cannot hold becomes a string, which is parsed to
+/// the same value.
 pub(crate) fn to_toml(value: &Value) -> Option<toml::Value> {
     Some(match value {
         Value::Null => return None,

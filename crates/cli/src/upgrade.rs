@@ -1,4 +1,4 @@
-//! `quorate upgrade`: from one release to the next.
+//! `quorate upgrade`: shows the progress of an upgrade, and finalizes it.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -6,17 +6,16 @@ use crate::output::{Column, Output, tell};
 use clap::Subcommand;
 use serde_json::{Value, json};
 
-/// What can be done when nodes run another release than before.
 #[derive(Subcommand)]
 pub(crate) enum UpgradeVerb {
     /// Show the cluster's format level, each node's release, and whether the level can be raised.
     Status,
-    /// Raise the format level, irreversibly. Needs -m.
+    /// Raise the format level, irreversibly.
     ///
     /// Do this once all nodes run the new release and the cluster is healthy. Afterwards you cannot roll back
-    /// to the previous release.
+    /// to the previous release. Give a reason with -m.
     Finalize {
-        /// Show what would happen and change nothing.
+        /// Show the upgrade's status and change nothing.
         #[arg(long)]
         dry_run: bool,
     },

@@ -1,4 +1,4 @@
-//! Follows what a node does, and says each step when it is done.
+//! Polls a node during its drain or removal, and prints the progress of a drain.
 
 use crate::client::Client;
 use crate::error::CliError;
@@ -8,21 +8,22 @@ use quorate_node::SystemClock;
 use serde_json::Value;
 use std::time::Duration;
 
-/// How often is looked.
+/// The polling interval.
 const EVERY: Duration = Duration::from_millis(250);
-/// What a drain may take after its deadline, when requests are cut off: the return of grants; and load balancers, if they need longer than that.
+/// How long a drain may continue after its deadline has cut requests off. It covers the return of grants, and
+/// a wait for load balancers that is longer than the deadline.
 const SLACK: Duration = Duration::from_secs(120);
 
-/// Until when is looked.
+/// The state at which [`follow`] returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Until {
-    /// Until it has drained.
+    /// The node has drained.
     Drained,
-    /// Until it serves or has drained.
+    /// The node serves or has drained.
     Rest,
 }
 
-/// Follows a node.
+/// Prints each change of a node's state until the node reaches `until`.
 pub(crate) async fn follow(
     client: &Client,
     node: &str,
@@ -70,7 +71,7 @@ pub(crate) async fn until_gone(client: &Client, id: u64, within: Duration) -> Re
     }
 }
 
-/// Runs from when it is started.
+/// A timer that measures the time since its start.
 pub(crate) struct Stopwatch {
     clock: SystemClock,
     begun: MonoTime,

@@ -12,19 +12,25 @@ use serde_json::{Value, json};
 pub(crate) struct Increase {
     /// The budget's id.
     id: u64,
-    /// What to add to the limit, in its unit. It replaces an earlier increase.
+    /// The amount to add to the limit, in the budget's unit.
+    ///
+    /// It replaces an earlier increase.
     #[arg(value_parser = Limit::parse, required_unless_present = "end")]
     amount: Option<Limit>,
-    /// How long it lasts, such as 3d or 12h. By default, until the current window ends.
+    /// How long the increase lasts, such as 3d or 12h.
+    ///
+    /// By default, it lasts until the current window ends.
     #[arg(long = "for", value_parser = duration::millis)]
     duration: Option<u64>,
     /// End the increase now.
+    ///
+    /// Give no amount with this option.
     #[arg(long, conflicts_with_all = ["amount", "duration"])]
     end: bool,
 }
 
 impl Increase {
-    /// Returns the budget afterwards.
+    /// Applies the change, and returns the updated budget.
     pub(super) async fn run(self, client: &Client) -> Result<Value, CliError> {
         let budget = format!("/budgets/{}", self.id);
         let path = format!("{budget}/increase");

@@ -19,7 +19,7 @@ pub(crate) fn token(servers: &[String]) -> Option<Secret<String>> {
         .map(|it| Secret::new(it.to_owned()))
 }
 
-/// Saves a token for these servers, or forgets theirs.
+/// Saves a token for these servers, or deletes their token if `token` is `None`.
 pub(crate) fn save(servers: &[String], token: Option<&str>) -> Result<(), CliError> {
     let mut saved = read();
     saved.extend(servers.iter().map(|server| (server.clone(), json!(token))));

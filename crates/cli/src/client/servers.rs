@@ -1,4 +1,4 @@
-//! The nodes that a command may ask: in which order, how long one is waited for alone, and how others are reached.
+//! The list of nodes that a command may call, with failover and hedging for reads.
 
 use crate::error::CliError;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -7,11 +7,12 @@ use std::time::Duration;
 
 const TLS: &str = "https://";
 
-/// The addresses that were given.
+/// The URLs from `--server`.
 #[derive(Clone)]
 pub(super) struct Servers {
     urls: Vec<String>,
-    /// The place of the one that answered last: whoever is silent is waited for once, not at each question.
+    /// The index of the server that responded last. Starting there, a command waits for an unresponsive node
+    /// only once.
     best: Cell<usize>,
 }
 
@@ -25,19 +26,19 @@ impl Servers {
         &self.urls
     }
 
-    /// The first that was given.
+    /// Returns the first URL that was given.
     pub(super) fn first(&self) -> &str {
         self.urls.first().map_or("", String::as_str)
     }
 
-    /// All of them, beginning with the one that answered last.
+    /// Returns all URLs, starting with the one that responded last.
     pub(super) fn in_turn(&self) -> impl Iterator<Item = &str> {
         let (before, from) = self.urls.split_at(self.best.get());
         from.iter().chain(before).map(String::as_str)
     }
 
-    /// Where a node is reached that says only its admin address: by TLS, if anybody of those that were given is. The key must not go over an
-    /// open line.
+    /// Returns the URL for a node's admin address. It uses TLS if any given server does, so that the key is
+    /// not sent in plain text.
     pub(super) fn url_of(&self, admin_address: &str) -> String {
         let is_secure =
             |url: &String| url.get(..TLS.len()).is_some_and(|scheme| scheme.eq_ignore_ascii_case(TLS));
@@ -45,8 +46,10 @@ impl Servers {
         format!("{scheme}{admin_address}")
     }
 
-    /// Asks what changes nothing. Who fails is followed by the next at once, who is silent for so long is asked beside it: the first that
-    /// knows decides.
+    /// Sends a read to one server after another, and returns the first definite result.
+    ///
+    /// The next server is tried at once after a failure. It is tried in parallel after `patience` without a
+    /// response.
     pub(super) async fn first_to_know<T>(
         &self,
         patience: Duration,
@@ -64,7 +67,7 @@ impl Servers {
             let limit = if is_last { Duration::MAX } else { patience };
             match tokio::time::timeout(limit, asked.next()).await {
                 Ok(Some((_, Err(error)))) if error.is_of_one_node() => {
-                    // What a node says tells more than the silence of another one.
+                    // A node's error response is more informative than a failure to reach another node.
                     let told = failure.filter(|failure| matches!(failure, CliError::Refused { .. }));
                     failure = told.or(Some(error));
                 }
@@ -78,7 +81,7 @@ impl Servers {
         }
     }
 
-    /// Nobody could be asked.
+    /// Returns the error for a command that reached no node.
     pub(super) fn no_node(&self, cause: impl Into<String>) -> CliError {
         CliError::NoNode { servers: self.urls.join(", "), cause: cause.into() }
     }

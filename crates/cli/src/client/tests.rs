@@ -1,4 +1,4 @@
-//! Which node is asked, and what is said when none answers, against sockets that behave as nodes do.
+//! Tests failover and error reporting against local sockets that imitate nodes.
 
 use super::*;
 use std::net::SocketAddr;
@@ -6,12 +6,12 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-/// How a node answers whoever connects.
+/// The behaviour of a fake node.
 #[derive(Clone, Copy)]
 enum Node {
-    /// As a process that was stopped: its connections are accepted by the system, and nothing is said.
+    /// Accepts connections and never responds, like a paused process.
     Paused,
-    /// It dies in the middle of its answer.
+    /// Closes the connection in the middle of its response.
     BreaksOff,
     Says(&'static str, &'static str),
 }
@@ -76,7 +76,7 @@ async fn a_paused_node_is_waited_for_once() {
         }
         client.preview("/nodes/b/drain", &json!({})).await.unwrap();
     };
-    // A busy machine takes longer than one wait, but not for as long as all of them.
+    // The bound allows for a busy machine, but not for one wait per request.
     tokio::time::timeout(PATIENCE * 10, many).await.expect("one wait, not twenty");
 }
 

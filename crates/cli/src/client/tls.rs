@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 
 #[derive(Args, Clone, Default)]
 pub(crate) struct TlsOptions {
-    /// PEM file with the authorities of the admin port's certificate, in place of the system's.
+    /// A PEM file with the authorities of the admin port's certificate.
+    ///
+    /// They replace those of the system. See `docs/security.md#tls`.
     #[arg(
         long,
         global = true,
@@ -17,7 +19,7 @@ pub(crate) struct TlsOptions {
         help_heading = "Connection and output"
     )]
     ca_file: Option<PathBuf>,
-    /// PEM file with a client certificate.
+    /// A PEM file with a client certificate.
     #[arg(
         long,
         global = true,
@@ -26,7 +28,7 @@ pub(crate) struct TlsOptions {
         help_heading = "Connection and output"
     )]
     client_cert_file: Option<PathBuf>,
-    /// PEM file with its key, unless the certificate's file has it.
+    /// A PEM file with the client certificate's key, unless the certificate's file has it.
     #[arg(
         long,
         global = true,

@@ -1,4 +1,4 @@
-//! A node's configuration file without what could be secret: what is not known to hold none is counted.
+//! Redacts a node's configuration file. Tables that might hold a secret are replaced by a count.
 
 use crate::toml_text::to_toml;
 use quorate_input::{Document, Format};
@@ -7,7 +7,7 @@ use std::path::Path;
 /// The tables that hold no secret.
 const OPEN: [&str; 7] = ["node", "cluster", "log", "limits", "disk", "records", "tls"];
 
-/// Its tables that hold no secret, and how many objects there are of each kind.
+/// Returns the tables that hold no secret, followed by the number of entries in each other table.
 pub(super) fn without_secrets(path: &Path, text: &str) -> String {
     let parsed = Document::parse(text, Format::of(path, text)).ok().and_then(|it| to_toml(&it.to_value()));
     let Some(toml::Value::Table(file)) = parsed else { return "# the file cannot be parsed\n".to_owned() };

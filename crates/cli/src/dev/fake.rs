@@ -1,15 +1,15 @@
-//! What a development cluster serves: a few well-known names, all answered by the fake provider.
+//! The default objects of a development cluster: a few well-known models, all served by the fake provider.
 
 use serde_json::{Value, json};
 
-/// Name, dollars per million prompt tokens and tokens of the answer, context, longest answer.
+/// Each model's name, dollars per million input and output tokens, context window and output limit.
 const MODELS: [(&str, &str, &str, u64, u64); 3] = [
     ("gpt-4o", "2.5", "10", 128_000, 16_384),
     ("gpt-4o-mini", "0.15", "0.6", 128_000, 16_384),
     ("text-embedding-3-small", "0.02", "0", 8_192, 0),
 ];
 
-/// The document that puts the fake provider behind those names.
+/// Returns the document for `/apply` that routes these models to the fake provider at `url`.
 pub(super) fn objects(url: &str) -> Value {
     let models = MODELS.iter().map(|(name, input, output, context, longest)| {
         json!({

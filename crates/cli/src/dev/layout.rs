@@ -9,19 +9,19 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
-/// No load balancer looks at a development cluster.
+/// Short, because no load balancer probes a development cluster.
 const UNREADY_MS: i64 = 1_500;
-/// Shorter than in production: nobody waits half a minute for Ctrl-C.
+/// Shorter than in production, so that Ctrl-C does not take half a minute.
 const DRAIN_MS: i64 = 5_000;
-/// The tables of a configuration file that are for every node.
+/// The tables of the user's configuration file that every node gets.
 const OF_EVERY_NODE: [&str; 3] = ["log", "limits", "egress"];
 
-/// Where everything of a development cluster is.
+/// The paths of a development cluster's files.
 pub(super) struct Layout {
     folder: PathBuf,
 }
 
-/// Where one node listens.
+/// The listening addresses of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Addresses {
     pub(super) client: SocketAddr,
@@ -30,8 +30,10 @@ pub(super) struct Addresses {
 }
 
 impl Layout {
-    /// Makes the folder and every configuration file that is not there yet. With a file of one's own, all of them are
-    /// written anew, but for where the nodes are: keys and budgets come from there.
+    /// Creates the folder and the missing configuration files.
+    ///
+    /// If the user gave a configuration, all files are rewritten from it and keep only their addresses. That
+    /// is how its keys and budgets reach the cluster.
     pub(super) fn prepare(folder: &Path, own: Option<&Table>, nodes: u64) -> Result<Self, CliError> {
         fs::create_dir_all(folder).map_err(|cause| io_error("create", folder, cause))?;
         let folder = folder.canonicalize().map_err(|cause| io_error("find", folder, cause))?;
@@ -54,7 +56,7 @@ impl Layout {
         self.node_folder(id).join("log.jsonl")
     }
 
-    /// Whether this node was there at an earlier start.
+    /// Returns whether this node has run before.
     pub(super) fn has_started(&self, id: u64) -> bool {
         self.node_folder(id).join("data").join("identity").exists()
     }
@@ -63,7 +65,7 @@ impl Layout {
         self.folder.join("admin-token")
     }
 
-    /// Where a node listens, as its file says.
+    /// Reads a node's addresses from its configuration file.
     pub(super) fn addresses(&self, id: u64) -> Result<Addresses, CliError> {
         let path = self.config_file(id);
         let table = read_table(&path)?;
@@ -81,14 +83,14 @@ impl Layout {
         })
     }
 
-    /// Keeps the admin token, which a cluster shows only once.
+    /// Saves the first admin key, which the cluster shows only once.
     pub(super) fn keep_token(&self, token: &str) -> Result<String, CliError> {
         let path = self.token_file();
         write_private(&path, token).map_err(|cause| io_error("write", &path, cause))?;
         Ok(token.to_owned())
     }
 
-    /// The admin token of the first start.
+    /// Reads the admin key that the first start saved.
     pub(super) fn kept_token(&self) -> Result<String, CliError> {
         let path = self.token_file();
         let text = fs::read_to_string(&path).map_err(|cause| io_error("read", &path, cause))?;
@@ -103,7 +105,7 @@ impl Layout {
         self.folder.join("join-token")
     }
 
-    /// Puts the token where the nodes look for it.
+    /// Writes the join token to the file that the joining nodes read.
     pub(super) fn give_join_token(&self, token: &str) -> Result<(), CliError> {
         let path = self.join_token_file();
         write_private(&path, token).map_err(|cause| io_error("write", &path, cause))
@@ -124,14 +126,14 @@ impl Layout {
             self.addresses(id)?
         };
         let mut config = own.cloned().unwrap_or_default();
-        // The objects are the founder's to write; the others would warn of them.
+        // Only the founder creates the objects. The other nodes would log a warning about them.
         config.retain(|name, _| id == 1 || OF_EVERY_NODE.contains(&name));
         config.insert("node".to_owned(), Value::Table(self.node_table(id, addresses)));
         config.insert("cluster".to_owned(), Value::Table(self.cluster_table(id, addresses)));
         write_at_once(&path, &config.to_string())
     }
 
-    /// The ports of all nodes that have a file, whether they run or not.
+    /// Returns the ports of all nodes that have a configuration file, whether or not they run.
     fn taken_ports(&self) -> Result<BTreeSet<u16>, CliError> {
         let nodes = (1..).take_while(|id| self.config_file(*id).exists());
         let addresses = nodes.map(|id| self.addresses(id)).collect::<Result<Vec<_>, _>>()?;
@@ -164,14 +166,14 @@ impl Layout {
     }
 }
 
-/// Writes a file that nobody ever sees half of.
+/// Writes a file atomically.
 pub(super) fn write_at_once(path: &Path, text: &str) -> Result<(), CliError> {
     let scratch = path.with_extension("writing");
     let written = write_private(&scratch, text).and_then(|()| fs::rename(&scratch, path));
     written.map_err(|cause| io_error("write", path, cause))
 }
 
-/// A configuration file of one's own, once it is known to be a good one.
+/// Reads and validates the user's configuration file.
 pub(super) fn read_config(path: &Path) -> Result<Table, CliError> {
     let file = quorate_node::ConfigFile::read(path)?;
     file.settings()?;
@@ -187,13 +189,14 @@ fn read_table(path: &Path) -> Result<Table, CliError> {
     text.parse().map_err(|error| CliError::Config(format!("{}: {error}", path.display())))
 }
 
-/// Below the ports that systems give to outgoing connections (from 32,768 in Linux, from 16,000 in gVisor): one of those
-/// could otherwise take a node's port while the node is down.
+/// These ports lie below the ephemeral range, which starts at 32,768 in Linux and at 16,000 in gVisor. An
+/// outgoing connection could otherwise take a node's port while the node is down.
 const PORTS: std::ops::Range<u16> = 10_240..16_000;
 
-/// All three are held until all three are known, so that they differ. The search begins anywhere, so that clusters
-/// that start at the same moment hardly meet. What other nodes of this cluster are to have is free as long as they do
-/// not run: `taken` says so.
+/// Finds three free ports, and holds each until all are found so that they differ.
+///
+/// The search starts at a random port, so that clusters which start at the same moment rarely collide. It
+/// skips `taken`, because the ports of this cluster's stopped nodes look free.
 fn free_addresses(taken: &BTreeSet<u16>) -> io::Result<Addresses> {
     let mut drawn = [0; 2];
     getrandom::fill(&mut drawn).map_err(|cause| io::Error::other(cause.to_string()))?;
@@ -235,7 +238,7 @@ mod tests {
     #[test]
     fn no_two_nodes_are_given_one_port() {
         let folder = tempfile::tempdir().unwrap();
-        // So many that ports drawn without looking at the others would meet.
+        // With this many nodes, ports that were chosen independently would collide.
         Layout::prepare(folder.path(), None, 150).unwrap();
         let layout = Layout::prepare(folder.path(), None, 300).unwrap();
         assert_eq!(layout.taken_ports().unwrap().len(), 3 * 300);

@@ -1,4 +1,4 @@
-//! One node of a development cluster: a process of its own, as in production.
+//! One node of a development cluster, which runs as a child process.
 
 use super::layout::Layout;
 use super::{LOOK_AGAIN, START_LIMIT};
@@ -13,7 +13,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::{Child, Command};
 
-/// A node that drains for longer than this hangs.
+/// A node that takes longer than this to drain is considered hung.
 const END_LIMIT: Duration = Duration::from_secs(20);
 
 /// A running node.
@@ -36,7 +36,8 @@ impl Member {
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
         command.arg("serve").arg("--config").arg(layout.config_file(id));
         command.stdin(Stdio::null()).stdout(log.try_clone().map_err(failed)?).stderr(log).kill_on_drop(true);
-        // A group of its own: Ctrl-C reaches the nodes through us, in order, and not all at once.
+        // The node gets its own process group, so that Ctrl-C reaches only this process, which then stops the
+        // nodes.
         let child = command.process_group(0).spawn().map_err(failed)?;
         Ok(Self {
             id,
@@ -48,17 +49,17 @@ impl Member {
         })
     }
 
-    /// The admin API of the node.
+    /// Returns a client of the node's admin API.
     pub(super) fn client(&self, token: Option<String>) -> Result<Client, CliError> {
         Client::of(self.admin_url.clone(), token)
     }
 
-    /// What the ready file says of it.
+    /// Returns the node's entry in the ready file.
     pub(super) fn ready(&self) -> Value {
         json!({ "id": self.id, "client_url": self.client_url, "admin_url": self.admin_url, "pid": self.pid })
     }
 
-    /// Waits until something is so, as long as the node lives.
+    /// Polls until the condition holds. Fails if the node exits or the start times out.
     pub(super) async fn until(&mut self, is_so: impl AsyncFn() -> bool) -> Result<(), CliError> {
         let mut waited = Duration::ZERO;
         while !is_so().await {
@@ -72,7 +73,7 @@ impl Member {
         Ok(())
     }
 
-    /// A node that ended while it started is a fault.
+    /// Fails if the node has exited.
     pub(super) fn check_alive(&mut self) -> Result<(), CliError> {
         match self.child.try_wait() {
             Ok(None) => Ok(()),
@@ -85,12 +86,12 @@ impl Member {
     pub(super) fn ask_to_stop(&self) {
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
         if let Some(pid) = pid {
-            // One that ends this very moment needs no signal.
+            // The node may have just exited, and then needs no signal.
             let _ = kill_process(pid, Signal::TERM);
         }
     }
 
-    /// Waits until the node has drained; one that hangs is killed.
+    /// Waits for the node to drain and exit, and kills it after a timeout.
     pub(super) async fn wait_for_end(mut self) {
         if tokio::time::timeout(END_LIMIT, self.child.wait()).await.is_err() {
             tell(&format!(
@@ -110,7 +111,7 @@ impl Member {
     }
 }
 
-/// Tells of every node that ends, and goes on with the others: that is what a cluster is for.
+/// Reports each node that exits, and leaves the others running. Never returns.
 pub(super) async fn note_ends(members: &mut [Member]) {
     let ends = members.iter_mut().map(|member| async {
         if let Ok(status) = member.child.wait().await {

@@ -1,4 +1,5 @@
-//! The checks of a cluster: every node is asked by itself, so that they work without a leader and find who hears whom.
+//! The checks of a cluster. Each node is queried directly, so the checks work without a leader and show which
+//! nodes reach each other.
 
 use super::finding::{Findings, State, up_to};
 use crate::client::Client;
@@ -13,10 +14,10 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Two snapshots' worth of entries.
 const UNCOVERED_MAX: u64 = 100_000;
 
-/// What the nodes said, by node; those that did not answer are missing.
+/// The responses by node id, without the nodes that did not respond.
 type Answers = BTreeMap<u64, Value>;
 
-/// Asks all nodes, and examines what they say.
+/// Queries all nodes, and checks their responses.
 pub(super) async fn examine(client: &Client, findings: &mut Findings) {
     let first = match client.get("/machines").await {
         Ok(first) => first,
@@ -114,7 +115,7 @@ fn quorum(first: &Value, answers: &Answers, findings: &mut Findings) {
     );
 }
 
-/// Who does not hear whom.
+/// Checks that each node has recently heard from every other node.
 fn matrix(answers: &Answers, findings: &mut Findings) {
     let mut deaf = Vec::new();
     for (node, answer) in answers {
@@ -215,7 +216,8 @@ fn certificates(first: &Value, findings: &mut Findings) {
     }
 }
 
-/// No certificate outlives the authority, and without certificates no node talks to another.
+/// Checks the authority's expiry. No certificate outlives it, and nodes cannot communicate without
+/// certificates.
 fn authority(first: &Value, findings: &mut Findings) {
     let left = number(&first["authority_until_ms"]).saturating_sub(number(&first["time_ms"]));
     let state = match left {

@@ -1,8 +1,8 @@
-//! What a check came to.
+//! The results of the doctor's checks, and their output.
 
 use serde_json::{Value, json};
 
-/// How bad it is.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum State {
     Ok,
@@ -28,7 +28,7 @@ impl State {
     }
 }
 
-/// One check.
+/// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Finding {
     check: &'static str,
@@ -37,7 +37,7 @@ struct Finding {
     next: &'static str,
 }
 
-/// All of them, in the order in which they were made.
+/// All findings, in the order of their checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Findings(Vec<Finding>);
 
@@ -46,7 +46,7 @@ impl Findings {
         self.add(check, (State::Ok, said.into()), "");
     }
 
-    /// What was found, and what to do about it unless it is well.
+    /// Adds a finding. The advice in `next` is shown only if the check did not pass.
     pub(super) fn add(&mut self, check: &'static str, (state, said): (State, String), next: &'static str) {
         self.0.push(Finding { check, state, said, next });
     }
@@ -83,7 +83,7 @@ impl Findings {
     }
 }
 
-/// How bad a number is that should be small.
+/// Returns the severity of a measurement for which lower is better.
 pub(super) fn up_to<N: PartialOrd + Copy>(number: N, warn: N, fail: N) -> State {
     if number >= fail {
         State::Fail

@@ -1,4 +1,4 @@
-//! The checks of a node's file and of the machine it is for. The node may run or not.
+//! The checks of a node's configuration file and its machine. They work whether or not the node runs.
 
 use super::finding::{Findings, State, up_to};
 use quorate_domain::Clock;
@@ -10,16 +10,16 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// What a commit writes, and how often it is tried.
+/// The fsync test writes a block of a commit's size, [`SYNCS`] times.
 const BLOCK: [u8; 4096] = [0x5A; 4096];
 const SYNCS: usize = 50;
 const SLOW_SYNC: Duration = Duration::from_millis(50);
 const BAD_SYNC: Duration = Duration::from_millis(500);
-/// Two for each request, and some for the peers and the files.
+/// The recommended limit on open files: two for each request, and some for peers and storage.
 const FILES_WELL: u64 = 65_536;
 const FILES_FEW: u64 = 4_096;
 
-/// Examines the file and the machine.
+/// Checks the configuration file and the machine.
 pub(super) fn examine(config: &Path, findings: &mut Findings) {
     let settings = match Settings::load(config) {
         Ok(settings) => settings,
@@ -61,12 +61,12 @@ fn rights(dir: &Path, findings: &mut Findings) {
     }
 }
 
-/// What others than the owner may do with it.
+/// Returns the permission bits of the group and of other users.
 fn mode(path: &Path) -> io::Result<u32> {
     Ok(path.metadata()?.permissions().mode() & 0o077)
 }
 
-/// Files that hold secrets: the join token, and those that the configuration takes values from.
+/// Checks the permissions of the join token file, and of the files that the configuration refers to.
 fn secrets(config: &Path, settings: &Settings, findings: &mut Findings) {
     let text = quorate_input::text::read(config).unwrap_or_default();
     let mut files: Vec<PathBuf> = named_files(&text);
@@ -92,14 +92,14 @@ fn secrets(config: &Path, settings: &Settings, findings: &mut Findings) {
     }
 }
 
-/// The paths in `${file:PATH}`.
+/// Returns the paths of all `${file:PATH}` references.
 fn named_files(text: &str) -> Vec<PathBuf> {
     let ends = text.split("${file:").skip(1).filter_map(|rest| rest.split_once('}'));
     ends.map(|(path, _)| PathBuf::from(path)).collect()
 }
 
 fn open_files(findings: &mut Findings) {
-    // A node takes all that it is allowed.
+    // A node raises its soft limit to the hard limit.
     let limit = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);
     let state = match limit {
         FILES_WELL.. => State::Ok,
@@ -138,7 +138,7 @@ fn room(settings: &Settings, findings: &mut Findings) {
 fn syncs(dir: &Path, findings: &mut Findings) {
     let path = dir.join("doctor.tmp");
     let measured = measure(&path);
-    // It is measured again next time; what is left takes no room to speak of.
+    // A leftover file would be small, and the next run overwrites it.
     let removed = std::fs::remove_file(&path);
     match measured.and_then(|slowest| removed.map(|()| slowest)) {
         Ok(slowest) => {
@@ -159,7 +159,7 @@ fn syncs(dir: &Path, findings: &mut Findings) {
     }
 }
 
-/// The slowest of some writes that are synced.
+/// Returns the duration of the slowest of [`SYNCS`] synced writes.
 fn measure(path: &Path) -> io::Result<Duration> {
     let clock = SystemClock::start();
     let mut file = std::fs::File::create(path)?;

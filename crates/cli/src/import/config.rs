@@ -44,7 +44,8 @@ pub(super) fn translate(file: &Path, output: &Output) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Reads the file with those that it includes. As in LiteLLM, their lists are appended and their tables replace.
+/// Reads the file with those that it includes. As in LiteLLM, their lists are appended and their tables
+/// replace.
 pub(super) fn read(file: &Path) -> Result<Value, CliError> {
     let parse = |path: &Path| {
         let value = Document::parse(&text_file::read(path)?, Format::Yaml)

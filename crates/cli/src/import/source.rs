@@ -12,7 +12,8 @@ use std::time::Duration;
 
 const FILE_BYTES_MAX: u64 = 512 << 20;
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// Keys come first, so that the owner of each is in a later list. A unique order keeps the pages from overlapping.
+/// Keys come first, so that the owner of each is in a later list. A unique order keeps the pages from
+/// overlapping.
 const LISTS: [(&str, &str); 6] = [
     ("/key/list?return_full_object=true&size=100&sort_by=token&sort_order=asc&", "keys"),
     ("/user/list?page_size=100&sort_by=user_id&sort_order=asc&", "users"),

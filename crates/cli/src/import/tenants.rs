@@ -20,16 +20,22 @@ const EXAMPLES_MAX: usize = 3;
 
 #[derive(Args)]
 pub(crate) struct ImportTenants {
-    /// LiteLLM's URL, with LITELLM_MASTER_KEY set; or its tables, as CSV, JSON or JSON lines.
+    /// LiteLLM's URL, or files with its tables.
+    ///
+    /// A URL needs the variable LITELLM_MASTER_KEY. The files may be CSV, JSON or JSON lines.
     #[arg(required = true)]
     source: Vec<String>,
     /// LiteLLM's config.yaml, for keys whose models are access groups or have aliases.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Name tenants by their alias or email address. By default they keep LiteLLM's ids, which its tools use.
+    /// Name tenants by their alias or email address.
+    ///
+    /// By default they keep LiteLLM's ids, which its tools use.
     #[arg(long)]
     name_by_alias: bool,
-    /// Replace the settings of what an earlier import created. By default, only spend and blocks are updated.
+    /// Replace the settings of the objects that an earlier import created.
+    ///
+    /// By default, only spend and blocks are updated.
     #[arg(long)]
     overwrite: bool,
     /// Read and translate everything, and write nothing.
@@ -72,7 +78,7 @@ impl ImportTenants {
     }
 }
 
-/// Returns the number of changes.
+/// Applies the documents in order, and returns the number of changes.
 async fn write(client: &Client, documents: &[Value], overwrite: bool) -> Result<usize, CliError> {
     let objects = |documents| TABLES.iter().map(|table| count(documents, table)).sum::<usize>();
     let mut n_changes = 0;

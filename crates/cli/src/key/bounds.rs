@@ -8,23 +8,35 @@ use std::num::{NonZeroU64, ParseIntError};
 /// How a key's requests are bounded under a budget. `-` restores a setting's default.
 #[derive(Args)]
 pub(super) struct BoundFlags {
-    /// US dollars to reserve for a request whose cost has no bound, instead of rejecting it. Any excess is
-    /// charged as overrun.
+    /// US dollars to reserve for a request whose cost has no bound.
+    ///
+    /// Without an allowance, such a request is rejected. Any excess is charged as overrun. See
+    /// `docs/bounds.md`.
     #[arg(long, value_name = "USD")]
     allowance_usd: Option<String>,
-    /// The same in tokens, for budgets of tokens.
+    /// Tokens to reserve for a request whose cost has no bound.
+    ///
+    /// This is the equivalent of --allowance-usd for budgets of tokens.
     #[arg(long, value_name = "TOKENS", value_parser = count_or_dash)]
     allowance_tokens: Option<Value>,
-    /// What to do with a conversation that has a field the gateway does not know. Default: pass.
+    /// How to treat a conversation with a field that the gateway does not know.
+    ///
+    /// The default is pass.
     #[arg(long, value_parser = ["pass", "refuse", "-"])]
     unknown_fields: Option<String>,
-    /// The call limit added to a hosted tool for which the client sets none. Default: 8.
+    /// The call limit added to a hosted tool for which the client sets none.
+    ///
+    /// The default is 8.
     #[arg(long, value_name = "CALLS", value_parser = count_or_dash)]
     hosted_tool_calls: Option<Value>,
-    /// The most tokens that one result of a hosted tool is assumed to add. Default: the context window.
+    /// The most tokens that one result of a hosted tool is assumed to add.
+    ///
+    /// The default is the context window.
     #[arg(long, value_name = "TOKENS", value_parser = count_or_dash)]
     hosted_tool_result_tokens: Option<Value>,
-    /// How many large requests share what is left of a budget; 1 lets one reserve all of it. Default: 10.
+    /// How many large requests share the remainder of a budget.
+    ///
+    /// With 1, one request may reserve all of it. The default is 10.
     #[arg(long, value_name = "REQUESTS", value_parser = count_or_dash)]
     parallel_requests: Option<Value>,
 }

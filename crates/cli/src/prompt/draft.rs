@@ -15,7 +15,9 @@ pub(crate) struct Draft {
     /// A TOML or JSON file with `messages`, and optionally `defaults`, `model`, `labels` and `description`.
     #[arg(long, short, conflicts_with_all = ["system", "system_file", "user", "user_file"])]
     file: Option<PathBuf>,
-    /// The system message. Variables are written {{name}}.
+    /// The system message.
+    ///
+    /// Variables are written {{name}}.
     #[arg(long, conflicts_with = "system_file")]
     system: Option<String>,
     /// A text file with the system message.
@@ -27,13 +29,17 @@ pub(crate) struct Draft {
     /// A text file with the user message.
     #[arg(long)]
     user_file: Option<PathBuf>,
-    /// The value of a variable that clients may leave out, NAME=VALUE. Can be repeated.
+    /// The value of a variable that clients may leave out, NAME=VALUE.
+    ///
+    /// This option can be repeated.
     #[arg(long, value_parser = name_and_value)]
     default: Vec<(String, String)>,
     /// The model for requests that name none.
     #[arg(long)]
     model: Option<String>,
-    /// Point this label to the version. Can be repeated.
+    /// Point this label to the version.
+    ///
+    /// This option can be repeated.
     #[arg(long)]
     label: Vec<String>,
     /// A note for operators.

@@ -51,20 +51,26 @@ pub(crate) struct Filters {
     /// A custom property, NAME=VALUE.
     #[arg(long, value_parser = pair)]
     property: Vec<(String, String)>,
-    /// Any other field of the admin API, NAME=VALUE, such as error=timeout.
+    /// Any other field of a record, as NAME=VALUE, such as error=timeout.
+    ///
+    /// See `docs/records.md#queries`.
     #[arg(long = "where", value_parser = pair)]
     others: Vec<(String, String)>,
     #[command(flatten)]
     source: Source,
 }
 
-/// Where a query runs.
+/// The options that choose the store which a query reads.
 #[derive(Args)]
 pub(crate) struct Source {
     /// Query the nodes' own stores, or the table of the ClickHouse exporter.
+    ///
+    /// The default is nodes.
     #[arg(long, value_parser = ["nodes", "clickhouse"], help_heading = "Connection and output")]
     source: Option<String>,
     /// Work without a quorum, with the admin keys that the node last knew.
+    ///
+    /// This does not work for bodies.
     #[arg(long, help_heading = "Connection and output")]
     stale: bool,
 }

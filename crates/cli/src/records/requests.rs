@@ -12,7 +12,8 @@ use std::time::Duration;
 
 const PAGE_MAX: usize = 1_000;
 const TAIL_INTERVAL: Duration = Duration::from_secs(1);
-/// Each poll asks for this much of the past, because records of different nodes arrive out of order.
+/// The period that each poll covers. Polls overlap, because the records of different nodes arrive out of
+/// order.
 const TAIL_WINDOW: &str = "15s";
 const TAIL_WINDOW_RECORDS_MAX: usize = 10_000;
 
@@ -58,7 +59,9 @@ pub(crate) enum RequestsVerb {
         /// The start: a date such as 2026-12-01, an RFC 3339 time, or an age such as 7d.
         #[arg(long, alias = "since")]
         from: Option<String>,
-        /// The end. A date includes that day.
+        /// The end.
+        ///
+        /// A date includes that day.
         #[arg(long, alias = "until")]
         to: Option<String>,
         /// The most requests to list.
@@ -77,7 +80,9 @@ pub(crate) enum RequestsVerb {
         #[command(flatten)]
         source: Source,
     },
-    /// Print requests as they end, one per line, until interrupted.
+    /// Print requests as they end, one per line, until Ctrl-C.
+    ///
+    /// The output starts with the requests of the last 15 seconds.
     Tail {
         #[command(flatten)]
         filters: Filters,

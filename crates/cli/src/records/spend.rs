@@ -24,16 +24,22 @@ const AMOUNTS: [(&str, &str); 5] = [
 
 #[derive(Args)]
 pub(crate) struct Spend {
-    /// The fields to group by, such as model,team. The default is model, unless --interval is given.
+    /// The fields to group by, such as model,team.
+    ///
+    /// The default is model, or none if --interval is given.
     #[arg(long, alias = "by", value_delimiter = ',')]
     group_by: Vec<String>,
     /// Also group by time, in UTC.
     #[arg(long, value_parser = ["hour", "day", "week", "month"])]
     interval: Option<String>,
-    /// The start: a date such as 2026-12-01, an RFC 3339 time, or an age such as 7d. The default is 30d.
+    /// The start: a date such as 2026-12-01, an RFC 3339 time, or an age such as 7d.
+    ///
+    /// The default is 30d.
     #[arg(long, alias = "since")]
     from: Option<String>,
-    /// The end. A date includes that day.
+    /// The end.
+    ///
+    /// A date includes that day.
     #[arg(long, alias = "until")]
     to: Option<String>,
     /// Write CSV, plain or in the FOCUS billing format, to standard output.

@@ -15,6 +15,9 @@ const POLL: Duration = Duration::from_millis(50);
 const EXAMPLES: [&str; 6] =
     ["gpt-5-mini", "claude-haiku", "gemini-flash-latest", "mistral-small-latest", "grok-4", "deepseek-chat"];
 
+/// Waits until the node is ready, and prints its addresses and an example request. Prints nothing if TLS is
+/// on.
+///
 /// Secrets go only to a terminal. Any other output may be a log, and gets the commands that show them.
 pub(crate) async fn welcome(settings: &Settings, output: &Output) -> Result<(), CliError> {
     if settings.security.admin_tls.is_some() || settings.security.client_tls.is_some() {
