@@ -150,12 +150,12 @@ impl Behaviour {
     /// # Errors
     /// `changes` is not an object, or one of its fields is unknown or has the wrong type.
     pub fn with(&self, changes: &Value) -> Result<Self, serde_json::Error> {
-        let mut whole = serde_json::to_value(self)?;
-        let (Value::Object(fields), Value::Object(changes)) = (&mut whole, changes) else {
+        let mut merged = serde_json::to_value(self)?;
+        let (Value::Object(fields), Value::Object(changes)) = (&mut merged, changes) else {
             return Err(serde::de::Error::custom("the behaviour must be a JSON object"));
         };
         fields.extend(changes.iter().map(|(name, value)| (name.clone(), value.clone())));
-        serde_json::from_value(whole)
+        serde_json::from_value(merged)
     }
 }
 
@@ -165,7 +165,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_change_touches_only_what_it_names() {
+    fn a_change_replaces_only_the_named_fields() {
         let behaviour = Behaviour { chunks: 9, ..Behaviour::default() };
         let lie = json!({"usage": {"lie": {"prompt_tokens": 1, "completion_tokens": 2}}, "hang": true});
         let changed = behaviour.with(&lie).expect("known fields");
@@ -182,9 +182,9 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_field_is_refused_by_name() {
-        let refusal = Behaviour::default().with(&json!({"chunk": 1})).expect_err("no such field");
-        assert!(refusal.to_string().contains("chunk"), "{refusal}");
+    fn an_unknown_field_is_rejected_by_name() {
+        let error = Behaviour::default().with(&json!({"chunk": 1})).expect_err("no such field");
+        assert!(error.to_string().contains("chunk"), "{error}");
         assert!(Behaviour::default().with(&json!([1])).is_err());
     }
 }

@@ -19,26 +19,26 @@ const CHUNKS: u64 = 30;
 
 /// The pre-rendered responses and the number of requests served.
 #[derive(Debug)]
-pub(crate) struct Instant {
-    whole: Bytes,
+pub(crate) struct BenchmarkResponses {
+    buffered: Bytes,
     events: Vec<Bytes>,
     requests: AtomicU64,
 }
 
-impl Instant {
+impl BenchmarkResponses {
     /// Renders the responses.
     pub(crate) fn new(seed: u64) -> Self {
-        Self { whole: whole_answer(seed), events: events(seed), requests: AtomicU64::new(0) }
+        Self { buffered: buffered_body(seed), events: events(seed), requests: AtomicU64::new(0) }
     }
 
     /// Responds to a chat request, with a stream if its bytes ask for one.
-    pub(crate) fn answer(&self, request: &[u8]) -> Reply {
+    pub(crate) fn respond(&self, request: &[u8]) -> Reply {
         self.requests.fetch_add(1, Ordering::Relaxed);
         if !wants_stream(request) {
             return http_reply::reply(
                 StatusCode::OK,
                 "application/json",
-                http_reply::whole(self.whole.clone()),
+                http_reply::full_body(self.buffered.clone()),
             );
         }
         // Yielding gives each event its own write, as at a real provider. hyper merges frames that are ready
@@ -71,14 +71,14 @@ fn usage() -> serde_json::Value {
     json!({"prompt_tokens": PROMPT_TOKENS, "completion_tokens": COMPLETION_TOKENS, "total_tokens": total})
 }
 
-fn whole_answer(seed: u64) -> Bytes {
+fn buffered_body(seed: u64) -> Bytes {
     let message = json!({"role": "assistant", "content": seeded_text::words(seed, 0, COMPLETION_TOKENS)});
-    let answer = json!({
+    let response = json!({
         "id": "chatcmpl-instant", "object": "chat.completion", "created": 0, "model": "instant",
         "choices": [{"index": 0, "message": message, "logprobs": null, "finish_reason": "stop"}],
         "usage": usage(),
     });
-    Bytes::from(answer.to_string())
+    Bytes::from(response.to_string())
 }
 
 fn events(seed: u64) -> Vec<Bytes> {

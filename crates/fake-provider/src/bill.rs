@@ -79,25 +79,25 @@ pub(crate) struct Statement {
 
 /// All entries since the start or since they were last cleared.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Bill(Arc<Mutex<Book>>);
+pub(crate) struct Bill(Arc<Mutex<BillState>>);
 
 #[derive(Debug, Default)]
-struct Book {
+struct BillState {
     /// The number of times that the bill was cleared. An entry that was opened before a clearing cannot
     /// change the bill after it.
-    volume: u64,
+    epoch: u64,
     /// The number of entries ever opened, for generating ids.
-    seen: u64,
+    n_opened: u64,
     entries: Vec<Entry>,
 }
 
 impl Bill {
     /// Opens an entry, which bills the prompt.
     pub(crate) fn open(&self, headers: &HeaderMap, model: &str, prompt_tokens: u64) -> OpenEntry {
-        let mut book = self.0.lock();
-        book.seen += 1;
-        let request_id = text(headers, "x-request-id").unwrap_or_else(|| format!("fake-{}", book.seen));
-        book.entries.push(Entry {
+        let mut state = self.0.lock();
+        state.n_opened += 1;
+        let request_id = text(headers, "x-request-id").unwrap_or_else(|| format!("fake-{}", state.n_opened));
+        state.entries.push(Entry {
             request_id: request_id.clone(),
             key: bearer(headers),
             model: model.to_owned(),
@@ -108,8 +108,8 @@ impl Bill {
             ended_at: None,
             labels: labels(headers),
         });
-        let (volume, index) = (book.volume, book.entries.len() - 1);
-        OpenEntry { bill: self.clone(), volume, index, request_id, ending: Some(Ending::default()) }
+        let (epoch, index) = (state.epoch, state.entries.len() - 1);
+        OpenEntry { bill: self.clone(), epoch, index, request_id, on_drop: Some(OnDrop::default()) }
     }
 
     /// Returns all entries with their totals.
@@ -134,9 +134,9 @@ impl Bill {
 
     /// Removes all entries.
     pub(crate) fn clear(&self) {
-        let mut book = self.0.lock();
-        book.volume += 1;
-        book.entries.clear();
+        let mut state = self.0.lock();
+        state.epoch += 1;
+        state.entries.clear();
     }
 }
 
@@ -144,16 +144,16 @@ impl Bill {
 #[derive(Debug)]
 pub(crate) struct OpenEntry {
     bill: Bill,
-    volume: u64,
+    epoch: u64,
     index: usize,
     request_id: String,
     /// The charge if the client disconnects. It is `None` once the entry is closed.
-    ending: Option<Ending>,
+    on_drop: Option<OnDrop>,
 }
 
 /// The tokens that are still generated after a disconnect.
 #[derive(Debug, Default)]
-struct Ending {
+struct OnDrop {
     unseen_tokens: u64,
 }
 
@@ -170,12 +170,12 @@ impl OpenEntry {
 
     /// Sets the number of further tokens that are billed if the client disconnects now.
     pub(crate) fn owe_on_disconnect(&mut self, tokens: u64) {
-        self.ending = Some(Ending { unseen_tokens: tokens });
+        self.on_drop = Some(OnDrop { unseen_tokens: tokens });
     }
 
     /// Closes the entry.
     pub(crate) fn close(mut self, outcome: Outcome) {
-        self.ending = None;
+        self.on_drop = None;
         self.end(outcome);
     }
 
@@ -187,9 +187,9 @@ impl OpenEntry {
     }
 
     fn change(&self, change: impl FnOnce(&mut Entry)) {
-        let mut book = self.bill.0.lock();
-        if book.volume == self.volume
-            && let Some(entry) = book.entries.get_mut(self.index)
+        let mut state = self.bill.0.lock();
+        if state.epoch == self.epoch
+            && let Some(entry) = state.entries.get_mut(self.index)
         {
             change(entry);
         }
@@ -198,8 +198,8 @@ impl OpenEntry {
 
 impl Drop for OpenEntry {
     fn drop(&mut self) {
-        if let Some(ending) = self.ending.take() {
-            self.generate(ending.unseen_tokens);
+        if let Some(on_drop) = self.on_drop.take() {
+            self.generate(on_drop.unseen_tokens);
             self.end(Outcome::Disconnected);
         }
     }
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_leaves_pays_for_what_was_generated() {
+    fn a_disconnect_bills_the_tokens_generated_so_far() {
         let bill = Bill::default();
         let mut entry =
             bill.open(&headers(&[("x-request-id", "r1"), ("authorization", "Bearer k1")]), "m", 7);
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_that_goes_on_bills_the_rest_too() {
+    fn a_disconnect_also_bills_the_tokens_owed() {
         let bill = Bill::default();
         let mut entry = bill.open(&HeaderMap::new(), "m", 7);
         entry.generate(3);

@@ -22,15 +22,15 @@ pub(crate) struct Counts {
 
 /// A guard that counts one request as running until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Inside(Arc<Stats>);
+pub(crate) struct InFlight(Arc<Stats>);
 
 impl Stats {
     /// Counts a new request.
-    pub(crate) fn enter(self: &Arc<Self>) -> Inside {
+    pub(crate) fn enter(self: &Arc<Self>) -> InFlight {
         self.requests.fetch_add(1, Ordering::Relaxed);
         let concurrent = self.concurrent.fetch_add(1, Ordering::Relaxed) + 1;
         self.peak.fetch_max(concurrent, Ordering::Relaxed);
-        Inside(Arc::clone(self))
+        InFlight(Arc::clone(self))
     }
 
     /// Returns the current counts.
@@ -43,7 +43,7 @@ impl Stats {
     }
 }
 
-impl Drop for Inside {
+impl Drop for InFlight {
     fn drop(&mut self) {
         self.0.concurrent.fetch_sub(1, Ordering::Relaxed);
     }
@@ -54,10 +54,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_peak_outlives_those_who_were_inside() {
+    fn the_peak_remains_after_requests_end() {
         let stats = Arc::new(Stats::default());
         drop((stats.enter(), stats.enter()));
-        let _inside = stats.enter();
+        let _in_flight = stats.enter();
         assert_eq!(stats.counts(), Counts { concurrent: 1, peak: 2, requests: 3 });
     }
 }

@@ -9,13 +9,13 @@ use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::{Map, Value, json};
 
 /// Handles a request to a control endpoint.
-pub(crate) fn answer(shared: &Shared, method: &Method, path: &str, body: &[u8]) -> Reply {
+pub(crate) fn handle(shared: &Shared, method: &Method, path: &str, body: &[u8]) -> Reply {
     match (method.as_str(), path) {
         ("GET", "/_control") => http_reply::json(StatusCode::OK, &*shared.behaviour()),
         ("POST", "/_control") => change(shared, body),
         ("DELETE", "/_control") => {
-            shared.set_behaviour(shared.start.clone());
-            http_reply::json(StatusCode::OK, &shared.start)
+            shared.set_behaviour(shared.initial.clone());
+            http_reply::json(StatusCode::OK, &shared.initial)
         }
         ("GET", "/_bill") => bill(shared),
         ("DELETE", "/_bill") => {
@@ -30,12 +30,16 @@ pub(crate) fn answer(shared: &Shared, method: &Method, path: &str, body: &[u8]) 
         ("GET", "/_stats") => http_reply::json(StatusCode::OK, &shared.stats.counts()),
         ("GET", "/_last_request") => {
             let last = shared.last_request.lock();
-            http_reply::reply(StatusCode::OK, "application/octet-stream", http_reply::whole(last.1.clone()))
+            http_reply::reply(
+                StatusCode::OK,
+                "application/octet-stream",
+                http_reply::full_body(last.1.clone()),
+            )
         }
         ("GET", "/_last_request/headers") => {
             http_reply::json(StatusCode::OK, &headers(&shared.last_request.lock().0))
         }
-        _ => http_reply::refusal(StatusCode::NOT_FOUND, "unknown_path", "no such control path"),
+        _ => http_reply::error(StatusCode::NOT_FOUND, "unknown_path", "no such control path"),
     }
 }
 
@@ -47,7 +51,7 @@ fn change(shared: &Shared, body: &[u8]) -> Reply {
             shared.set_behaviour(behaviour);
             reply
         }
-        Err(error) => http_reply::refusal(StatusCode::BAD_REQUEST, "bad_behaviour", &error.to_string()),
+        Err(error) => http_reply::error(StatusCode::BAD_REQUEST, "bad_behaviour", &error.to_string()),
     }
 }
 

@@ -2,8 +2,8 @@
 
 use crate::apis::{anthropic, bedrock, cohere, gemini, openai_chat, responses_and_transcripts};
 use crate::bill::{OpenEntry, Outcome};
-use crate::concurrency_stats::Inside;
-use crate::generation::{Generation, Words};
+use crate::concurrency_stats::InFlight;
+use crate::generation::{ApiFormat, Generation};
 use crate::http_reply::{self, Body, Reply};
 use crate::streamed_response;
 use crate::strict_response::Encoded;
@@ -15,53 +15,53 @@ use hyper::body::Frame;
 use std::io;
 
 /// Builds a buffered or streamed response. Strict mode passes its own encoding in `encoded`.
-pub(crate) fn answer(
+pub(crate) fn build(
     is_stream: bool,
     generation: Generation,
     encoded: Option<Encoded>,
     entry: OpenEntry,
-    inside: Inside,
+    in_flight: InFlight,
 ) -> Reply {
     let request_id = entry.request_id().to_owned();
     let reply = if is_stream {
-        let media_type = generation.words.stream_type();
-        let body = streamed_response::body(generation, encoded, entry, inside);
+        let media_type = generation.format.stream_type();
+        let body = streamed_response::body(generation, encoded, entry, in_flight);
         http_reply::with_header(
             http_reply::reply(StatusCode::OK, media_type, body),
             "cache-control",
             "no-cache",
         )
     } else {
-        http_reply::reply(StatusCode::OK, "application/json", whole(&generation, encoded, entry))
+        http_reply::reply(StatusCode::OK, "application/json", buffered(&generation, encoded, entry))
     };
     http_reply::with_header(reply, "x-request-id", &request_id)
 }
 
-fn whole(generation: &Generation, encoded: Option<Encoded>, mut entry: OpenEntry) -> Body {
+fn buffered(generation: &Generation, encoded: Option<Encoded>, mut entry: OpenEntry) -> Body {
     entry.generate(generation.completion_tokens());
-    let lenient = || match &generation.words {
-        Words::OpenAi => openai_chat::completion(generation, entry.request_id()),
-        Words::Anthropic => anthropic::message(generation, entry.request_id()),
-        Words::Gemini { .. } => gemini::whole(generation, entry.request_id()),
-        Words::Bedrock { .. } => bedrock::whole(generation, entry.request_id()),
-        Words::Cohere => cohere::whole(generation, entry.request_id()),
-        Words::Responses { .. } | Words::Transcript { .. } => {
-            responses_and_transcripts::whole(generation, entry.request_id())
+    let lenient = || match &generation.format {
+        ApiFormat::OpenAi => openai_chat::completion(generation, entry.request_id()),
+        ApiFormat::Anthropic => anthropic::message(generation, entry.request_id()),
+        ApiFormat::Gemini { .. } => gemini::buffered(generation, entry.request_id()),
+        ApiFormat::Bedrock { .. } => bedrock::buffered(generation, entry.request_id()),
+        ApiFormat::Cohere => cohere::buffered(generation, entry.request_id()),
+        ApiFormat::Responses { .. } | ApiFormat::Transcript { .. } => {
+            responses_and_transcripts::buffered(generation, entry.request_id())
         }
     };
-    let answer = encoded.map_or_else(lenient, |encoded| encoded.buffered);
-    let answer = Bytes::from(answer.to_string());
+    let body = encoded.map_or_else(lenient, |encoded| encoded.buffered);
+    let body = Bytes::from(body.to_string());
     if generation.behaviour.cut_after_chunks.is_some() {
         entry.close(Outcome::Cut);
-        return cut_in_the_middle(&answer);
+        return cut_in_half(&body);
     }
     entry.close(Outcome::Finished);
-    http_reply::whole(answer)
+    http_reply::full_body(body)
 }
 
 /// Returns a body that sends the first half and then breaks the connection.
-fn cut_in_the_middle(answer: &Bytes) -> Body {
-    let half = answer.slice(..answer.len() / 2);
+fn cut_in_half(body: &Bytes) -> Body {
+    let half = body.slice(..body.len() / 2);
     let broken = async {
         // hyper discards unwritten data when a body fails. Yielding once makes it write first.
         tokio::task::yield_now().await;

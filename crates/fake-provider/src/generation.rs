@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 /// The API format of a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Words {
+pub(crate) enum ApiFormat {
     OpenAi,
     Anthropic,
     /// Gemini's, with reasoning if `thinks` is set.
@@ -27,7 +27,7 @@ pub(crate) enum Words {
     },
 }
 
-impl Words {
+impl ApiFormat {
     /// Returns the media type of a stream.
     pub(crate) const fn stream_type(&self) -> &'static str {
         match self {
@@ -52,7 +52,7 @@ pub(crate) struct Generation {
     pub(crate) include_usage: bool,
     /// The names of the tools that it calls.
     pub(crate) calls: Vec<String>,
-    pub(crate) words: Words,
+    pub(crate) format: ApiFormat,
     pub(crate) behaviour: Behaviour,
 }
 
@@ -62,7 +62,7 @@ impl Generation {
         model: &str,
         prompt_tokens: u64,
         limit: Option<u64>,
-        words: Words,
+        format: ApiFormat,
         behaviour: Behaviour,
     ) -> Self {
         let limit = limit.filter(|_| !behaviour.ignores_max_tokens).unwrap_or(u64::MAX);
@@ -74,7 +74,7 @@ impl Generation {
             choices: 1,
             include_usage: true,
             calls: Vec::new(),
-            words,
+            format,
             behaviour,
         }
     }
@@ -98,18 +98,18 @@ impl Generation {
     pub(crate) fn function_calls(&self) -> impl Iterator<Item = (Value, String)> {
         self.calls.iter().map(|name| {
             let function = json!({"name": name, "arguments": ""});
-            let begun = json!({"id": format!("{name}_x1"), "type": "function", "function": function});
-            (begun, json!({"of": name}).to_string())
+            let opening = json!({"id": format!("{name}_x1"), "type": "function", "function": function});
+            (opening, json!({"of": name}).to_string())
         })
     }
 
     /// Returns the complete tool calls, for a buffered response.
-    pub(crate) fn whole_function_calls(&self) -> Vec<Value> {
-        let whole = |(mut call, arguments): (Value, String)| {
+    pub(crate) fn complete_calls(&self) -> Vec<Value> {
+        let complete = |(mut call, arguments): (Value, String)| {
             call["function"]["arguments"] = json!(arguments);
             call
         };
-        self.function_calls().map(whole).collect()
+        self.function_calls().map(complete).collect()
     }
 
     /// Returns the usage to report in OpenAI's shape, or `None` for [`UsageReport::Missing`].
@@ -120,11 +120,11 @@ impl Generation {
             UsageReport::Lie {
                 prompt_tokens,
                 completion_tokens,
-                audio_prompt_tokens: sound,
-                cache_write_tokens: written,
+                audio_prompt_tokens: audio,
+                cache_write_tokens: cache_writes,
             } => {
-                let details = json!({"audio_tokens": sound, "cache_write_tokens": written});
-                (prompt_tokens, completion_tokens, (sound.max(written) > 0).then_some(details))
+                let details = json!({"audio_tokens": audio, "cache_write_tokens": cache_writes});
+                (prompt_tokens, completion_tokens, (audio.max(cache_writes) > 0).then_some(details))
             }
         };
         let total = prompt.saturating_add(completion);
@@ -137,9 +137,9 @@ impl Generation {
     }
 
     /// Adds the configured service tier to a response or chunk.
-    pub(crate) fn tell_tier(&self, answer: &mut Value) {
+    pub(crate) fn add_service_tier(&self, response: &mut Value) {
         if let Some(tier) = &self.behaviour.service_tier {
-            answer["service_tier"] = json!(tier);
+            response["service_tier"] = json!(tier);
         }
     }
 }

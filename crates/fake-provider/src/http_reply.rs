@@ -15,7 +15,7 @@ pub(crate) type Body = UnsyncBoxBody<Bytes, io::Error>;
 pub(crate) type Reply = Response<Body>;
 
 /// Returns a body of one chunk.
-pub(crate) fn whole(bytes: impl Into<Bytes>) -> Body {
+pub(crate) fn full_body(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
 }
 
@@ -30,11 +30,11 @@ pub(crate) fn reply(status: StatusCode, content_type: &'static str, body: Body) 
 /// Returns a JSON response.
 pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Reply {
     let text = serde_json::to_vec(value).expect("our own values have text keys");
-    reply(status, "application/json", whole(text))
+    reply(status, "application/json", full_body(text))
 }
 
 /// Returns an error response in OpenAI's format.
-pub(crate) fn refusal(status: StatusCode, code: &str, message: &str) -> Reply {
+pub(crate) fn error(status: StatusCode, code: &str, message: &str) -> Reply {
     let kind = if status.is_server_error() { "server_error" } else { "invalid_request_error" };
     json(status, &json!({"error": {"message": message, "type": kind, "param": null, "code": code}}))
 }

@@ -26,11 +26,11 @@ struct Arguments {
 }
 
 impl Arguments {
-    fn parse(mut words: impl Iterator<Item = String>) -> Result<Self, Box<dyn Error>> {
+    fn parse(mut args: impl Iterator<Item = String>) -> Result<Self, Box<dyn Error>> {
         let listen = SocketAddr::from(([127, 0, 0, 1], 0));
         let mut arguments = Self { listen, behaviour: Behaviour::default(), ready_file: None };
         let mut is_strict = false;
-        while let Some(option) = words.next() {
+        while let Some(option) = args.next() {
             if option == "--help" {
                 return Err(USAGE.into());
             }
@@ -38,7 +38,7 @@ impl Arguments {
                 is_strict = true;
                 continue;
             }
-            let value = words.next().ok_or_else(|| format!("{option} needs a value"))?;
+            let value = args.next().ok_or_else(|| format!("{option} needs a value"))?;
             match option.as_str() {
                 "--listen" => arguments.listen = value.parse()?,
                 "--behaviour" => arguments.behaviour = serde_json::from_str(&value)?,
@@ -69,14 +69,14 @@ async fn run() -> Result<(), Box<dyn Error>> {
     let ready = format!("{{\"url\": \"http://{address}\"}}");
     println!("{ready}");
     if let Some(file) = arguments.ready_file {
-        write_at_once(&file, &ready)?;
+        write_atomically(&file, &ready)?;
     }
     provider.await;
     Ok(())
 }
 
 /// Writes through a rename, so that a process that waits for the file never reads half of it.
-fn write_at_once(file: &Path, text: &str) -> std::io::Result<()> {
+fn write_atomically(file: &Path, text: &str) -> std::io::Result<()> {
     let scratch = file.with_extension("writing");
     fs::write(&scratch, text)?;
     fs::rename(scratch, file)

@@ -22,7 +22,7 @@ pub(crate) fn texts(value: &Value) -> Vec<String> {
 
 /// Returns the tools to call: the one named `only`, or else all offered tools if `must` is set. `name` is the
 /// JSON pointer to a tool's name.
-pub(crate) fn called<'a>(
+pub(crate) fn forced_calls<'a>(
     offered: impl IntoIterator<Item = &'a Value>,
     name: &str,
     must: bool,
@@ -34,23 +34,23 @@ pub(crate) fn called<'a>(
 
 /// Returns the error for a tool call whose result does not follow at once, or for a result without a call.
 /// OpenAI and Cohere reject both.
-pub(crate) fn unanswered(messages: &Value) -> Option<&'static str> {
+pub(crate) fn pairing_error(messages: &Value) -> Option<&'static str> {
     let mut called: Vec<&Value> = Vec::new();
     for message in messages.as_array().into_iter().flatten() {
         if message["role"] == "tool" {
-            let Some(place) = called.iter().position(|id| **id == message["tool_call_id"]) else {
+            let Some(index) = called.iter().position(|id| **id == message["tool_call_id"]) else {
                 return Some(
                     "messages with role 'tool' must be a response to a preceding message with 'tool_calls'",
                 );
             };
-            called.remove(place);
+            called.remove(index);
         } else if !called.is_empty() {
             break;
         }
         called.extend(message["tool_calls"].as_array().into_iter().flatten().map(|call| &call["id"]));
     }
-    let fault = "An assistant message with 'tool_calls' must be followed by tool messages responding to each 'tool_call_id'.";
-    (!called.is_empty()).then_some(fault)
+    let error = "An assistant message with 'tool_calls' must be followed by tool messages responding to each 'tool_call_id'.";
+    (!called.is_empty()).then_some(error)
 }
 
 /// Counts the tokens of a text. A text that is not empty has at least one, and never more than it has bytes.

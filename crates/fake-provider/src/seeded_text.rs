@@ -30,14 +30,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_in_pieces_is_the_answer_in_one() {
+    fn chunks_concatenate_to_the_whole_text() {
         assert_eq!(words(7, 0, 2) + &words(7, 2, 3), words(7, 0, 5));
         assert_eq!(words(7, 0, 5).split_whitespace().count(), 5);
         assert_ne!(words(7, 0, 5), words(8, 0, 5));
     }
 
     #[test]
-    fn a_share_of_all_is_all_and_of_nothing_nothing() {
+    fn draws_fall_into_a_share_in_proportion() {
         let hits = |share| (0..1_000).filter(|n| falls_into(share, draw(1, *n))).count();
         assert_eq!((hits(0.0), hits(1.0)), (0, 1_000));
         assert!((150..250).contains(&hits(0.2)), "{}", hits(0.2));

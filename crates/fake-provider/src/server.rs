@@ -12,10 +12,10 @@ use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::apis::responses_and_transcripts::{self, ResponsesRequest};
 use crate::behaviour::{Behaviour, OnDisconnect};
 use crate::bill::{self, OpenEntry};
-use crate::concurrency_stats::Inside;
+use crate::concurrency_stats::InFlight;
 use crate::generation::Generation;
 use crate::http_reply::{self, Reply};
-use crate::realtime::{self, Talk};
+use crate::realtime::{self, PendingSession};
 use crate::shared_state::Shared;
 use crate::strict_response::Accepted;
 use crate::{control_endpoints, generated_response, prompt, seeded_text, stored_objects};
@@ -79,97 +79,100 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
 async fn serve(socket: TcpStream, shared: Arc<Shared>) {
     // Otherwise Nagle's algorithm would hold a chunk until the previous one is acknowledged.
     let _ = socket.set_nodelay(true);
-    let (shared, talk) = (&*shared, &Mutex::default());
+    let (shared, session) = (&*shared, &Mutex::default());
     let service =
-        service_fn(move |request| async move { Ok::<_, Infallible>(answer(shared, request, talk).await) });
+        service_fn(move |request| async move { Ok::<_, Infallible>(handle(shared, request, session).await) });
     // A broken connection needs no handling here, because the bill has recorded it.
     let _ = http1::Builder::new().serve_connection(TokioIo::new(socket), service).with_upgrades().await;
-    let begun: Option<Talk> = talk.lock().take();
-    if let Some(talk) = begun {
-        talk.run(shared).await;
+    let pending_session: Option<PendingSession> = session.lock().take();
+    if let Some(session) = pending_session {
+        session.run(shared).await;
     }
 }
 
 /// Handles a request. A WebSocket handshake leaves its session in `session`, to be run after the upgrade.
-async fn answer(shared: &Shared, mut request: Request<Incoming>, talk: &Mutex<Option<Talk>>) -> Reply {
+async fn handle(
+    shared: &Shared,
+    mut request: Request<Incoming>,
+    session: &Mutex<Option<PendingSession>>,
+) -> Reply {
     let upgrade = hyper::upgrade::on(&mut request);
     let (head, body) = request.into_parts();
     let Ok(body) = body.collect().await.map(http_body_util::Collected::to_bytes) else {
-        return http_reply::refusal(StatusCode::BAD_REQUEST, "incomplete_body", "the body ended too early");
+        return http_reply::error(StatusCode::BAD_REQUEST, "incomplete_body", "the body ended too early");
     };
     let path = head.uri.path();
     if path.starts_with("/_") {
-        return control_endpoints::answer(shared, &head.method, path, &body);
+        return control_endpoints::handle(shared, &head.method, path, &body);
     }
-    let inside = shared.stats.enter();
+    let in_flight = shared.stats.enter();
     let behaviour = shared.behaviour();
     if behaviour.instant {
-        return shared.instant.answer(&body);
+        return shared.instant.respond(&body);
     }
     *shared.last_request.lock() = (head.headers.clone(), body.clone());
     if behaviour.accepts_key.as_ref().is_some_and(|key| *key != bill::bearer(&head.headers)) {
         let (status, message) = (behaviour.other_keys_status, "the fake provider rejects this key");
-        return in_words_of(path, refusal(&behaviour, status, "invalid_api_key", message));
+        return error_for_path(path, simulated_error(&behaviour, status, "invalid_api_key", message));
     }
-    let mut call = Call { shared, behaviour, headers: &head.headers, inside, accepted: None };
+    let mut call = Call { shared, behaviour, headers: &head.headers, in_flight, accepted: None };
     let rewritten = match call.validate(path, &body) {
         Ok(rewritten) => rewritten,
         Err(rejection) => return *rejection,
     };
     let (path, body) = rewritten.as_ref().map_or((path, body), |(path, body)| (path.as_str(), body.clone()));
-    if let Some((embedder, model)) = Embedder::asked(path) {
-        return call.embed_in_cloud(embedder, &model, &body).await.unwrap_or_else(|refusal| *refusal);
+    if let Some((embedder, model)) = Embedder::parse_path(path) {
+        return call.embed_in_cloud(embedder, &model, &body).await.unwrap_or_else(|error| *error);
     }
-    if let Some((model, method)) = gemini::asked(path) {
-        return call.gemini(model, method, &body).await.unwrap_or_else(|refusal| *refusal);
+    if let Some((model, method)) = gemini::parse_path(path) {
+        return call.gemini(model, method, &body).await.unwrap_or_else(|error| *error);
     }
-    if let Some((model, is_stream)) = bedrock::asked(path) {
-        return call.bedrock(&model, is_stream, &body).await.unwrap_or_else(|refusal| *refusal);
+    if let Some((model, is_stream)) = bedrock::parse_path(path) {
+        return call.bedrock(&model, is_stream, &body).await.unwrap_or_else(|error| *error);
     }
     match (head.method.as_str(), path) {
         ("POST", "/v1/chat" | "/v1/embed" | "/v1/rerank") => {
-            call.cohere(path, &body).await.unwrap_or_else(|refusal| cohere::refusal(&refusal))
+            call.cohere(path, &body).await.unwrap_or_else(|error| cohere::convert_error(&error))
         }
-        ("POST", "/v1/chat/completions") => call.chat(&body).await.unwrap_or_else(|refusal| *refusal),
+        ("POST", "/v1/chat/completions") => call.chat(&body).await.unwrap_or_else(|error| *error),
         ("POST", "/v1/messages") => {
-            call.messages(&body).await.unwrap_or_else(|refusal| anthropic::refusal(&refusal))
+            call.messages(&body).await.unwrap_or_else(|error| anthropic::convert_error(&error))
         }
         ("POST", "/v1/messages/count_tokens") => {
-            call.count_tokens(&body).unwrap_or_else(|refusal| anthropic::refusal(&refusal))
+            call.count_tokens(&body).unwrap_or_else(|error| anthropic::convert_error(&error))
         }
-        ("POST", "/v1/embeddings") => call.embeddings(&body).await.unwrap_or_else(|refusal| *refusal),
+        ("POST", "/v1/embeddings") => call.embeddings(&body).await.unwrap_or_else(|error| *error),
         ("GET", "/v1/models") => models(&call.behaviour),
         ("GET", "/v1/realtime") => match call.admit(&realtime::model(&head.uri), &[]) {
-            Ok(_) => realtime::begin(&head, upgrade, call.inside, talk),
-            Err(refusal) => *refusal,
+            Ok(_) => realtime::begin(&head, upgrade, call.in_flight, session),
+            Err(error) => *error,
         },
-        ("POST", "/v1/responses") => call.respond(&body).await.unwrap_or_else(|refusal| *refusal),
+        ("POST", "/v1/responses") => call.respond(&body).await.unwrap_or_else(|error| *error),
         ("POST", "/v1/audio/transcriptions" | "/v1/audio/translations") => {
-            call.write_down(&body).await.unwrap_or_else(|refusal| *refusal)
+            call.transcribe(&body).await.unwrap_or_else(|error| *error)
         }
         ("POST", "/v1/images/edits" | "/v1/images/variations") => {
-            let picture = json!({"created": 1, "data": [{"b64_json": "aGk="}]});
-            http_reply::json(StatusCode::OK, &picture)
+            let image = json!({"created": 1, "data": [{"b64_json": "aGk="}]});
+            http_reply::json(StatusCode::OK, &image)
         }
-        ("POST", "/v1/files") => call.keep_file(&body),
-        ("POST", "/v1/batches") => call.batch(&body).await.unwrap_or_else(|refusal| *refusal),
+        ("POST", "/v1/files") => call.store_file(&body),
+        ("POST", "/v1/batches") => call.batch(&body).await.unwrap_or_else(|error| *error),
         (method, path) => {
-            let kept = shared.kept.answer(method, path, head.uri.query().unwrap_or_default());
-            let nothing = || {
-                http_reply::refusal(StatusCode::NOT_FOUND, "unknown_url", &format!("no such path: {path}"))
-            };
-            kept.unwrap_or_else(nothing)
+            let stored = shared.stored.handle(method, path, head.uri.query().unwrap_or_default());
+            let not_found =
+                || http_reply::error(StatusCode::NOT_FOUND, "unknown_url", &format!("no such path: {path}"));
+            stored.unwrap_or_else(not_found)
         }
     }
 }
 
 /// Converts an error response to Cohere's, Gemini's or Bedrock's format if the path is one of theirs.
-fn in_words_of(path: &str, refused: Reply) -> Reply {
+fn error_for_path(path: &str, error: Reply) -> Reply {
     match path {
-        "/v1/chat" | "/v1/embed" | "/v1/rerank" => cohere::refusal(&refused),
-        path if gemini::asked(path).is_some() => gemini::refusal(&refused),
-        path if bedrock::asked(path).is_some() => bedrock::refusal(&refused),
-        _ => refused,
+        "/v1/chat" | "/v1/embed" | "/v1/rerank" => cohere::convert_error(&error),
+        path if gemini::parse_path(path).is_some() => gemini::convert_error(&error),
+        path if bedrock::parse_path(path).is_some() => bedrock::convert_error(&error),
+        _ => error,
     }
 }
 
@@ -178,7 +181,7 @@ struct Call<'a> {
     shared: &'a Shared,
     behaviour: Arc<Behaviour>,
     headers: &'a HeaderMap,
-    inside: Inside,
+    in_flight: InFlight,
     /// The request, if strict mode has accepted it.
     accepted: Option<Accepted>,
 }
@@ -187,7 +190,7 @@ impl Call<'_> {
     async fn chat(self, body: &[u8]) -> Result<Reply, Box<Reply>> {
         let request: ChatRequest = parse(body)?;
         let behaviour = self.admit(&request.model, &request.texts())?;
-        at_fault(self.lenient(request.fault()))?;
+        reject_if(self.lenient(request.pairing_error()))?;
         Ok(self.generate(request.stream, request.generation(behaviour)).await)
     }
 
@@ -195,10 +198,10 @@ impl Call<'_> {
         let request: MessagesRequest = parse(body)?;
         if request.max_tokens.is_none() {
             let message = "max_tokens: Field required";
-            return Err(Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", message)));
+            return Err(Box::new(http_reply::error(StatusCode::BAD_REQUEST, "invalid_request", message)));
         }
         let behaviour = self.admit(&request.model, &request.texts())?;
-        at_fault(self.lenient(request.fault()))?;
+        reject_if(self.lenient(request.pairing_error()))?;
         Ok(self.generate(request.stream, request.generation(behaviour)).await)
     }
 
@@ -210,18 +213,19 @@ impl Call<'_> {
     }
 
     async fn gemini(self, model: &str, method: &str, body: &[u8]) -> Result<Reply, Box<Reply>> {
-        let refused = |refusal: Box<Reply>| Box::new(gemini::refusal(&refusal));
+        let convert = |error: Box<Reply>| Box::new(gemini::convert_error(&error));
         if method == "batchEmbedContents" {
-            let request: EmbedRequest = parse(body).map_err(refused)?;
-            let request =
-                request.embeddings(model).map_err(|error| Box::new(gemini::at_fault(&error.to_string())))?;
-            let (_, answer) = self.embed(&request).await.map_err(refused)?;
-            return Ok(http_reply::json(StatusCode::OK, &gemini::embedded(&answer)));
+            let request: EmbedRequest = parse(body).map_err(convert)?;
+            let request = request
+                .embeddings(model)
+                .map_err(|error| Box::new(gemini::bad_request(&error.to_string())))?;
+            let (_, response) = self.embed(&request).await.map_err(convert)?;
+            return Ok(http_reply::json(StatusCode::OK, &gemini::embed_response(&response)));
         }
-        let request: GenerateRequest = parse(body).map_err(refused)?;
-        let behaviour = self.admit(model, &request.texts()).map_err(refused)?;
-        if let Some(fault) = self.lenient(request.fault()) {
-            return Err(Box::new(gemini::at_fault(fault)));
+        let request: GenerateRequest = parse(body).map_err(convert)?;
+        let behaviour = self.admit(model, &request.texts()).map_err(convert)?;
+        if let Some(problem) = self.lenient(request.pairing_error()) {
+            return Err(Box::new(gemini::bad_request(problem)));
         }
         if method == "countTokens" {
             let tokens = request.generation(model, behaviour).prompt_tokens;
@@ -231,11 +235,11 @@ impl Call<'_> {
     }
 
     async fn bedrock(self, model: &str, is_stream: bool, body: &[u8]) -> Result<Reply, Box<Reply>> {
-        let refused = |refusal: Box<Reply>| Box::new(bedrock::refusal(&refusal));
-        let request: ConverseRequest = parse(body).map_err(refused)?;
-        let behaviour = self.admit(model, &request.texts()).map_err(refused)?;
-        if let Some(fault) = self.lenient(request.fault()) {
-            return Err(Box::new(bedrock::at_fault(fault)));
+        let convert = |error: Box<Reply>| Box::new(bedrock::convert_error(&error));
+        let request: ConverseRequest = parse(body).map_err(convert)?;
+        let behaviour = self.admit(model, &request.texts()).map_err(convert)?;
+        if let Some(problem) = self.lenient(request.pairing_error()) {
+            return Err(Box::new(bedrock::bad_request(problem)));
         }
         Ok(self.generate(is_stream, request.generation(model, behaviour)).await)
     }
@@ -244,20 +248,20 @@ impl Call<'_> {
         match path {
             "/v1/embed" => {
                 let request: cohere::EmbedRequest = parse(body)?;
-                let request = request.embeddings().map_err(|error| unreadable(&error))?;
-                let (_, answer) = self.embed(&request).await?;
-                Ok(http_reply::json(StatusCode::OK, &cohere::embedded(&answer)))
+                let request = request.embeddings().map_err(|error| invalid_json(&error))?;
+                let (_, response) = self.embed(&request).await?;
+                Ok(http_reply::json(StatusCode::OK, &cohere::embed_response(&response)))
             }
             "/v1/rerank" => {
                 let request: cohere::RerankRequest = parse(body)?;
                 self.admit(&request.model, &[])?;
                 self.shared.bill.open(self.headers, &request.model, 0).close(bill::Outcome::Finished);
-                Ok(http_reply::json(StatusCode::OK, &request.answer()))
+                Ok(http_reply::json(StatusCode::OK, &request.response()))
             }
             _ => {
                 let request: cohere::ChatRequest = parse(body)?;
                 let behaviour = self.admit(&request.model, &request.texts())?;
-                at_fault(self.lenient(request.fault()))?;
+                reject_if(self.lenient(request.pairing_error()))?;
                 Ok(self.generate(request.stream, request.generation(behaviour)).await)
             }
         }
@@ -269,31 +273,27 @@ impl Call<'_> {
         let stops = is_stream && generation.behaviour.on_disconnect == OnDisconnect::Stop;
         entry.owe_on_disconnect(if stops { 0 } else { generation.completion_tokens() });
         wait(&generation.behaviour).await;
-        generated_response::answer(is_stream, generation, encoded, entry, self.inside)
+        generated_response::build(is_stream, generation, encoded, entry, self.in_flight)
     }
 
     async fn respond(self, body: &[u8]) -> Result<Reply, Box<Reply>> {
         let request: ResponsesRequest = parse(body)?;
         let behaviour = self.admit(&request.model, &request.texts())?;
-        let before = match &request.previous_response_id {
+        let history = match &request.previous_response_id {
             None => 0,
-            Some(id) => self.shared.kept.tokens_of(id).ok_or_else(|| {
+            Some(id) => self.shared.stored.tokens_of(id).ok_or_else(|| {
                 let message = format!("Previous response with id '{id}' not found.");
-                Box::new(http_reply::refusal(
-                    StatusCode::BAD_REQUEST,
-                    "previous_response_not_found",
-                    &message,
-                ))
+                Box::new(http_reply::error(StatusCode::BAD_REQUEST, "previous_response_not_found", &message))
             })?,
         };
-        let mut generation = request.generation(behaviour, before);
+        let mut generation = request.generation(behaviour, history);
         let entry_id = self.headers.get("x-request-id").and_then(|id| id.to_str().ok()).unwrap_or("0");
         let encoded = self.accepted.as_ref().and_then(|accepted| accepted.encode(&mut generation));
         let response = encoded.map_or_else(
-            || responses_and_transcripts::whole(&generation, entry_id),
+            || responses_and_transcripts::buffered(&generation, entry_id),
             |encoded| encoded.buffered,
         );
-        self.shared.kept.keep(response.clone(), request.input.to_string().into());
+        self.shared.stored.store(response.clone(), request.input.to_string().into());
         if request.background {
             let mut entry = self.shared.bill.open(self.headers, &generation.model, generation.prompt_tokens);
             entry.generate(generation.completion_tokens());
@@ -305,8 +305,8 @@ impl Call<'_> {
         Ok(self.generate(request.stream, generation).await)
     }
 
-    async fn write_down(self, body: &Bytes) -> Result<Reply, Box<Reply>> {
-        let parts = stored_objects::form(body);
+    async fn transcribe(self, body: &Bytes) -> Result<Reply, Box<Reply>> {
+        let parts = stored_objects::parse_form(body);
         let part = |name: &str| {
             parts.iter().find(|part| part.0 == name).map(|part| part.2.clone()).unwrap_or_default()
         };
@@ -316,14 +316,14 @@ impl Call<'_> {
         Ok(self.generate(part("stream") == "true", generation).await)
     }
 
-    fn keep_file(&self, body: &Bytes) -> Reply {
-        let parts = stored_objects::form(body);
+    fn store_file(&self, body: &Bytes) -> Reply {
+        let parts = stored_objects::parse_form(body);
         let purpose =
             parts.iter().find(|part| part.0 == "purpose").map(|part| String::from_utf8_lossy(&part.2));
         let Some((_, filename, content)) = parts.iter().find(|part| part.0 == "file") else {
-            return http_reply::refusal(StatusCode::BAD_REQUEST, "missing_file", "the request has no file");
+            return http_reply::error(StatusCode::BAD_REQUEST, "missing_file", "the request has no file");
         };
-        let file = self.shared.kept.keep_file(filename, &purpose.unwrap_or_default(), content.clone());
+        let file = self.shared.stored.store_file(filename, &purpose.unwrap_or_default(), content.clone());
         http_reply::json(StatusCode::OK, &file)
     }
 
@@ -331,28 +331,28 @@ impl Call<'_> {
     /// delay or withhold.
     async fn batch(&self, body: &[u8]) -> Result<Reply, Box<Reply>> {
         let mut batch: Value = parse(body)?;
-        let input = self.shared.kept.content(batch["input_file_id"].as_str().unwrap_or_default());
+        let input = self.shared.stored.content(batch["input_file_id"].as_str().unwrap_or_default());
         let (mut output, behaviour) = (String::new(), self.adjusted(&[])?);
         for line in input.unwrap_or_default().split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
             let line: Value = parse(line)?;
-            let response = json!({"status_code": 200, "body": self.line_of_batch(&line)?});
+            let response = json!({"status_code": 200, "body": self.batch_line(&line)?});
             output += &format!(
                 "{}\n",
                 json!({"custom_id": line["custom_id"], "response": response, "error": null})
             );
         }
-        let file = self.shared.kept.keep_file("output.jsonl", "batch_output", output.into());
+        let file = self.shared.stored.store_file("output.jsonl", "batch_output", output.into());
         batch["id"] = json!(file["id"].as_str().unwrap_or_default().replace("file-", "batch_"));
         (batch["object"], batch["status"], batch["output_file_id"]) =
             (json!("batch"), json!("completed"), file["id"].clone());
         batch["created_at"] = json!(1_700_000_000);
-        self.shared.kept.keep(batch.clone(), Bytes::new());
+        self.shared.stored.store(batch.clone(), Bytes::new());
         wait(&behaviour).await;
         Ok(http_reply::json(StatusCode::OK, &batch))
     }
 
     /// Bills the request in one line of a batch, and returns its response body.
-    fn line_of_batch(&self, line: &Value) -> Result<Value, Box<Reply>> {
+    fn batch_line(&self, line: &Value) -> Result<Value, Box<Reply>> {
         let body = line["body"].to_string().into_bytes();
         let bill = |model: &str, prompt_tokens, completion_tokens| {
             let mut entry = self.shared.bill.open(self.headers, model, prompt_tokens);
@@ -361,18 +361,18 @@ impl Call<'_> {
             entry.close(bill::Outcome::Finished);
             id
         };
-        let billed = |made: &Generation| bill(&made.model, made.prompt_tokens, made.completion_tokens());
+        let billed = |it: &Generation| bill(&it.model, it.prompt_tokens, it.completion_tokens());
         Ok(match line["url"].as_str() {
             Some("/v1/embeddings") => {
                 let request: EmbeddingsRequest = parse(&body)?;
                 let behaviour = self.admit(&request.model, &request.texts())?;
                 bill(&request.model, request.prompt_tokens(), 0);
-                request.answer(behaviour.seed)
+                request.response(behaviour.seed)
             }
             Some("/v1/responses") => {
                 let request: ResponsesRequest = parse(&body)?;
                 let generation = request.generation(self.admit(&request.model, &request.texts())?, 0);
-                responses_and_transcripts::whole(&generation, &billed(&generation))
+                responses_and_transcripts::buffered(&generation, &billed(&generation))
             }
             _ => {
                 let request: ChatRequest = parse(&body)?;
@@ -383,14 +383,14 @@ impl Call<'_> {
     }
 
     async fn embeddings(self, body: &[u8]) -> Result<Reply, Box<Reply>> {
-        let (request_id, answer) = self.embed(&parse(body)?).await?;
-        Ok(http_reply::with_header(http_reply::json(StatusCode::OK, &answer), "x-request-id", &request_id))
+        let (request_id, response) = self.embed(&parse(body)?).await?;
+        Ok(http_reply::with_header(http_reply::json(StatusCode::OK, &response), "x-request-id", &request_id))
     }
 
     async fn embed_in_cloud(self, embedder: Embedder, model: &str, body: &[u8]) -> Result<Reply, Box<Reply>> {
-        let request = embedder.request(model, &parse(body)?).map_err(|error| unreadable(&error))?;
-        let (_, answer) = self.embed(&request).await?;
-        Ok(embedder.reply(&request, &answer))
+        let request = embedder.request(model, &parse(body)?).map_err(|error| invalid_json(&error))?;
+        let (_, response) = self.embed(&request).await?;
+        Ok(embedder.reply(&request, &response))
     }
 
     /// Bills an embeddings request, and returns its request id and response body.
@@ -400,7 +400,7 @@ impl Call<'_> {
         wait(&behaviour).await;
         let request_id = entry.request_id().to_owned();
         entry.close(bill::Outcome::Finished);
-        Ok((request_id, request.answer(behaviour.seed)))
+        Ok((request_id, request.response(behaviour.seed)))
     }
 
     /// Returns the behaviour for this request. Fails if the model does not exist or a simulated failure is
@@ -409,7 +409,7 @@ impl Call<'_> {
         let behaviour = self.adjusted(texts)?;
         if !behaviour.models.is_empty() && !behaviour.models.iter().any(|known| known == model) {
             let message = format!("The model `{model}` does not exist");
-            return Err(Box::new(http_reply::refusal(StatusCode::NOT_FOUND, "model_not_found", &message)));
+            return Err(Box::new(http_reply::error(StatusCode::NOT_FOUND, "model_not_found", &message)));
         }
         let drawn = seeded_text::draw(behaviour.seed, self.shared.draws.fetch_add(1, Ordering::Relaxed));
         if seeded_text::falls_into(behaviour.error_rate, drawn) || self.fails_first(&behaviour, model, texts)
@@ -441,23 +441,23 @@ impl Call<'_> {
             .iter()
             .try_fold((*self.behaviour).clone(), |behaviour, changes| behaviour.with(changes))
             .map_err(|error| {
-                Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "bad_behaviour", &error.to_string()))
+                Box::new(http_reply::error(StatusCode::BAD_REQUEST, "bad_behaviour", &error.to_string()))
             })
     }
 }
 
 fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, Box<Reply>> {
-    serde_json::from_slice(body).map_err(|error| unreadable(&error))
+    serde_json::from_slice(body).map_err(|error| invalid_json(&error))
 }
 
-fn unreadable(error: &serde_json::Error) -> Box<Reply> {
-    Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", &error.to_string()))
+fn invalid_json(error: &serde_json::Error) -> Box<Reply> {
+    Box::new(http_reply::error(StatusCode::BAD_REQUEST, "invalid_request", &error.to_string()))
 }
 
 /// Turns a conversation's error, if there is one, into a 400.
-fn at_fault(fault: Option<&str>) -> Result<(), Box<Reply>> {
-    let refused = |fault| Box::new(http_reply::refusal(StatusCode::BAD_REQUEST, "invalid_request", fault));
-    fault.map(refused).map_or(Ok(()), Err)
+fn reject_if(problem: Option<&str>) -> Result<(), Box<Reply>> {
+    let convert = |problem| Box::new(http_reply::error(StatusCode::BAD_REQUEST, "invalid_request", problem));
+    problem.map(convert).map_or(Ok(()), Err)
 }
 
 async fn wait(behaviour: &Behaviour) {
@@ -471,12 +471,12 @@ async fn wait(behaviour: &Behaviour) {
 
 fn failure(behaviour: &Behaviour) -> Reply {
     let message = "simulated failure of the fake provider";
-    refusal(behaviour, behaviour.error_status, &behaviour.error_code, message)
+    simulated_error(behaviour, behaviour.error_status, &behaviour.error_code, message)
 }
 
-fn refusal(behaviour: &Behaviour, status: u16, code: &str, message: &str) -> Reply {
+fn simulated_error(behaviour: &Behaviour, status: u16, code: &str, message: &str) -> Reply {
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let reply = http_reply::refusal(status, code, message);
+    let reply = http_reply::error(status, code, message);
     match behaviour.retry_after_s {
         Some(seconds) => http_reply::with_header(reply, "retry-after", &seconds.to_string()),
         None => reply,

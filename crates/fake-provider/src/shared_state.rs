@@ -1,10 +1,10 @@
 //! The state that all requests to one fake provider share.
 
 use crate::behaviour::Behaviour;
-use crate::benchmark_responses::Instant;
+use crate::benchmark_responses::BenchmarkResponses;
 use crate::bill::Bill;
 use crate::concurrency_stats::Stats;
-use crate::stored_objects::Kept;
+use crate::stored_objects::StoredObjects;
 use crate::strict_rejections::Rejected;
 use bytes::Bytes;
 use hyper::HeaderMap;
@@ -16,12 +16,12 @@ use std::sync::atomic::AtomicU64;
 /// The state that all requests share.
 #[derive(Debug)]
 pub(crate) struct Shared {
-    pub(crate) start: Behaviour,
+    pub(crate) initial: Behaviour,
     behaviour: RwLock<Arc<Behaviour>>,
     pub(crate) bill: Bill,
     pub(crate) stats: Arc<Stats>,
-    pub(crate) instant: Instant,
-    pub(crate) kept: Kept,
+    pub(crate) instant: BenchmarkResponses,
+    pub(crate) stored: StoredObjects,
     pub(crate) last_request: Mutex<(HeaderMap, Bytes)>,
     pub(crate) rejections: Mutex<Vec<Rejected>>,
     /// The number of requests that strict mode has accepted.
@@ -33,19 +33,19 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(start: Behaviour) -> Self {
+    pub(crate) fn new(initial: Behaviour) -> Self {
         Self {
-            behaviour: RwLock::new(Arc::new(start.clone())),
+            behaviour: RwLock::new(Arc::new(initial.clone())),
             bill: Bill::default(),
             stats: Arc::default(),
-            instant: Instant::new(start.seed),
-            kept: Kept::default(),
+            instant: BenchmarkResponses::new(initial.seed),
+            stored: StoredObjects::default(),
             last_request: Mutex::default(),
             rejections: Mutex::default(),
             accepted: AtomicU64::new(0),
             draws: AtomicU64::new(0),
             failed: Mutex::default(),
-            start,
+            initial,
         }
     }
 

@@ -10,90 +10,90 @@ use std::collections::BTreeMap;
 
 /// The stored objects, by id.
 #[derive(Debug, Default)]
-pub(crate) struct Kept(Mutex<BTreeMap<String, Thing>>);
+pub(crate) struct StoredObjects(Mutex<BTreeMap<String, StoredObject>>);
 
 #[derive(Clone, Debug)]
-struct Thing {
-    shown: Value,
+struct StoredObject {
+    json: Value,
     content: Bytes,
 }
 
-impl Kept {
+impl StoredObjects {
     /// Stores an object under its `id` field. `content` is a file's bytes or a response's input.
-    pub(crate) fn keep(&self, shown: Value, content: Bytes) {
-        let id = shown["id"].as_str().unwrap_or_default().to_owned();
-        self.0.lock().insert(id, Thing { shown, content });
+    pub(crate) fn store(&self, json: Value, content: Bytes) {
+        let id = json["id"].as_str().unwrap_or_default().to_owned();
+        self.0.lock().insert(id, StoredObject { json, content });
     }
 
     /// Stores a file, and returns its file object.
-    pub(crate) fn keep_file(&self, filename: &str, purpose: &str, content: Bytes) -> Value {
+    pub(crate) fn store_file(&self, filename: &str, purpose: &str, content: Bytes) -> Value {
         let id = format!("file-{}", self.0.lock().len() + 1);
-        let shown = json!({
+        let json = json!({
             "id": id, "object": "file", "bytes": content.len(), "created_at": 1_700_000_000, "filename": filename,
             "purpose": purpose, "status": "processed",
         });
-        self.keep(shown.clone(), content);
-        shown
+        self.store(json.clone(), content);
+        json
     }
 
     /// Returns the content of a stored file.
     pub(crate) fn content(&self, id: &str) -> Option<Bytes> {
-        self.0.lock().get(id).map(|thing| thing.content.clone())
+        self.0.lock().get(id).map(|object| object.content.clone())
     }
 
     /// Returns the total tokens of a stored response, which include its history. Returns `None` for an
     /// unknown id.
     pub(crate) fn tokens_of(&self, id: &str) -> Option<u64> {
-        self.0.lock().get(id)?.shown["usage"]["total_tokens"].as_u64()
+        self.0.lock().get(id)?.json["usage"]["total_tokens"].as_u64()
     }
 
     /// Handles a request to list, read or delete stored objects. Returns `None` for any other path.
-    pub(crate) fn answer(&self, method: &str, path: &str, query: &str) -> Option<Reply> {
+    pub(crate) fn handle(&self, method: &str, path: &str, query: &str) -> Option<Reply> {
         let path = path.strip_prefix("/v1/")?;
         let (collection, rest) = path.split_once('/').unwrap_or((path, ""));
         if !matches!(collection, "responses" | "files" | "batches") {
             return None;
         }
-        let (id, below) = rest.split_once('/').unwrap_or((rest, ""));
+        let (id, action) = rest.split_once('/').unwrap_or((rest, ""));
         if id.is_empty() {
             return (method == "GET").then(|| self.list(collection, query));
         }
-        let mut things = self.0.lock();
-        let Some(thing) = things.get(id).cloned() else {
+        let mut objects = self.0.lock();
+        let Some(object) = objects.get(id).cloned() else {
             let message = format!("no object has the id {id}");
-            return Some(http_reply::refusal(StatusCode::NOT_FOUND, "not_found", &message));
+            return Some(http_reply::error(StatusCode::NOT_FOUND, "not_found", &message));
         };
-        Some(match (method, below) {
+        Some(match (method, action) {
             ("GET", "content") => http_reply::reply(
                 StatusCode::OK,
                 "application/octet-stream",
-                http_reply::whole(thing.content),
+                http_reply::full_body(object.content),
             ),
             ("GET", "input_items") => {
-                let input: Value = serde_json::from_slice(&thing.content).unwrap_or_default();
+                let input: Value = serde_json::from_slice(&object.content).unwrap_or_default();
                 let item = json!({"id": "msg_in", "type": "message", "role": "user", "content": input});
                 let list = json!({"object": "list", "data": [item], "has_more": false, "first_id": "msg_in", "last_id": "msg_in"});
                 http_reply::json(StatusCode::OK, &list)
             }
             ("DELETE", "") => {
-                things.remove(id);
+                objects.remove(id);
                 http_reply::json(
                     StatusCode::OK,
-                    &json!({"id": id, "object": thing.shown["object"], "deleted": true}),
+                    &json!({"id": id, "object": object.json["object"], "deleted": true}),
                 )
             }
-            _ => http_reply::json(StatusCode::OK, &thing.shown),
+            _ => http_reply::json(StatusCode::OK, &object.json),
         })
     }
 
     /// Lists two objects per page, so that tests meet pagination.
     fn list(&self, collection: &str, query: &str) -> Reply {
-        let things = self.0.lock();
+        let objects = self.0.lock();
         let after = query.split('&').find_map(|part| part.strip_prefix("after="));
-        let object = if collection == "files" { "file" } else { "batch" };
-        let all = things.iter().filter(|(_, thing)| thing.shown["object"] == object);
+        let kind = if collection == "files" { "file" } else { "batch" };
+        let all = objects.iter().filter(|(_, object)| object.json["object"] == kind);
         let mut rest = all.skip_while(|(id, _)| after.is_some_and(|after| id.as_str() <= after));
-        let data: Vec<_> = rest.by_ref().take(2).map(|(_, thing)| &thing.shown).collect();
+        let data: Vec<_> = rest.by_ref().take(2).map(|(_, object)| &object.json).collect();
         http_reply::json(
             StatusCode::OK,
             &json!({"object": "list", "data": data, "has_more": rest.next().is_some()}),
@@ -102,7 +102,7 @@ impl Kept {
 }
 
 /// Parses a multipart form into the name, file name and content of each part.
-pub(crate) fn form(body: &Bytes) -> Vec<(String, String, Bytes)> {
+pub(crate) fn parse_form(body: &Bytes) -> Vec<(String, String, Bytes)> {
     let text = String::from_utf8_lossy(&body[..body.len().min(200)]).into_owned();
     let Some((boundary, _)) = text.split_once("\r\n") else { return Vec::new() };
     let delimiter = format!("\r\n{boundary}");
@@ -113,13 +113,13 @@ pub(crate) fn form(body: &Bytes) -> Vec<(String, String, Bytes)> {
         at += length + delimiter.len();
         let Some(end) = memchr::memmem::find(&part, b"\r\n\r\n") else { continue };
         let head = String::from_utf8_lossy(&part[..end]).into_owned();
-        let said = |name: &str| {
+        let attribute = |name: &str| {
             let (_, rest) = head.split_once(&format!("{name}=\""))?;
             Some(rest.split_once('"')?.0.to_owned())
         };
         parts.push((
-            said(" name").unwrap_or_default(),
-            said("filename").unwrap_or_default(),
+            attribute(" name").unwrap_or_default(),
+            attribute("filename").unwrap_or_default(),
             part.slice(end + 4..),
         ));
     }
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn a_form_has_its_texts_and_its_file() {
         let body = "--x\r\nContent-Disposition: form-data; name=\"model\"\r\n\r\nm\r\n--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\n1\r\n2\r\n--x--\r\n";
-        let parts = form(&Bytes::from(body));
+        let parts = parse_form(&Bytes::from(body));
         let of = |name: &str, filename: &str, content: &'static str| {
             (name.to_owned(), filename.to_owned(), Bytes::from(content))
         };

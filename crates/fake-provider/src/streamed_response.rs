@@ -3,8 +3,8 @@
 use crate::apis::{anthropic, bedrock, cohere, gemini, responses_and_transcripts};
 use crate::behaviour::OnDisconnect;
 use crate::bill::{OpenEntry, Outcome};
-use crate::concurrency_stats::Inside;
-use crate::generation::{Generation, Words};
+use crate::concurrency_stats::InFlight;
+use crate::generation::{ApiFormat, Generation};
 use crate::http_reply::Body;
 use crate::seeded_text;
 use crate::strict_response::Encoded;
@@ -22,10 +22,10 @@ pub(crate) fn body(
     generation: Generation,
     encoded: Option<Encoded>,
     entry: OpenEntry,
-    inside: Inside,
+    in_flight: InFlight,
 ) -> Body {
     let id = format!("chatcmpl-{}", entry.request_id());
-    let stream = Stream { generation, encoded, id, next: Next::Chunk(0), inside: Some(inside) };
+    let stream = Stream { generation, encoded, id, next: Next::Chunk(0), in_flight: Some(in_flight) };
     let frames = stream::unfold((stream, Some(entry)), |(mut stream, mut entry)| async move {
         let frame = stream.step(&mut entry).await?;
         Some((frame.map(Frame::data), (stream, entry)))
@@ -42,7 +42,7 @@ struct Stream {
     next: Next,
     /// Released before the last event is sent, so that a client that has read it never finds the request
     /// still counted.
-    inside: Option<Inside>,
+    in_flight: Option<InFlight>,
 }
 
 /// The next event of a stream.
@@ -73,15 +73,15 @@ impl Stream {
                 if self.breaks_at(self.chunks()).await {
                     return Some(Err(self.cut(entry)));
                 }
-                match self.generation.words {
-                    Words::OpenAi | Words::Anthropic if self.encoded.is_none() => self.finish(),
-                    Words::OpenAi
-                    | Words::Anthropic
-                    | Words::Gemini { .. }
-                    | Words::Bedrock { .. }
-                    | Words::Cohere
-                    | Words::Responses { .. }
-                    | Words::Transcript { .. } => self.end(entry)?,
+                match self.generation.format {
+                    ApiFormat::OpenAi | ApiFormat::Anthropic if self.encoded.is_none() => self.finish(),
+                    ApiFormat::OpenAi
+                    | ApiFormat::Anthropic
+                    | ApiFormat::Gemini { .. }
+                    | ApiFormat::Bedrock { .. }
+                    | ApiFormat::Cohere
+                    | ApiFormat::Responses { .. }
+                    | ApiFormat::Transcript { .. } => self.end(entry)?,
                 }
             }
             Next::Usage => {
@@ -99,24 +99,24 @@ impl Stream {
     fn end(&mut self, entry: &mut Option<OpenEntry>) -> Option<Bytes> {
         self.next = Next::Nothing;
         entry.take()?.close(Outcome::Finished);
-        self.inside = None;
+        self.in_flight = None;
         if let Some(encoded) = self.encoded.take() {
             return Some(encoded.end);
         }
-        Some(match self.generation.words {
-            Words::OpenAi => Bytes::from_static(b"data: [DONE]\n\n"),
-            Words::Anthropic => anthropic::ended().into(),
-            Words::Gemini { .. } => gemini::ended(&self.generation, &self.id).into(),
-            Words::Bedrock { .. } => bedrock::ended(&self.generation, &self.id).into(),
-            Words::Cohere => cohere::ended(&self.generation).into(),
-            Words::Responses { .. } | Words::Transcript { .. } => {
-                responses_and_transcripts::ended(&self.generation, self.own_id()).into()
+        Some(match self.generation.format {
+            ApiFormat::OpenAi => Bytes::from_static(b"data: [DONE]\n\n"),
+            ApiFormat::Anthropic => anthropic::end_events().into(),
+            ApiFormat::Gemini { .. } => gemini::end_events(&self.generation, &self.id).into(),
+            ApiFormat::Bedrock { .. } => bedrock::end_events(&self.generation, &self.id).into(),
+            ApiFormat::Cohere => cohere::end_events(&self.generation).into(),
+            ApiFormat::Responses { .. } | ApiFormat::Transcript { .. } => {
+                responses_and_transcripts::end_events(&self.generation, self.request_id()).into()
             }
         })
     }
 
     /// Returns the request id on the bill.
-    fn own_id(&self) -> &str {
+    fn request_id(&self) -> &str {
         self.id.strip_prefix("chatcmpl-").unwrap_or(&self.id)
     }
 
@@ -176,18 +176,30 @@ impl Stream {
         if let Some(encoded) = &self.encoded {
             return encoded.chunks[usize::try_from(number).unwrap_or_default()].clone();
         }
-        match self.generation.words {
-            Words::OpenAi => {}
-            Words::Anthropic => {
-                let begun =
-                    if number == 0 { anthropic::begun(&self.generation, &self.id) } else { String::new() };
-                return (begun + &anthropic::grown(&seeded_text::words(seed, from, to - from))).into();
+        match self.generation.format {
+            ApiFormat::OpenAi => {}
+            ApiFormat::Anthropic => {
+                let opening = if number == 0 {
+                    anthropic::start_events(&self.generation, &self.id)
+                } else {
+                    String::new()
+                };
+                return (opening + &anthropic::delta_events(&seeded_text::words(seed, from, to - from)))
+                    .into();
             }
-            Words::Gemini { .. } => return gemini::grown(&self.generation, &self.id, from, to).into(),
-            Words::Bedrock { .. } => return bedrock::grown(&self.generation, from, to).into(),
-            Words::Cohere => return cohere::grown(&self.generation, &self.id, from, to).into(),
-            Words::Responses { .. } | Words::Transcript { .. } => {
-                return responses_and_transcripts::grown(&self.generation, self.own_id(), from, to).into();
+            ApiFormat::Gemini { .. } => {
+                return gemini::delta_events(&self.generation, &self.id, from, to).into();
+            }
+            ApiFormat::Bedrock { .. } => return bedrock::delta_events(&self.generation, from, to).into(),
+            ApiFormat::Cohere => return cohere::delta_events(&self.generation, &self.id, from, to).into(),
+            ApiFormat::Responses { .. } | ApiFormat::Transcript { .. } => {
+                return responses_and_transcripts::delta_events(
+                    &self.generation,
+                    self.request_id(),
+                    from,
+                    to,
+                )
+                .into();
             }
         }
         let delta = |choice| {
@@ -211,26 +223,26 @@ impl Stream {
     }
 
     fn finish(&mut self) -> Bytes {
-        if self.generation.words == Words::Anthropic {
+        if self.generation.format == ApiFormat::Anthropic {
             self.next = Next::Done;
-            return anthropic::finished(&self.generation).into();
+            return anthropic::stop_events(&self.generation).into();
         }
-        let says_usage = self.generation.include_usage && self.generation.usage().is_some();
-        self.next = if says_usage { Next::Usage } else { Next::Done };
+        let sends_usage = self.generation.include_usage && self.generation.usage().is_some();
+        self.next = if sends_usage { Next::Usage } else { Next::Done };
         let reason = self.generation.finish_reason();
-        let says = |delta: &Value, reason: Option<&str>| {
+        let encode = |delta: &Value, reason: Option<&str>| {
             let choice =
                 |choice| json!({"index": choice, "delta": delta, "logprobs": null, "finish_reason": reason});
             let choices: Vec<Value> = (0..self.generation.choices).map(choice).collect();
             self.event(&json!(choices), &Value::Null)
         };
         let mut events = Vec::new();
-        for (index, (mut begun, arguments)) in (0_u64..).zip(self.generation.function_calls()) {
-            begun["index"] = json!(index);
-            let grown = json!({"index": index, "function": {"arguments": arguments}});
-            events.extend([begun, grown].map(|call| says(&json!({"tool_calls": [call]}), None)));
+        for (index, (mut opening, arguments)) in (0_u64..).zip(self.generation.function_calls()) {
+            opening["index"] = json!(index);
+            let fragment = json!({"index": index, "function": {"arguments": arguments}});
+            events.extend([opening, fragment].map(|call| encode(&json!({"tool_calls": [call]}), None)));
         }
-        events.push(says(&json!({}), Some(reason)));
+        events.push(encode(&json!({}), Some(reason)));
         events.concat().into()
     }
 
@@ -244,7 +256,7 @@ impl Stream {
         if self.generation.include_usage {
             chunk["usage"] = usage.clone();
         }
-        self.generation.tell_tier(&mut chunk);
+        self.generation.add_service_tier(&mut chunk);
         Bytes::from(format!("data: {chunk}\n\n"))
     }
 }

@@ -28,8 +28,8 @@ impl Rejected {
             (Api::Messages, _) => {
                 invalid(json!({"type": "error", "error": {"type": kind, "message": message}}))
             }
-            (Api::Gemini, _) | (_, Vendor::Gemini | Vendor::Vertex) => gemini::at_fault(message),
-            (Api::Converse, _) | (Api::Embeddings, Vendor::Bedrock) => bedrock::at_fault(message),
+            (Api::Gemini, _) | (_, Vendor::Gemini | Vendor::Vertex) => gemini::bad_request(message),
+            (Api::Converse, _) | (Api::Embeddings, Vendor::Bedrock) => bedrock::bad_request(message),
             (Api::Cohere, _) | (_, Vendor::Cohere) => invalid(json!({"id": "x", "message": message})),
             (_, Vendor::Mistral) => invalid(
                 json!({"object": "error", "message": message, "type": kind, "param": null, "code": null}),

@@ -36,15 +36,15 @@ impl Running {
 
     /// Returns the raw response, including its head.
     async fn call(&self, method: &str, path: &str, body: &str) -> String {
-        let mut answer = Vec::new();
-        self.send(method, path, body).await.read_to_end(&mut answer).await.expect("it answers");
-        String::from_utf8(answer).expect("it answers in text")
+        let mut response = Vec::new();
+        self.send(method, path, body).await.read_to_end(&mut response).await.expect("it responds");
+        String::from_utf8(response).expect("it responds in text")
     }
 
     async fn json(&self, method: &str, path: &str, body: &str) -> Value {
-        let answer = self.call(method, path, body).await;
-        let (_, body) = answer.split_once("\r\n\r\n").expect("a head and a body");
-        serde_json::from_str(body).expect("it answers in JSON")
+        let response = self.call(method, path, body).await;
+        let (_, body) = response.split_once("\r\n\r\n").expect("a head and a body");
+        serde_json::from_str(body).expect("it responds in JSON")
     }
 
     async fn bill(&self) -> Value {
@@ -77,11 +77,11 @@ fn chat(fields: &Value) -> String {
 const CHAT: &str = "/v1/chat/completions";
 
 #[tokio::test]
-async fn an_answer_says_what_is_billed() {
+async fn a_response_reports_the_billed_usage() {
     let provider = Running::start(Behaviour::default()).await;
-    let answer = provider.json("POST", CHAT, &chat(&json!({"max_tokens": 7}))).await;
-    assert_eq!(answer["usage"], json!({"prompt_tokens": 2, "completion_tokens": 7, "total_tokens": 9}));
-    assert_eq!(answer["choices"][0]["finish_reason"], "length");
+    let response = provider.json("POST", CHAT, &chat(&json!({"max_tokens": 7}))).await;
+    assert_eq!(response["usage"], json!({"prompt_tokens": 2, "completion_tokens": 7, "total_tokens": 9}));
+    assert_eq!(response["choices"][0]["finish_reason"], "length");
     let entry = provider.billed("finished").await;
     assert_eq!([&entry["request_id"], &entry["key"], &entry["model"]], ["r1", "k1", "m"]);
     let by_label = &provider.bill().await["by_label"]["x-quorate-key"]["key-1"];
@@ -89,18 +89,21 @@ async fn an_answer_says_what_is_billed() {
 }
 
 #[tokio::test]
-async fn a_stream_says_its_usage_only_when_asked() {
+async fn a_stream_reports_usage_only_on_request() {
     let provider = Running::start(Behaviour::default()).await;
-    let silent = provider.call("POST", CHAT, &chat(&json!({"stream": true}))).await;
-    assert_eq!((silent.matches("data: ").count(), silent.contains("usage")), (7, false));
+    let without_usage = provider.call("POST", CHAT, &chat(&json!({"stream": true}))).await;
+    assert_eq!((without_usage.matches("data: ").count(), without_usage.contains("usage")), (7, false));
     let options = json!({"stream": true, "stream_options": {"include_usage": true}});
-    let spoken = provider.call("POST", CHAT, &chat(&options)).await;
-    assert!(spoken.contains("\"completion_tokens\":20") && spoken.contains("\"usage\":null"), "{spoken}");
-    assert!(spoken.contains("data: [DONE]\n\n"));
+    let stream = provider.call("POST", CHAT, &chat(&options)).await;
+    assert!(
+        stream.contains("\"completion_tokens\":20") && stream.contains("\"usage\":null"),
+        "{stream}"
+    );
+    assert!(stream.contains("data: [DONE]\n\n"));
 }
 
 #[tokio::test]
-async fn a_client_that_leaves_is_billed_for_what_was_generated() {
+async fn a_client_that_disconnects_is_billed_for_the_generated_tokens() {
     let behaviour = Behaviour { chunks: 4, stall_after_chunks: Some(2), ..Behaviour::default() };
     let provider = Running::start(behaviour).await;
     let mut socket = provider.send("POST", CHAT, &chat(&json!({"stream": true}))).await;
@@ -118,12 +121,12 @@ async fn a_client_that_leaves_is_billed_for_what_was_generated() {
 #[tokio::test]
 async fn a_cut_stream_has_no_end_and_is_billed_as_far_as_it_went() {
     let provider = Running::start(Behaviour { cut_after_chunks: Some(2), ..Behaviour::default() }).await;
-    let mut answer = Vec::new();
+    let mut response = Vec::new();
     let mut socket = provider.send("POST", CHAT, &chat(&json!({"stream": true}))).await;
     // The operating system decides whether a broken connection shows as an error or as an early end.
-    let _ = socket.read_to_end(&mut answer).await;
-    let answer = String::from_utf8_lossy(&answer).into_owned();
-    assert_eq!((answer.matches("data: ").count(), answer.contains("[DONE]")), (2, false));
+    let _ = socket.read_to_end(&mut response).await;
+    let response = String::from_utf8_lossy(&response).into_owned();
+    assert_eq!((response.matches("data: ").count(), response.contains("[DONE]")), (2, false));
     assert_eq!(provider.billed("cut").await["completion_tokens"], 8);
 }
 
@@ -134,13 +137,13 @@ async fn the_prompt_and_the_control_path_change_the_behaviour() {
         .call("POST", "/_control", "{\"error_rate\": 1, \"error_status\": 429, \"retry_after_s\": 3}")
         .await;
     assert!(failing.starts_with("HTTP/1.1 200"));
-    let refused = provider.call("POST", CHAT, &chat(&json!({}))).await;
-    assert!(refused.starts_with("HTTP/1.1 429") && refused.contains("retry-after: 3"), "{refused}");
+    let rejected = provider.call("POST", CHAT, &chat(&json!({}))).await;
+    assert!(rejected.starts_with("HTTP/1.1 429") && rejected.contains("retry-after: 3"), "{rejected}");
     assert_eq!(provider.bill().await["entries"], json!([]));
     let directive = "[[fake {\"error_rate\": 0, \"usage\": \"missing\"}]]";
     let messages = json!({"messages": [{"role": "user", "content": directive}]});
-    let answer = provider.json("POST", CHAT, &chat(&messages)).await;
-    assert_eq!(answer.get("usage"), None);
+    let response = provider.json("POST", CHAT, &chat(&messages)).await;
+    assert_eq!(response.get("usage"), None);
     assert!(provider.call("POST", "/_control", "{\"chunk\": 1}").await.contains("unknown field"));
 }
 
@@ -155,7 +158,7 @@ async fn the_last_request_is_kept_byte_for_byte() {
 }
 
 #[tokio::test]
-async fn instant_answers_are_counted_but_not_listed() {
+async fn instant_responses_are_counted_but_not_listed() {
     let provider = Running::start(Behaviour { instant: true, ..Behaviour::default() }).await;
     provider.call("POST", CHAT, &chat(&json!({}))).await;
     let stream = provider.call("POST", CHAT, &chat(&json!({"stream": true}))).await;
@@ -165,7 +168,7 @@ async fn instant_answers_are_counted_but_not_listed() {
 }
 
 #[tokio::test]
-async fn a_foreign_key_and_an_unknown_model_are_refused() {
+async fn a_wrong_key_and_an_unknown_model_are_rejected() {
     let behaviour =
         Behaviour { accepts_key: Some("k1".into()), models: vec!["known".into()], ..Behaviour::default() };
     let provider = Running::start(behaviour).await;

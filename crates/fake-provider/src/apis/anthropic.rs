@@ -2,7 +2,7 @@
 
 use crate::apis::bedrock::stop_reason;
 use crate::behaviour::Behaviour;
-use crate::generation::{Generation, Words};
+use crate::generation::{ApiFormat, Generation};
 use crate::http_reply::{self, Reply, event};
 use crate::{prompt, seeded_text};
 use hyper::StatusCode;
@@ -33,7 +33,7 @@ impl MessagesRequest {
     }
 
     /// Returns the error for tool calls and results that do not pair up.
-    pub(crate) fn fault(&self) -> Option<&'static str> {
+    pub(crate) fn pairing_error(&self) -> Option<&'static str> {
         let mut called = Vec::new();
         for message in self.messages.as_array().into_iter().flatten() {
             if ids(message, "tool_result", "tool_use_id") != called {
@@ -52,14 +52,19 @@ impl MessagesRequest {
         let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
         Generation {
-            calls: self.called(),
-            ..Generation::new(&self.model, texts + tools, limit, Words::Anthropic, behaviour)
+            calls: self.forced_calls(),
+            ..Generation::new(&self.model, texts + tools, limit, ApiFormat::Anthropic, behaviour)
         }
     }
 
-    fn called(&self) -> Vec<String> {
+    fn forced_calls(&self) -> Vec<String> {
         let tools = self.tools.as_array().into_iter().flatten();
-        prompt::called(tools, "/name", self.tool_choice["type"] == "any", self.tool_choice["name"].as_str())
+        prompt::forced_calls(
+            tools,
+            "/name",
+            self.tool_choice["type"] == "any",
+            self.tool_choice["name"].as_str(),
+        )
     }
 }
 
@@ -73,9 +78,10 @@ const USAGE: [(&str, &str); 2] = [("input_tokens", "prompt_tokens"), ("output_to
 
 /// Returns the fields `names` of the reported usage.
 fn usage(generation: &Generation, names: &[(&str, &str)]) -> Value {
-    let claimed = generation.usage().unwrap_or_default();
-    let claims = names.iter().filter_map(|(own, name)| Some(((*own).to_owned(), claimed.get(name)?.clone())));
-    Value::Object(claims.collect())
+    let reported = generation.usage().unwrap_or_default();
+    let fields =
+        names.iter().filter_map(|(own, name)| Some(((*own).to_owned(), reported.get(name)?.clone())));
+    Value::Object(fields.collect())
 }
 
 /// Returns the body of a buffered response.
@@ -95,7 +101,7 @@ fn call(name: &str, input: &Value) -> Value {
 }
 
 /// Encodes the events before the first text.
-pub(crate) fn begun(generation: &Generation, id: &str) -> String {
+pub(crate) fn start_events(generation: &Generation, id: &str) -> String {
     let usage = usage(generation, &USAGE[..1]);
     let message = json!({
         "id": id, "type": "message", "role": "assistant", "model": generation.model, "content": [], "usage": usage,
@@ -107,19 +113,19 @@ pub(crate) fn begun(generation: &Generation, id: &str) -> String {
 }
 
 /// Encodes the event for one chunk of text.
-pub(crate) fn grown(words: &str) -> String {
+pub(crate) fn delta_events(words: &str) -> String {
     event("content_block_delta", json!({"index": 0, "delta": {"type": "text_delta", "text": words}}))
 }
 
 /// Encodes the events after the last text: the tool calls, the stop reason and the usage.
-pub(crate) fn finished(generation: &Generation) -> String {
+pub(crate) fn stop_events(generation: &Generation) -> String {
     let usage = usage(generation, &USAGE);
     let delta = json!({"stop_reason": stop_reason(generation), "stop_sequence": null});
     let mut events = event("content_block_stop", json!({"index": 0}));
     for (index, name) in (1_u64..).zip(&generation.calls) {
         let input = json!({"type": "input_json_delta", "partial_json": json!({"of": name}).to_string()});
-        let begun = json!({"index": index, "content_block": call(name, &json!({}))});
-        events += &event("content_block_start", begun);
+        let opening = json!({"index": index, "content_block": call(name, &json!({}))});
+        events += &event("content_block_start", opening);
         events += &event("content_block_delta", json!({"index": index, "delta": input}));
         events += &event("content_block_stop", json!({"index": index}));
     }
@@ -127,13 +133,13 @@ pub(crate) fn finished(generation: &Generation) -> String {
 }
 
 /// Encodes the last event.
-pub(crate) fn ended() -> String {
+pub(crate) fn end_events() -> String {
     event("message_stop", json!({}))
 }
 
 /// Converts an error response to Anthropic's format.
-pub(crate) fn refusal(refused: &Reply) -> Reply {
-    let status = refused.status();
+pub(crate) fn convert_error(original: &Reply) -> Reply {
+    let status = original.status();
     let kind = match status {
         StatusCode::TOO_MANY_REQUESTS => "rate_limit_error",
         StatusCode::UNAUTHORIZED => "authentication_error",
@@ -142,5 +148,5 @@ pub(crate) fn refusal(refused: &Reply) -> Reply {
         _ => "invalid_request_error",
     };
     let body = json!({"type": "error", "error": {"type": kind, "message": "simulated failure of the fake provider"}});
-    http_reply::with_retry_after(http_reply::json(status, &body), refused)
+    http_reply::with_retry_after(http_reply::json(status, &body), original)
 }

@@ -3,7 +3,7 @@
 //! It rejects the tool conversations that Bedrock rejects.
 
 use crate::behaviour::Behaviour;
-use crate::generation::{Generation, Words};
+use crate::generation::{ApiFormat, Generation};
 use crate::http_reply::{self, Reply};
 use crate::{prompt, seeded_text};
 use hyper::StatusCode;
@@ -15,7 +15,7 @@ const SIGNATURE: &str = "c2lnbmVk";
 
 /// Returns the model in a Converse path, and whether the path asks for a stream. Only `%3A` is decoded,
 /// because a colon is the only character of a model id that needs escaping.
-pub(crate) fn asked(path: &str) -> Option<(String, bool)> {
+pub(crate) fn parse_path(path: &str) -> Option<(String, bool)> {
     let (model, method) = path.strip_prefix("/v1/model/")?.split_once('/')?;
     let is_stream = match method {
         "converse" => false,
@@ -47,7 +47,7 @@ impl ConverseRequest {
     }
 
     /// Returns Bedrock's error for unpaired tool calls, a missing `toolConfig` or an invalid signature.
-    pub(crate) fn fault(&self) -> Option<&'static str> {
+    pub(crate) fn pairing_error(&self) -> Option<&'static str> {
         let mut called = Vec::new();
         for message in &self.messages {
             let results = ids(message, "toolResult");
@@ -77,14 +77,22 @@ impl ConverseRequest {
             if self.tool_config.is_null() { 0 } else { prompt::tokens(&self.tool_config.to_string()) };
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
         let format =
-            Words::Bedrock { thinks: self.additional_model_request_fields.get("thinking").is_some() };
-        Generation { calls: self.called(), ..Generation::new(model, texts + tools, limit, format, behaviour) }
+            ApiFormat::Bedrock { thinks: self.additional_model_request_fields.get("thinking").is_some() };
+        Generation {
+            calls: self.forced_calls(),
+            ..Generation::new(model, texts + tools, limit, format, behaviour)
+        }
     }
 
-    fn called(&self) -> Vec<String> {
+    fn forced_calls(&self) -> Vec<String> {
         let choice = &self.tool_config["toolChoice"];
         let tools = self.tool_config["tools"].as_array().into_iter().flatten();
-        prompt::called(tools, "/toolSpec/name", choice.get("any").is_some(), choice["tool"]["name"].as_str())
+        prompt::forced_calls(
+            tools,
+            "/toolSpec/name",
+            choice.get("any").is_some(),
+            choice["tool"]["name"].as_str(),
+        )
     }
 }
 
@@ -97,8 +105,8 @@ fn ids<'a>(message: &'a Value, kind: &'a str) -> Vec<&'a Value> {
 }
 
 /// Returns the number of reasoning tokens. If the model thinks, they fill the first chunk of a stream.
-fn thoughts(generation: &Generation) -> u64 {
-    let thinks = matches!(generation.words, Words::Bedrock { thinks: true });
+fn reasoning_tokens(generation: &Generation) -> u64 {
+    let thinks = matches!(generation.format, ApiFormat::Bedrock { thinks: true });
     if thinks { generation.tokens / generation.behaviour.chunks.max(1) } else { 0 }
 }
 
@@ -112,53 +120,53 @@ pub(crate) const fn stop_reason(generation: &Generation) -> &'static str {
 }
 
 fn usage(generation: &Generation) -> Value {
-    let claimed = generation.usage().unwrap_or_default();
+    let reported = generation.usage().unwrap_or_default();
     json!({
-        "inputTokens": claimed["prompt_tokens"], "outputTokens": claimed["completion_tokens"],
-        "totalTokens": claimed["total_tokens"],
+        "inputTokens": reported["prompt_tokens"], "outputTokens": reported["completion_tokens"],
+        "totalTokens": reported["total_tokens"],
     })
 }
 
 /// Returns the body of a buffered response.
-pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
-    let (seed, thoughts) = (generation.behaviour.seed, thoughts(generation));
+pub(crate) fn buffered(generation: &Generation, id: &str) -> Value {
+    let (seed, reasoning) = (generation.behaviour.seed, reasoning_tokens(generation));
     let mut content = Vec::new();
-    if thoughts > 0 {
-        let thought = json!({"text": seeded_text::words(seed, 0, thoughts), "signature": SIGNATURE});
+    if reasoning > 0 {
+        let thought = json!({"text": seeded_text::words(seed, 0, reasoning), "signature": SIGNATURE});
         content.push(json!({"reasoningContent": {"reasoningText": thought}}));
     }
-    content.push(json!({"text": seeded_text::words(seed, thoughts, generation.tokens - thoughts)}));
+    content.push(json!({"text": seeded_text::words(seed, reasoning, generation.tokens - reasoning)}));
     content.extend(generation.calls.iter().map(|name| {
         json!({"toolUse": {"toolUseId": format!("tooluse_{name}_{id}"), "name": name, "input": {"of": name}}})
     }));
-    let mut answer = json!({
+    let mut response = json!({
         "output": {"message": {"role": "assistant", "content": content}},
         "stopReason": stop_reason(generation), "metrics": {"latencyMs": 1},
     });
     if generation.usage().is_some() {
-        answer["usage"] = usage(generation);
+        response["usage"] = usage(generation);
     }
-    answer
+    response
 }
 
 /// Encodes the stream messages for the tokens `from..to`.
-pub(crate) fn grown(generation: &Generation, from: u64, to: u64) -> Vec<u8> {
+pub(crate) fn delta_events(generation: &Generation, from: u64, to: u64) -> Vec<u8> {
     let words = seeded_text::words(generation.behaviour.seed, from, to - from);
-    let begun = if from == 0 { event("messageStart", &json!({"role": "assistant"})) } else { Vec::new() };
+    let opening = if from == 0 { event("messageStart", &json!({"role": "assistant"})) } else { Vec::new() };
     let delta = |index: u64, delta: Value| {
         event("contentBlockDelta", &json!({"contentBlockIndex": index, "delta": delta}))
     };
-    let said = if from < to && to <= thoughts(generation) {
+    let deltas = if from < to && to <= reasoning_tokens(generation) {
         let signature = delta(0, json!({"reasoningContent": {"signature": SIGNATURE}}));
         [delta(0, json!({"reasoningContent": {"text": words}})), signature].concat()
     } else {
         delta(1, json!({"text": words}))
     };
-    [begun, said].concat()
+    [opening, deltas].concat()
 }
 
 /// Encodes the last messages: the tool calls, the stop reason and the usage.
-pub(crate) fn ended(generation: &Generation, id: &str) -> Vec<u8> {
+pub(crate) fn end_events(generation: &Generation, id: &str) -> Vec<u8> {
     let mut messages = event("contentBlockStop", &json!({"contentBlockIndex": 1}));
     for (index, name) in (2_u64..).zip(&generation.calls) {
         let start = json!({"toolUse": {"toolUseId": format!("tooluse_{name}_{id}"), "name": name}});
@@ -177,17 +185,17 @@ pub(crate) fn ended(generation: &Generation, id: &str) -> Vec<u8> {
 
 /// Encodes an AWS event stream message: the lengths and their checksum, the headers, the payload, and a
 /// checksum of everything before it.
-pub(crate) fn event(name: &str, said: &Value) -> Vec<u8> {
+pub(crate) fn event(name: &str, payload: &Value) -> Vec<u8> {
     let headers = [(":event-type", name), (":content-type", "application/json"), (":message-type", "event")];
-    let mut written = Vec::new();
+    let mut encoded = Vec::new();
     for (name, value) in headers {
-        written.extend([&[size(name)], name.as_bytes(), &[7, 0, size(value)], value.as_bytes()].concat());
+        encoded.extend([&[size(name)], name.as_bytes(), &[7, 0, size(value)], value.as_bytes()].concat());
     }
-    let said = said.to_string();
+    let payload = payload.to_string();
     let length = |length: usize| u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes();
-    let mut message = [length(written.len() + said.len() + 16), length(written.len())].concat();
+    let mut message = [length(encoded.len() + payload.len() + 16), length(encoded.len())].concat();
     message.extend(crc32fast::hash(&message).to_be_bytes());
-    message.extend([written, said.into_bytes()].concat());
+    message.extend([encoded, payload.into_bytes()].concat());
     message.extend(crc32fast::hash(&message).to_be_bytes());
     message
 }
@@ -197,22 +205,25 @@ fn size(text: &str) -> u8 {
 }
 
 /// Converts an error response to Bedrock's format.
-pub(crate) fn refusal(refused: &Reply) -> Reply {
-    let (status, kind) = match refused.status() {
+pub(crate) fn convert_error(original: &Reply) -> Reply {
+    let (status, kind) = match original.status() {
         StatusCode::UNAUTHORIZED => (StatusCode::FORBIDDEN, "AccessDeniedException"),
-        StatusCode::TOO_MANY_REQUESTS => (refused.status(), "ThrottlingException"),
-        StatusCode::NOT_FOUND => (refused.status(), "ResourceNotFoundException"),
+        StatusCode::TOO_MANY_REQUESTS => (original.status(), "ThrottlingException"),
+        StatusCode::NOT_FOUND => (original.status(), "ResourceNotFoundException"),
         status if status.is_server_error() => (status, "ServiceUnavailableException"),
         status => (status, "ValidationException"),
     };
-    http_reply::with_retry_after(told(status, kind, "simulated failure of the fake provider"), refused)
+    http_reply::with_retry_after(
+        error_reply(status, kind, "simulated failure of the fake provider"),
+        original,
+    )
 }
 
 /// Returns a 400 in Bedrock's format.
-pub(crate) fn at_fault(fault: &str) -> Reply {
-    told(StatusCode::BAD_REQUEST, "ValidationException", fault)
+pub(crate) fn bad_request(message: &str) -> Reply {
+    error_reply(StatusCode::BAD_REQUEST, "ValidationException", message)
 }
 
-fn told(status: StatusCode, kind: &str, message: &str) -> Reply {
+fn error_reply(status: StatusCode, kind: &str, message: &str) -> Reply {
     http_reply::with_header(http_reply::json(status, &json!({"message": message})), "x-amzn-errortype", kind)
 }

@@ -16,7 +16,7 @@ pub(crate) enum Embedder {
 
 impl Embedder {
     /// Returns the format and the model that a path names.
-    pub(crate) fn asked(path: &str) -> Option<(Self, String)> {
+    pub(crate) fn parse_path(path: &str) -> Option<(Self, String)> {
         if let Some(call) = path.strip_prefix("/v1/models/") {
             return Some((Self::Vertex, call.strip_suffix(":predict")?.to_owned()));
         }
@@ -25,11 +25,11 @@ impl Embedder {
     }
 
     /// Converts a request to OpenAI's format.
-    pub(crate) fn request(self, model: &str, said: &Value) -> Result<EmbeddingsRequest, serde_json::Error> {
+    pub(crate) fn request(self, model: &str, json: &Value) -> Result<EmbeddingsRequest, serde_json::Error> {
         let (input, dimensions) = match self {
-            Self::Vertex => (&said["instances"], &said["parameters"]["outputDimensionality"]),
-            Self::Titan => (&said["inputText"], &said["dimensions"]),
-            Self::Cohere => (&said["texts"], &said["output_dimension"]),
+            Self::Vertex => (&json["instances"], &json["parameters"]["outputDimensionality"]),
+            Self::Titan => (&json["inputText"], &json["dimensions"]),
+            Self::Cohere => (&json["texts"], &json["output_dimension"]),
         };
         serde_json::from_value(
             json!({"model": model, "input": prompt::texts(input), "dimensions": dimensions}),
@@ -37,9 +37,9 @@ impl Embedder {
     }
 
     /// Converts a response from OpenAI's format.
-    pub(crate) fn reply(self, request: &EmbeddingsRequest, answer: &Value) -> Reply {
+    pub(crate) fn reply(self, request: &EmbeddingsRequest, response: &Value) -> Reply {
         let vectors: Vec<_> =
-            answer["data"].as_array().into_iter().flatten().map(|each| &each["embedding"]).collect();
+            response["data"].as_array().into_iter().flatten().map(|each| &each["embedding"]).collect();
         let tokens = request.prompt_tokens();
         let body = match self {
             Self::Vertex => {

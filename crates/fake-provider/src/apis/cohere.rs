@@ -2,7 +2,7 @@
 
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour::Behaviour;
-use crate::generation::{Generation, Words};
+use crate::generation::{ApiFormat, Generation};
 use crate::http_reply::{self, Reply, event};
 use crate::{prompt, seeded_text};
 use serde::Deserialize;
@@ -31,8 +31,8 @@ impl ChatRequest {
     }
 
     /// Returns the error for tool calls and results that do not pair up.
-    pub(crate) fn fault(&self) -> Option<&'static str> {
-        prompt::unanswered(&self.messages)
+    pub(crate) fn pairing_error(&self) -> Option<&'static str> {
+        prompt::pairing_error(&self.messages)
     }
 
     /// Plans the response to this request.
@@ -41,8 +41,8 @@ impl ChatRequest {
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
         let must_call = self.tool_choice.as_deref() == Some("REQUIRED");
         Generation {
-            calls: prompt::called(&self.tools, "/function/name", must_call, None),
-            ..Generation::new(&self.model, texts + tools, self.max_tokens, Words::Cohere, behaviour)
+            calls: prompt::forced_calls(&self.tools, "/function/name", must_call, None),
+            ..Generation::new(&self.model, texts + tools, self.max_tokens, ApiFormat::Cohere, behaviour)
         }
     }
 }
@@ -56,8 +56,8 @@ const fn finish_reason(generation: &Generation) -> &'static str {
 }
 
 fn usage(generation: &Generation) -> Value {
-    let Some(claimed) = generation.usage() else { return Value::Null };
-    let count = |name: &str| claimed[name].as_u64().unwrap_or_default();
+    let Some(reported) = generation.usage() else { return Value::Null };
+    let count = |name: &str| reported[name].as_u64().unwrap_or_default();
     let (input, output) = (count("prompt_tokens"), count("completion_tokens"));
     json!({
         "billed_units": {"input_tokens": input, "output_tokens": output},
@@ -66,42 +66,42 @@ fn usage(generation: &Generation) -> Value {
 }
 
 /// Returns the body of a buffered response. With tool calls, the text becomes the `tool_plan`.
-pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
+pub(crate) fn buffered(generation: &Generation, id: &str) -> Value {
     let words = seeded_text::words(generation.behaviour.seed, 0, generation.tokens);
     let message = if generation.calls.is_empty() {
         json!({"role": "assistant", "content": [{"type": "text", "text": words}]})
     } else {
-        json!({"role": "assistant", "tool_plan": words, "tool_calls": generation.whole_function_calls()})
+        json!({"role": "assistant", "tool_plan": words, "tool_calls": generation.complete_calls()})
     };
     json!({"id": id, "finish_reason": finish_reason(generation), "message": message, "usage": usage(generation)})
 }
 
 /// Encodes the stream events for the tokens `from..to`.
-pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> String {
+pub(crate) fn delta_events(generation: &Generation, id: &str, from: u64, to: u64) -> String {
     let words = seeded_text::words(generation.behaviour.seed, from, to - from);
-    let begun = if from == 0 {
+    let opening = if from == 0 {
         let message =
             json!({"role": "assistant", "content": [], "tool_plan": "", "tool_calls": [], "citations": []});
         event("message-start", json!({"id": id, "delta": {"message": message}}))
     } else {
         String::new()
     };
-    let said = if generation.calls.is_empty() {
+    let delta = if generation.calls.is_empty() {
         event("content-delta", json!({"index": 0, "delta": {"message": {"content": {"text": words}}}}))
     } else {
         event("tool-plan-delta", json!({"delta": {"message": {"tool_plan": words}}}))
     };
-    begun + &said
+    opening + &delta
 }
 
 /// Encodes the last events: the tool calls, the finish reason and the usage.
-pub(crate) fn ended(generation: &Generation) -> String {
+pub(crate) fn end_events(generation: &Generation) -> String {
     let mut events = String::new();
-    for (index, (begun, arguments)) in (0_u64..).zip(generation.function_calls()) {
-        let grown = json!({"function": {"arguments": arguments}});
+    for (index, (opening, arguments)) in (0_u64..).zip(generation.function_calls()) {
+        let fragment = json!({"function": {"arguments": arguments}});
         let delta = |call: Value| json!({"index": index, "delta": {"message": {"tool_calls": call}}});
-        events += &event("tool-call-start", delta(begun));
-        events += &event("tool-call-delta", delta(grown));
+        events += &event("tool-call-start", delta(opening));
+        events += &event("tool-call-delta", delta(fragment));
         events += &event("tool-call-end", json!({"index": index}));
     }
     let delta = json!({"finish_reason": finish_reason(generation), "usage": usage(generation)});
@@ -128,10 +128,10 @@ impl EmbedRequest {
 }
 
 /// Converts an embeddings response from OpenAI's format to Cohere's.
-pub(crate) fn embedded(answer: &Value) -> Value {
+pub(crate) fn embed_response(response: &Value) -> Value {
     let vectors: Vec<&Value> =
-        answer["data"].as_array().into_iter().flatten().map(|vector| &vector["embedding"]).collect();
-    let billed = json!({"billed_units": {"input_tokens": answer["usage"]["prompt_tokens"]}});
+        response["data"].as_array().into_iter().flatten().map(|vector| &vector["embedding"]).collect();
+    let billed = json!({"billed_units": {"input_tokens": response["usage"]["prompt_tokens"]}});
     json!({"id": "e", "embeddings": {"float": vectors}, "meta": billed})
 }
 
@@ -144,16 +144,16 @@ pub(crate) struct RerankRequest {
 
 impl RerankRequest {
     /// Ranks the documents in reverse order.
-    pub(crate) fn answer(&self) -> Value {
-        let places = (0..self.documents.len()).rev();
+    pub(crate) fn response(&self) -> Value {
+        let indices = (0..self.documents.len()).rev();
         let results: Vec<Value> =
-            places.map(|index| json!({"index": index, "relevance_score": 0.5})).collect();
+            indices.map(|index| json!({"index": index, "relevance_score": 0.5})).collect();
         json!({"id": "r", "results": results, "meta": {"billed_units": {"search_units": 1}}})
     }
 }
 
 /// Converts an error response to Cohere's format.
-pub(crate) fn refusal(refused: &Reply) -> Reply {
+pub(crate) fn convert_error(original: &Reply) -> Reply {
     let body = json!({"id": "x", "message": "simulated failure of the fake provider"});
-    http_reply::with_retry_after(http_reply::json(refused.status(), &body), refused)
+    http_reply::with_retry_after(http_reply::json(original.status(), &body), original)
 }

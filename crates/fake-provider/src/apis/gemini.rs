@@ -2,7 +2,7 @@
 
 use crate::apis::openai_embeddings::EmbeddingsRequest;
 use crate::behaviour::Behaviour;
-use crate::generation::{Generation, Words};
+use crate::generation::{ApiFormat, Generation};
 use crate::http_reply::{self, Reply};
 use crate::{prompt, seeded_text};
 use hyper::StatusCode;
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 const SIGNATURES: [&str; 2] = ["c2lnbmVk", "skip_thought_signature_validator"];
 
 /// Returns the model and method in a Gemini path.
-pub(crate) fn asked(path: &str) -> Option<(&str, &str)> {
+pub(crate) fn parse_path(path: &str) -> Option<(&str, &str)> {
     path.strip_prefix("/v1/models/")?.split_once(':')
 }
 
@@ -41,7 +41,7 @@ impl GenerateRequest {
     }
 
     /// Returns Gemini's error for unsigned tool calls, or calls and results that do not pair up.
-    pub(crate) fn fault(&self) -> Option<&'static str> {
+    pub(crate) fn pairing_error(&self) -> Option<&'static str> {
         let mut n_called = 0;
         for content in &self.contents {
             let (calls, results) = (parts(content, "functionCall"), parts(content, "functionResponse"));
@@ -65,12 +65,15 @@ impl GenerateRequest {
         let limit = self.generation_config["maxOutputTokens"].as_u64();
         let tools = if self.tools.is_null() { 0 } else { prompt::tokens(&self.tools.to_string()) };
         let texts: u64 = self.texts().iter().map(|text| prompt::tokens(text)).sum();
-        let format = Words::Gemini { thinks: self.generation_config.get("thinkingConfig").is_some() };
-        Generation { calls: self.called(), ..Generation::new(model, texts + tools, limit, format, behaviour) }
+        let format = ApiFormat::Gemini { thinks: self.generation_config.get("thinkingConfig").is_some() };
+        Generation {
+            calls: self.forced_calls(),
+            ..Generation::new(model, texts + tools, limit, format, behaviour)
+        }
     }
 
     /// Returns the tools to call: every allowed tool if the request forces a call, and otherwise none.
-    fn called(&self) -> Vec<String> {
+    fn forced_calls(&self) -> Vec<String> {
         let config = &self.tool_config["functionCallingConfig"];
         if config["mode"] != "ANY" {
             return Vec::new();
@@ -91,64 +94,64 @@ fn parts<'a>(content: &'a Value, kind: &str) -> Vec<&'a Value> {
 }
 
 /// Returns the number of reasoning tokens. If the model thinks, they fill the first chunk of a stream.
-fn thoughts(generation: &Generation) -> u64 {
-    match generation.words {
-        Words::Gemini { thinks: true } => generation.tokens / generation.behaviour.chunks.max(1),
-        Words::Gemini { thinks: false }
-        | Words::OpenAi
-        | Words::Anthropic
-        | Words::Bedrock { .. }
-        | Words::Cohere => 0,
-        Words::Responses { .. } | Words::Transcript { .. } => 0,
+fn reasoning_tokens(generation: &Generation) -> u64 {
+    match generation.format {
+        ApiFormat::Gemini { thinks: true } => generation.tokens / generation.behaviour.chunks.max(1),
+        ApiFormat::Gemini { thinks: false }
+        | ApiFormat::OpenAi
+        | ApiFormat::Anthropic
+        | ApiFormat::Bedrock { .. }
+        | ApiFormat::Cohere => 0,
+        ApiFormat::Responses { .. } | ApiFormat::Transcript { .. } => 0,
     }
 }
 
 /// Encodes the stream event for the tokens `from..to`.
-pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> String {
-    event(&generated(generation, id, &said(generation, from, to)))
+pub(crate) fn delta_events(generation: &Generation, id: &str, from: u64, to: u64) -> String {
+    event(&envelope(generation, id, &text_parts(generation, from, to)))
 }
 
-fn said(generation: &Generation, from: u64, to: u64) -> Vec<Value> {
+fn text_parts(generation: &Generation, from: u64, to: u64) -> Vec<Value> {
     let mut part = json!({"text": seeded_text::words(generation.behaviour.seed, from, to - from)});
-    if from < to && to <= thoughts(generation) {
+    if from < to && to <= reasoning_tokens(generation) {
         part["thought"] = json!(true);
     }
     vec![part]
 }
 
 /// Encodes the last event.
-pub(crate) fn ended(generation: &Generation, id: &str) -> String {
-    event(&finished(generation, id, Vec::new()))
+pub(crate) fn end_events(generation: &Generation, id: &str) -> String {
+    event(&final_response(generation, id, Vec::new()))
 }
 
 /// Returns the body of a buffered response.
-pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
-    let thoughts = thoughts(generation);
-    let thought = if thoughts > 0 { said(generation, 0, thoughts) } else { Vec::new() };
-    finished(generation, id, [thought, said(generation, thoughts, generation.tokens)].concat())
+pub(crate) fn buffered(generation: &Generation, id: &str) -> Value {
+    let reasoning = reasoning_tokens(generation);
+    let thought = if reasoning > 0 { text_parts(generation, 0, reasoning) } else { Vec::new() };
+    final_response(generation, id, [thought, text_parts(generation, reasoning, generation.tokens)].concat())
 }
 
 /// Returns a final response: `parts`, the tool calls, the finish reason and the usage.
-fn finished(generation: &Generation, id: &str, mut parts: Vec<Value>) -> Value {
+fn final_response(generation: &Generation, id: &str, mut parts: Vec<Value>) -> Value {
     let call = |name| json!({"functionCall": {"name": name, "args": {"of": name}}});
     parts.extend(generation.calls.iter().map(call));
     if let Some(first) = parts.iter_mut().find(|part| part.get("functionCall").is_some()) {
         first["thoughtSignature"] = json!(SIGNATURES[0]);
     }
-    let mut answer = generated(generation, id, &parts);
-    answer["candidates"][0]["finishReason"] = json!(if generation.clipped { "MAX_TOKENS" } else { "STOP" });
-    if let Some(claimed) = generation.usage() {
-        let thoughts = thoughts(generation);
-        let completion = claimed["completion_tokens"].as_u64().unwrap_or_default();
-        answer["usageMetadata"] = json!({
-            "promptTokenCount": claimed["prompt_tokens"], "candidatesTokenCount": completion.saturating_sub(thoughts),
-            "thoughtsTokenCount": thoughts, "totalTokenCount": claimed["total_tokens"],
+    let mut response = envelope(generation, id, &parts);
+    response["candidates"][0]["finishReason"] = json!(if generation.clipped { "MAX_TOKENS" } else { "STOP" });
+    if let Some(reported) = generation.usage() {
+        let reasoning = reasoning_tokens(generation);
+        let completion = reported["completion_tokens"].as_u64().unwrap_or_default();
+        response["usageMetadata"] = json!({
+            "promptTokenCount": reported["prompt_tokens"], "candidatesTokenCount": completion.saturating_sub(reasoning),
+            "thoughtsTokenCount": reasoning, "totalTokenCount": reported["total_tokens"],
         });
     }
-    answer
+    response
 }
 
-fn generated(generation: &Generation, id: &str, parts: &[Value]) -> Value {
+fn envelope(generation: &Generation, id: &str, parts: &[Value]) -> Value {
     let content = json!({"role": "model", "parts": parts});
     json!({"candidates": [{"index": 0, "content": content}], "modelVersion": generation.model, "responseId": id})
 }
@@ -173,40 +176,40 @@ impl EmbedRequest {
 }
 
 /// Converts an embeddings response from OpenAI's format to Gemini's.
-pub(crate) fn embedded(answer: &Value) -> Value {
+pub(crate) fn embed_response(response: &Value) -> Value {
     let values = |vector: &Value| json!({"values": vector["embedding"]});
-    let embeddings: Vec<Value> = answer["data"].as_array().into_iter().flatten().map(values).collect();
-    json!({"embeddings": embeddings, "usageMetadata": {"promptTokenCount": answer["usage"]["prompt_tokens"]}})
+    let embeddings: Vec<Value> = response["data"].as_array().into_iter().flatten().map(values).collect();
+    json!({"embeddings": embeddings, "usageMetadata": {"promptTokenCount": response["usage"]["prompt_tokens"]}})
 }
 
 /// Converts an error response to Google's format. Google reports an invalid key and the retry delay in the
 /// body, where others use the status and headers.
-pub(crate) fn refusal(refused: &Reply) -> Reply {
-    let (status, word) = match refused.status() {
+pub(crate) fn convert_error(original: &Reply) -> Reply {
+    let (status, code) = match original.status() {
         StatusCode::UNAUTHORIZED => (StatusCode::BAD_REQUEST, "INVALID_ARGUMENT"),
-        StatusCode::TOO_MANY_REQUESTS => (refused.status(), "RESOURCE_EXHAUSTED"),
-        StatusCode::NOT_FOUND => (refused.status(), "NOT_FOUND"),
+        StatusCode::TOO_MANY_REQUESTS => (original.status(), "RESOURCE_EXHAUSTED"),
+        StatusCode::NOT_FOUND => (original.status(), "NOT_FOUND"),
         status if status.is_server_error() => (status, "UNAVAILABLE"),
         status => (status, "INVALID_ARGUMENT"),
     };
     let mut details = Vec::new();
-    if refused.status() == StatusCode::UNAUTHORIZED {
+    if original.status() == StatusCode::UNAUTHORIZED {
         details
             .push(json!({"@type": "type.googleapis.com/google.rpc.ErrorInfo", "reason": "API_KEY_INVALID"}));
     }
-    if let Some(seconds) = refused.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()) {
+    if let Some(seconds) = original.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()) {
         let delay = format!("{seconds}s");
         details.push(json!({"@type": "type.googleapis.com/google.rpc.RetryInfo", "retryDelay": delay}));
     }
-    told(status, word, "simulated failure of the fake provider", &details)
+    error_reply(status, code, "simulated failure of the fake provider", &details)
 }
 
 /// Returns a 400 in Google's format.
-pub(crate) fn at_fault(fault: &str) -> Reply {
-    told(StatusCode::BAD_REQUEST, "INVALID_ARGUMENT", fault, &[])
+pub(crate) fn bad_request(message: &str) -> Reply {
+    error_reply(StatusCode::BAD_REQUEST, "INVALID_ARGUMENT", message, &[])
 }
 
-fn told(status: StatusCode, word: &str, message: &str, details: &[Value]) -> Reply {
-    let error = json!({"code": status.as_u16(), "message": message, "status": word, "details": details});
+fn error_reply(status: StatusCode, code: &str, message: &str, details: &[Value]) -> Reply {
+    let error = json!({"code": status.as_u16(), "message": message, "status": code, "details": details});
     http_reply::json(status, &json!({"error": error}))
 }

@@ -1,7 +1,7 @@
 //! OpenAI's `/v1/chat/completions`: the request and the buffered response.
 
 use crate::behaviour::Behaviour;
-use crate::generation::{Generation, Words};
+use crate::generation::{ApiFormat, Generation};
 use crate::{prompt, seeded_text};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -37,8 +37,8 @@ impl ChatRequest {
     }
 
     /// Returns the error for tool calls and results that do not pair up.
-    pub(crate) fn fault(&self) -> Option<&'static str> {
-        prompt::unanswered(&self.messages)
+    pub(crate) fn pairing_error(&self) -> Option<&'static str> {
+        prompt::pairing_error(&self.messages)
     }
 
     /// Counts the tokens of the messages and tool declarations.
@@ -54,15 +54,15 @@ impl ChatRequest {
         Generation {
             choices: self.n.unwrap_or(1).max(1),
             include_usage: self.stream_options.include_usage,
-            calls: self.called(),
-            ..Generation::new(&self.model, self.prompt_tokens(), limit, Words::OpenAi, behaviour)
+            calls: self.forced_calls(),
+            ..Generation::new(&self.model, self.prompt_tokens(), limit, ApiFormat::OpenAi, behaviour)
         }
     }
 
-    fn called(&self) -> Vec<String> {
+    fn forced_calls(&self) -> Vec<String> {
         let only = self.tool_choice["function"]["name"].as_str();
         let tools = self.tools.as_array().into_iter().flatten();
-        prompt::called(tools, "/function/name", self.tool_choice == "required", only)
+        prompt::forced_calls(tools, "/function/name", self.tool_choice == "required", only)
     }
 }
 
@@ -71,19 +71,19 @@ pub(crate) fn completion(generation: &Generation, id: &str) -> Value {
         let content = seeded_text::words(generation.behaviour.seed + index, 0, generation.tokens);
         let mut message = json!({"role": "assistant", "content": content, "refusal": null});
         if !generation.calls.is_empty() {
-            message["tool_calls"] = json!(generation.whole_function_calls());
+            message["tool_calls"] = json!(generation.complete_calls());
         }
         json!({"index": index, "message": message, "logprobs": null, "finish_reason": generation.finish_reason()})
     };
-    let mut answer = json!({
+    let mut response = json!({
         "id": format!("chatcmpl-{id}"), "object": "chat.completion", "created": 1_700_000_000,
         "model": generation.model, "choices": (0..generation.choices).map(choice).collect::<Vec<_>>(),
     });
     if let Some(usage) = generation.usage() {
-        answer["usage"] = usage;
+        response["usage"] = usage;
     }
-    generation.tell_tier(&mut answer);
-    answer
+    generation.add_service_tier(&mut response);
+    response
 }
 
 #[cfg(test)]
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_of_the_request_is_kept_unless_told_otherwise() {
+    fn the_output_limit_applies_unless_the_behaviour_ignores_it() {
         let limited = request(", \"max_tokens\": 3, \"n\": 2").generation(Behaviour::default());
         assert_eq!((limited.completion_tokens(), limited.finish_reason()), (6, "length"));
         let careless = Behaviour { ignores_max_tokens: true, ..Behaviour::default() };
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lie_is_in_the_answer_and_the_truth_stays_countable() {
+    fn false_usage_is_reported_but_the_true_counts_remain() {
         let lie = UsageReport::Lie {
             prompt_tokens: 0,
             completion_tokens: 1,

@@ -38,7 +38,7 @@ impl EmbeddingsRequest {
     }
 
     /// Returns the response body.
-    pub(crate) fn answer(&self, seed: u64) -> Value {
+    pub(crate) fn response(&self, seed: u64) -> Value {
         let vectors: Vec<Value> = (0..)
             .zip(inputs(&self.input))
             .map(|(index, input)| {
@@ -98,24 +98,24 @@ fn base64(bytes: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    fn answer(input: &Value) -> Value {
+    fn response(input: &Value) -> Value {
         let request = json!({"model": "m", "input": input});
-        serde_json::from_value::<EmbeddingsRequest>(request).expect("a request").answer(1)
+        serde_json::from_value::<EmbeddingsRequest>(request).expect("a request").response(1)
     }
 
     #[test]
     fn every_input_gets_a_vector_of_its_own() {
-        let answer = answer(&json!(["abcd", "efgh", "abcd"]));
-        assert_eq!(answer["data"].as_array().map(Vec::len), Some(3));
-        assert_eq!(answer["data"][0]["embedding"], answer["data"][2]["embedding"]);
-        assert_ne!(answer["data"][0]["embedding"], answer["data"][1]["embedding"]);
-        assert_eq!(answer["usage"]["total_tokens"], 3);
+        let response = response(&json!(["abcd", "efgh", "abcd"]));
+        assert_eq!(response["data"].as_array().map(Vec::len), Some(3));
+        assert_eq!(response["data"][0]["embedding"], response["data"][2]["embedding"]);
+        assert_ne!(response["data"][0]["embedding"], response["data"][1]["embedding"]);
+        assert_eq!(response["usage"]["total_tokens"], 3);
     }
 
     #[test]
     fn an_input_of_tokens_is_one_input() {
-        assert_eq!(answer(&json!([1, 2, 3]))["usage"]["prompt_tokens"], 3);
-        assert_eq!(answer(&json!([1, 2, 3]))["data"].as_array().map(Vec::len), Some(1));
+        assert_eq!(response(&json!([1, 2, 3]))["usage"]["prompt_tokens"], 3);
+        assert_eq!(response(&json!([1, 2, 3]))["data"].as_array().map(Vec::len), Some(1));
     }
 
     #[test]

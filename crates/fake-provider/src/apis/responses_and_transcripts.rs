@@ -1,7 +1,7 @@
 //! OpenAI's Responses and transcription APIs, buffered and streamed.
 
 use crate::behaviour::Behaviour;
-use crate::generation::{Generation, Words};
+use crate::generation::{ApiFormat, Generation};
 use crate::http_reply::event;
 use crate::{prompt, seeded_text};
 use serde::Deserialize;
@@ -29,59 +29,63 @@ impl ResponsesRequest {
     }
 
     /// Plans the response to this request. The `history` tokens of earlier responses count as prompt.
-    pub(crate) fn generation(&self, behaviour: Behaviour, before: u64) -> Generation {
-        let prompt_tokens = before + self.texts().iter().map(|text| prompt::tokens(text)).sum::<u64>();
-        let format = Words::Responses { previous: self.previous_response_id.clone() };
+    pub(crate) fn generation(&self, behaviour: Behaviour, history: u64) -> Generation {
+        let prompt_tokens = history + self.texts().iter().map(|text| prompt::tokens(text)).sum::<u64>();
+        let format = ApiFormat::Responses { previous: self.previous_response_id.clone() };
         Generation::new(&self.model, prompt_tokens, self.max_output_tokens, format, behaviour)
     }
 }
 
 /// Plans the transcript of an audio file. Every four bytes of audio count as one prompt token.
-pub(crate) fn transcript(model: &str, sound: &[u8], behaviour: Behaviour) -> Generation {
+pub(crate) fn transcript(model: &str, audio: &[u8], behaviour: Behaviour) -> Generation {
     let by_length = model.contains("whisper");
     Generation {
         model: model.to_owned(),
-        prompt_tokens: (sound.len() as u64).div_ceil(4),
+        prompt_tokens: (audio.len() as u64).div_ceil(4),
         tokens: if by_length { 0 } else { behaviour.completion_tokens },
         clipped: false,
         choices: 1,
         include_usage: true,
         calls: Vec::new(),
-        words: Words::Transcript { by_length },
+        format: ApiFormat::Transcript { by_length },
         behaviour,
     }
 }
 
 fn usage(generation: &Generation) -> Value {
-    let claimed = generation.usage().unwrap_or_default();
+    let reported = generation.usage().unwrap_or_default();
     json!({
-        "input_tokens": claimed["prompt_tokens"], "input_tokens_details": {"cached_tokens": 0},
-        "output_tokens": claimed["completion_tokens"], "output_tokens_details": {"reasoning_tokens": 0},
-        "total_tokens": claimed["total_tokens"],
+        "input_tokens": reported["prompt_tokens"], "input_tokens_details": {"cached_tokens": 0},
+        "output_tokens": reported["completion_tokens"], "output_tokens_details": {"reasoning_tokens": 0},
+        "total_tokens": reported["total_tokens"],
     })
 }
 
 /// Returns a transcript's usage, in seconds or in tokens.
-fn cost(generation: &Generation, by_length: bool) -> Value {
+fn transcript_usage(generation: &Generation, by_length: bool) -> Value {
     if by_length {
         return json!({"type": "duration", "seconds": generation.prompt_tokens});
     }
-    let claimed = generation.usage().unwrap_or_default();
+    let reported = generation.usage().unwrap_or_default();
     json!({
-        "type": "tokens", "input_tokens": claimed["prompt_tokens"], "output_tokens": claimed["completion_tokens"],
-        "input_token_details": {"audio_tokens": claimed["prompt_tokens"], "text_tokens": 0}, "total_tokens": claimed["total_tokens"],
+        "type": "tokens", "input_tokens": reported["prompt_tokens"], "output_tokens": reported["completion_tokens"],
+        "input_token_details": {"audio_tokens": reported["prompt_tokens"], "text_tokens": 0}, "total_tokens": reported["total_tokens"],
     })
 }
 
 /// Returns the body of a buffered response or transcript.
-pub(crate) fn whole(generation: &Generation, id: &str) -> Value {
+pub(crate) fn buffered(generation: &Generation, id: &str) -> Value {
     let words = seeded_text::words(generation.behaviour.seed, 0, generation.completion_tokens());
-    match &generation.words {
-        Words::Transcript { by_length } => json!({"text": words, "usage": cost(generation, *by_length)}),
-        Words::Responses { previous } => response(generation, id, previous.as_deref(), &words),
-        Words::OpenAi | Words::Anthropic | Words::Gemini { .. } | Words::Bedrock { .. } | Words::Cohere => {
-            Value::Null
+    match &generation.format {
+        ApiFormat::Transcript { by_length } => {
+            json!({"text": words, "usage": transcript_usage(generation, *by_length)})
         }
+        ApiFormat::Responses { previous } => response(generation, id, previous.as_deref(), &words),
+        ApiFormat::OpenAi
+        | ApiFormat::Anthropic
+        | ApiFormat::Gemini { .. }
+        | ApiFormat::Bedrock { .. }
+        | ApiFormat::Cohere => Value::Null,
     }
 }
 
@@ -99,17 +103,17 @@ fn response(generation: &Generation, id: &str, previous: Option<&str>, words: &s
 }
 
 /// Encodes the event for the tokens `from..to`. A response's opening events precede the first.
-pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> String {
+pub(crate) fn delta_events(generation: &Generation, id: &str, from: u64, to: u64) -> String {
     let delta = seeded_text::words(generation.behaviour.seed, from, to - from);
-    let Words::Responses { previous } = &generation.words else {
+    let ApiFormat::Responses { previous } = &generation.format else {
         return event("transcript.text.delta", json!({"delta": delta}));
     };
-    let mut begun = response(generation, id, previous.as_deref(), "");
-    (begun["status"], begun["usage"], begun["output"]) = (json!("in_progress"), Value::Null, json!([]));
-    let begun = if from == 0 {
+    let mut opening = response(generation, id, previous.as_deref(), "");
+    (opening["status"], opening["usage"], opening["output"]) = (json!("in_progress"), Value::Null, json!([]));
+    let opening = if from == 0 {
         let item = json!({"type": "message", "id": format!("msg_{id}"), "role": "assistant", "status": "in_progress", "content": []});
         let part = json!({"type": "output_text", "text": "", "annotations": []});
-        event("response.created", json!({"response": begun, "sequence_number": 0}))
+        event("response.created", json!({"response": opening, "sequence_number": 0}))
             + &event(
                 "response.output_item.added",
                 json!({"output_index": 0, "item": item, "sequence_number": 1}),
@@ -121,18 +125,18 @@ pub(crate) fn grown(generation: &Generation, id: &str, from: u64, to: u64) -> St
     } else {
         String::new()
     };
-    let grown = json!({
+    let data = json!({
         "item_id": format!("msg_{id}"), "output_index": 0, "content_index": 0, "delta": delta, "logprobs": [], "sequence_number": from + 3,
     });
-    begun + &event("response.output_text.delta", grown)
+    opening + &event("response.output_text.delta", data)
 }
 
 /// Encodes the last event.
-pub(crate) fn ended(generation: &Generation, id: &str) -> String {
-    let whole = whole(generation, id);
-    if generation.words == (Words::Transcript { by_length: false }) {
-        return event("transcript.text.done", whole);
+pub(crate) fn end_events(generation: &Generation, id: &str) -> String {
+    let body = buffered(generation, id);
+    if generation.format == (ApiFormat::Transcript { by_length: false }) {
+        return event("transcript.text.done", body);
     }
     let kind = if generation.clipped { "response.incomplete" } else { "response.completed" };
-    event(kind, json!({"response": whole, "sequence_number": 1_000}))
+    event(kind, json!({"response": body, "sequence_number": 1_000}))
 }

@@ -15,7 +15,7 @@ const CHARACTERS_PER_TOKEN: u64 = 6_400;
 
 /// A callback that opens a response's bill entry, given the model and prompt tokens. It also returns the
 /// current behaviour.
-type Open<'a> = &'a dyn Fn(&str, u64) -> (Arc<Behaviour>, OpenEntry);
+type OpenBill<'a> = &'a dyn Fn(&str, u64) -> (Arc<Behaviour>, OpenEntry);
 
 /// Counts of text and audio tokens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,26 +39,26 @@ impl Tokens {
 pub(super) struct Session {
     model: String,
     settings: Value,
-    said: Tokens,
+    history: Tokens,
     /// The tokens of the last prompt, which now count as cached.
     cached: Tokens,
     /// The base64 characters of audio that are not yet committed to the conversation.
-    heard: u64,
+    buffered: u64,
     is_speaking: bool,
-    answer: Option<Answer>,
-    n_answers: u64,
+    active: Option<ActiveResponse>,
+    n_responses: u64,
 }
 
 /// A response in progress.
 #[derive(Debug)]
-struct Answer {
+struct ActiveResponse {
     id: String,
     behaviour: Arc<Behaviour>,
     entry: OpenEntry,
     prompt: Tokens,
     cached: Tokens,
     tokens: u64,
-    given: u64,
+    output: u64,
     is_spoken: bool,
 }
 
@@ -74,16 +74,16 @@ impl Session {
             "output_modalities": ["audio"], "instructions": "Be a fake.", "tools": [], "max_output_tokens": "inf",
             "audio": {"input": input, "output": {"voice": "marin"}},
         });
-        let (said, cached) = (Tokens::default(), Tokens::default());
+        let (history, cached) = (Tokens::default(), Tokens::default());
         Self {
             model: model.to_owned(),
             settings,
-            said,
+            history,
             cached,
-            heard: 0,
+            buffered: 0,
             is_speaking: false,
-            answer: None,
-            n_answers: 0,
+            active: None,
+            n_responses: 0,
         }
     }
 
@@ -91,12 +91,12 @@ impl Session {
         json!({"type": "session.created", "event_id": "event_0", "session": self.settings})
     }
 
-    pub(super) const fn is_answering(&self) -> bool {
-        self.answer.is_some()
+    pub(super) const fn is_responding(&self) -> bool {
+        self.active.is_some()
     }
 
     /// Handles a client's event, and returns the events to send.
-    pub(super) fn hear(&mut self, event: &Value, open: Open<'_>) -> Vec<Value> {
+    pub(super) fn handle(&mut self, event: &Value, open: OpenBill<'_>) -> Vec<Value> {
         match event["type"].as_str().unwrap_or_default() {
             "session.update" => {
                 merge(&mut self.settings, &event["session"]);
@@ -104,25 +104,25 @@ impl Session {
             }
             "conversation.item.create" => {
                 let texts = prompt::texts(&event["item"]);
-                self.said.text += texts.iter().map(|text| prompt::tokens(text)).sum::<u64>();
+                self.history.text += texts.iter().map(|text| prompt::tokens(text)).sum::<u64>();
                 item(&event["item"])
             }
-            "input_audio_buffer.append" => self.listen(event["audio"].as_str().unwrap_or_default(), open),
+            "input_audio_buffer.append" => self.append(event["audio"].as_str().unwrap_or_default(), open),
             "input_audio_buffer.commit" => self.commit(),
-            "response.create" if self.answer.is_some() => {
+            "response.create" if self.active.is_some() => {
                 vec![error(event, "conversation_already_has_active_response")]
             }
-            "response.create" => self.answer(&event["response"], open),
-            "response.cancel" if self.answer.is_some() => self.end("cancelled"),
+            "response.create" => self.start_response(&event["response"], open),
+            "response.cancel" if self.active.is_some() => self.end("cancelled"),
             "response.cancel" => vec![error(event, "response_cancel_not_active")],
             _ => vec![error(event, "unknown_event")],
         }
     }
 
-    fn listen(&mut self, sound: &str, open: Open<'_>) -> Vec<Value> {
-        self.heard += sound.len() as u64;
+    fn append(&mut self, audio: &str, open: OpenBill<'_>) -> Vec<Value> {
+        self.buffered += audio.len() as u64;
         let detection = self.settings["audio"]["input"]["turn_detection"].clone();
-        let is_speech = sound.bytes().any(|byte| !matches!(byte, b'A' | b'='));
+        let is_speech = audio.bytes().any(|byte| !matches!(byte, b'A' | b'='));
         if !detection.is_object() || is_speech == self.is_speaking {
             return Vec::new();
         }
@@ -131,7 +131,7 @@ impl Session {
             let mut events = vec![
                 json!({"type": "input_audio_buffer.speech_started", "item_id": "item_heard", "audio_start_ms": 0}),
             ];
-            if self.answer.is_some() && detection["interrupt_response"] != false {
+            if self.active.is_some() && detection["interrupt_response"] != false {
                 events.extend(self.end("cancelled"));
             }
             return events;
@@ -140,14 +140,14 @@ impl Session {
             json!({"type": "input_audio_buffer.speech_stopped", "item_id": "item_heard", "audio_end_ms": 0}),
         ];
         events.extend(self.commit());
-        if detection["create_response"] != false && self.answer.is_none() {
-            events.extend(self.answer(&Value::Null, open));
+        if detection["create_response"] != false && self.active.is_none() {
+            events.extend(self.start_response(&Value::Null, open));
         }
         events
     }
 
     fn commit(&mut self) -> Vec<Value> {
-        self.said.audio += std::mem::take(&mut self.heard).div_ceil(CHARACTERS_PER_TOKEN);
+        self.history.audio += std::mem::take(&mut self.buffered).div_ceil(CHARACTERS_PER_TOKEN);
         let mut events = vec![
             json!({"type": "input_audio_buffer.committed", "item_id": "item_heard", "previous_item_id": null}),
         ];
@@ -155,37 +155,46 @@ impl Session {
         events
     }
 
-    fn answer(&mut self, wanted: &Value, open: Open<'_>) -> Vec<Value> {
+    fn start_response(&mut self, options: &Value, open: OpenBill<'_>) -> Vec<Value> {
         let instructions =
-            wanted["instructions"].as_str().or(self.settings["instructions"].as_str()).unwrap_or_default();
-        let prompt = self.said.plus(Tokens { text: prompt::tokens(instructions), audio: 0 });
+            options["instructions"].as_str().or(self.settings["instructions"].as_str()).unwrap_or_default();
+        let prompt = self.history.plus(Tokens { text: prompt::tokens(instructions), audio: 0 });
         let (behaviour, entry) = open(&self.model, prompt.total());
-        let limit = wanted["max_output_tokens"].as_u64().or(self.settings["max_output_tokens"].as_u64());
+        let limit = options["max_output_tokens"].as_u64().or(self.settings["max_output_tokens"].as_u64());
         let limit = limit.filter(|_| !behaviour.ignores_max_tokens).unwrap_or(u64::MAX);
-        let modalities = [&wanted["output_modalities"], &self.settings["output_modalities"]];
-        let is_spoken = modalities.into_iter().find(|said| said.is_array()) != Some(&json!(["text"]));
-        self.n_answers += 1;
-        let id = format!("resp_{}", self.n_answers);
+        let modalities = [&options["output_modalities"], &self.settings["output_modalities"]];
+        let is_spoken = modalities.into_iter().find(|value| value.is_array()) != Some(&json!(["text"]));
+        self.n_responses += 1;
+        let id = format!("resp_{}", self.n_responses);
         let tokens = behaviour.completion_tokens.min(limit);
         let cached = Tokens { text: self.cached.text.min(prompt.text), audio: self.cached.audio };
-        self.answer =
-            Some(Answer { id: id.clone(), behaviour, entry, prompt, cached, tokens, given: 0, is_spoken });
+        self.active = Some(ActiveResponse {
+            id: id.clone(),
+            behaviour,
+            entry,
+            prompt,
+            cached,
+            tokens,
+            output: 0,
+            is_spoken,
+        });
         let response = json!({"id": id, "object": "realtime.response", "status": "in_progress", "output": [], "usage": null});
         vec![json!({"type": "response.created", "event_id": "event_2", "response": response})]
     }
 
     /// Generates the next chunk of the response, or completes it.
-    pub(super) fn go_on(&mut self) -> Vec<Value> {
-        let Some(answer) = &mut self.answer else { return Vec::new() };
-        if answer.given == answer.tokens {
+    pub(super) fn advance(&mut self) -> Vec<Value> {
+        let Some(active) = &mut self.active else { return Vec::new() };
+        if active.output == active.tokens {
             return self.end("completed");
         }
-        let tokens = answer.tokens.div_ceil(answer.behaviour.chunks.max(1)).min(answer.tokens - answer.given);
-        let words = seeded_text::words(answer.behaviour.seed, answer.given, tokens);
-        answer.given += tokens;
-        answer.entry.generate(tokens);
-        let delta = |kind: &str, delta: &str| json!({"type": kind, "event_id": "event_3", "response_id": answer.id, "item_id": "item_said", "output_index": 0, "content_index": 0, "delta": delta});
-        if !answer.is_spoken {
+        let tokens =
+            active.tokens.div_ceil(active.behaviour.chunks.max(1)).min(active.tokens - active.output);
+        let words = seeded_text::words(active.behaviour.seed, active.output, tokens);
+        active.output += tokens;
+        active.entry.generate(tokens);
+        let delta = |kind: &str, delta: &str| json!({"type": kind, "event_id": "event_3", "response_id": active.id, "item_id": "item_said", "output_index": 0, "content_index": 0, "delta": delta});
+        if !active.is_spoken {
             return vec![delta("response.output_text.delta", &words)];
         }
         vec![
@@ -198,29 +207,29 @@ impl Session {
     }
 
     fn end(&mut self, status: &str) -> Vec<Value> {
-        let Some(answer) = self.answer.take() else { return Vec::new() };
-        let spoken = if answer.is_spoken { answer.given / 2 } else { 0 };
-        let given = Tokens { text: answer.given - spoken, audio: spoken };
-        self.said = self.said.plus(given);
-        self.cached = answer.prompt;
-        let usage = match answer.behaviour.usage {
+        let Some(active) = self.active.take() else { return Vec::new() };
+        let spoken = if active.is_spoken { active.output / 2 } else { 0 };
+        let output = Tokens { text: active.output - spoken, audio: spoken };
+        self.history = self.history.plus(output);
+        self.cached = active.prompt;
+        let usage = match active.behaviour.usage {
             UsageReport::Missing => Value::Null,
-            UsageReport::Right | UsageReport::Lie { .. } => usage(answer.prompt, answer.cached, given),
+            UsageReport::Right | UsageReport::Lie { .. } => usage(active.prompt, active.cached, output),
         };
-        answer.entry.close(Outcome::Finished);
-        let response = json!({"id": answer.id, "object": "realtime.response", "status": status, "output": [], "usage": usage});
+        active.entry.close(Outcome::Finished);
+        let response = json!({"id": active.id, "object": "realtime.response", "status": status, "output": [], "usage": usage});
         vec![json!({"type": "response.done", "event_id": "event_4", "response": response})]
     }
 }
 
-fn usage(prompt: Tokens, cached: Tokens, given: Tokens) -> Value {
+fn usage(prompt: Tokens, cached: Tokens, output: Tokens) -> Value {
     let details = |tokens: Tokens| json!({"text_tokens": tokens.text, "audio_tokens": tokens.audio});
     let mut input = details(prompt);
     input["cached_tokens"] = cached.total().into();
     input["cached_tokens_details"] = details(cached);
     json!({
-        "total_tokens": prompt.total() + given.total(), "input_tokens": prompt.total(), "output_tokens": given.total(),
-        "input_token_details": input, "output_token_details": details(given),
+        "total_tokens": prompt.total() + output.total(), "input_tokens": prompt.total(), "output_tokens": output.total(),
+        "input_token_details": input, "output_token_details": details(output),
     })
 }
 
@@ -230,8 +239,8 @@ fn item(item: &Value) -> Vec<Value> {
         .into()
 }
 
-fn error(about: &Value, code: &str) -> Value {
-    let error = json!({"type": "invalid_request_error", "code": code, "message": code, "param": null, "event_id": about["event_id"]});
+fn error(event: &Value, code: &str) -> Value {
+    let error = json!({"type": "invalid_request_error", "code": code, "message": code, "param": null, "event_id": event["event_id"]});
     json!({"type": "error", "event_id": "event_6", "error": error})
 }
 
@@ -253,24 +262,24 @@ mod tests {
     use hyper::HeaderMap;
 
     #[test]
-    fn each_answer_is_billed_for_the_whole_conversation_and_what_was_cached_is_told() {
+    fn each_response_bills_the_whole_conversation_and_reports_cached_tokens() {
         let bill = Bill::default();
         let open = |model: &str, tokens| {
             (Arc::new(Behaviour::default()), bill.open(&HeaderMap::new(), model, tokens))
         };
         let mut session = Session::new("m");
-        let mut talk = |sound: &str| {
+        let mut append = |audio: &str| {
             let mut events =
-                session.hear(&json!({"type": "input_audio_buffer.append", "audio": sound}), &open);
-            while session.is_answering() {
-                events.extend(session.go_on());
+                session.handle(&json!({"type": "input_audio_buffer.append", "audio": audio}), &open);
+            while session.is_responding() {
+                events.extend(session.advance());
             }
             events.pop().unwrap_or_default()
         };
-        assert_eq!(talk("BBBB")["type"], "input_audio_buffer.speech_started");
-        assert_eq!(talk("AAAA")["response"]["usage"]["input_tokens"], 4);
-        talk("BBBB");
-        let usage = talk("AAAA")["response"]["usage"].clone();
+        assert_eq!(append("BBBB")["type"], "input_audio_buffer.speech_started");
+        assert_eq!(append("AAAA")["response"]["usage"]["input_tokens"], 4);
+        append("BBBB");
+        let usage = append("AAAA")["response"]["usage"].clone();
         assert_eq!(usage["input_tokens"], 25);
         assert_eq!(
             usage["input_token_details"]["cached_tokens_details"],

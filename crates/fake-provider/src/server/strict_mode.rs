@@ -68,7 +68,7 @@ impl Call<'_> {
     }
 
     /// Returns the error that the lenient checks found, unless strict mode has accepted the request.
-    pub(super) fn lenient(&self, fault: Option<&'static str>) -> Option<&'static str> {
-        fault.filter(|_| self.accepted.is_none())
+    pub(super) fn lenient(&self, error: Option<&'static str>) -> Option<&'static str> {
+        error.filter(|_| self.accepted.is_none())
     }
 }

@@ -174,15 +174,15 @@ fn messages(request: &Request<'_>) -> Checked {
 
 /// Checks a list of blocks. A text of whitespace is accepted only beside another text.
 fn blocks(path: &str, content: &Value) -> Checked {
-    let place = path.split('.').next().unwrap_or(path);
+    let section = path.split('.').next().unwrap_or(path);
     let texts: Vec<&str> = list(content)
         .iter()
         .filter(|block| block["type"] == "text")
         .map(|block| text(&block["text"]))
         .collect();
-    EMPTY_TEXT.require(!texts.contains(&""), &[&place, &"be non-empty"])?;
+    EMPTY_TEXT.require(!texts.contains(&""), &[&section, &"be non-empty"])?;
     let has_words = texts.iter().any(|text| !text.trim().is_empty());
-    EMPTY_TEXT.require(texts.is_empty() || has_words, &[&place, &"contain non-whitespace text"])?;
+    EMPTY_TEXT.require(texts.is_empty() || has_words, &[&section, &"contain non-whitespace text"])?;
     list(content)
         .iter()
         .enumerate()

@@ -307,15 +307,15 @@ fn openrouter(model: &Model, messages: &[Value]) -> Checked {
         let (mut thinking, mut is_signed) = (String::new(), false);
         for detail in list(&message["reasoning_details"]) {
             thinking += text(&detail["text"]);
-            let proof = detail["signature"].as_str().or(detail["data"].as_str());
-            let Some(proof) = proof.filter(|proof| !proof.is_empty()) else { continue };
+            let signed = detail["signature"].as_str().or(detail["data"].as_str());
+            let Some(signed) = signed.filter(|signed| !signed.is_empty()) else { continue };
             let covered = if model.family == Family::Claude { thinking.as_str() } else { "" };
             // Google's placeholder passes here too, as Roo Code and Cline send it
             // (github.com/RooCodeInc/Roo-Code).
             let is_placeholder =
-                model.family == Family::Gemini && proof == "skip_thought_signature_validator";
+                model.family == Family::Gemini && signed == "skip_thought_signature_validator";
             DETAILS_INVALID.require(
-                is_placeholder || reasoning_signature::is_valid(proof, Vendor::OpenRouter, model, covered),
+                is_placeholder || reasoning_signature::is_valid(signed, Vendor::OpenRouter, model, covered),
                 &[&upstream_error],
             )?;
             (thinking, is_signed) = (String::new(), true);

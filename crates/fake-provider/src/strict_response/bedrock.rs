@@ -6,7 +6,7 @@ use crate::strict::model_family::Family;
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
-    let mut buffered = bedrock::whole(turn.generation, &turn.request.id);
+    let mut buffered = bedrock::buffered(turn.generation, &turn.request.id);
     let delta = |index: usize, delta: Value| {
         event("contentBlockDelta", &json!({"contentBlockIndex": index, "delta": delta}))
     };

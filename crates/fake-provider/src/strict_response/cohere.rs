@@ -5,7 +5,7 @@ use super::{Encoded, Turn, named_event};
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
-    let mut buffered = crate::apis::cohere::whole(turn.generation, &turn.request.id);
+    let mut buffered = crate::apis::cohere::buffered(turn.generation, &turn.request.id);
     let event = |kind: &str, index: usize, message: Value| {
         named_event(kind, json!({"index": index, "delta": {"message": message}}))
     };

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
     let Turn { generation, request, .. } = *turn;
-    let mut buffered = crate::apis::gemini::whole(generation, &request.id);
+    let mut buffered = crate::apis::gemini::buffered(generation, &request.id);
     if let Some(usage) = buffered.get_mut("usageMetadata") {
         let total: u64 = ["candidatesTokenCount", "thoughtsTokenCount"]
             .iter()

@@ -32,7 +32,7 @@ pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
         if streams_usage {
             chunk["usage"] = usage.clone();
         }
-        generation.tell_tier(&mut chunk);
+        generation.add_service_tier(&mut chunk);
         format!("data: {chunk}\n\n").into_bytes()
     };
     let delta = |delta: Value, reason: Option<&str>| {

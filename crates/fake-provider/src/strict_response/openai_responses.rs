@@ -7,7 +7,7 @@ use crate::strict::json_accessors::list;
 use serde_json::{Value, json};
 
 pub(super) fn encode(turn: &Turn<'_>) -> Encoded {
-    let mut buffered = responses_and_transcripts::whole(turn.generation, &turn.request.id);
+    let mut buffered = responses_and_transcripts::buffered(turn.generation, &turn.request.id);
     let mut message = buffered["output"][0].take();
     message["content"][0]["text"] = json!(turn.text());
     let reasoning = turn.reasoning.as_deref().map(|text| reasoning(turn, text));

@@ -133,9 +133,9 @@ impl<'a> Tool<'a> {
                 .collect();
         }
         let json_schema = field(definition, "parametersJsonSchema");
-        let places = [json_schema, &definition["input_schema"], &definition["inputSchema"]["json"]];
+        let candidates = [json_schema, &definition["input_schema"], &definition["inputSchema"]["json"]];
         let schema =
-            places.into_iter().find(|schema| schema.is_object()).unwrap_or(&definition["parameters"]);
+            candidates.into_iter().find(|schema| schema.is_object()).unwrap_or(&definition["parameters"]);
         let takes_text = definition["type"] == "custom" && schema.is_null();
         vec![Self { name, namespace, schema: (!takes_text).then_some(schema) }]
     }
